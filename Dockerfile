@@ -13,7 +13,8 @@ COPY --from=build /src/build/release/godwit_*.deb /tmp/
 RUN apt-get update -qq && \
     apt-get install -y -qq --no-install-recommends /tmp/godwit_*.deb ca-certificates && \
     rm -rf /tmp/godwit_*.deb /var/lib/apt/lists/* && \
-    useradd --system --home-dir /var/lib/godwit --create-home godwit && chmod 0700 /var/lib/godwit
+    { getent passwd godwit || useradd --system --home-dir /var/lib/godwit godwit; } && \
+    install -d -o godwit -g godwit -m 0700 /var/lib/godwit
 USER godwit
 WORKDIR /var/lib/godwit
 VOLUME /var/lib/godwit

@@ -365,6 +365,23 @@ def failover_case():
     trouble_bench("failover", case.url(0, "failover"), tempfile.mkdtemp(dir=LAB), ROUNDS)
 
 
+def cores_case():
+    """A group with a primary on each core: puts, lag and failovers."""
+    case = S3Case()
+    for core in ("journal", "catalog"):
+        if core == "catalog":
+            os.environ["GODWIT_ON_CATALOG"] = "1"
+        for client in case.clients:
+            for what in ("put", "lag", "failover"):
+                client.create_bucket(Bucket=f"{core}-{what}")
+        print(f"== {core}: puts on rocksdb, then on RGW; lag of 20 puts a second; failovers", flush=True)
+        group_bench("put", *(f"rocksdb://{LAB}/{core}-{side}" for side in ("p", "t")))
+        group_bench("put", case.url(0, f"{core}-put"), case.url(1, f"{core}-put"))
+        group_bench("lag", case.url(0, f"{core}-lag"), case.url(1, f"{core}-lag"), "20")
+        trouble_bench("failover", case.url(0, f"{core}-failover"), tempfile.mkdtemp(dir=LAB), ROUNDS)
+    del os.environ["GODWIT_ON_CATALOG"]
+
+
 class Service:
     """`godwit run` with groups "g0", "g1", ..., each of which is a list of URLs: its primary and its
     targets, "g0_1" and so on. `more`: lines of each group."""
@@ -470,6 +487,30 @@ def service_case():
     print(f"a scrape of {series} series: {1000 * statistics.median(times):.1f} ms at the median of "
           f"{len(times)}, {1000 * max(times):.1f} at most")
     many.close()
+
+
+def reads_case():
+    """GETs of 4 KiB through the daemon, 64 at once: what each takes of its CPU, and of requests at the store."""
+    servers = FastServers()
+
+    def requests():
+        with urllib.request.urlopen(f"http://127.0.0.1:{servers.ports[0]}/?requests") as answer:
+            return int(answer.read())
+
+    keys, seconds = 1000, int(os.environ.get("GODWIT_BENCH_SECONDS", "5"))
+    for url in f"file://{tempfile.mkdtemp(dir=LAB)}", servers.url(0, "reads"):
+        service = Service([[url]])
+        put_many(service.port, range(keys), b"x" * 4096, "%d")
+        load = [os.path.join(os.path.dirname(GODWIT), "bench/http_load"), str(service.port), "64", str(seconds),
+                "/api/v1/groups/g0/objects/", str(keys)]
+        for _ in range(ROUNDS):
+            cpu, asked = service.cpu(), requests()
+            count, median, p99 = map(int, subprocess.run(load, stdout=subprocess.PIPE, check=True).stdout.split())
+            cpu, asked = service.cpu() - cpu, requests() - asked
+            print(f"{url[:5]:22} {count / seconds:7.0f} GETs/s {1e6 * cpu / count:6.0f} us of CPU "
+                  f"{asked / count:5.2f} S3 requests; p50 {median / 1000:.1f} ms, p99 {p99 / 1000:.1f} ms")
+        service.close()
+    servers.close()
 
 
 def cpu_of_regions():
@@ -587,12 +628,13 @@ def multisite_case():
     arrivals("Ceph multisite", case.clients, bucket)
 
 
-def put_many(port, numbers):
+def put_many(port, numbers, body=b"0123456789abcdef", name="%08d"):
     """Small puts over one connection, one after the other."""
     with socket.create_connection(("127.0.0.1", port)) as server:
         for number in numbers:
-            server.sendall(b"PUT /api/v1/groups/g0/objects/%08d HTTP/1.1\r\nHost: 127.0.0.1:%d\r\n"
-                           b"Content-Length: 16\r\n\r\n0123456789abcdef" % (number, port))
+            head = (f"PUT /api/v1/groups/g0/objects/{name % number} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n"
+                    f"Content-Length: {len(body)}\r\n\r\n")
+            server.sendall(head.encode() + body)
             answer = b""
             while b"\r\n\r\n" not in answer or not answer.rstrip().endswith(b"}"):
                 answer += server.recv(65536)
@@ -677,12 +719,14 @@ CASES = {
     "tiny": lambda: tiny_case(20_000),
     "wan": lambda: wan_case(2_000, True),
     "wan-10k": lambda: wan_case(10_000, True),
+    "cores": cores_case,
     "group": group_case,
     "lag": lag_case,
     "outage": outage_case,
     "poison": poison_case,
     "failover": failover_case,
     "service": service_case,
+    "reads": reads_case,
     "continuous": lambda: (continuous_case("64 KiB", 5000, 65536), continuous_case("8 MiB", 60, 8 * MIB)),
     "multisite": multisite_case,
     "backlog-1m": lambda: backlog_case(1_000_000),

@@ -2,7 +2,8 @@
 //
 // fast_s3 [PORT]: one thread, epoll, objects in memory, no signatures checked. It knows GET, HEAD
 // and PUT of objects and ListObjectsV2. A bucket called "synthetic-COUNT" lists COUNT keys that
-// exist only while they are printed. Prints its port; ends with its standard input.
+// exist only while they are printed; "GET /?requests" tells how many requests there were before.
+// Prints its port; ends with its standard input.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -33,6 +34,7 @@ constexpr const char* kStamp = "2026-11-21T00:00:00.000Z";
 struct Object {
   std::string bytes;
   std::string etag;
+  std::string metadata;  // lines of a head
 };
 using Bucket = std::map<std::string, Object>;
 
@@ -41,6 +43,7 @@ struct Request {
   std::string bucket;
   std::string key;
   std::string_view query;
+  std::string_view head;
   std::string_view body;
 };
 
@@ -56,11 +59,23 @@ std::string parameter(std::string_view query, std::string_view name) {
   return {};
 }
 
-void head(std::string& out, const char* status, std::size_t length, const std::string& etag) {
+/// The lines of a put that its object keeps.
+std::string metadata_of(std::string_view head) {
+  std::string kept;
+  while (!head.empty()) {
+    const std::string_view line = head.substr(0, head.find("\r\n"));
+    head.remove_prefix(std::min(head.size(), line.size() + 2));
+    if (line.starts_with("x-amz-meta-")) kept.append("\r\n").append(line);
+  }
+  return kept;
+}
+
+void head(std::string& out, const char* status, std::size_t length, const std::string& etag,
+          const std::string& metadata = {}) {
   out.append("HTTP/1.1 ").append(status).append("\r\nContent-Length: ");
   out.append(std::to_string(length)).append("\r\nLast-Modified: ").append(kDate);
   if (!etag.empty()) out.append("\r\nETag: \"").append(etag).append("\"");
-  out.append("\r\n\r\n");
+  out.append(metadata).append("\r\n\r\n");
 }
 
 void add_row(std::string& xml, std::string_view key, std::size_t size, std::string_view etag) {
@@ -73,6 +88,13 @@ void add_row(std::string& xml, std::string_view key, std::size_t size, std::stri
 class Server {
  public:
   void answer(const Request& request, std::string& out) {
+    if (request.query == "requests") {
+      const std::string count = std::to_string(requests_);
+      head(out, "200 OK", count.size(), "");
+      out += count;
+      return;
+    }
+    ++requests_;
     if (request.key.empty() && request.method == "GET") {
       list(request, out);
     } else if (request.key.empty()) {
@@ -81,6 +103,7 @@ class Server {
       Object& object = buckets_[request.bucket][request.key];
       object.bytes = request.body;
       object.etag = godwit::to_hex(godwit::md5(godwit::as_bytes(object.bytes)));
+      object.metadata = metadata_of(request.head);
       head(out, "200 OK", 0, object.etag);
     } else {
       get(request, out);
@@ -95,7 +118,7 @@ class Server {
       head(out, "404 Not Found", 0, "");
       return;
     }
-    head(out, "200 OK", found->second.bytes.size(), found->second.etag);
+    head(out, "200 OK", found->second.bytes.size(), found->second.etag, found->second.metadata);
     if (request.method == "GET") out += found->second.bytes;
   }
 
@@ -163,6 +186,7 @@ class Server {
   }
 
   std::unordered_map<std::string, Bucket> buckets_;
+  std::size_t requests_ = 0;
 };
 
 /// One client: bytes that came, bytes that are to go.
@@ -207,6 +231,7 @@ void serve(Server& server, Peer& peer) {
     const std::size_t length = content_length(rest.substr(0, end + 2));
     if (rest.size() < end + 4 + length) break;
     Request request = parse(rest.substr(0, end));
+    request.head = rest.substr(0, end);
     request.body = rest.substr(end + 4, length);
     server.answer(request, peer.out);
     done += end + 4 + length;

@@ -129,6 +129,7 @@ std::unique_ptr<ReplicatedStore> open_group(const std::array<std::string, 3>& pl
                                             bool exclusive = false) {
   ReplicationConfig config;
   config.name = "bench";
+  config.on_catalog = std::getenv("GODWIT_ON_CATALOG") != nullptr;
   config.data_dir = places[2] + "/data";
   config.primary = {.name = "primary", .url = places[0], .region = "here"};
   config.targets = {{.name = "target", .url = places[1], .region = "there", .workers = 64}};

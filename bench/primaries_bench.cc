@@ -20,8 +20,8 @@ namespace godwit::topology {
 namespace {
 
 using Clock = std::chrono::steady_clock;
+using catalog::CatalogTables;
 using catalog::Changes;
-using catalog::State;
 using test::cpu_seconds;
 using test::must;
 using test::seconds_since;
@@ -42,7 +42,7 @@ std::string key_of(std::uint64_t number) {
 }
 
 /// With a token as a bucket tells one.
-catalog::Shown shown_of(std::uint64_t number) {
+catalog::StoredObject shown_of(std::uint64_t number) {
   std::array<char, 40> etag{};
   const unsigned long long mixed = (number + 1) * 0x9E3779B97F4A7C15U;
   std::snprintf(etag.data(), etag.size(), "%016llx%016llx", mixed, mixed * mixed);
@@ -71,11 +71,11 @@ using Database = std::unique_ptr<kv::Database>;
 
 /// `step` for each number, in batches of many.
 template <class F>
-void for_all(kv::Database& database, State& state, std::uint64_t count, F step) {
+void for_all(kv::Database& database, CatalogTables& state, std::uint64_t count, F step) {
   for (std::uint64_t done = 0; done < count; done += kBatch) {
     Changes changes(database);
     for (std::uint64_t i = done; i < std::min(done + kBatch, count); ++i) step(changes, i);
-    (void)state.take_told();
+    (void)state.take_pending();
     state.save(changes);
     must(database.write(changes.take_batch(), kv::Durability::later));
   }
@@ -83,7 +83,7 @@ void for_all(kv::Database& database, State& state, std::uint64_t count, F step) 
 
 /// Writes of the replica itself, as its store has taken them.
 void write_all(kv::Database& database, std::uint64_t count) {
-  State state = must(State::load(database, 1));
+  CatalogTables state = must(CatalogTables::load(database, 1));
   for_all(database, state, count, [&](Changes& changes, std::uint64_t number) {
     const std::string key = key_of(number);
     const HybridTime now{(std::uint64_t{1} << 40) + number};
@@ -103,13 +103,13 @@ void measure_catalog(const std::string& directory, std::uint64_t count) {
   std::printf("%-34s %10.1f MiB\n", "on disk", test::mebibytes_in(place));
   const Stretch opening;
   database = must(engine.open(place, {}));
-  const State state = must(State::load(*database, 1));
+  const CatalogTables state = must(CatalogTables::load(*database, 1));
   opening.print("opened again", 1);
   constexpr std::uint64_t kLooks = 200'000;
   const Stretch looking;
   for (std::uint64_t i = 0; i < kLooks; ++i) {
     const Changes none(*database);
-    (void)must(State::find(none, key_of(i * 104'729 % count)));
+    (void)must(CatalogTables::find(none, key_of(i * 104'729 % count)));
   }
   looking.print("looks at random keys", kLooks);
 }
@@ -138,7 +138,7 @@ class Commits final : public Work {
       : world_(world), catalog_(catalog), finishing_(world.executor()) {}
 
   asio::awaitable<void> write(std::string key) override {
-    auto step = [&](State& state, Changes& changes) {
+    auto step = [&](CatalogTables& state, Changes& changes) {
       return state.begin(changes, key, HybridTime::at(world_.wall_now()), std::nullopt);
     };
     (void)must(co_await catalog_.write(step, kv::Durability::now));
@@ -148,7 +148,7 @@ class Commits final : public Work {
 
  private:
   asio::awaitable<void> finish(std::string key) {
-    auto step = [&](State& state, Changes& changes) {
+    auto step = [&](CatalogTables& state, Changes& changes) {
       return state.finish(changes, key, shown_of(key.size()));
     };
     must(co_await catalog_.write(step, kv::Durability::later));
@@ -263,11 +263,12 @@ asio::awaitable<void> measure_puts(World& world, std::string directory) {
 }
 
 /// Makes a replica know all that another one does, without their stores.
-void follow(kv::Database& database, const State& peer) {
-  State state = must(State::load(database, 1));
+void follow(kv::Database& database, const CatalogTables& peer) {
+  CatalogTables state = must(CatalogTables::load(database, 1));
   catalog::Page page;
-  page.end =
-      state.self().pulled.contains(peer.self().id) ? state.self().pulled.at(peer.self().id) : 0;
+  page.end = state.self().read_from.contains(peer.self().id)
+                 ? state.self().read_from.at(peer.self().id)
+                 : 0;
   while (!page.is_last) {
     page = must(peer.page(page.end, kBatch));
     Changes changes(database);
@@ -282,8 +283,8 @@ void follow(kv::Database& database, const State& peer) {
 }
 
 /// As when a replica has read a feed in which there was no news.
-void note_equal(kv::Database& database, const State& peer) {
-  State state = must(State::load(database, 1));
+void note_equal(kv::Database& database, const CatalogTables& peer) {
+  CatalogTables state = must(CatalogTables::load(database, 1));
   Changes changes(database);
   state.advance(peer.self().id, peer.self().last, &peer.self().clock);
   state.save(changes);
@@ -301,12 +302,12 @@ void fill_catalogs(kv::Engine& engine, const std::string& directory, std::uint64
     std::vector<std::jthread> readers;
     for (const Database& reader : databases) {
       if (reader == databases[0]) continue;
-      readers.emplace_back([&] { follow(*reader, must(State::load(first, 1))); });
+      readers.emplace_back([&] { follow(*reader, must(CatalogTables::load(first, 1))); });
     }
   }
   for (const Database& reader : databases) {
     for (const Database& peer : databases) {
-      if (reader != peer) note_equal(*reader, must(State::load(*peer, 1)));
+      if (reader != peer) note_equal(*reader, must(CatalogTables::load(*peer, 1)));
     }
   }
 }

@@ -4,7 +4,7 @@ include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 set(objects)
 foreach(layer ${GODWIT_LAYERS})
-  if(NOT layer MATCHES "^(service|cli)$")
+  if(NOT layer MATCHES "^(postgres|patroni|service|cli)$")
     list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}>)
   endif()
 endforeach()
@@ -17,10 +17,18 @@ target_include_directories(godwit_library INTERFACE
 target_compile_features(godwit_library INTERFACE cxx_std_23)
 target_link_libraries(godwit_library INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH
                                                PkgConfig::ROCKSDB PkgConfig::ZSTD PkgConfig::ZLIB
+                                               PkgConfig::LIBPQ PkgConfig::HIREDIS
                                                Threads::Threads)
 
+# godwit::postgres, for programs that use PostgreSQL servers and not only stores.
+add_library(godwit_postgres_library STATIC $<TARGET_OBJECTS:godwit_postgres>)
+add_library(godwit::postgres ALIAS godwit_postgres_library)
+set_target_properties(godwit_postgres_library PROPERTIES
+  OUTPUT_NAME godwit_postgres EXPORT_NAME postgres LINKER_LANGUAGE CXX)
+target_link_libraries(godwit_postgres_library INTERFACE godwit_library PkgConfig::LIBPQ)
+
 set(package ${CMAKE_INSTALL_LIBDIR}/cmake/godwit)
-install(TARGETS godwit_library EXPORT godwitTargets ARCHIVE
+install(TARGETS godwit_library godwit_postgres_library EXPORT godwitTargets ARCHIVE
         DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT development)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/include/godwit DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}
         COMPONENT development)

@@ -1,17 +1,26 @@
 # `cmake --install` and the Debian package (cpack -G DEB).
 include(GNUInstallDirs)
-install(TARGETS godwit RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+if(GODWIT_CONDA)
+  # A release has what it needs beside it: scripts/release.
+  set_target_properties(godwit PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/godwit")
+  install(TARGETS godwit RUNTIME_DEPENDENCY_SET needed RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+  install(RUNTIME_DEPENDENCY_SET needed DIRECTORIES ${GODWIT_CONDA}/shared/lib
+          PRE_EXCLUDE_REGEXES "^(libc|libm|libdl|libpthread|librt|libresolv|ld-linux.*)[.]so"
+          LIBRARY DESTINATION lib/godwit)
+else()
+  install(TARGETS godwit RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
+endif()
 # An install takes the library too; whoever built the program alone, as scripts/demo does, has it then.
 # It is made of the objects that the program needs anyway.
-add_dependencies(godwit godwit_library)
+add_dependencies(godwit godwit_library godwit_postgres_library)
 # The manual and the completions are what the program says of itself.
 set(GENERATED ${CMAKE_BINARY_DIR}/generated)
 add_custom_command(TARGET godwit POST_BUILD
-  COMMAND godwit reference man > ${GENERATED}/godwit.1
+  COMMAND godwit reference man --into ${GENERATED}/man
   COMMAND godwit completions bash > ${GENERATED}/godwit
   COMMAND godwit completions zsh > ${GENERATED}/_godwit
   COMMAND godwit completions fish > ${GENERATED}/godwit.fish)
-install(FILES ${GENERATED}/godwit.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
+install(DIRECTORY ${GENERATED}/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${GENERATED}/godwit DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
 install(FILES ${GENERATED}/_godwit DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions)
 install(FILES ${GENERATED}/godwit.fish
@@ -21,11 +30,15 @@ install(CODE "
   set(CMAKE_INSTALL_FULL_BINDIR \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}\")
   configure_file(${CMAKE_SOURCE_DIR}/packaging/godwit.service.in ${GENERATED}/godwit.service @ONLY)")
 install(FILES ${GENERATED}/godwit.service DESTINATION lib/systemd/system)
+install(FILES ${CMAKE_SOURCE_DIR}/packaging/sysusers.conf DESTINATION lib/sysusers.d RENAME godwit.conf)
 install(FILES ${CMAKE_SOURCE_DIR}/packaging/godwit.toml DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/packaging/prometheus ${CMAKE_SOURCE_DIR}/packaging/grafana
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE ${CMAKE_SOURCE_DIR}/README.md
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# For who is alone with the machine at 3 a.m.: the runbook, and what it leads to.
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md"
+        PATTERN decisions EXCLUDE PATTERN internals EXCLUDE PATTERN images EXCLUDE)
 
 set(CPACK_GENERATOR DEB)
 # Of the program; who compiles against the library installs that by `cmake --install`.
@@ -39,4 +52,5 @@ set(CPACK_STRIP_FILES ON)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${CMAKE_SOURCE_DIR}/packaging/postinst)
 include(CPack)

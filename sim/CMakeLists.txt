@@ -1,9 +1,9 @@
 find_package(tomlplusplus REQUIRED)
-add_library(godwit_simulation STATIC audit.cc chronicle.cc group_history.cc group_life.cc group_operator.cc group_scenario.cc history.cc
-            life.cc mounts.cc neighbours.cc network.cc others.cc outsiders.cc pauses.cc postgres_life.cc primaries_life.cc region.cc ruins.cc scenario.cc source_writer.cc takers.cc traces.cc
+add_library(godwit_simulation STATIC audit.cc chronicle.cc cluster.cc failover_life.cc group_history.cc group_life.cc group_operator.cc group_scenario.cc history.cc
+            life.cc mounts.cc neighbours.cc network.cc others.cc outsiders.cc pauses.cc primaries_life.cc primaries_scenario.cc region.cc ruins.cc scenario.cc source_writer.cc takers.cc traces.cc
             witness.cc)
-set_source_files_properties(life.cc postgres_life.cc primaries_life.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-target_link_libraries(godwit_simulation PUBLIC godwit_transfer godwit_replication godwit_topology godwit_peers godwit_postgres godwit_store_layers
+set_source_files_properties(cluster.cc failover_life.cc life.cc primaries_life.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+target_link_libraries(godwit_simulation PUBLIC godwit_transfer godwit_replication godwit_topology godwit_peers godwit_store_layers
                       godwit_store_memory godwit_store_file godwit_store_coding tomlplusplus::tomlplusplus)
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR})
 target_precompile_headers(godwit_simulation REUSE_FROM godwit_base)
@@ -19,9 +19,9 @@ target_precompile_headers(godwit_sim REUSE_FROM godwit_base)
 file(GLOB group_scenarios CONFIGURE_DEPENDS scenarios/group_*.toml)
 file(GLOB mover_scenarios CONFIGURE_DEPENDS scenarios/*.toml)
 file(GLOB primaries_scenarios CONFIGURE_DEPENDS scenarios/primaries_*.toml)
-file(GLOB postgres_scenarios CONFIGURE_DEPENDS scenarios/postgres_*.toml)
-list(REMOVE_ITEM mover_scenarios ${group_scenarios} ${primaries_scenarios} ${postgres_scenarios})
-foreach(kind mover group primaries postgres)
+file(GLOB failover_scenarios CONFIGURE_DEPENDS scenarios/failover_*.toml)
+list(REMOVE_ITEM mover_scenarios ${group_scenarios} ${primaries_scenarios} ${failover_scenarios})
+foreach(kind mover group primaries failover)
   list(TRANSFORM ${kind}_scenarios PREPEND "--scenario;")
   if(GODWIT_SANITIZE)
     set(lives_${kind} --seeds 1 4)

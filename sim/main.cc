@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
+#include "sim/failover_life.h"
 #include "sim/group_life.h"
 #include "sim/life.h"
-#include "sim/postgres_life.h"
 #include "sim/primaries_life.h"
 
 namespace {
@@ -117,8 +117,8 @@ Result<Lives> load(const std::string& file, const std::string& follow) {
   if (text.str().find("[primaries]") != std::string::npos) {
     return lives_of(godwit::sim::parse_primaries_scenario(text.str(), file));
   }
-  if (text.str().find("[postgres]") != std::string::npos) {
-    return lives_of(godwit::sim::parse_postgres_scenario(text.str(), file));
+  if (text.str().find("[failovers]") != std::string::npos) {
+    return lives_of(godwit::sim::parse_failover_scenario(text.str(), file));
   }
   return lives_of(godwit::sim::parse_scenario(text.str(), file));
 }

@@ -10,12 +10,12 @@
 namespace godwit::sim {
 namespace {
 
-class Mount final : public ForwardingStore, public Place {
+class Mount final : public ForwardingStore, public MountPoint {
  public:
   Mount(std::unique_ptr<Store> disk, std::unique_ptr<Store> beneath, const bool& is_away)
       : ForwardingStore(std::move(disk)), beneath_(std::move(beneath)), is_away_(is_away) {}
 
-  Place* place() override { return this; }
+  MountPoint* mount_point() override { return this; }
   Task<std::string> name(const Context&) override { co_return now(); }
   void bind(std::string name) override { bound_ = std::move(name); }
 
@@ -56,7 +56,7 @@ class Mount final : public ForwardingStore, public Place {
   [[nodiscard]] Result<void> check(const std::string& operation, const std::string& key) const {
     if (bound_.empty() || bound_ == now()) return {};
     return fail(Error(Code::unavailable, "the directory is not the one that it was")
-                    .at(place_of(*this, operation, key)));
+                    .at(location_of(*this, operation, key)));
   }
 
  private:

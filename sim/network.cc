@@ -31,6 +31,7 @@ class AskedExchange final : public http::Exchange {
 
   [[nodiscard]] const http::RequestHead& head() const override { return call_.head; }
   [[nodiscard]] std::optional<Bytes> body_size() const override { return call_.body.size(); }
+  void keep_place() override {}
   Task<std::size_t> read(MutableByteSpan into) override {
     const std::size_t size = std::min(into.size(), call_.body.size());
     std::ranges::copy(as_bytes(call_.body).first(size), into.begin());
@@ -58,9 +59,14 @@ class AskedExchange final : public http::Exchange {
   }
   [[nodiscard]] bool answered() const override { return is_answered_; }
   [[nodiscard]] const CancelToken& stopping() const override { return call_.stopping; }
+  // A simulated node waits for the whole answer.
+  [[nodiscard]] const CancelToken& unwanted() const override { return unwanted_; }
+  void answer_by(MonoTime /*deadline*/) override {}
+  void refuse_body() override {}
 
  private:
   Asked& call_;
+  const CancelToken unwanted_;
   bool is_answered_ = false;
 };
 
@@ -91,6 +97,15 @@ class Network::Way final : public http::Transport {
     call->head = {.method = request.method, .target = request.target, .headers = request.headers};
     GODWIT_CO_TRY(call->body, co_await read_all(*request.body, request.body_size));
     GODWIT_CO_CHECK(co_await network_.travel(context, from_, to));
+    auto answer = co_await deliver(context, to, call);
+    if (!answer) co_return fail(std::move(answer).error().with(godwit::Outcome::unknown));
+    co_return answer;
+  }
+  Task<void> close() override { co_return Result<void>(); }
+
+ private:
+  Task<http::Response> deliver(const Context& context, const std::string& to,
+                               std::shared_ptr<Asked> call) {
     Host& host = *network_.hosts_.at(to);
     call->stopping = host.stopping.token();
     host.answers.spawn(host.answer(call));
@@ -107,9 +122,7 @@ class Network::Way final : public http::Transport {
                              .headers = std::move(answer.headers),
                              .body = std::make_unique<MemoryBody>(std::move(answer.body))};
   }
-  Task<void> close() override { co_return Result<void>(); }
 
- private:
   Network& network_;
   const std::string from_;
 };
@@ -152,10 +165,13 @@ asio::awaitable<void> Network::wait(const Context& context) {
 
 Task<void> Network::travel(const Context& context, const std::string& from, const std::string& to) {
   GODWIT_CO_CHECK(co_await context.sleep(Duration(world_.random() % kLongestWay)));
+  if (refusing_[to] && !is_cut(from)) {
+    co_return fail(Error(Code::unavailable, "refused").with_hint(http::kConnectionRefused));
+  }
   const bool is_lost = static_cast<double>(world_.random() >> 11U) * 0x1p-53 < lost_;
   if (!is_lost && !is_cut(from) && !is_cut(to)) co_return Result<void>();
   // It is refused, or nobody says anything.
-  if (world_.random() % 2 == 0) co_return broken();
+  if (refusing_[from] || world_.random() % 2 == 0) co_return broken();
   co_await wait(context);
   co_return broken();
 }

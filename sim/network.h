@@ -21,6 +21,8 @@ class Network {
   void connect(const std::string& host, http::Handler handler);
   /// It reaches nobody, and is reached by nobody; or it is again. What is under way is lost.
   void cut(const std::string& host, bool is_cut);
+  /// Its machine refuses connections, as when nobody listens; or it does not.
+  void refuse(const std::string& host, bool refuses) { refusing_[host] = refuses; }
   /// Returns when `host` has answered what it was asked. None of its own calls may be under way.
   [[nodiscard]] asio::awaitable<void> disconnect(const std::string& host);
   /// How `host` reaches the others. Lives as long as this.
@@ -39,6 +41,7 @@ class Network {
   World& world_;
   double lost_ = 0;
   std::map<std::string, std::unique_ptr<Host>> hosts_;
+  std::map<std::string, bool> refusing_;
   std::map<std::string, std::unique_ptr<Way>> ways_;
 };
 

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/checksum.h"
 #include "kv/sim_engine.h"
 #include "peers/links.h"
 #include "replica/archive.h"
@@ -15,6 +16,7 @@
 #include "sim/witness.h"
 #include "store/layers/chaos.h"
 #include "store/memory/memory_store.h"
+#include "tests/support/moved_store.h"
 #include "topology/multi_primary.h"
 #include "world/sim/sim_world.h"
 
@@ -28,13 +30,21 @@ constexpr Duration kWindow = std::chrono::minutes(1);
 /// A call that takes longer is given up.
 constexpr Duration kPatience = std::chrono::seconds(90);
 
+/// Larger objects go in parts of this size.
+constexpr Bytes kPart = 32;
+constexpr Bytes kLarge = 20 * kPart;
+/// Of each part. All of an object take less than a follower grants a key.
+constexpr Duration kWay = std::chrono::seconds(10);
+/// Within which a small write is everywhere when all is well.
+constexpr Duration kSoon = std::chrono::seconds(30);
+
 /// A write, as it was seen on its way to a store, or as its client was told.
 struct Write {
   std::string key;
   Clock context;  ///< what it replaces
   bool is_removal = false;
   bool is_acknowledged = false;
-  std::string etag = {};  ///< of its bytes; "": not known
+  std::string md5 = {};  ///< of its bytes; "": not known
 };
 
 /// A machine, and the processes that run there one after the other.
@@ -61,7 +71,8 @@ struct Node {
 struct Region {
   std::string name;
   Node* node = nullptr;
-  std::unique_ptr<Store> store;  ///< outlives all processes
+  std::unique_ptr<std::uint64_t> disk;  ///< the number of the one that it is on
+  std::unique_ptr<Store> store = {};    ///< outlives all processes
   bool is_away = false;
 
   [[nodiscard]] replica::Replica& replica() const {
@@ -85,7 +96,9 @@ class Life {
       if (nodes_.empty() || scenario.nodes) {
         nodes_.push_back(std::make_unique<Node>(name, "/data-" + name, world_));
       }
-      regions_.push_back({.name = name, .node = nodes_.back().get(), .store = open_region(name)});
+      regions_.push_back(
+          {.name = name, .node = nodes_.back().get(), .disk = std::make_unique<std::uint64_t>()});
+      regions_.back().store = open_disk(regions_.back());
     }
   }
   Life(Life&&) = delete;
@@ -108,6 +121,13 @@ class Life {
     return registry_.open(world_, {.scheme = "memory", .name = name}).value();
   }
 
+  /// Where machines move, tokens of objects are as those of files.
+  std::unique_ptr<Store> open_disk(const Region& region) {
+    auto store = open_region(region.name);
+    if (scenario_.moves == 0) return store;
+    return std::make_unique<test::MovedStore>(std::move(store), *region.disk);
+  }
+
   /// What a process sees of a region.
   std::unique_ptr<Store> reach(Region& region) {
     Border border{
@@ -118,9 +138,10 @@ class Life {
                                   Arrival) { note_put(region, key, metadata); },
         .lateness = [this] { return lateness(); },
         .land = [this](asio::awaitable<void> landing) { landings_.spawn(std::move(landing)); },
+        .way_of_part = kWay,
         .region = region.store.get()};
     // What is put is noted, also where chaos loses the answer.
-    return with_chaos(with_border(open_region(region.name), std::move(border)), &faults_);
+    return with_chaos(with_border(open_disk(region), std::move(border)), &faults_);
   }
 
   std::optional<Duration> lateness() {
@@ -144,7 +165,7 @@ class Life {
     left.crash(Crash::power);
     left.restart();
     const auto database = left.open(region.node->directory + "/catalog-g-" + region.name, {});
-    const auto state = catalog::State::load(**database, 0);
+    const auto state = catalog::CatalogTables::load(**database, 0);
     const auto intent = state->intents().find(key);
     return intent != state->intents().end() && intent->second.shows == dot;
   }
@@ -163,6 +184,7 @@ class Life {
     heal();
     co_await open_all();
     co_await settle();
+    if (scenario_.large > 0) co_await overtake();
     if (scenario_.others > 0) co_await read_everything();
     for (auto& [key, calls] : registers_) co_await get(regions_[0], key, calls);
     co_await check();
@@ -175,6 +197,31 @@ class Life {
     late_ = 0;
     network_.lose(0);
     for (const auto& node : nodes_) node->process = {};
+  }
+
+  /// A small write while a large object is on its way.
+  asio::awaitable<void> overtake() {
+    const std::string small = "k0";
+    const std::string large = "k1";
+    co_await put(regions_[0], large, kLarge);
+    (void)co_await context_.sleep(std::chrono::seconds(1));
+    co_await put(regions_[0], small, 0);
+    (void)co_await context_.sleep(kSoon);
+    const std::string written = co_await digest_at(*regions_[0].store, small);
+    for (const Region& region : regions_) {
+      const std::string there = co_await digest_at(*region.store, small);
+      if (there != written) violate(small + ": a small write waits for a large object");
+    }
+    co_await settle();
+  }
+
+  /// MD5 of the bytes, whatever parts they came in; else why there are none.
+  asio::awaitable<std::string> digest_at(Store& store, std::string key) {
+    const GetOptions whole;
+    auto got = co_await store.get(context_, key, whole);
+    if (!got) co_return std::string(to_string(got.error().code()));
+    const auto bytes = co_await read_all(*got->body, kMiB);
+    co_return to_hex(md5(as_bytes(*bytes)));
   }
 
   /// What others have done is noticed when it is read.
@@ -209,7 +256,10 @@ class Life {
     co_await clients.join();
     const bool all_live =
         std::ranges::none_of(nodes_, [](auto& each) { return each->process.dead; });
-    const bool is_ruined = is_saved_ && !ruined_ && all_live && strikes(scenario_.ruins);
+    // After any of them: what is written later hides what came back.
+    const std::uint64_t left = scenario_.processes + 1 - ++lived_;
+    const bool is_due = is_saved_ && !ruined_ && all_live && world_.random() % left == 0;
+    const bool is_ruined = is_due && strikes(scenario_.ruins);
     if (is_ruined) {
       heal();
       co_await settle();
@@ -217,6 +267,30 @@ class Life {
     for (const auto& node : nodes_) co_await close(*node);
     if (!is_saved_) co_await save();
     if (is_ruined) co_await ruin();
+    for (const auto& node : nodes_) {
+      if (strikes(scenario_.moves)) move(*node);
+    }
+    const bool is_lost = !ruined_ && strikes(scenario_.new_disks);
+    if (is_lost) co_await lose_disk(regions_[world_.random() % regions_.size()]);
+  }
+
+  /// All files of a machine are copied to another disk.
+  void move(const Node& node) {
+    Disk& disk = world_.disk();
+    const std::string markers = read_file(disk, node.markers(), kMiB).value_or("");
+    (void)disk.remove_file(node.markers());
+    (void)disk.remove_directory(node.directory);
+    (void)disk.make_directory(node.directory, Access::owner_only);
+    if (!markers.empty()) (void)replace_file(disk, node.markers(), as_bytes(markers));
+    for (const Region& region : regions_) *region.disk += region.node == &node ? 1 : 0;
+  }
+
+  /// What it had acknowledged, others have too: several must.
+  asio::awaitable<void> lose_disk(const Region& region) {
+    ruined_ = true;
+    region.node->engine = kv::SimEngine([this] { return world_.random(); });
+    (void)world_.disk().remove_file(region.node->markers());
+    co_await remove_all(context_, *region.store);
   }
 
   /// What there is now, to be brought back later.
@@ -228,7 +302,7 @@ class Life {
     }
     for (const Region& region : regions_) {
       const auto copy = open_region(region.name + ".old");
-      co_await copy_all(*region.store, *copy);
+      co_await copy_all(*region.store, *copy, Copied::all);
     }
   }
 
@@ -239,9 +313,9 @@ class Life {
     Node& node = *region.node;
     switch (world_.random() % (scenario_.nodes ? 6 : 5)) {
       case 0: co_await remove_all(context_, *region.store); break;
-      case 1:
+      case 1:  // some tools keep no metadata
         co_await remove_all(context_, *region.store);
-        co_await copy_all(*old, *region.store);
+        co_await copy_all(*old, *region.store, strikes(0.5) ? Copied::all : Copied::bytes);
         break;
       case 2:
         node.engine = kv::SimEngine([this] { return world_.random(); });
@@ -249,7 +323,7 @@ class Life {
         break;
       case 5:  // the machine, with all that it has
         co_await remove_all(context_, *region.store);
-        co_await copy_all(*old, *region.store);
+        co_await copy_all(*old, *region.store, Copied::all);
         node.engine = *node.saved;
         (void)replace_file(world_.disk(), node.markers(), as_bytes(node.saved_markers));
         break;
@@ -263,14 +337,17 @@ class Life {
     }
   }
 
-  asio::awaitable<void> copy_all(Store& from, Store& to) {
+  enum class Copied : std::uint8_t { all, bytes };
+
+  asio::awaitable<void> copy_all(Store& from, Store& to, Copied what) {
     const auto listing = from.list({});
     const auto page = co_await listing->next(context_);
     for (const ListEntry& entry : *page) {
       const GetOptions options;
       auto got = co_await from.get(context_, entry.key, options);
       const Upload upload{.body = got->body.get(), .size = got->info.size};
-      const PutOptions put{.metadata = got->info.metadata};
+      PutOptions put;
+      if (what == Copied::all) put.metadata = got->info.metadata;
       (void)co_await to.put(context_, entry.key, upload, put);
     }
   }
@@ -294,12 +371,15 @@ class Life {
                           .region = region.name});
       }
     }
-    node.links = std::make_unique<peers::Links>(world_, network_.of(node.name), std::move(remote));
+    peers::NodeInfo own{.store = node.name};
+    const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
+    node.links = std::make_unique<peers::Links>(world_, ways, std::move(own), std::move(remote));
     topology::MultiPrimaryOptions options{.group = "g",
                                           .region = node.name,
                                           .data_dir = node.directory,
                                           .policy = scenario_.conflicts,
                                           .late_write_window = kWindow,
+                                          .part_size = kPart,
                                           .remote = node.links->peers()};
     if (scenario_.leaderless) {
       options.topology = Topology::leaderless;
@@ -315,14 +395,8 @@ class Life {
 
   /// Lets the other nodes follow it.
   void serve(Node& node) {
-    std::vector<replica::Replica*> replicas;
-    for (const auto& member : node.group->members()) replicas.push_back(member->replica.get());
-    peers::PeerServerOptions options{.group = "g"};
-    options.take = [group = node.group.get()](const Context& context, const std::string& store,
-                                              const peers::Taken& taken) {
-      return group->take(context, store, taken.from, taken.known);
-    };
-    node.server = std::make_unique<peers::PeerServer>(world_, std::move(options), replicas);
+    const peers::PeerServerOptions options{.known = node.links->known_nodes()};
+    node.server = std::make_unique<peers::PeerServer>(world_, options, peers::Served{*node.group});
     network_.connect(node.name, [server = node.server.get()](http::Exchange& exchange) {
       return server->answer(exchange);
     });
@@ -330,7 +404,12 @@ class Life {
 
   asio::awaitable<void> close(Node& node) {
     co_await network_.disconnect(node.name);
+    const auto markers = read_file(world_.disk(), node.markers(), kMiB);
     (void)co_await node.group->close();
+    // Who is dead writes nothing.
+    if (node.process.dead && markers) {
+      (void)replace_file(world_.disk(), node.markers(), as_bytes(*markers));
+    }
     co_await node.links->stop();
     node.server.reset();
     node.group.reset();
@@ -350,11 +429,56 @@ class Life {
       } else if (strikes(scenario_.removals)) {
         co_await remove(region, key);
       } else {
-        co_await put(region, key);
+        co_await put(region, key, strikes(scenario_.large) ? kLarge : 0);
       }
       if (strikes(scenario_.others)) co_await interfere(*region.store, any_key());
       if (strikes(scenario_.outages)) co_await take_away(region);
+      if (strikes(scenario_.emptied)) co_await empty(region);
     }
+  }
+
+  /// Somebody removes all that a store has, object by object, and its marker first.
+  asio::awaitable<void> empty(const Region& region) {
+    if (std::exchange(is_emptying_, true)) co_return;
+    ruined_ = true;
+    Store& store = *region.store;
+    const auto listing = store.list({});
+    const auto page = co_await listing->next(context_);
+    const Duration pause = strikes(0.5) ? Duration() : std::chrono::seconds(10);
+    for (const ListEntry& entry : *page) {
+      const auto there = co_await look(context_, store, entry.key);
+      if (!there || !*there) continue;
+      co_await note_loss(store, **there);
+      const RemoveOptions as_seen{.if_match = (*there)->etag};
+      (void)co_await remove_one(context_, store, entry.key, as_seen);
+      (void)co_await context_.sleep(
+          Duration(world_.random() % static_cast<std::uint64_t>(pause.count() + 1)));
+    }
+    is_emptying_ = false;
+  }
+
+  /// What is nowhere else is lost; all else must come back.
+  asio::awaitable<void> note_loss(Store& emptied, const ObjectInfo& gone) {
+    for (const auto& [dot, write] : writes_) {
+      const std::string archived = replica::archive_key(dot, write.key);
+      if (gone.key != write.key && gone.key != archived) continue;
+      bool is_left = false;
+      for (const Region& region : regions_) {
+        for (const std::string& place : {write.key, archived}) {
+          const bool is_gone = region.store.get() == &emptied && place == gone.key;
+          const bool is_there = co_await has(*region.store, place, {dot, write.key});
+          is_left = is_left || (is_there && !is_gone);
+        }
+      }
+      if (!is_left) lost_.insert(dot);
+    }
+  }
+
+  asio::awaitable<bool> has(Store& store, std::string place, std::pair<Dot, std::string> write) {
+    const auto there = co_await look(context_, store, place);
+    if (!there || !*there) co_return false;
+    const auto stamp = replica::stamp_of((*there)->metadata, {"g", write.second});
+    co_return stamp && stamp->dot == write.first;
   }
 
   /// Of a group whose stores answer together.
@@ -362,6 +486,10 @@ class Life {
     Register& calls = registers_[key];
     if (strikes(scenario_.reads)) {
       co_await get(region, key, calls);
+      co_return;
+    }
+    if (strikes(scenario_.conditions)) {
+      co_await exchange(region, key, calls);
       co_return;
     }
     const bool is_removal = strikes(scenario_.removals);
@@ -379,6 +507,34 @@ class Life {
     }
     if (written) calls.end(write, world_.mono_now());
     ++(written ? outcome_.copies : outcome_.failures);
+  }
+
+  /// A put that is to take effect only where nobody has written since the read before it.
+  asio::awaitable<void> exchange(const Region& region, const std::string& key, Register& calls) {
+    const Context patient = context_.with_timeout(kPatience);
+    const ReadOptions reading{.region = region.name};
+    auto seen = co_await region.node->group->get(patient, key, reading);
+    if (!seen && seen.error().code() != Code::not_found) co_return;
+    WriteOptions options{.expected = Expected{}, .region = region.name};
+    std::string old;
+    if (seen) {
+      options.expected->version = seen->version;
+      auto read = co_await godwit::read_all(*seen->object.body, kMiB);
+      if (!read) co_return;
+      old = *std::move(read);
+    }
+    const std::string body = key + "-" + std::to_string(++last_);
+    const MonoTime begun = world_.mono_now();
+    const std::size_t write = calls.begin(body, begun);
+    MemoryBody bytes(body);
+    const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
+    const auto written = co_await region.node->group->put(patient, key, incoming, options);
+    ++(written ? outcome_.copies : outcome_.failures);
+    if (!written) co_return;
+    calls.end(write, world_.mono_now());
+    if (!calls.may_show(old, begun)) violate(key + ": a condition held that did not");
+    const bool is_first = old.empty() || exchanged_.insert(old).second;
+    if (!is_first) violate(key + ": two writes have replaced the same, each as the only one");
   }
 
   asio::awaitable<void> get(const Region& region, const std::string& key, const Register& calls) {
@@ -446,36 +602,38 @@ class Life {
     is_node ? network_.cut(node.name, false) : void(region.is_away = false);
   }
 
-  asio::awaitable<void> put(const Region& region, const std::string& key) {
-    const std::string text = key + "-" + std::to_string(++last_);
+  asio::awaitable<void> put(const Region& region, const std::string& key, Bytes more) {
+    const std::string text = key + "-" + std::to_string(++last_) + std::string(more, '.');
     MemoryBody body(text);
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
     auto begun = co_await transfer::begin_body(incoming);
     const replica::PutRequest request{.body = *begun};
     const Context patient = context_.with_timeout(kPatience);
     auto written = co_await region.replica().put(patient, key, request);
-    note(key, written, false);
+    note(key, written, to_hex(md5(as_bytes(text))));
   }
 
   asio::awaitable<void> remove(const Region& region, const std::string& key) {
     const Context patient = context_.with_timeout(kPatience);
     auto written = co_await region.replica().remove(patient, key, std::nullopt);
-    note(key, written, true);
+    note(key, written, "");
     const bool may_be = !written && written.error().outcome() == godwit::Outcome::unknown;
     if (!may_be) co_return;
     // If it lands it removes what it had seen.
-    catalog::Catalog& catalog = region.replica().catalog();
+    const catalog::Catalog& catalog = region.replica().catalog();
     const auto known = co_await catalog.find(key);
     if (known) doubted_.emplace(key, seen(known->record, catalog.self().clock));
   }
 
-  void note(const std::string& key, const Result<replica::Written>& written, bool is_removal) {
+  /// `md5_hex`: of what was put; "": it was a removal.
+  void note(const std::string& key, const Result<replica::Written>& written,
+            const std::string& md5_hex) {
     if (!written) {
       ++outcome_.failures;
       return;
     }
     ++outcome_.copies;
-    writes_[written->stamp.dot] = {key, written->stamp.context, is_removal, true, written->etag};
+    writes_[written->stamp.dot] = {key, written->stamp.context, md5_hex.empty(), true, md5_hex};
   }
 
   /// What it shows may be old; that it answers without breaking is tried here.
@@ -489,7 +647,9 @@ class Life {
   /// Until all replicas say that they have everything.
   asio::awaitable<void> settle() {
     const MonoTime begun = world_.mono_now();
-    while (world_.mono_now() < begun + 10 * kWindow) {
+    // Each large version that has lost a conflict takes two minutes.
+    const Duration most = scenario_.large > 0 ? 60 * kWindow : 10 * kWindow;
+    while (world_.mono_now() < begun + most) {
       (void)co_await context_.sleep(std::chrono::seconds(1));
       const bool is_over = world_.mono_now() > begun + scenario_.longest + kWindow;
       const bool has_all = std::ranges::all_of(nodes_, [](const auto& node) {
@@ -515,8 +675,7 @@ class Life {
     for (const Region& region : regions_) {
       const auto known = co_await region.replica().catalog().find(key);
       // Not by the replica, which would put right what it finds.
-      const auto head = co_await region.replica().store().head(context_, key);
-      const std::string there = head ? head->etag : std::string(to_string(head.error().code()));
+      const std::string there = co_await digest_at(region.replica().store(), key);
       if (!first) {
         first = known->record;
         shown = there;
@@ -554,7 +713,10 @@ class Life {
     for (const auto& [dot, write] : writes_) {
       if (write.key != key) continue;
       const auto replaces = [&](const auto& other) {
-        return other.second.key == key && other.first != dot && other.second.context.covers(dot);
+        // Nothing but a removal is one: what only a lost write has replaced must come back.
+        const bool is_lost = lost_.contains(other.first) && !holds(record, other.first);
+        return other.second.key == key && other.first != dot && other.second.context.covers(dot) &&
+               !is_lost;
       };
       const auto may_be_removed = [&](const auto& removal) {
         return removal.first == key && removal.second.covers(dot);
@@ -568,7 +730,7 @@ class Life {
         }
       } else if (write.is_acknowledged && !write.is_removal && !kept.contains(dot) &&
                  std::ranges::none_of(doubted_, may_be_removed) && !overwritten_.contains(dot) &&
-                 std::ranges::none_of(writes_, replaces)) {
+                 !lost_.contains(dot) && std::ranges::none_of(writes_, replaces)) {
         violate(key + ": an acknowledged write is lost");
       }
     }
@@ -578,7 +740,9 @@ class Life {
     const std::string kept = replica::archive_key(dot, write.key);
     for (const Region& region : regions_) {
       const auto there = co_await region.store->head(context_, kept);
-      if (there && (write.etag.empty() || there->etag == write.etag)) co_return true;
+      if (!there) continue;
+      const std::string md5_there = co_await digest_at(*region.store, kept);
+      if (write.md5.empty() || md5_there == write.md5) co_return true;
     }
     co_return false;
   }
@@ -589,8 +753,10 @@ class Life {
   Network network_;
   TaskGroup landings_;
   std::vector<std::unique_ptr<Node>> nodes_;
+  std::uint64_t lived_ = 0;  ///< processes
   bool is_saved_ = false;
   bool ruined_ = false;
+  bool is_emptying_ = false;
   StoreRegistry registry_;
   std::vector<Region> regions_;
   Faults faults_;
@@ -599,7 +765,9 @@ class Life {
   std::map<Dot, Write> writes_;
   std::multimap<std::string, Clock> doubted_;  ///< what removals have seen that may have landed
   std::set<Dot> overwritten_;                  ///< by others
+  std::set<Dot> lost_;                         ///< with the only store that had them
   std::map<std::string, Register> registers_;  ///< by key
+  std::set<std::string> exchanged_;            ///< bodies that a write has replaced as expected
   std::map<std::pair<Store*, std::string>, GetResult> earlier_;
   Outcome outcome_;
 };
@@ -608,38 +776,6 @@ class Life {
 
 Outcome live(const PrimariesScenario& scenario, std::uint64_t seed) {
   return Life(scenario, seed).run();
-}
-
-Result<PrimariesScenario> parse_primaries_scenario(const std::string& toml,
-                                                   const std::string& file) {
-  PrimariesScenario scenario;
-  scenario.name = scenario_name(file);
-  const Takers life = {{"conflicts", choice<ConflictPolicy>(
-                                         scenario.conflicts,
-                                         {{"last_write_wins", ConflictPolicy::last_write_wins},
-                                          {"first_write_wins", ConflictPolicy::first_write_wins}})},
-                       {"leaderless", yes_or_no(scenario.leaderless)},
-                       {"nodes", yes_or_no(scenario.nodes)},
-                       {"lost", share(scenario.lost)},
-                       {"regions", count(scenario.regions)},
-                       {"keys", count(scenario.keys)},
-                       {"clients", count(scenario.clients)},
-                       {"calls", count(scenario.calls)},
-                       {"processes", count(scenario.processes)},
-                       {"removals", share(scenario.removals)},
-                       {"reads", share(scenario.reads)},
-                       {"others", share(scenario.others)},
-                       {"outages", share(scenario.outages)},
-                       {"late", share(scenario.late)},
-                       {"longest", duration(scenario.longest)},
-                       {"clocks", share(scenario.clocks)},
-                       {"crashes", share(scenario.crashes)},
-                       {"ruins", share(scenario.ruins)}};
-  const Takers takers = {{"about", text(scenario.about)},
-                         {"primaries", table(life, file)},
-                         {"calls", calls(scenario.calls_fail, file)}};
-  GODWIT_CHECK(take_all(toml, takers, file));
-  return scenario;
 }
 
 }  // namespace godwit::sim

@@ -75,6 +75,7 @@ class Guarded final : public ForwardingStore {
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     GODWIT_CO_CHECK(reach(key));
+    if (options.range) GODWIT_CO_CHECK(co_await context.sleep(border_.way_of_part));
     co_return co_await inner().get(context, key, options);
   }
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,

@@ -27,6 +27,7 @@ struct Border {
   /// How late this write lands, if its answer is lost; drawn.
   std::function<std::optional<Duration>()> lateness;
   std::function<void(asio::awaitable<void> landing)> land;
+  Duration way_of_part{};  ///< that a part of an object takes until it is handed out
   /// Some services ignore what they are to replace, and replace whatever is there.
   bool keeps_conditions = true;
   /// Outlives the process.

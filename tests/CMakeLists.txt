@@ -9,6 +9,7 @@ add_executable(conformance_test
   conformance/write_test.cc)
 target_link_libraries(conformance_test PRIVATE godwit_store_coding godwit_store_layers godwit_store_memory
                                                godwit_store_file godwit_store_rocksdb godwit_store_s3
+                                               godwit_store_postgres godwit_store_redis
                                                GTest::gtest_main)
 target_include_directories(conformance_test PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 target_precompile_headers(conformance_test REUSE_FROM godwit_base)
@@ -21,7 +22,7 @@ target_include_directories(coded_sync_test PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 target_precompile_headers(coded_sync_test REUSE_FROM godwit_base)
 add_test(NAME coded_sync COMMAND coded_sync_test)
 
-add_executable(directories_test transfer/directories_test.cc)
+add_executable(directories_test transfer/directories_test.cc transfer/disks_test.cc)
 target_link_libraries(directories_test PRIVATE godwit_transfer godwit_store_file godwit_store_memory
                                                godwit_store_layers GTest::gtest_main)
 target_include_directories(directories_test PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -48,6 +49,13 @@ target_precompile_headers(catalog_trace REUSE_FROM godwit_base)
 add_test(NAME catalog_model COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/model/run.sh
                                     $<TARGET_FILE:catalog_trace>)
 
+add_executable(coordinators_test coordination/contract_test.cc)
+target_link_libraries(coordinators_test PRIVATE godwit_coordination GTest::gtest_main)
+target_include_directories(coordinators_test PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
+target_precompile_headers(coordinators_test REUSE_FROM godwit_base)
+add_test(NAME coordinators COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/chaos/etcd_server.py
+                                   $<TARGET_FILE:coordinators_test>)
+
 add_executable(regions_test regions/regions_test.cc)
 target_link_libraries(regions_test PRIVATE godwit_api GTest::gtest_main)
 target_include_directories(regions_test PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -56,6 +64,12 @@ target_precompile_headers(regions_test REUSE_FROM godwit_base)
 set(WITH_RGW ${CMAKE_CURRENT_SOURCE_DIR}/rgw/with_rgw.sh)
 add_test(NAME conformance_rgw COMMAND ${WITH_RGW} $<TARGET_FILE:conformance_test>
                                       --gtest_filter=Rgw*)
+add_test(NAME conformance_databases
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/databases/with_databases.sh
+                 $<TARGET_FILE:conformance_test> --gtest_filter=Databases*)
+add_test(NAME databases
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/databases/with_databases.sh /usr/bin/python3
+                 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/databases.py $<TARGET_FILE:godwit>)
 add_test(NAME regions COMMAND ${WITH_RGW} $<TARGET_FILE:regions_test>)
 add_test(NAME command_line COMMAND ${WITH_RGW} python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/e2e.py
                                    $<TARGET_FILE:godwit>)
@@ -63,6 +77,9 @@ add_test(NAME command_line_tls COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/t
                                        $<TARGET_FILE:godwit>)
 add_test(NAME daemon COMMAND ${WITH_RGW} python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/daemon.py
                              $<TARGET_FILE:godwit>)
+add_test(NAME daemon_on_catalog COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/daemon.py
+                                        $<TARGET_FILE:godwit> Writes Callers Commands Process)
+set_tests_properties(daemon_on_catalog PROPERTIES ENVIRONMENT GODWIT_ON_CATALOG=1)
 add_test(NAME faults COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/faults.py
                              $<TARGET_FILE:godwit>)
 add_test(NAME dashboard COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/dashboard.py
@@ -73,11 +90,14 @@ add_test(NAME comparisons COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e
                                   $<TARGET_FILE:godwit>)
 add_test(NAME nodes COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/nodes.py $<TARGET_FILE:godwit>)
 set_tests_properties(nodes PROPERTIES LABELS e2e TIMEOUT 300)
+add_test(NAME primary_nodes COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/primary_nodes.py
+                                    $<TARGET_FILE:godwit>)
 add_test(NAME patterns COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/patterns.py $<TARGET_FILE:godwit>)
 add_test(NAME documents COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/documents.sh $<TARGET_FILE:godwit>)
 add_test(NAME installed_library COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/library/install.sh
                                         ${CMAKE_BINARY_DIR})
 add_test(NAME python COMMAND ${WITH_RGW} ${CMAKE_SOURCE_DIR}/python/tests/run.sh ${CMAKE_BINARY_DIR})
+add_test(NAME postgres COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/postgres/run.sh ${CMAKE_BINARY_DIR})
 add_test(NAME chaos_checker COMMAND /usr/bin/python3 -m unittest discover
                                     -s ${CMAKE_CURRENT_SOURCE_DIR}/chaos -p *_test.py)
 # These two wait more than they work, so they run beside each other.
@@ -87,8 +107,16 @@ add_test(NAME demo COMMAND ${CMAKE_SOURCE_DIR}/scripts/demo)
 add_test(NAME demo_primaries COMMAND ${CMAKE_SOURCE_DIR}/scripts/demo-primaries)
 set_tests_properties(demo demo_primaries PROPERTIES LABELS e2e TIMEOUT 300
                                                     ENVIRONMENT GODWIT=$<TARGET_FILE:godwit>)
-set_tests_properties(conformance_rgw regions command_line command_line_tls daemon faults dashboard monitoring comparisons documents installed_library python PROPERTIES LABELS e2e TIMEOUT 600 RUN_SERIAL ON)
+# These wait for leases, each in a network of its own.
+foreach(part failover_test.Proof failover_test.Lease failover_test.Pool failover_test.Asynchronous setup_test.Setup)
+  string(REGEX REPLACE "^[a-z_]*[.]" "failover_" name ${part})
+  string(TOLOWER ${name} name)
+  add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/patroni/run.sh ${CMAKE_BINARY_DIR}
+                                /usr/bin/python3 -W error::ResourceWarning -m unittest ${part})
+  set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 600 SKIP_RETURN_CODE 77)
+endforeach()
+set_tests_properties(conformance_rgw conformance_databases databases regions command_line command_line_tls daemon daemon_on_catalog primary_nodes faults dashboard monitoring comparisons documents installed_library python postgres PROPERTIES LABELS e2e TIMEOUT 600 RUN_SERIAL ON)
 
 # What those need, so that the release build of scripts/test makes nothing else.
 add_custom_target(e2e_programs DEPENDS godwit godwit_sim conformance_test regions_test relay
-                                       fast_s3 godwit_python)
+                                       fast_s3 godwit_python godwit_python_postgres)

@@ -15,6 +15,7 @@ import {jobsPanel} from './jobs.js';
 import {lettersPanel} from './letters.js';
 import {choose, chosenGroup, hurry, live, state} from './live.js';
 import {movesPanel} from './moves.js';
+import {postgresPanel} from './postgres.js';
 import {rescuedPanel} from './rescued.js';
 import {targetsPanel} from './targets.js';
 
@@ -23,6 +24,8 @@ function show() {
   showAttention(state);
   showGroups(state);
   showSession();
+  byId('postgres-panel').hidden = state.clusters.length === 0;
+  fill(byId('postgres'), postgresPanel(state.clusters));
   const group = chosenGroup();
   byId('group').hidden = !group?.open;
   if (!group?.open) return;

@@ -5,7 +5,7 @@ import {byId, fill, h} from './dom.js';
 import {clock, plural} from './format.js';
 
 export function showAttention(state) {
-  const found = (state.groups ?? []).flatMap((group) =>
+  const found = [...state.groups ?? [], ...state.clusters].flatMap((group) =>
     (group.attention ?? []).map((each) => ({group: group.name, ...each})));
   const title = titleOf(state, found.length);
   // Told only when it has changed, and without figures that change all the time.

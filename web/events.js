@@ -8,9 +8,9 @@ const kGood = ['target_healthy', 'primary_healthy', 'write_replicated', 'sync_st
                'primary_moved'];
 
 export function eventsPanel(state, eachWrite) {
-  const events = (state.detail.events ?? [])
-      .filter((event) => eachWrite || event.event !== 'write_replicated')
-      .slice(-kMostShown).reverse();
+  const {events: news, arrivals} = state.detail;
+  const events = [...(news ?? []).slice(-kMostShown), ...eachWrite ? arrivals.slice(-kMostShown) : []]
+      .sort((a, b) => b.number - a.number);
   if (events.length === 0) return h('p', {class: 'quiet'}, 'None yet.');
   return h('ol', {class: 'events'}, events.map(row));
 }

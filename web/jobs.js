@@ -12,7 +12,8 @@ const kCounts = ['total', 'same', 'missing', 'different', 'extra', 'metadata_onl
 
 export function jobsPanel(group, state) {
   const jobs = state.jobs.filter((job) => job.group === group.name).slice(0, kMostShown);
-  const no = whyNot(state);
+  const no = group.primary ? whyNot(state)
+    : 'All stores take writes, and compare themselves with one another: there is nothing to begin here.';
   return [
     no ? h('p', {class: 'quiet'}, no) : form(group),
     jobs.length === 0 ? h('p', {class: 'quiet'}, 'None since the daemon began.')

@@ -8,6 +8,7 @@ import {askToken} from './login.js';
 const kInterval = 2000;
 const kFirstPause = 500;
 const kLongestPause = 5000;
+/** Of writes that arrive, and of all others: so those never push these out. */
 const kMostEvents = 200;
 /** What stores keep is asked for rarely: it is a listing of each, which costs something there. */
 const kRescuedInterval = 60_000;
@@ -18,6 +19,7 @@ export const state = {
   groups: null,   // as /api/v1/groups has them; null: never heard of any
   chosen: '',     // the group that is shown
   role: 'read',
+  clusters: [],   // of PostgreSQL, as /api/v1/postgres has them
   jobs: [],
   away: null,     // {since, why} while nobody answers
   trouble: '',    // what the daemon could not tell
@@ -26,7 +28,7 @@ export const state = {
 
 function fresh() {
   return {history: none(), kpis: null, metrics: null, conflicts: [], letters: [], moreLetters: false,
-          rescued: [], moreRescued: false, rescuedAt: -Infinity, events: null};
+          rescued: [], moreRescued: false, rescuedAt: -Infinity, events: null, arrivals: []};
 }
 
 let render = () => {};
@@ -75,7 +77,7 @@ async function refreshGroup(group, detail) {
     get(path(`/history?after=${detail.history.last}`)),
     dead.length ? get(path(`/conflicts?limit=${kMostLetters}`)) : {conflicts: []},
     Promise.all(dead.map((target) => lettersOf(group, target))),
-    detail.events ?? get(path('/events')).then((answer) => answer.events),
+    detail.events ?? get(path('/events?writes=false')).then((answer) => answer.events),
   ]);
   detail.kpis = kpis;
   detail.metrics = metrics;
@@ -92,7 +94,9 @@ export async function findRescued() {
   const {detail} = state;
   const group = chosenGroup();
   const began = detail.rescuedAt = Date.now();
-  const asked = group.targets.filter((each) => each.state !== 'paused' && each.health !== 'unhealthy');
+  // The daemon of another region tells what its store keeps.
+  const asked = group.targets.filter((each) => !each.remote && each.state !== 'paused' &&
+                                               each.health !== 'unhealthy');
   const stores = [group.primary, ...asked.map((target) => target.name)].filter(Boolean);
   const found = await Promise.all(stores.map((store) => rescuedOf(group, store, detail)));
   if (detail.rescuedAt !== began) return;  // a later look knows better
@@ -119,8 +123,10 @@ async function lettersOf(group, target) {
 
 async function refresh() {
   try {
-    const [{groups}, {jobs}] = await Promise.all([get('/api/v1/groups'), get('/api/v1/jobs')]);
+    const [{groups}, {clusters}, {jobs}] =
+        await Promise.all(['groups', 'postgres', 'jobs'].map((what) => get(`/api/v1/${what}`)));
     state.groups = groups;
+    state.clusters = clusters;
     state.jobs = jobs;
     choose(state.chosen || location.hash.slice(1));
     const group = chosenGroup();
@@ -145,11 +151,12 @@ async function poll(signal) {
 
 function take(event) {
   if (event.group !== state.chosen || !state.detail.events) return;
-  const events = state.detail.events;
+  const isArrival = event.event === 'write_replicated';
+  const events = isArrival ? state.detail.arrivals : state.detail.events;
   if (events.some((known) => known.number === event.number)) return;
   events.push(event);
   if (events.length > kMostEvents) events.shift();
-  if (event.event !== 'write_replicated') hurry();
+  if (!isArrival) hurry();
 }
 
 /** Events, each write too only where it is wanted: there may be thousands a second. */

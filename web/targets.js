@@ -5,7 +5,7 @@ import {actions, whyNot} from './actions.js';
 import {h, say} from './dom.js';
 import {bytes, clock, count, decimalRate, duration, plural} from './format.js';
 
-const kHealth = {healthy: 'good', degraded: 'warn', unhealthy: 'bad', unknown: 'warn'};
+export const kHealth = {healthy: 'good', degraded: 'warn', unhealthy: 'bad', unknown: 'warn'};
 const kState = {active: 'good', paused: 'warn', syncing: 'warn', failed: 'bad', removed: 'bad'};
 
 export function targetsPanel(group, state) {
@@ -17,7 +17,7 @@ export function targetsPanel(group, state) {
   ];
 }
 
-function chip(kind, text) {
+export function chip(kind, text) {
   return h('span', {class: `chip ${kind}`}, text);
 }
 
@@ -51,18 +51,31 @@ function targetCard(group, target, may) {
                 found(target.last_comparison)),
            h('p', null, sentence(target.note)),
            pairs([
-             ['Lag', duration(target.lag_ms)],
-             ['Queue', `${plural(target.tasks, 'write', 'writes')}, ${bytes(target.bytes)}`],
-             ['Workers', `${target.active} of ${target.workers} busy`],
-             ['Delivered', `${count(target.replicated)} since ${clock(target.counted_since_ms)}`],
+             ['Lag', target.lag_ms === null ? 'unknown' : duration(target.lag_ms)],
+             ['Queue', queueOf(target)],
+             target.workers > 0 && ['Workers', `${target.active} of ${target.workers} busy`],
+             target.counted_since_ms > 0 &&
+               ['Delivered', `${count(target.replicated)} since ${clock(target.counted_since_ms)}`],
              target.dead_letters > target.conflicts && ['Dead letters', count(target.dead_letters - target.conflicts)],
              target.conflicts > 0 && ['Conflicts', count(target.conflicts)],
              target.in_doubt > 0 && ['In doubt', plural(target.in_doubt, 'key', 'keys')],
-             ['Compared', target.compared],
+             group.primary && ['Compared', target.compared],
              target.round_trip_ms !== undefined && ['Round trip', duration(target.round_trip_ms)],
            ]),
-           may && ['active', 'syncing', 'paused'].includes(target.state)
-             ? h('p', {class: 'buttons'}, pauseButton(group, target)) : null);
+           actionsOf(group, target, may));
+}
+
+function queueOf(target) {
+  if (target.tasks === null) return 'unknown';
+  const writes = plural(target.tasks, 'write', 'writes');
+  return target.bytes > 0 ? `${writes}, ${bytes(target.bytes)}` : writes;
+}
+
+/** Each daemon acts on the stores that it serves itself. */
+function actionsOf(group, target, may) {
+  if (target.remote) return h('p', {class: 'quiet'}, `To pause it, ask the daemon of ${target.name}.`);
+  const isThere = ['active', 'syncing', 'paused'].includes(target.state);
+  return may && isThere ? h('p', {class: 'buttons'}, pauseButton(group, target)) : null;
 }
 
 /** What its last comparison has found, until it is mended. */

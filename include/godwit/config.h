@@ -27,18 +27,29 @@ struct PrimaryStore {
   std::string region;            ///< 1 to 64 of a-z, 0-9, '-', '_' and '.'
   StoreSecrets secrets;
   std::shared_ptr<ItemStore> store;  ///< the program's own, instead of a URL
-  /// Of a group without a primary, instead of a URL: the node that serves this store, by the URL at
+  /// Instead of a URL: the node that serves this store, by the URL at
   /// which it lets others follow (`NodeLink::listen` there).
   std::string node = {};
 };
 
-/// How the nodes of a group without a primary, each with a store of its own, follow one another.
+/// How the nodes of a group, each with a store of its own, follow one another.
 struct NodeLink {
   /// "ADDRESS:PORT", where other nodes follow the stores of this one; "": nowhere.
   std::string listen;
-  std::string token;             ///< that all nodes of the group share; "": `listen` must be local
+  /// That all nodes of the group share; "": `listen` must be local. While it is exchanged, several,
+  /// one a line: each is taken from others, and the first is shown to them.
+  std::string token;
   std::string certificate_file;  ///< PEM chain; "": plain http, for a private network
   std::string key_file;          ///< PEM; "": in `certificate_file`
+};
+
+/// Where the nodes of a group with a primary agree which one that is.
+struct EtcdConfig {
+  /// "http://HOST:2379"; one that answers is enough. None: no failover happens by itself.
+  std::vector<std::string> endpoints;
+  std::string prefix = "/godwit";  ///< the group's key is PREFIX/GROUP/state
+  std::string user;                ///< "": etcd asks for none
+  std::string password;
 };
 
 /// A store that gets all that is written to the primary.
@@ -66,6 +77,7 @@ struct ReplicaTarget {
   std::size_t most_workers = 64;
   StoreSecrets secrets;
   std::shared_ptr<ItemStore> store;  ///< as of PrimaryStore
+  std::string node = {};             ///< the same
 };
 
 /// What a ReplicatedStore is opened from.
@@ -76,10 +88,14 @@ struct ReplicationConfig {
   std::string data_dir;
   std::string region;  ///< where this process runs, for ReadPreference::nearest; may be empty
   Topology topology = Topology::primary_replica;
+  /// Of primary_replica, for now: it stands on the catalog, as the other topologies do. What it
+  /// cannot do there yet is in docs/known-limits.md. With several nodes it always does.
+  bool on_catalog = false;
   PrimaryStore primary;                ///< of primary_replica
   std::vector<ReplicaTarget> targets;  ///< the same
   std::vector<PrimaryStore> replicas;  ///< of the other topologies: all of their stores
-  NodeLink nodes;                      ///< the same, where several nodes serve them
+  NodeLink nodes;                      ///< where several nodes serve the stores
+  EtcdConfig etcd = {};                ///< of primary_replica with several nodes
 
   Mode mode = Mode::async;  ///< of writes that name none
   /// Targets that must have a write of Mode::semi_sync: at least 1, at most all but read replicas.
@@ -119,6 +135,8 @@ struct ReplicationConfig {
   std::shared_ptr<EventLoop> event_loop;  ///< null: one of its own
   std::shared_ptr<LogSink> log;           ///< null: lines are dropped
 
+  /// The stores that other nodes serve: name, region and node of each.
+  [[nodiscard]] std::vector<PrimaryStore> remote_stores() const;
   /// Looks for what is wrong in itself. Starts no I/O.
   /// Failure: invalid_argument, with the field by its name, and the nearest match of a word.
   [[nodiscard]] Result<void> validate() const;

@@ -22,6 +22,7 @@ enum class EventType : std::uint8_t {
   conflict_detected,   ///< a target has an object of others, or of a primary that was deposed
   sync_started,        ///< a target is being compared with the primary as a whole
   sync_completed,      ///< that has ended; `failed` says that it will be tried again
+  removals_undone,     ///< what others removed at one of several primaries was put back
   removals_held,       ///< others removed too much at the primary: the targets keep the rest
   primary_healthy,     ///< the primary, `target`, answers again
   primary_unhealthy,   ///< it does not answer, or is another place than it was
@@ -36,7 +37,7 @@ enum class EventType : std::uint8_t {
 
 /// Something that happened, for people and programs.
 struct Event {
-  std::uint64_t number = 0;  ///< of the group's events since it was opened, from 1
+  std::uint64_t number = 0;  ///< grows from one event of the group to the next, over restarts too
   EventType type = EventType::target_healthy;
   WallTime at{};
   std::string target;   ///< or the primary; "" where it is about none

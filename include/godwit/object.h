@@ -66,8 +66,8 @@ struct ObjectInfo {
   Metadata metadata;
   std::optional<Permissions> permissions;  ///< of a file
   std::optional<std::uint32_t> parts;      ///< of a multipart object, where the store tells
-  /// Size of all parts but the last. `head` fills it for a multipart object where `part_layout`
-  /// holds; it may cost one more request.
+  /// Size of all parts but the last; 0: they differ. `head` fills it for a multipart object where
+  /// the store tells; it may cost one more request.
   std::optional<Bytes> part_size;
 };
 

@@ -21,6 +21,10 @@
 
 namespace godwit {
 
+namespace api {
+class ObjectCalls;
+}
+
 struct WriteOptions {
   Metadata metadata;
   /// Compare and set: refused with precondition_failed where the primary holds anything else.
@@ -312,6 +316,11 @@ class ReplicatedStore {
   /// ".godwit/rescue/", see `rescued`. Failure: not_found where the target's is to stay, and it has
   /// none; precondition_failed when the key is written meanwhile.
   [[nodiscard]] Result<void> resolve(std::string_view target, std::string_view key, Standing keep);
+  /// Of a group without a primary: takes another `token`, and reads the files of the certificate
+  /// anew; where it listens stays. Of other groups it does nothing. Failure: invalid_argument
+  /// naming the file; precondition_failed for a certificate where there was none. Then all is as
+  /// before.
+  [[nodiscard]] Result<void> renew_nodes(const NodeLink& nodes);
   /// A merger of the caller's, to be named in `ReplicationConfig::merger`. Prefer
   /// `ReplicationConfig::mergers`: there it is known before the first conflict.
   /// Failure: precondition_failed if the name is taken.
@@ -345,6 +354,11 @@ class ReplicatedStore {
   /// letters; timed_out where it did not catch up. Then nothing has changed, unless the outcome is
   /// unknown: then writes wait until a later call has found out.
   [[nodiscard]] Result<MoveReport> move_primary(const MoveOptions& options);
+  /// Until `resume_failover`, also after a restart, the primary moves only when somebody asks for
+  /// it: for work on its region. `status` says so. Failure: unsupported in a group without a
+  /// primary; precondition_failed while it is being moved.
+  [[nodiscard]] Result<void> pause_failover();
+  [[nodiscard]] Result<void> resume_failover();
 
   // What there is to see. But for `probe`, no store is asked: what was seen last is told at once.
 
@@ -371,6 +385,7 @@ class ReplicatedStore {
  private:
   friend class ReplicationManager;
   friend class ReplicationJob;
+  friend class api::ObjectCalls;
   struct Impl;
   explicit ReplicatedStore(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;

@@ -45,7 +45,7 @@ struct KpiLimits {
 struct Kpi {
   double value = 0;
   double limit = 0;
-  bool has_data = false;  ///< false: nothing was measured yet, and `met` says nothing
+  bool has_data = false;  ///< false: nothing was measured yet, or nobody knows it now
   bool met = true;
 };
 

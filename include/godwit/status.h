@@ -20,6 +20,7 @@ struct TargetCounts {
   std::uint64_t attempts = 0;    ///< tries of deliveries
   std::uint64_t conflicts = 0;   ///< that were found there, each once
   std::uint64_t left_alone = 0;  ///< objects of others, found by comparisons
+  std::uint64_t put_back = 0;    ///< objects that others had removed there; of several primaries
   Bytes bytes = 0;               ///< of bodies that arrived
   /// Of the writes that arrived, each from its acknowledgement.
   DurationHistogram replication_time;
@@ -30,6 +31,7 @@ struct TargetCounts {
     attempts += other.attempts;
     conflicts += other.conflicts;
     left_alone += other.left_alone;
+    put_back += other.put_back;
     bytes += other.bytes;
     replication_time += other.replication_time;
     return *this;
@@ -64,6 +66,8 @@ struct TargetStatus {
   std::string name;
   std::string region;
   bool is_remote = false;  ///< another node serves it: its objects are read there
+  /// False: its node has not answered since this one began. Then lag and `tasks` are not known.
+  bool is_known = true;
   Health health = Health::unknown;
   State state = State::active;
   std::string why_failed;  ///< of State::failed
@@ -101,6 +105,12 @@ struct Refusal {
   std::string why;    ///< the error of the last write that was refused
 };
 
+/// Why no other store takes over, though the primary does not answer.
+struct FailoverHold {
+  std::string why;
+  std::optional<WallTime> until;  ///< then one may; absent: nobody knows
+};
+
 /// A group as a whole.
 struct GroupStatus {
   std::string name;
@@ -109,7 +119,8 @@ struct GroupStatus {
   std::string primary;  ///< who takes the writes now; "": all `targets` do
   std::string primary_region;
   Health primary_health = Health::unknown;
-  std::uint32_t epoch = 0;  ///< grows by one each time that the primary moves
+  std::string primary_error;  ///< why it is not healthy, if that is known; else ""
+  std::uint32_t epoch = 0;    ///< grows by one each time that the primary moves
   /// Where there is none: stores that must have a write of the group's mode, and that must answer a
   /// read.
   std::size_t write_quorum = 0;
@@ -119,8 +130,11 @@ struct GroupStatus {
   /// Objects that others are writing to the primary, which are taken when they rest, or after
   /// `Detection::longest_settle`.
   std::uint64_t being_written = 0;
-  std::uint64_t writes_degraded = 0;  ///< see ReplicationMetrics
-  std::optional<Refusal> refusal;     ///< until an object is put again
+  std::uint64_t writes_degraded = 0;          ///< see ReplicationMetrics
+  std::optional<Refusal> refusal;             ///< until an object is put again
+  std::optional<FailoverHold> failover_hold;  ///< while the primary is lost
+  bool failover_is_paused = false;  ///< by an operator: the primary does not move by itself
+  std::string etcd_error;  ///< why this node cannot use etcd; "": it can, or the group has none
   std::vector<TargetStatus> targets;
   std::uint64_t handler_errors = 0;  ///< exceptions that callbacks and handlers of events threw
   std::uint64_t events_dropped = 0;  ///< that handlers were too slow for

@@ -53,7 +53,8 @@ enum class Health : std::uint8_t {
   unknown,   ///< not asked yet
   healthy,   ///< it answers
   degraded,  ///< it failed the last time, or the last two
-  unhealthy  ///< it failed three times in a row, and has not answered twice in a row since
+  unhealthy  ///< it failed three times in a row, and has not answered twice in a row since; of a
+             ///< group without a primary also: it has never answered
 };
 
 /// What we do with a target.

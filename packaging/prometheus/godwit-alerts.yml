@@ -118,3 +118,17 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: nobody knows what became of {{ $value }} writes"
           action: They are settled when the primary answers; `godwit status` says whether it does.
+      - alert: GodwitPostgresWithoutLeader
+        expr: max by (cluster) (godwit_postgres_writable) == 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: no PostgreSQL server takes writes"
+          action: "`godwit pg status`; `patronictl list` says what holds Patroni up."
+      - alert: GodwitPostgresLag
+        expr: max by (cluster, server) (godwit_postgres_lag_seconds) > 60
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.cluster }}: {{ $labels.server }} lags by {{ $value | humanizeDuration }}"
+          action: "`godwit pg doctor`: is a long query in the way, or the network?"

@@ -1,6 +1,6 @@
 """Builds the Python package for `pip install .` (PEP 517), without a network.
 
-`GODWIT_PYTHON_MODULE`: a built `_native*.so` to take, instead of compiling one.
+`GODWIT_PYTHON_MODULE`: a built `_native*.so` to take, with `_postgres*.so` beside it, instead of compiling them.
 """
 
 from __future__ import annotations
@@ -15,7 +15,6 @@ import subprocess
 import sys
 import sysconfig
 import tarfile
-import tomllib
 import zipfile
 from pathlib import Path
 
@@ -41,8 +40,9 @@ def build_wheel(
         for file in sorted(package.rglob("*"))
         if file.suffix in (".py", ".pyi", ".typed")
     }
-    module = _module()
-    files[f"godwit/_native{sysconfig.get_config_var('EXT_SUFFIX')}"] = module.read_bytes()
+    suffix = sysconfig.get_config_var("EXT_SUFFIX")
+    for module in _modules():
+        files[f"godwit/{module.name.partition('.')[0]}{suffix}"] = module.read_bytes()
     files[f"{info}/METADATA"] = _metadata(version)
     files[f"{info}/WHEEL"] = (
         "Wheel-Version: 1.0\nGenerator: godwit_build\n"
@@ -83,10 +83,11 @@ def _read(name: str) -> str:
 
 
 def _metadata(version: str) -> bytes:
-    project = tomllib.loads(_read("pyproject.toml"))["project"]
+    # Python has a reader of TOML since 3.11 only.
+    project = dict(re.findall(r'^([\w-]+) = (?:\{ text = )?"(.*?)"', _read("pyproject.toml"), re.MULTILINE))
     return (
         f"Metadata-Version: 2.1\nName: {project['name']}\nVersion: {version}\n"
-        f"Summary: {project['description']}\nLicense: {project['license']['text']}\n"
+        f"Summary: {project['description']}\nLicense: {project['license']}\n"
         f"Requires-Python: {project['requires-python']}\n"
         f"Description-Content-Type: text/markdown\n\n{_read(project['readme'])}"
     ).encode()
@@ -101,10 +102,10 @@ def _without_caches(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
     return None if "__pycache__" in entry.name or ".mypy_cache" in entry.name else entry
 
 
-def _module() -> Path:
-    """The compiled module."""
+def _modules() -> list[Path]:
+    """The compiled modules."""
     if given := os.environ.get("GODWIT_PYTHON_MODULE"):
-        return Path(given)
+        return sorted(Path(given).parent.glob("_*.so"))
     missing = [tool for tool in ("cmake", "ninja", "g++") if not shutil.which(tool)]
     if missing:
         sys.exit(f"godwit needs {', '.join(missing)} to be compiled: run scripts/setup --build")
@@ -118,8 +119,8 @@ def _module() -> Path:
     chosen = [f"-D{name}={value}" for name, value in options.items()]
     for command in (
         ["cmake", "--preset", "release", "-B", str(build), *chosen],
-        ["cmake", "--build", str(build), "--target", "godwit_python"],
+        ["cmake", "--build", str(build), "--target", "godwit_python", "godwit_python_postgres"],
     ):
         if subprocess.run(command, cwd=ROOT).returncode:
             sys.exit("godwit was not compiled: if something is missing, run scripts/setup --build")
-    return next((build / "python" / "godwit").glob("_native*.so"))
+    return sorted((build / "python" / "godwit").glob("_*.so"))

@@ -115,27 +115,6 @@ PrimaryStore primary_of(const std::string& name, const py::dict& spec) {
 
 }  // namespace
 
-py::object exception_of(const Error& error) {
-  const py::object make = py::module_::import("godwit.errors").attr("make");
-  return make(std::string(to_string(error.code())), error.to_string(), error.hint(),
-              error.retry() == Retry::later, std::string(to_string(error.outcome())));
-}
-
-void raise(const Error& error) {
-  const py::object exception = exception_of(error);
-  PyErr_SetObject(py::type::of(exception).ptr(), exception.ptr());
-  throw py::error_already_set();
-}
-
-Error error_of(const py::error_already_set& thrown) { return {Code::unavailable, thrown.what()}; }
-
-Duration to_duration(double seconds) {
-  constexpr double kLongest = 1e9;  // seconds: 30 years
-  if (!(seconds >= 0)) raise(Error(Code::invalid_argument, "a time must be 0 or more seconds"));
-  const std::chrono::duration<double> bounded(std::min(seconds, kLongest));
-  return std::chrono::duration_cast<Duration>(bounded);
-}
-
 WallTime to_wall_time(double seconds) {
   constexpr double kLast = 9e9;  // of a WallTime: in the year 2255
   if (!(seconds >= 0)) raise(Error(Code::invalid_argument, "a time must not be before 1970"));

@@ -5,5 +5,6 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 PYTHONPATH=$(realpath "$1")/python
 export PYTHONPATH PYTHONDONTWRITEBYTECODE=1
-MYPYPATH=$PYTHONPATH mypy --strict --no-incremental "$here/sample.py"
+# The oldest Python that is supported.
+(cd "$here/.." && mypy --strict --no-incremental --python-version 3.9 godwit tests/sample.py)
 exec /usr/bin/python3 -W error::ResourceWarning -m unittest discover --start-directory "$here" --verbose

@@ -3,6 +3,7 @@
 import asyncio
 
 import godwit
+from godwit import postgres
 from godwit.backup import BackupManager, ReplicationManager, S3Client
 from godwit.multi_primary import MultiMasterDB
 from godwit.stores import get_store
@@ -35,6 +36,13 @@ def write_late(nodes: dict[str, str]) -> list[str]:
         receipt = db.write("plan", {"steps": 3}, timestamp=1_700_000_000)
         behind = [name for name, node in db.status().items() if not node["has_all"]]
         return behind if receipt.applied else [lost.key for lost in db.conflicts()]
+
+
+def order(what: str) -> int:
+    db = postgres.Cluster("postgres://a,b,c/shop")
+    token = db.write("insert into orders values (%s)", (what,)).token
+    rows = db.read("select * from orders", token=token, max_lag=1)
+    return len(rows) + db.transaction(lambda t: len(t.run("select 1")))
 
 
 async def back_up(path: str) -> int:

@@ -276,8 +276,20 @@ class BackupTest(TwoRegions):
             found = await self.manager.verify_replication()
             self.assertLess(time.monotonic() - start, 20)
             self.assertEqual((found["is_consistent"], found["primary_count"]), (None, None))
+            self.assertIsNone(found["missing_count"])
             self.assertIn(region, found["error"])
             self.links[region].mend()
+
+    async def test_who_asks_a_region_that_hangs_holds_up_no_failover(self):
+        backup = await self.sgp1.upload(b"1", "one")
+        await self.manager.sync_all_backups()
+        self.links["sgp1"].hang()
+        asking = asyncio.create_task(self.manager.replicate_backup(backup))
+        await asyncio.sleep(0.3)
+        start = time.monotonic()
+        await self.manager.failover()
+        self.assertLess(time.monotonic() - start, 5)
+        await asking  # the new primary has it
 
     async def test_the_loss_of_the_primary_is_told(self):
         await self.manager.sync_all_backups()
@@ -299,6 +311,8 @@ class BackupTest(TwoRegions):
         await self.manager.replicate_backup(await self.sgp1.upload(b"2", "two"))
         self.links["sgp1"].cut()
         self.links["nyc3"].mend()
+        while not await self.target_answers():
+            await asyncio.sleep(0.1)
         found = await self.manager.verify_replication()
         self.assertEqual((found["is_consistent"], found["missing_backups"]), (False, ["two"]))
         self.assertIn("sgp1", found["error"])

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shutil
 import signal
 import socket
 import subprocess
@@ -305,6 +306,34 @@ class Restarts(MultiPrimaryTest):
         db = self.open(*(f"{self.home}/{name}" for name in ("fra1", "nyc3", "sgp1")))
         self.assertEqual(db.read("k"), 1)
         self.soon(lambda: self.on_disk("k"), ["1"] * 3)
+
+    def test_directories_may_be_moved_and_one_disk_be_new(self):
+        names = ("sgp1", "nyc3", "fra1")
+        with MultiMasterDB([f"{self.home}/project/{name}" for name in names]) as db:
+            db.write("k", 1)
+        os.rename(f"{self.home}/project", f"{self.home}/renamed")
+        with MultiMasterDB([f"{self.home}/renamed/{name}" for name in names]) as db:
+            self.assertEqual(db.read("k"), 1)
+        shutil.rmtree(f"{self.home}/renamed/sgp1")
+        with MultiMasterDB([f"{self.home}/renamed/{name}" for name in names]) as db:
+            self.assertEqual(db.read("k"), 1)
+
+    def test_a_copy_is_not_taken_for_what_was_copied(self):
+        with MultiMasterDB([f"{self.home}/project/sgp1"]) as db:
+            db.write("k", 1)
+        shutil.copytree(f"{self.home}/project", f"{self.home}/copy")
+        db = self.open(f"{self.home}/copy/sgp1")
+        with self.assertRaisesRegex(GodwitError, "belongs to the group"):
+            db.write("k", 2)
+
+    def test_a_program_ends_at_once_while_a_node_is_away(self):
+        with self.open() as db:
+            db.write("k", 1)
+        os.rename(f"{self.home}/fra1", f"{self.home}/unplugged")
+        began = time.monotonic()
+        with self.open() as db:
+            db.write("k", 2)
+        self.assertLess(time.monotonic() - began, 6)
 
     def test_a_closed_one_opens_at_its_next_call(self):
         db = self.open()

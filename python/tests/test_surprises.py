@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -39,6 +38,7 @@ class Surprises(StoresTest):
     def test_stores_that_were_made_anew_are_told_where_the_old_notes_are(self):
         with self.open(self.directory("copy")) as store:
             store.save({"id": "x"})
+            store.full_sync("t0")  # a copy that was never reached is new, and may take over
         for name in ("primary", "copy"):
             shutil.rmtree(f"{self.home}/{name}")
         store = self.open(self.directory("copy"))
@@ -64,18 +64,22 @@ class Surprises(StoresTest):
                 ended = self.run_program(f"godwit.open('primary', {{'t0': 'copy'}}{options}).save({{'id': 'y'}})")
                 self.assertIn("one process serves a store, and others go through it (`godwit run`", ended.stderr)
 
-    def test_a_directory_that_was_renamed_is_opened_by_the_name_of_its_group(self):
+    def test_a_store_is_opened_where_its_directories_were_moved(self):
         with self.open(self.directory("old/copy"), primary=f"{self.home}/old/primary") as store:
             store.save({"id": "x"})
         os.rename(f"{self.home}/old", f"{self.home}/new")
-        moved = f"{self.home}/new/primary", {"t0": f"{self.home}/new/copy"}
-        store = godwit.open(*moved)
-        with self.assertRaises(GodwitError) as caught:
-            store.save({"id": "y"})
-        name = re.search('name="(.*?)" and the data_dir', str(caught.exception))[1]
-        with godwit.open(*moved, name=name) as store:
+        with godwit.open(f"{self.home}/new/primary", {"t0": f"{self.home}/new/copy"}) as store:
             store.save({"id": "y"})
             self.assertEqual(store.list_ids(), ["x", "y"])
+
+    def test_a_program_ends_at_once_while_a_target_is_away(self):
+        with self.open(self.directory("copy")) as store:
+            store.save({"id": "x"})
+        os.rename(f"{self.home}/copy", f"{self.home}/unplugged")
+        began = time.monotonic()
+        with self.open(self.directory("copy")) as store:
+            store.save({"id": "y"})
+        self.assertLess(time.monotonic() - began, 6)
 
     def test_a_write_that_waits_for_a_target_tells_why_it_failed_there(self):
         own = OwnStore()

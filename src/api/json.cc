@@ -29,6 +29,11 @@ Json json_of(const LastComparison& comparison) {
   return json;
 }
 
+/// Never 0 where nobody knows.
+Json known(const TargetStatus& target, Json value) {
+  return target.is_known ? std::move(value) : Json();
+}
+
 auto since_1970(WallTime time) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(time.time_since_epoch()).count();
 }
@@ -55,8 +60,8 @@ std::string to_json(const GroupStatus& status) {
                  {"state", to_string(target.state)},
                  {"caught_up", target.caught_up},
                  {"in_doubt", target.in_doubt},
-                 {"lag_ms", milliseconds(target.lag)},
-                 {"tasks", target.tasks},
+                 {"lag_ms", known(target, milliseconds(target.lag))},
+                 {"tasks", known(target, target.tasks)},
                  {"bytes", target.bytes},
                  {"dead_letters", target.dead_letters},
                  {"replicated", target.counts.replicated},
@@ -64,6 +69,7 @@ std::string to_json(const GroupStatus& status) {
                  {"attempts", target.counts.attempts},
                  {"conflicts", target.counts.conflicts},
                  {"left_alone", target.counts.left_alone},
+                 {"put_back", target.counts.put_back},
                  {"counted_since_ms", since_1970(target.counted_since)},
                  {"workers", target.workers},
                  {"active", target.active}};
@@ -90,6 +96,7 @@ std::string to_json(const GroupStatus& status) {
             {"unsettled", status.unsettled},
             {"being_written", status.being_written},
             {"writes_degraded", status.writes_degraded},
+            {"failover_paused", status.failover_is_paused},
             {"targets", targets},
             {"handler_errors", status.handler_errors},
             {"events_dropped", status.events_dropped}};
@@ -97,6 +104,10 @@ std::string to_json(const GroupStatus& status) {
     json["refusal"] = {{"since", timestamp(status.refusal->since)},
                        {"store", status.refusal->store},
                        {"why", status.refusal->why}};
+  }
+  if (status.failover_hold) {
+    json["failover_hold"] = {{"why", status.failover_hold->why}};
+    add_time(json["failover_hold"], "until", status.failover_hold->until);
   }
   add_time(json, "last_sync_time", status.last_sync_time());
   return dump(json);

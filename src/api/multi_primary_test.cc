@@ -180,6 +180,8 @@ TEST_F(MultiPrimary, of_two_processes_that_serve_a_store_the_first_one_stands_do
   other.data_dir = path("elsewhere");
   const auto second = ReplicatedStore::open(other).value();
   const auto refused = [&] { return store_->put("k", "2").error(); };
+  // By reads: while the first one writes, it may put its marker last, and the second stands down.
+  ASSERT_TRUE(soon([&] { return !store_->get("k"); }));
   ASSERT_TRUE(soon([&] { return !store_->put("k", "2"); }));
   EXPECT_EQ(refused().code(), Code::precondition_failed) << refused().to_string();
   EXPECT_TRUE(second->put("k", "3"));
@@ -203,6 +205,7 @@ TEST_F(MultiPrimary, nothing_is_written_beneath_a_store_that_is_not_mounted) {
 }
 
 TEST_F(MultiPrimary, a_store_that_was_emptied_or_set_back_is_filled_again) {
+  config_.health_check_interval = 1s;  // a second look makes sure that it is whole
   open();
   put("sgp1", "old", "1");
   ASSERT_TRUE(soon([&] { return is_equal(); }));
@@ -242,6 +245,7 @@ TEST_F(MultiPrimary, a_data_dir_that_is_lost_or_an_old_copy_loses_no_write) {
 }
 
 TEST_F(MultiPrimary, a_machine_that_is_restored_with_one_of_the_stores_uses_no_number_twice) {
+  config_.health_check_interval = 1s;  // a second look makes sure that it is whole
   open();
   put("sgp1", "old", "1");
   ASSERT_TRUE(soon([&] { return is_equal(); }));

@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "support/store_fixture.h"
+#include "support/test_certificates.h"
 
 namespace godwit {
 namespace {
@@ -34,6 +35,7 @@ class Nodes : public StoreTest {
                              .data_dir = path("data-" + name),
                              .region = name,
                              .topology = topology_,
+                             .health_check_timeout = patience_,
                              .late_write_window = 1s};
     for (std::size_t i = 0; i < kNames.size(); ++i) {
       const std::string at = "127.0.0.1:" + std::to_string(ports_[i]);
@@ -57,11 +59,30 @@ class Nodes : public StoreTest {
     const auto got = node->get(key);
     return got ? got->body : std::string(to_string(got.error().code()));
   }
+  static TargetStatus seen_by(const Node& node, const std::string& store) {
+    const GroupStatus status = node->status().value();
+    return *std::ranges::find(status.targets, store, &TargetStatus::name);
+  }
+  static bool has_told(const Node& node, EventType type, const std::string& store) {
+    return std::ranges::any_of(node->events().value(), [&](const Event& event) {
+      return event.type == type && event.target == store;
+    });
+  }
   static bool has_all(const Node& node) {
     return std::ranges::all_of(node->status()->targets, &TargetStatus::caught_up);
   }
 
+  /// Of a store, as a node tells it.
+  static TargetStatus status_of(const Node& node, const std::string& store) {
+    const auto status = node->status();
+    return *std::ranges::find(status->targets, store, &TargetStatus::name);
+  }
+  void copy(const std::string& from, const std::string& to) const {
+    fs::copy(path(from), path(to), fs::copy_options::recursive);
+  }
+
   Topology topology_ = Topology::multi_primary;
+  Duration patience_ = 5s;
   std::array<std::uint16_t, 3> ports_{free_port(), free_port(), free_port()};
 };
 
@@ -103,6 +124,47 @@ TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
     EXPECT_TRUE(soon([&] { return shown(*node, "removed") == "not_found"; }));
   }
   EXPECT_TRUE(soon([&] { return sgp1->rescued("sgp1")->size() == 1; })) << "what lost is kept";
+}
+
+TEST_F(Nodes, each_tells_of_a_region_that_goes_how_much_waits_for_it_and_when_it_is_back) {
+  const Node sgp1 = start("sgp1");
+  EXPECT_FALSE(seen_by(sgp1, "nyc3").is_known);
+  Node nyc3 = start("nyc3");
+  const Node fra1 = start("fra1");
+  ASSERT_TRUE(sgp1->put("k", "0"));
+  ASSERT_TRUE(soon([&] { return has_all(sgp1) && has_all(fra1); }));
+  ASSERT_TRUE(soon([&] { return has_told(sgp1, EventType::target_healthy, "nyc3"); }));
+  nyc3.reset();
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(sgp1->put("k" + std::to_string(i), "1"));
+  for (const Node* const node : {&sgp1, &fra1}) {
+    EXPECT_TRUE(soon([&] { return has_told(*node, EventType::target_unhealthy, "nyc3"); }));
+    EXPECT_TRUE(soon([&] { return seen_by(*node, "nyc3").tasks == 100; }));
+    EXPECT_TRUE(seen_by(*node, "nyc3").is_known);
+  }
+  nyc3 = start("nyc3");
+  EXPECT_TRUE(soon([&] { return seen_by(fra1, "nyc3").health == Health::healthy; }));
+  EXPECT_TRUE(soon([&] { return seen_by(fra1, "nyc3").tasks == 0; }));
+}
+
+TEST_F(Nodes, a_region_whose_disk_is_not_mounted_is_told_by_all_in_its_own_words) {
+  const Node sgp1 = start("sgp1");
+  Node nyc3 = start("nyc3");
+  ASSERT_TRUE(sgp1->put("k", "1"));
+  ASSERT_TRUE(soon([&] { return shown(nyc3, "k") == "1"; }));
+  nyc3.reset();
+  fs::rename(path("nyc3"), path("disk"));
+  fs::create_directory(path("nyc3"));
+  nyc3 = start("nyc3");
+  const std::array<const Node*, 2> tellers{&nyc3, &sgp1};
+  for (const Node* const node : tellers) {
+    ASSERT_TRUE(soon([&] { return seen_by(*node, "nyc3").health == Health::unhealthy; }));
+    EXPECT_TRUE(soon([&] {
+      return seen_by(*node, "nyc3").last_error.contains("another directory");
+    })) << seen_by(*node, "nyc3").last_error;
+  }
+  fs::remove_all(path("nyc3"));
+  fs::rename(path("disk"), path("nyc3"));
+  EXPECT_TRUE(soon([&] { return seen_by(sgp1, "nyc3").health == Health::healthy; }));
 }
 
 TEST_F(Nodes, a_node_that_has_lost_its_data_dir_gets_all_that_it_lacks) {
@@ -165,6 +227,91 @@ TEST_F(Nodes, each_read_sees_what_any_node_has_acknowledged) {
   EXPECT_EQ(shown(nodes[0], "k"), "unavailable") << "another region may know more";
 }
 
+TEST_F(Nodes, one_with_an_empty_disk_votes_only_once_it_has_read_all_others) {
+  topology_ = Topology::leaderless;
+  patience_ = 1s;
+  Node sgp1 = start("sgp1");
+  Node nyc3 = start("nyc3");
+  Node fra1 = start("fra1");
+  ASSERT_TRUE(soon([&] { return sgp1->put("k", "old", {.mode = Mode::sync}).has_value(); }));
+  ASSERT_TRUE(soon([&] { return seen_by(nyc3, "sgp1").caught_up; })) << "then it votes";
+  fra1.reset();
+  ASSERT_TRUE(soon([&] { return nyc3->put("k", "new").has_value(); }));
+  sgp1.reset();
+  fs::remove_all(path("data-sgp1"));
+  fs::remove_all(path("sgp1"));
+  nyc3.reset();
+  sgp1 = start("sgp1");
+  fra1 = start("fra1");
+  for (const Node* const node : {&sgp1, &fra1}) {
+    const auto got = (*node)->get("k");
+    ASSERT_FALSE(got) << "only New York knows: " << got->body;
+    EXPECT_NE(got.error().to_string().find("no quorum"), std::string::npos)
+        << got.error().to_string();
+  }
+  EXPECT_EQ(fra1->remove("k").error().code(), Code::unavailable) << "it would miss the newest";
+  const std::string told = status_of(sgp1, "sgp1").last_error;
+  EXPECT_NE(told.find("nyc3 has not answered"), std::string::npos) << told;
+  nyc3 = start("nyc3");
+  EXPECT_TRUE(soon([&] { return shown(fra1, "k") + shown(sgp1, "k") == "newnew"; }));
+}
+
+TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
+  const auto pair_of = [this](const std::string& name) {
+    ReplicationConfig config = config_of(name);
+    config.replicas.pop_back();
+    return config;
+  };
+  Node sgp1 = ReplicatedStore::open(pair_of("sgp1")).value();
+  const Node nyc3 = ReplicatedStore::open(pair_of("nyc3")).value();
+  ASSERT_TRUE(sgp1->put("k0", "0"));
+  ASSERT_TRUE(soon([&] { return shown(nyc3, "k0") == "0"; }));
+  sgp1.reset();
+  copy("sgp1", "clone");
+  copy("data-sgp1", "data-clone");
+  sgp1 = ReplicatedStore::open(pair_of("sgp1")).value();
+  ReplicationConfig config = pair_of("sgp1");
+  config.data_dir = path("data-clone");
+  config.replicas[0].url = path("clone");
+  config.nodes.listen = "127.0.0.1:" + std::to_string(ports_[2]);
+  const Node clone = ReplicatedStore::open(config).value();
+  EXPECT_TRUE(sgp1->put("k1", "1", {.mode = Mode::sync, .timeout = 10s}));
+  EXPECT_FALSE(clone->put("k2", "2", {.mode = Mode::sync, .timeout = 10s}));
+  EXPECT_EQ(shown(nyc3, "k2"), "not_found");
+  EXPECT_TRUE(soon([&] { return !clone->put("k3", "3"); })) << "nobody would ever follow it";
+  EXPECT_TRUE(soon([&] { return !status_of(nyc3, "sgp1").last_error.empty(); }));
+  EXPECT_TRUE(soon([&] { return !status_of(sgp1, "sgp1").last_error.empty(); }));
+  EXPECT_EQ(status_of(clone, "sgp1").health, Health::unhealthy);
+  EXPECT_TRUE(sgp1->put("k4", "4", {.mode = Mode::sync, .timeout = 10s}));
+}
+
+TEST_F(Nodes, one_that_has_other_settings_is_refused_and_both_values_are_named) {
+  topology_ = Topology::leaderless;
+  Node sgp1 = start("sgp1");
+  Node nyc3 = start("nyc3");
+  topology_ = Topology::multi_primary;
+  const Node fra1 = start("fra1");
+  const auto names_both = [](const std::string& text) {
+    return text.contains("'leaderless'") && text.contains("'multi_primary'");
+  };
+  EXPECT_TRUE(soon([&] { return names_both(status_of(sgp1, "fra1").last_error); }));
+  EXPECT_TRUE(soon([&] { return names_both(status_of(fra1, "sgp1").last_error); }));
+  EXPECT_TRUE(soon([&] { return names_both(status_of(fra1, "nyc3").last_error); }));
+  sgp1.reset();
+  nyc3.reset();
+  const auto refused = fra1->put("k", "alone");
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(names_both(refused.error().to_string())) << refused.error().to_string();
+}
+
+TEST_F(Nodes, none_takes_a_write_that_needs_one_winner) {
+  const Node sgp1 = start("sgp1");
+  const auto refused = sgp1->put("lock", "1", {.expected = Expected{}});
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code(), Code::unsupported);
+  EXPECT_NE(refused.error().hint().find("a group with a primary"), std::string::npos);
+}
+
 TEST_F(Nodes, who_has_another_token_hears_nothing) {
   const Node sgp1 = start("sgp1");
   ReplicationConfig config = config_of("nyc3");
@@ -177,6 +324,79 @@ TEST_F(Nodes, who_has_another_token_hears_nothing) {
   const auto seen = std::ranges::find(status->targets, "sgp1", &TargetStatus::name);
   EXPECT_EQ(seen->health, Health::unhealthy);
   EXPECT_NE(seen->last_error.find("the same token"), std::string::npos) << seen->last_error;
+}
+
+TEST_F(Nodes, a_token_is_exchanged_while_writes_go_on) {
+  const Node sgp1 = start("sgp1");
+  const Node nyc3 = start("nyc3");
+  const auto both_write = [&](const std::string& value) {
+    ASSERT_TRUE(sgp1->put("a", value));
+    ASSERT_TRUE(nyc3->put("b", value));
+    EXPECT_TRUE(soon([&] { return shown(nyc3, "a") + shown(sgp1, "b") == value + value; }));
+  };
+  both_write("1");
+  for (const std::string tokens : {"secret\nfresh", "fresh\r\nsecret", "fresh"}) {
+    ASSERT_TRUE(sgp1->renew_nodes({.token = tokens}));
+    both_write(tokens + " here");
+    ASSERT_TRUE(nyc3->renew_nodes({.token = tokens}));
+    both_write(tokens + " there");
+  }
+  const Node fra1 = start("fra1");
+  std::this_thread::sleep_for(200ms);
+  EXPECT_EQ(shown(fra1, "a"), "not_found") << "the old token is still good";
+}
+
+TEST_F(Nodes, a_certificate_and_its_authority_are_renewed_in_their_files) {
+  const auto write = [&](const std::string& name, const test::Identity& identity) {
+    test::write_pem(path(name), identity);
+  };
+  fs::create_directories(path(""));
+  const auto renew_files = [&] {
+    const test::Identity authority = test::make_authority();
+    write("ca.pem", authority);
+    write("own.pem", test::make_identity(&authority, {}));
+  };
+  const auto start_secured = [&](const std::string& name) {
+    ReplicationConfig config = config_of(name);
+    config.ca_file = path("ca.pem");
+    config.nodes.certificate_file = path("own.pem");
+    for (PrimaryStore& replica : config.replicas) {
+      if (!replica.node.empty()) replica.node.insert(4, "s");
+    }
+    return ReplicatedStore::open(config).value();
+  };
+  renew_files();
+  const Node sgp1 = start_secured("sgp1");
+  ASSERT_TRUE(sgp1->put("k", "1"));
+  renew_files();
+  ASSERT_TRUE(sgp1->renew_nodes({.token = "secret", .certificate_file = path("own.pem")}));
+  const Node nyc3 = start_secured("nyc3");
+  EXPECT_TRUE(soon([&] { return shown(nyc3, "k") == "1"; })) << "it shows the old certificate";
+  ASSERT_TRUE(nyc3->put("k", "2"));
+  EXPECT_TRUE(soon([&] { return shown(sgp1, "k") == "2"; })) << "it trusts the old authority";
+}
+
+TEST_F(Nodes, the_url_of_a_node_may_have_a_path_and_nothing_more) {
+  const Node sgp1 = start("sgp1");
+  ReplicationConfig config = config_of("nyc3");
+  const std::string url = config.replicas[0].node;
+  config.replicas[0].node = url + "/godwit/";
+  const Node nyc3 = ReplicatedStore::open(config).value();
+  const auto trouble = [&] {
+    const auto status = nyc3->status();
+    return std::ranges::find(status->targets, "sgp1", &TargetStatus::name)->last_error;
+  };
+  EXPECT_TRUE(soon([&] { return trouble().find(url + "/godwit/documents") != std::string::npos; }))
+      << trouble();
+  for (const std::string& wrong :
+       {std::string("ftp://example.com"), url + "/godwit?x", url + "#x",
+        std::string("https://user:secret@example.com"), std::string("nyc3.example.com:7071")}) {
+    config.replicas[0].node = wrong;
+    const auto valid = config.validate();
+    ASSERT_FALSE(valid) << wrong;
+    EXPECT_TRUE(valid.error().message().starts_with("replicas.sgp1.node"))
+        << valid.error().message();
+  }
 }
 
 TEST_F(Nodes, configs_that_cannot_work_are_refused) {

@@ -15,6 +15,7 @@
 #include "replication/versioned.h"
 #include "store/layers/layers.h"
 #include "store/schemes/schemes.h"
+#include "transfer/content_type.h"
 #include "transfer/copies.h"
 
 namespace godwit {
@@ -93,7 +94,10 @@ struct ObjectStore::Impl {
     Store& source = up ? *directory : *store;
     const std::string& from = up ? name : key;
     const transfer::Annotate annotate = [&](const ObjectInfo& /*source*/, PutOptions& copy) {
-      if (up) copy.metadata = metadata;
+      if (!up) return;
+      copy.metadata = metadata;
+      std::string& type = copy.metadata.content_type;
+      if (type.empty()) type = transfer::content_type_of(key);
     };
     GODWIT_CO_TRY(const ObjectInfo info, co_await source.head(wanted, from));
     const ListEntry entry = godwit::row_of(info);

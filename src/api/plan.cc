@@ -7,6 +7,7 @@
 
 #include "base/suggest.h"
 #include "coordination/coordinator.h"
+#include "http/url.h"
 #include "store/schemes/schemes.h"
 #include "version/version.h"
 
@@ -124,6 +125,18 @@ Result<void> check_quorums(const ReplicationConfig& config) {
                "together they must be more than there are stores; or set allow_weak_quorum");
 }
 
+/// Where another node lets this one follow its store.
+Result<void> check_node_url(const std::string& name, const PrimaryStore& store) {
+  if (!store.url.empty() || store.store)
+    return wrong(name + ": give a `url` or a `node`", "not both");
+  const std::string field = name + ".node";
+  const Result<http::Url> url = http::parse_url(store.node);
+  if (!url) return fail(Error(url.error()).because_of(field));
+  if (store.node.find_first_of("?#") == std::string::npos) return {};
+  return wrong(field + ": '" + store.node + "' has more than an address and a path",
+               "such as https://nyc3.example.com:7071");
+}
+
 /// Stores that other nodes serve.
 Result<void> check_nodes(const ReplicationConfig& config) {
   const std::string& listen = config.nodes.listen;
@@ -133,21 +146,44 @@ Result<void> check_nodes(const ReplicationConfig& config) {
     return wrong("nodes.listen: whoever reaches " + listen + " could read all objects",
                  "set a token, the same on all nodes");
   }
-  const auto is_remote = [](const PrimaryStore& store) { return !store.node.empty(); };
-  const auto remote = std::ranges::count_if(config.replicas, is_remote);
-  if (remote == 0) return {};
-  if (remote == std::ssize(config.replicas)) {
+  const std::vector<PrimaryStore> remote = config.remote_stores();
+  const bool has_primary = config.topology == Topology::primary_replica;
+  if (!config.etcd.endpoints.empty() && (remote.empty() || !has_primary)) {
+    return wrong("etcd: only a group with a primary and several nodes uses it", "leave it out");
+  }
+  for (const std::string& each : config.etcd.endpoints) {
+    if (auto url = http::parse_url(each); !url)
+      return fail(std::move(url).error().because_of("etcd"));
+  }
+  for (const PrimaryStore& store : remote) {
+    if (has_primary && std::ranges::count(remote, store.node, &PrimaryStore::node) > 1) {
+      return wrong("targets: two stores have the node " + store.node, "each needs its own");
+    }
+    const std::string name = (has_primary ? "targets." : "replicas.") + store.name;
+    GODWIT_CHECK(
+        check_node_url(has_primary && store.name == config.primary.name ? "primary" : name, store));
+  }
+  if (!has_primary) {
+    if (remote.size() < config.replicas.size()) return {};
     return wrong("replicas: other nodes serve all of them", "name the store of this node");
   }
-  for (const PrimaryStore& store : config.replicas) {
-    const bool is_both = !store.node.empty() && (!store.url.empty() || store.store);
-    if (is_both) return wrong("replicas." + store.name + ": give a `url` or a `node`", "not both");
+  if (remote.empty()) {
+    if (listen.empty()) return {};
+    return wrong("nodes.listen: no store of the group has a `node`", "name them, or leave it out");
   }
-  return {};
+  if (remote.size() != config.targets.size()) {
+    return wrong("targets: this node serves " +
+                     std::to_string(config.targets.size() + 1 - remote.size()) + " stores",
+                 "with a primary and several nodes each serves one: give all others a `node`");
+  }
+  if (!listen.empty()) return {};
+  return wrong("nodes.listen is missing: the other nodes must reach this one",
+               "nodes_listen = \"0.0.0.0:7071\"");
 }
 
 Result<void> check_replicas(const ReplicationConfig& config) {
-  if (!config.primary.url.empty() || config.primary.store || !config.targets.empty()) {
+  if (!config.primary.url.empty() || config.primary.store || !config.primary.node.empty() ||
+      !config.targets.empty()) {
     const std::string topology(to_string(config.topology));
     return wrong("the topology " + topology + " has no `primary` and no `targets`",
                  "name all of its stores in `replicas`");
@@ -185,6 +221,23 @@ Result<void> check_replicas(const ReplicationConfig& config) {
   return fail(Error(Code::unsupported,
                     "conflict_resolution: '" + std::string(to_string(policy)) + "' needs a primary")
                   .with_hint("several primaries know last_write_wins, first_write_wins and merge"));
+}
+
+/// What groups with a primary cannot do there yet.
+Result<void> check_catalog_can(const ReplicationConfig& config) {
+  const std::string hint = "that needs one daemon for all stores, and no on_catalog";
+  const ConflictPolicy policy = config.conflict_resolution;
+  if (policy == ConflictPolicy::primary_wins || policy == ConflictPolicy::manual) {
+    return wrong(
+        "conflict_resolution: this group cannot do '" + std::string(to_string(policy)) + "' yet",
+        hint);
+  }
+  const Detection& detection = config.detection;
+  if (detection.others_write || detection.propagate_removals) {
+    return wrong("detect_changes: this group cannot follow what others do at the primary yet",
+                 hint);
+  }
+  return {};
 }
 
 }  // namespace
@@ -253,10 +306,16 @@ Result<Plan> make_plan(const ReplicationConfig& config) {
                     .with_hint("set the `topology`, or name a `primary` and `targets`"));
   }
   GODWIT_CHECK(replication::check_config(plan.group));
+  GODWIT_CHECK(check_nodes(config));
+  plan.on_catalog = config.on_catalog || !config.remote_stores().empty();
+  if (plan.on_catalog) GODWIT_CHECK(check_catalog_can(config));
   GODWIT_CHECK(check_mergers(config));
-  GODWIT_TRY(Member primary, make_member("primary", config.primary));
-  plan.members.push_back(std::move(primary));
+  if (config.primary.node.empty()) {
+    GODWIT_TRY(Member primary, make_member("primary", config.primary));
+    plan.members.push_back(std::move(primary));
+  }
   for (const ReplicaTarget& target : config.targets) {
+    if (!target.node.empty()) continue;
     GODWIT_TRY(Member member, member_of(target));
     plan.members.push_back(std::move(member));
   }
@@ -264,6 +323,20 @@ Result<Plan> make_plan(const ReplicationConfig& config) {
 }
 
 }  // namespace api
+
+std::vector<PrimaryStore> ReplicationConfig::remote_stores() const {
+  std::vector<PrimaryStore> stores = replicas;
+  stores.push_back(primary);
+  for (const ReplicaTarget& each : targets) {
+    stores.push_back({.name = each.name,
+                      .url = each.url,
+                      .region = each.region,
+                      .store = each.store,
+                      .node = each.node});
+  }
+  std::erase_if(stores, [](const PrimaryStore& each) { return each.node.empty(); });
+  return stores;
+}
 
 Result<void> ReplicationConfig::validate() const {
   auto plan = api::make_plan(*this);

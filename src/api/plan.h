@@ -22,7 +22,8 @@ struct Member {
 /// A config as the layers below take it.
 struct Plan {
   replication::GroupConfig group;
-  std::vector<Member> members;  ///< the primary first
+  std::vector<Member> members;  ///< of this node, the primary first
+  bool on_catalog = true;       ///< false: on src/replication
   std::string data_dir;         ///< absolute
   /// Of this group: groups that take turns in one data_dir must not forget each other's tasks.
   [[nodiscard]] std::string journal_directory() const {

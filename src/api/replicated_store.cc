@@ -268,10 +268,22 @@ Result<void> ReplicatedStore::add_merger(const std::string& name, Merger merger)
   return impl_->call<void>([&] { return impl_->session.add_merger(name, std::move(merger)); });
 }
 
+Result<void> ReplicatedStore::renew_nodes(const NodeLink& nodes) {
+  return impl_->call<void>([&] { return impl_->session.renew_nodes(nodes); });
+}
+
 // The primary.
 
 Result<MoveReport> ReplicatedStore::move_primary(const MoveOptions& options) {
   return impl_->call<MoveReport>([&] { return impl_->session.move_primary(options); });
+}
+
+Result<void> ReplicatedStore::pause_failover() {
+  return impl_->call<void>([&] { return impl_->session.pause_failover(); });
+}
+
+Result<void> ReplicatedStore::resume_failover() {
+  return impl_->call<void>([&] { return impl_->session.resume_failover(); });
 }
 
 // What there is to see.

@@ -85,6 +85,11 @@ KpiReport make_kpis(const GroupStatus& group, const ReplicationMetrics& metrics,
       .bytes_per_second = above(speed, limits.bytes_per_second, moved)};
   const bool tells = static_cast<double>(metrics.bytes_replicated) >= arrived * kTellingBody;
   if (report.queue.met && !tells) report.bytes_per_second.met = true;
+  if (!std::ranges::all_of(group.targets, &TargetStatus::is_known)) {
+    for (Kpi* const each : {&report.lag_seconds, &report.queue}) {
+      *each = {.limit = each->limit, .has_data = false, .met = false};
+    }
+  }
   return report;
 }
 

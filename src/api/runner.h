@@ -1,7 +1,9 @@
 #pragma once
 
 #include <atomic>
+#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/asio/use_awaitable.hpp>
 #include <functional>
 #include <future>
 #include <memory>
@@ -48,6 +50,10 @@ class Runner {
   /// Failure: as `call`, but on the engine's thread too it is fine; then it is not called.
   template <class T>
   [[nodiscard]] Result<void> start(Work<T> work, Callback<T> callback);
+  /// As `call`, for a coroutine of another loop: no thread waits, and it goes on there. `work` is a
+  /// coroutine that has not begun.
+  template <class T>
+  [[nodiscard]] Task<T> await(Task<T> work);
 
   /// From now on `call` and `start` fail. False when that was so already.
   bool refuse_calls() { return accepting_.exchange(false); }
@@ -87,6 +93,12 @@ class Runner {
   std::atomic<std::size_t> calls_ = 0;
   std::atomic<bool> accepting_ = true;
 };
+
+template <class T>
+Task<T> Runner::await(Task<T> work) {
+  GODWIT_CO_TRY(const Pass pass, enter());
+  co_return co_await asio::co_spawn(world_.executor(), std::move(work), asio::use_awaitable);
+}
 
 template <class T>
 asio::awaitable<void> Runner::answer(Work<T> work, std::promise<Result<T>> promise) {

@@ -10,6 +10,7 @@
 #include "api/item_objects.h"
 #include "api/whole_body.h"
 #include "base/suggest.h"
+#include "coordination/etcd_coordinator.h"
 #include "replication/versioned.h"
 #include "store/coding/coded_store.h"
 #include "store/layers/layers.h"
@@ -45,6 +46,37 @@ Result<void> take_data_dir(Disk& disk, const Plan& plan) {
   auto taken = make_private_directory(disk, plan.data_dir, known);
   if (taken) return taken;
   return fail(std::move(taken).error().because_of("data_dir"));
+}
+
+/// What other nodes of the group are told: what must be alike everywhere, and who this one is.
+peers::NodeInfo info_of(const ReplicationConfig& config, const Plan& plan) {
+  peers::NodeInfo node{.store = plan.members.front().name};
+  node.settings = {{"topology", std::string(to_string(config.topology))},
+                   {"conflict_resolution", std::string(to_string(config.conflict_resolution))}};
+  if (config.conflict_resolution == ConflictPolicy::merge) node.settings["merger"] = config.merger;
+  if (config.topology == Topology::leaderless) {
+    const Quorums quorums = quorums_of(config);
+    node.settings["write_quorum"] = std::to_string(quorums.write);
+    node.settings["read_quorum"] = std::to_string(quorums.read);
+  }
+  if (config.topology == Topology::primary_replica) {
+    node.settings["primary"] = config.primary.name;
+    node.settings["mode"] = to_string(config.mode);
+    node.settings["min_sync_replicas"] = std::to_string(config.min_sync_replicas);
+    node.settings["failover_detection_window"] = format_duration(config.failover.detection_window);
+    for (const ReplicaTarget& each : config.targets) {
+      node.settings["is_read_replica of " + each.name] = each.is_read_replica ? "true" : "false";
+    }
+    node.settings["etcd"] = config.etcd.endpoints.empty() ? "none" : "below " + config.etcd.prefix;
+  }
+  return node;
+}
+
+std::string region_of(const ReplicationConfig& config, const std::string& store) {
+  const auto replica = std::ranges::find(config.replicas, store, &PrimaryStore::name);
+  if (replica != config.replicas.end()) return replica->region;
+  const auto target = std::ranges::find(config.targets, store, &ReplicaTarget::name);
+  return target == config.targets.end() ? config.primary.region : target->region;
 }
 
 std::unexpected<Error> ended() { return fail(Code::cancelled, "the store is being closed"); }
@@ -137,9 +169,7 @@ Task<std::string> Session::set_aside() {
 Task<void> Session::open_group(const Context& context, const ReplicationConfig& config) {
   auto take = [&disk = world_.disk(), &plan = plan_] { return take_data_dir(disk, plan); };
   GODWIT_CO_CHECK(co_await run_blocking(world_, std::move(take)));
-  if (config.topology != Topology::primary_replica) {
-    co_return co_await open_multi_primary(context, config);
-  }
+  if (plan_.on_catalog) co_return co_await open_on_catalog(context, config);
   co_return co_await open_primary_replica(context, config);
 }
 
@@ -147,10 +177,11 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
 Result<std::vector<peers::RemoteOptions>> Session::remote_of(
     const ReplicationConfig& config) const {
   std::vector<peers::RemoteOptions> remote;
-  for (const PrimaryStore& replica : config.replicas) {
-    if (replica.node.empty()) continue;
+  for (const PrimaryStore& replica : config.remote_stores()) {
     GODWIT_TRY(const http::Url url, http::parse_url(replica.node));
+    const std::string path = url.target.substr(0, url.target.find_last_not_of('/') + 1);
     remote.push_back({.node = {.endpoint = url.endpoint, .token = config.nodes.token},
+                      .path = path,
                       .group = config.name,
                       .name = replica.name,
                       .region = replica.region});
@@ -165,64 +196,111 @@ Result<void> Session::listen_to_nodes(const ReplicationConfig& config) {
                                             .port = at.endpoint.port,
                                             .certificate_file = config.nodes.certificate_file,
                                             .key_file = config.nodes.key_file},
-                                   .group = config.name,
                                    .token = config.nodes.token};
-  options.take = [group = multi_primary_](const Context& context, const std::string& store,
-                                          const peers::Taken& taken) {
-    return group->take(context, store, taken.from, taken.known);
-  };
-  std::vector<replica::Replica*> replicas;
-  for (const auto& member : multi_primary_->members()) replicas.push_back(member->replica.get());
-  auto listens = links_->listen(std::move(options), std::move(replicas));
+  auto listens = links_->listen(std::move(options), {*multi_primary_, with_primary_});
   if (!listens) return fail(std::move(listens).error().because_of("nodes.listen"));
   return {};
 }
 
-Task<void> Session::open_multi_primary(const Context& context, const ReplicationConfig& config) {
-  GODWIT_CO_TRY(std::vector<peers::RemoteOptions> remote, remote_of(config));
-  links_ = std::make_unique<peers::Links>(world_, *node_client_, std::move(remote));
-  std::vector<topology::ReplicaStore> stores;
-  for (const Member& member : plan_.members) {
-    constexpr bool may_be_new = true;
-    GODWIT_CO_TRY(auto store, open_store(member, may_be_new));
-    (void)co_await make_place(context, member, *store);  // it may be out of reach
-    const auto replica = std::ranges::find(config.replicas, member.name, &PrimaryStore::name);
-    stores.push_back({.name = member.name, .region = replica->region, .store = std::move(store)});
-  }
+Result<topology::MultiPrimaryOptions> Session::catalog_options(
+    const ReplicationConfig& config) const {
   topology::MultiPrimaryOptions options{.group = config.name,
                                         .region = config.region,
                                         .data_dir = plan_.data_dir,
                                         .topology = config.topology,
                                         .mode = config.mode,
+                                        .on_insufficient_acks = config.on_insufficient_acks,
                                         .min_sync_replicas = config.min_sync_replicas,
                                         .policy = config.conflict_resolution,
                                         .late_write_window = config.late_write_window,
                                         .max_clock_drift = config.max_clock_drift,
                                         .health_check_interval = config.health_check_interval,
                                         .health_check_timeout = config.health_check_timeout,
+                                        .alerts = config.alerts,
+                                        .max_replication_lag = config.max_replication_lag,
+                                        .archive_retention = config.rescue_retention,
                                         .remote = links_->peers()};
+  for (const ReplicaTarget& each : config.targets) {
+    options.roles[each.name] = {.priority = each.priority,
+                                .read_weight = each.read_weight,
+                                .is_read_replica = each.is_read_replica,
+                                .sync_timeout = each.sync_timeout};
+  }
+  if (config.topology == Topology::primary_replica) {
+    options.roles[config.primary.name].sync_timeout = ReplicaTarget().sync_timeout;
+  }
   if (config.topology == Topology::leaderless) {
     const Quorums quorums = quorums_of(config);
     options.mode = Mode::semi_sync;
     options.min_sync_replicas = quorums.write - 1;
     options.read_quorum = quorums.read;
   }
-  if (config.conflict_resolution == ConflictPolicy::merge) {
-    Mergers mergers;
-    for (const auto& [name, merger] : config.mergers) GODWIT_CO_CHECK(mergers.add(name, merger));
-    GODWIT_CO_TRY(options.joiner, mergers.find(config.merger));
+  if (config.conflict_resolution != ConflictPolicy::merge) return options;
+  Mergers mergers;
+  for (const auto& [name, merger] : config.mergers) GODWIT_CHECK(mergers.add(name, merger));
+  GODWIT_TRY(options.joiner, mergers.find(config.merger));
+  return options;
+}
+
+Task<void> Session::open_coordinator(const Context& context, const ReplicationConfig& config) {
+  if (config.etcd.endpoints.empty()) {
+    auto local = co_await LocalCoordinator::open(context, plan_.data_dir + "/coordinator");
+    if (!local) co_return fail(std::move(local).error().because_of("data_dir"));
+    coordinator_ = *std::move(local);
+    co_return Result<void>();
   }
-  GODWIT_CO_TRY(auto group, co_await topology::MultiPrimary::open(
-                                context, engine_, std::move(options), std::move(stores)));
-  multi_primary_ = group.get();
+  etcd::Options options{.endpoints = config.etcd.endpoints,
+                        .user = config.etcd.user,
+                        .password = config.etcd.password,
+                        .tls = {.ca_file = config.ca_file},
+                        .timeout = config.failover.check_timeout};
+  GODWIT_CO_TRY(auto client, etcd::Client::make(*node_client_, std::move(options)));
+  coordinator_ = make_etcd_coordinator(std::move(client), config.etcd.prefix);
+  co_return Result<void>();
+}
+
+Task<void> Session::open_on_catalog(const Context& context, const ReplicationConfig& config) {
+  const bool has_primary = config.topology == Topology::primary_replica;
+  if (has_primary) GODWIT_CO_CHECK(co_await open_coordinator(context, config));
+  GODWIT_CO_TRY(std::vector<peers::RemoteOptions> remote, remote_of(config));
+  GroupSnapshot known;
+  if (has_primary && remote.empty()) {
+    GODWIT_CO_TRY(known, co_await coordinator_->read(context, config.name));
+  }
+  const peers::Transports transports{.nodes = *node_client_, .forwarded = *client_};
+  links_ =
+      std::make_unique<peers::Links>(world_, transports, info_of(config, plan_), std::move(remote));
+  std::vector<topology::ReplicaStore> stores;
+  for (const Member& member : plan_.members) {
+    constexpr bool may_be_new = true;
+    GODWIT_CO_TRY(auto store, open_store(member, may_be_new));
+    // It may be out of reach. Later on what was there and is not any more is lost, or not mounted.
+    if (known.revision == 0) (void)co_await make_place(context, member, *store);
+    stores.push_back(
+        {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});
+  }
+  GODWIT_CO_TRY(topology::MultiPrimaryOptions options, catalog_options(config));
+  GODWIT_CO_TRY(auto all, co_await topology::MultiPrimary::open(
+                              context, engine_, std::move(options), std::move(stores)));
+  multi_primary_ = all.get();
+  if (!has_primary) {
+    group_ = std::move(all);
+    co_return listen_to_nodes(config);
+  }
+  topology::PrimaryReplicaOptions roles{.first = config.primary.name,
+                                        .read_preference = config.read_preference,
+                                        .failover = config.failover,
+                                        .nodes = links_->nodes(),
+                                        .has_etcd = !config.etcd.endpoints.empty()};
+  GODWIT_CO_TRY(auto group, co_await topology::PrimaryReplica::open(
+                                context, *coordinator_, std::move(roles), std::move(all)));
+  with_primary_ = group.get();
   group_ = std::move(group);
   co_return listen_to_nodes(config);
 }
 
 Task<void> Session::open_primary_replica(const Context& context, const ReplicationConfig& config) {
-  auto coordinator = co_await LocalCoordinator::open(context, plan_.data_dir + "/coordinator");
-  if (!coordinator) co_return fail(std::move(coordinator).error().because_of("data_dir"));
-  coordinator_ = *std::move(coordinator);
+  GODWIT_CO_CHECK(co_await open_coordinator(context, config));
   GODWIT_CO_TRY(const GroupSnapshot known, co_await coordinator_->read(context, plan_.group.name));
   const bool is_new = known.revision == 0;
   replication::GroupStores stores;
@@ -293,6 +371,12 @@ Task<void> Session::make_place(const Context& context, const Member& member, Sto
 
 Task<CloseReport> Session::close(Duration drain_for) {
   const Context patient = Context(world_).with_timeout(drain_for);
+  if (with_primary_ != nullptr) {
+    constexpr Duration kLeast = std::chrono::seconds(5);
+    const Context handing_over = context(std::max(drain_for, kLeast), "close");
+    co_await with_primary_->hand_over(handing_over);
+    co_await links_->drain(handing_over);
+  }
   while (runner_.calls() > 0 || !is_drained()) {
     if (!co_await patient.sleep(kLook)) break;
   }
@@ -331,6 +415,7 @@ Task<void> Session::let_go_of_group() {
   links_.reset();
   primary_replica_ = nullptr;
   multi_primary_ = nullptr;
+  with_primary_ = nullptr;
   group_.reset();
   if (coordinator_) {
     auto left = co_await coordinator_->close();
@@ -340,13 +425,18 @@ Task<void> Session::let_go_of_group() {
   co_return closed;
 }
 
+/// A target that has not answered when it was asked last is not waited for: it may be away for
+/// days.
 bool Session::is_drained() const {
   const GroupStatus status = group_->status();
+  // Beside a primary on another node there is no end: it has news all the time.
+  if (with_primary_ != nullptr && !multi_primary_->find(status.primary)) return true;
   return status.unsettled == 0 &&
          std::ranges::all_of(status.targets, [](const TargetStatus& target) {
            const bool waits_for_people = target.tasks == 0 && target.dead_letters > 0;
-           return target.caught_up || waits_for_people || target.state == State::paused ||
-                  target.health == Health::unhealthy;
+           const bool is_away =
+               target.health == Health::degraded || target.health == Health::unhealthy;
+           return target.caught_up || waits_for_people || target.state == State::paused || is_away;
          });
 }
 
@@ -476,6 +566,10 @@ ReadOptions Session::from_here(const ReadOptions& options) const {
 /// For calls that are about a primary and its targets.
 Result<void> Session::check_topology() const {
   if (primary_replica_ != nullptr) return {};
+  if (with_primary_ != nullptr) {
+    return fail(Error(Code::unsupported, "this group cannot do that yet")
+                    .with_hint("that needs one daemon for all stores, and no on_catalog"));
+  }
   return fail(
       Error(Code::unsupported, "a group of several primaries has no targets")
           .with_hint("its stores follow each other by themselves: see `status`; `rescued` has "
@@ -483,11 +577,12 @@ Result<void> Session::check_topology() const {
 }
 
 Result<void> Session::check_target(const std::string& target) const {
-  GODWIT_CHECK(check_topology());
+  if (with_primary_ == nullptr) GODWIT_CHECK(check_topology());
+  GroupStatus status = group_->status();
   std::vector<std::string> names;
-  for (TargetStatus& each : primary_replica_->status()) names.push_back(std::move(each.name));
-  if (std::ranges::find(names, target) != names.end()) return {};
-  if (target == primary_replica_->primary()) {
+  for (TargetStatus& each : status.targets) names.push_back(std::move(each.name));
+  if (std::ranges::find(names, target) != names.end()) return check_topology();
+  if (target == status.primary) {
     return fail(Code::not_found, "'" + target + "' is no target: it is the primary");
   }
   return fail(Error(Code::not_found, "the group has no target '" + target + "'")
@@ -536,7 +631,9 @@ Task<void> Session::remove_target(const std::string& target) {
 }
 
 Task<void> Session::pause(const std::string& target) {
-  if (multi_primary_ != nullptr) co_return co_await multi_primary_->set_paused(target, true);
+  const bool is_primary = with_primary_ != nullptr && target == with_primary_->primary();
+  if (multi_primary_ != nullptr && !is_primary)
+    co_return co_await multi_primary_->set_paused(target, true);
   GODWIT_CO_CHECK(check_target(target));
   co_return co_await primary_replica_->pause(target);
 }
@@ -550,6 +647,9 @@ Task<void> Session::resume(const std::string& target) {
 Task<std::vector<DeadLetter>> Session::dead_letters(const std::string& target,
                                                     const std::string& start_after,
                                                     std::size_t most) {
+  if (multi_primary_ != nullptr) {
+    co_return co_await multi_primary_->dead_letters(target, start_after, most);
+  }
   GODWIT_CO_CHECK(check_target(target));
   GODWIT_CO_TRY(const auto dead,
                 co_await primary_replica_->dead_letters(target, start_after, most));
@@ -559,6 +659,7 @@ Task<std::vector<DeadLetter>> Session::dead_letters(const std::string& target,
 }
 
 Task<void> Session::redrive(const std::string& target, const std::string& key) {
+  if (multi_primary_ != nullptr) co_return multi_primary_->redrive(target, key);
   GODWIT_CO_CHECK(check_target(target));
   co_return primary_replica_->redrive(target, key);
 }
@@ -582,7 +683,12 @@ Task<std::vector<RescuedObject>> Session::rescued(const std::string& store,
 Task<Receipt> Session::restore_rescued(const std::string& store, const std::string& name) {
   const Context context = at_callers_pace({}, "restore");
   if (multi_primary_ != nullptr) {
-    co_return co_await multi_primary_->restore_conflict(context, store, name);
+    const std::string writer = with_primary_ == nullptr ? store : with_primary_->primary();
+    if (writer != store && !multi_primary_->find(writer)) {
+      co_return fail(Error(Code::unsupported, "only the primary's daemon restores")
+                         .with_hint("ask that of " + writer + ", whose store keeps losers too"));
+    }
+    co_return co_await multi_primary_->restore_conflict(context, store, name, writer);
   }
   co_return co_await primary_replica_->restore_rescued(context, store, name);
 }
@@ -601,12 +707,34 @@ Task<void> Session::add_merger(const std::string& name, Merger merger) {
 }
 
 Task<MoveReport> Session::move_primary(const MoveOptions& options) {
+  if (with_primary_ != nullptr) {
+    const Duration most = 2 * options.patience + std::max(call_timeout_, Duration::zero());
+    co_return co_await with_primary_->move_primary(context(most, options.request_id), options);
+  }
   GODWIT_CO_CHECK(check_topology());
   const bool is_named = !options.to.empty() && options.to != primary_replica_->primary();
   if (is_named) GODWIT_CO_CHECK(check_target(options.to));
   const Duration most = 2 * options.patience + std::max(call_timeout_, Duration::zero());
   const Context context = this->context(most, options.request_id);
   co_return co_await primary_replica_->move_primary(context, options);
+}
+
+Task<void> Session::pause_failover() {
+  const Context context = this->context({});
+  if (with_primary_ != nullptr) {
+    co_return co_await with_primary_->pause_failover(context, true);
+  }
+  GODWIT_CO_CHECK(check_topology());
+  co_return co_await primary_replica_->pause_failover(context);
+}
+
+Task<void> Session::resume_failover() {
+  const Context context = this->context({});
+  if (with_primary_ != nullptr) {
+    co_return co_await with_primary_->pause_failover(context, false);
+  }
+  GODWIT_CO_CHECK(check_topology());
+  co_return co_await primary_replica_->resume_failover(context);
 }
 
 // What there is to see.

@@ -17,7 +17,7 @@
 #include "replication/primary_replica.h"
 #include "store/layers/slow_calls.h"
 #include "store/registry.h"
-#include "topology/multi_primary.h"
+#include "topology/primary_replica.h"
 
 namespace godwit::api {
 
@@ -82,7 +82,10 @@ class Session {
   [[nodiscard]] Task<void> drop_rescued(const std::string& store, const std::string& name);
   [[nodiscard]] Task<void> add_merger(const std::string& name, Merger merger);
   [[nodiscard]] Task<MoveReport> move_primary(const MoveOptions& options);
+  [[nodiscard]] Task<void> pause_failover();
+  [[nodiscard]] Task<void> resume_failover();
 
+  [[nodiscard]] Task<void> renew_nodes(const NodeLink& nodes);
   [[nodiscard]] Task<void> set_workers(const std::string& target, const WorkerBounds& bounds);
   [[nodiscard]] Task<void> set_alerts(const AlertLimits& alerts);
   /// Yields the number of the job.
@@ -112,19 +115,36 @@ class Session {
   /// Calls `handler` on the engine's thread, until the session ends.
   [[nodiscard]] Task<void> subscribe(EventHandler handler);
 
+  // What ObjectCalls is made of.
+
+  [[nodiscard]] topology::ReplicaGroup& group() { return *group_; }
+  /// A body that moves may take as long as its reader or writer likes.
+  [[nodiscard]] Context at_callers_pace(Duration timeout, const std::string& request_id) const;
+  /// A reader is in this node's region, unless it says another one.
+  [[nodiscard]] ReadOptions from_here(const ReadOptions& options) const;
+  /// Keeps a body for `read_body`, until `drop`, or the session's end.
+  [[nodiscard]] Ticket keep(std::unique_ptr<Body> body) {
+    bodies_[++last_ticket_] = std::move(body);
+    return last_ticket_;
+  }
+  void drop(Ticket body) { bodies_.erase(body); }
+
  private:
   [[nodiscard]] Context unbounded() const;
   /// `timeout`, or that of the config if it is 0.
   [[nodiscard]] Context context(Duration timeout, const std::string& request_id = {}) const;
-  [[nodiscard]] Context at_callers_pace(Duration timeout, const std::string& request_id) const;
   [[nodiscard]] Task<void> open_group(const Context& context, const ReplicationConfig& config);
   [[nodiscard]] Task<void> open_primary_replica(const Context& context,
                                                 const ReplicationConfig& config);
   [[nodiscard]] Result<std::vector<peers::RemoteOptions>> remote_of(
       const ReplicationConfig& config) const;
   [[nodiscard]] Result<void> listen_to_nodes(const ReplicationConfig& config);
-  [[nodiscard]] Task<void> open_multi_primary(const Context& context,
-                                              const ReplicationConfig& config);
+  [[nodiscard]] Task<void> open_coordinator(const Context& context,
+                                            const ReplicationConfig& config);
+  [[nodiscard]] Task<void> open_on_catalog(const Context& context, const ReplicationConfig& config);
+  /// What the topologies of the catalog have in common.
+  [[nodiscard]] Result<topology::MultiPrimaryOptions> catalog_options(
+      const ReplicationConfig& config) const;
   [[nodiscard]] Result<std::unique_ptr<Store>> open_store(const Member& member, bool may_be_new);
   [[nodiscard]] Task<void> make_place(const Context& context, const Member& member, Store& store);
   [[nodiscard]] Task<void> let_go();
@@ -146,8 +166,6 @@ class Session {
   [[nodiscard]] Result<void> check_topology() const;
   [[nodiscard]] Result<void> check_target(const std::string& target) const;
   [[nodiscard]] TargetStatus status_of(const std::string& target) const;
-  /// A reader is in this node's region, unless it says another one.
-  [[nodiscard]] ReadOptions from_here(const ReadOptions& options) const;
 
   Runner& runner_;
   World& world_;
@@ -162,11 +180,13 @@ class Session {
   std::unique_ptr<http::Client> node_client_;  ///< to other nodes of the group
   kv::RocksEngine engine_;
   StoreRegistry registry_;
-  std::unique_ptr<LocalCoordinator> coordinator_;
+  std::unique_ptr<Coordinator> coordinator_;
   std::unique_ptr<topology::ReplicaGroup> group_;
   // What `group_` stands for; null: the other one.
   replication::Group* primary_replica_ = nullptr;
   topology::MultiPrimary* multi_primary_ = nullptr;
+  /// Where one of those has the role of the primary.
+  topology::PrimaryReplica* with_primary_ = nullptr;
   std::unique_ptr<peers::Links> links_;  ///< of that one, to other nodes
   Ticket last_ticket_ = 0;
   std::map<Ticket, std::unique_ptr<Body>> bodies_;

@@ -41,14 +41,22 @@ Task<RepairReport> verify_only(const Context& context, replication::Group& group
 
 }  // namespace
 
+Task<void> Session::renew_nodes(const NodeLink& nodes) {
+  if (!links_) co_return Result<void>();
+  const http::TlsOptions own{.certificate_file = nodes.certificate_file,
+                             .key_file = nodes.key_file};
+  co_return links_->renew(own, nodes.token);
+}
+
 Task<void> Session::set_workers(const std::string& target, const WorkerBounds& bounds) {
   GODWIT_CO_CHECK(check_target(target));
   co_return primary_replica_->set_workers(target, bounds);
 }
 
 Task<void> Session::set_alerts(const AlertLimits& alerts) {
-  GODWIT_CO_CHECK(check_topology());
-  co_return primary_replica_->set_alerts(alerts);
+  if (multi_primary_ == nullptr) co_return primary_replica_->set_alerts(alerts);
+  multi_primary_->set_alerts(alerts);
+  co_return Result<void>();
 }
 
 Task<std::uint64_t> Session::replicate(const std::string& key, Priority priority) {
@@ -57,7 +65,11 @@ Task<std::uint64_t> Session::replicate(const std::string& key, Priority priority
   // What others wrote becomes a write of its own, if it can: so a failover that comes first names
   // it.
   if (plan_.group.detection.others_write) {
-    (void)co_await primary_replica_->notice(context, key, {.may_be_removed = false});
+    const auto noticed = co_await primary_replica_->notice(context, key, {.may_be_removed = false});
+    // A primary that hangs is not asked twice.
+    if (!noticed && noticed.error().code() == Code::timed_out) {
+      co_return fail(Error(noticed.error()));
+    }
   }
   co_return co_await primary_replica_->requests().ask(context, key, priority);
 }

@@ -1,3 +1,4 @@
 godwit_add_library(catalog
-  SOURCES catalog.cc rows.cc rules.cc state.cc
-  DEPS base world kv version)
+  SOURCES catalog.cc rows.cc rules.cc tables.cc
+  DEPS base world kv version
+  TESTS rules_test.cc)

@@ -17,9 +17,9 @@ struct Catalog::Batch {
   std::vector<Read> reads;  ///< once the steps are on stable storage
   kv::Durability durability = kv::Durability::later;
   Result<void> result;
-  Self self;               ///< after it
-  bool is_loaded = false;  ///< `told` is of all intents
-  std::vector<Told> told;
+  ReplicaState self;       ///< after it
+  bool is_loaded = false;  ///< `pending` is of all intents
+  std::vector<PendingWrite> pending;
   bool is_done = false;
   Signal done;
 };
@@ -43,7 +43,7 @@ Task<std::unique_ptr<Catalog>> Catalog::open(World& world, kv::Engine& engine,
   auto catalog = std::unique_ptr<Catalog>(new Catalog(world, std::move(database)));
   catalog->tasks_.spawn(catalog->work());
   // A new one tells its id to nobody before that is durable.
-  Step nothing = [](State& /*state*/, Changes& /*changes*/) -> Result<void> { return {}; };
+  Step nothing = [](CatalogTables& /*tables*/, Changes& /*changes*/) -> Result<void> { return {}; };
   auto opened = co_await catalog->commit(std::move(nothing), kv::Durability::now);
   if (!opened) {
     (void)co_await catalog->close();
@@ -77,35 +77,35 @@ Task<void> Catalog::commit(Read read) {
   co_return co_await join(*batch);
 }
 
-Task<Page> Catalog::tell(Place after, std::size_t most) {
+Task<Page> Catalog::read_feed(FeedPosition after, std::size_t most) {
   Page page;
-  Read read = [&page, after, most](const State& state) -> Result<void> {
-    GODWIT_TRY(page, state.page(after, most));
+  Read read = [&page, after, most](const CatalogTables& tables) -> Result<void> {
+    GODWIT_TRY(page, tables.page(after, most));
     return {};
   };
   GODWIT_CO_CHECK(co_await commit(std::move(read)));
   co_return page;
 }
 
-Task<Page> Catalog::tell_of(const std::string& key) {
+Task<Page> Catalog::read_key(const std::string& key) {
   Page page;
-  Read read = [this, &page, &key](const State& state) -> Result<void> {
-    GODWIT_TRY(Entry entry, State::find(Changes(*database_), key));
-    page.clock = state.self().clock;
-    page.offers.push_back({key, std::move(entry.record), entry.place, std::move(entry.shown)});
+  Read read = [this, &page, &key](const CatalogTables& tables) -> Result<void> {
+    GODWIT_TRY(Entry entry, CatalogTables::find(Changes(*database_), key));
+    page.clock = tables.self().clock;
+    page.offers.push_back({key, std::move(entry.record), entry.position, std::move(entry.stored)});
     return {};
   };
   GODWIT_CO_CHECK(co_await commit(std::move(read)));
   co_return page;
 }
 
-Task<Known> Catalog::find(const std::string& key) {
+Task<Known> Catalog::find(const std::string& key) const {
   // What it was told first: if that ends meanwhile, the record is that of after it.
-  const auto told = told_.find(key);
+  const auto pending = pending_.find(key);
   Known known;
-  if (told != told_.end()) {
-    known.told = told->second.shows;
-    known.change = told->second.change;
+  if (pending != pending_.end()) {
+    known.pending = pending->second.shows;
+    known.change = pending->second.change;
   }
   auto work = [&database = *database_, &key]() -> Result<Entry> {
     GODWIT_TRY(const auto row, database.get(record_key(key)));
@@ -113,7 +113,7 @@ Task<Known> Catalog::find(const std::string& key) {
   };
   GODWIT_CO_TRY(Entry entry, co_await run_blocking(world_, std::move(work)));
   known.record = std::move(entry.record);
-  known.shown = std::move(entry.shown);
+  known.stored = std::move(entry.stored);
   co_return known;
 }
 
@@ -125,6 +125,21 @@ Task<std::vector<Row>> Catalog::rows(const std::string& after) {
     for (const kv::Row& each : found) {
       GODWIT_TRY(Entry entry, decode_entry(each.value));
       rows.push_back({each.key.substr(1), std::move(entry)});
+    }
+    return rows;
+  };
+  co_return co_await run_blocking(world_, std::move(work));
+}
+
+Task<std::vector<Row>> Catalog::refused(const std::string& after, std::size_t most) const {
+  auto work = [&]() -> Result<std::vector<Row>> {
+    const kv::Range range{.first = refused_key(after) + '\0', .end = "y", .most = most};
+    GODWIT_TRY(const auto found, database_->scan(range));
+    std::vector<Row> rows;
+    for (const kv::Row& each : found) {
+      std::string key = each.key.substr(1);
+      GODWIT_TRY(Entry entry, CatalogTables::find(Changes(*database_), key));
+      rows.push_back({std::move(key), std::move(entry)});
     }
     return rows;
   };
@@ -148,37 +163,37 @@ asio::awaitable<void> Catalog::work() {
 
 void Catalog::publish(Batch& batch) {
   self_ = std::move(batch.self);
-  if (batch.is_loaded) told_.clear();
-  for (Told& each : batch.told) {
+  if (batch.is_loaded) pending_.clear();
+  for (PendingWrite& each : batch.pending) {
     if (each.shows) {
       const std::string key = each.key;
-      told_[key] = std::move(each);
+      pending_[key] = std::move(each);
     } else {
-      told_.erase(each.key);
+      pending_.erase(each.key);
     }
   }
 }
 
 Result<void> Catalog::carry_out(Batch& batch) {
-  batch.is_loaded = !state_;
-  if (!state_) {
-    GODWIT_TRY(state_, State::load(*database_, fresh_id_));
+  batch.is_loaded = !tables_;
+  if (!tables_) {
+    GODWIT_TRY(tables_, CatalogTables::load(*database_, fresh_id_));
   }
   // What fails on the way may have changed the state: then the rows tell what it is.
-  auto state = std::exchange(state_, std::nullopt);
+  auto tables = std::exchange(tables_, std::nullopt);
   if (!batch.reads.empty() && !is_synced_) batch.durability = kv::Durability::now;
   if (!batch.steps.empty() || batch.durability == kv::Durability::now) {
-    state->set_time(HybridTime::at(world_.wall_now()));
+    tables->set_time(HybridTime::at(world_.wall_now()));
     Changes changes(*database_);
-    for (Step& step : batch.steps) GODWIT_CHECK(step(*state, changes));
-    state->save(changes);
+    for (Step& step : batch.steps) GODWIT_CHECK(step(*tables, changes));
+    tables->save(changes);
     GODWIT_CHECK(database_->write(changes.take_batch(), batch.durability));
     is_synced_ = batch.durability == kv::Durability::now;
   }
-  for (Read& read : batch.reads) GODWIT_CHECK(read(*state));
-  batch.self = state->self();
-  batch.told = state->take_told();
-  state_ = std::move(state);
+  for (Read& read : batch.reads) GODWIT_CHECK(read(*tables));
+  batch.self = tables->self();
+  batch.pending = tables->take_pending();
+  tables_ = std::move(tables);
   return {};
 }
 

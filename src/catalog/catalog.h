@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "catalog/state.h"
+#include "catalog/tables.h"
 #include "kv/database.h"
 #include "world/signal.h"
 #include "world/world.h"
@@ -22,9 +22,9 @@ namespace godwit::catalog {
 /// What is known of one key.
 struct Known {
   Record record;
-  Shown shown;
-  std::optional<Dot> told;  ///< the store was told to show this, and has not ended that yet
-  Record change = {};       ///< see Told
+  StoredObject stored;
+  std::optional<Dot> pending;  ///< a write of this version was sent, and has not ended yet
+  Record change = {};          ///< see PendingWrite
 };
 /// A key and what is known of it.
 struct Row {
@@ -32,8 +32,8 @@ struct Row {
   Entry entry;
 };
 
-/// A State that many coroutines use at once, durable in a database: what they ask for meanwhile
-/// becomes one batch, so that one sync serves all of them.
+/// A CatalogTables that many coroutines use at once, durable in a database: what they ask for
+/// meanwhile becomes one batch, so that one sync serves all of them.
 ///
 /// Failure of all: the database's; then nothing of the call is known, but an intent that `finish`
 /// was to end stays. Concurrency: engine executor.
@@ -46,13 +46,13 @@ class Catalog {
   ~Catalog();
 
   /// Runs `step` on the blocking pool, after all that were asked for before, and returns what it
-  /// yields once its changes are committed. `step`: Result<T>(State&, Changes&).
-  using Step = std::move_only_function<Result<void>(State&, Changes&)>;
-  template <class F, class R = std::invoke_result_t<F&, State&, Changes&>>
+  /// yields once its changes are committed. `step`: Result<T>(CatalogTables&, Changes&).
+  using Step = std::move_only_function<Result<void>(CatalogTables&, Changes&)>;
+  template <class F, class R = std::invoke_result_t<F&, CatalogTables&, Changes&>>
   [[nodiscard]] asio::awaitable<R> write(F step, kv::Durability durability) {
     std::optional<R> result;
-    Step run = [&](State& state, Changes& changes) -> Result<void> {
-      result.emplace(step(state, changes));
+    Step run = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
+      result.emplace(step(tables, changes));
       if (!*result) return std::unexpected(result->error());
       return {};
     };
@@ -64,19 +64,23 @@ class Catalog {
   using Ended = std::move_only_function<void(const Result<void>&)>;
   void write_behind(Step step, Ended ended);
   /// What peers are told: it is durable when this returns. Rows after `after`, at most `most`.
-  [[nodiscard]] Task<Page> tell(Place after, std::size_t most);
+  [[nodiscard]] Task<Page> read_feed(FeedPosition after, std::size_t most);
   /// The same of one key: its record and the clock belong together.
-  [[nodiscard]] Task<Page> tell_of(const std::string& key);
+  [[nodiscard]] Task<Page> read_key(const std::string& key);
   /// Reads only what has been committed; waits for no write.
-  [[nodiscard]] Task<Known> find(const std::string& key);
+  [[nodiscard]] Task<Known> find(const std::string& key) const;
 
   /// Keys of which something is known, behind `after`, in their order; none: there are no more.
   [[nodiscard]] Task<std::vector<Row>> rows(const std::string& after);
+  /// Of these, those whose objects the store cannot hold: at most `most`.
+  [[nodiscard]] Task<std::vector<Row>> refused(const std::string& after, std::size_t most) const;
   /// Keys with an intent, and what the store was told to show: after a restart, those of which
   /// nobody knows what became of them.
-  [[nodiscard]] const std::unordered_map<std::string, Told>& told() const { return told_; }
+  [[nodiscard]] const std::unordered_map<std::string, PendingWrite>& pending() const {
+    return pending_;
+  }
   /// As of the last commit.
-  [[nodiscard]] const Self& self() const { return self_; }
+  [[nodiscard]] const ReplicaState& self() const { return self_; }
   /// Returns after the next commit.
   [[nodiscard]] asio::awaitable<void> changed() { co_await changed_.wait(); }
   /// Wakes all who wait for `changed`.
@@ -85,7 +89,7 @@ class Catalog {
   [[nodiscard]] Task<void> close();
 
  private:
-  using Read = std::move_only_function<Result<void>(const State&)>;
+  using Read = std::move_only_function<Result<void>(const CatalogTables&)>;
   struct Batch;
 
   Catalog(World& world, std::unique_ptr<kv::Database> database);
@@ -99,10 +103,10 @@ class Catalog {
   World& world_;
   std::unique_ptr<kv::Database> database_;
   ReplicaId fresh_id_;
-  std::optional<State> state_;  ///< on the blocking pool; none: to be loaded
-  bool is_synced_ = true;       ///< the same; all that was written is on stable storage
-  Self self_;
-  std::unordered_map<std::string, Told> told_;
+  std::optional<CatalogTables> tables_;  ///< on the blocking pool; none: to be loaded
+  bool is_synced_ = true;                ///< the same; all that was written is on stable storage
+  ReplicaState self_;
+  std::unordered_map<std::string, PendingWrite> pending_;
   std::shared_ptr<Batch> next_;
   Signal wake_;
   Signal changed_;

@@ -8,6 +8,10 @@
 namespace godwit::catalog {
 namespace {
 
+// Of ReplicaState. Rows of older programs know only the first.
+constexpr std::uint64_t kComplete = 1;
+constexpr std::uint64_t kNewcomer = 2;
+
 std::string numbered(char kind, std::uint64_t number) {
   std::string key(1, kind);
   for (std::size_t byte = sizeof number; byte-- > 0;)
@@ -55,16 +59,16 @@ std::vector<Version> versions_of(Unpacker& row) {
   return versions;
 }
 
-void add(Packer& packer, const std::map<ReplicaId, Place>& places) {
+void add(Packer& packer, const std::map<ReplicaId, FeedPosition>& places) {
   packer.add(std::uint64_t{places.size()});
-  for (const auto& [peer, place] : places) {
+  for (const auto& [peer, position] : places) {
     packer.add(peer);
-    packer.add(place);
+    packer.add(position);
   }
 }
 
-std::map<ReplicaId, Place> places_of(Unpacker& row) {
-  std::map<ReplicaId, Place> places;
+std::map<ReplicaId, FeedPosition> places_of(Unpacker& row) {
+  std::map<ReplicaId, FeedPosition> places;
   for (std::uint64_t left = row.number(); left > 0 && !row.is_broken(); --left) {
     const ReplicaId peer = row.number();
     places[peer] = row.number();
@@ -80,18 +84,18 @@ Result<T> whole(const Unpacker& row, T value) {
 
 }  // namespace
 
-std::string encode(const Self& self) {
+std::string encode(const ReplicaState& self) {
   Packer packer;
   packer.add(std::uint64_t{kFormat});
   packer.add(self.id);
   packer.add(self.counter);
   add(packer, self.clock.dots());
-  add(packer, self.heard.dots());
+  add(packer, self.seen_in_records.dots());
   packer.add(self.last);
-  add(packer, self.pulled);
-  add(packer, self.given);
+  add(packer, self.read_from);
+  add(packer, self.read_by);
   packer.add(std::uint64_t{self.is_paused});
-  packer.add(std::uint64_t{self.is_complete});
+  packer.add((self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer));
   return packer.take();
 }
 
@@ -105,9 +109,10 @@ std::string encode(const Entry& entry) {
   Packer packer;
   add(packer, record.versions);
   add(packer, beyond);
-  packer.add(entry.place);
-  packer.add(entry.shown.size);
-  packer.add(entry.shown.etag);
+  packer.add(entry.position);
+  packer.add(entry.stored.size);
+  packer.add(entry.stored.etag);
+  if (!entry.stored.refusal.empty()) packer.add(entry.stored.refusal);
   return packer.take();
 }
 
@@ -122,22 +127,24 @@ std::string encode(const Intent& intent) {
   return packer.take();
 }
 
-Result<Self> decode_self(std::string_view row) {
+Result<ReplicaState> decode_self(std::string_view row) {
   Unpacker unpacker(row);
   const std::uint64_t format = unpacker.number();
   if (format != kFormat) {
     return fail(Error(Code::unsupported, "the catalog has format " + std::to_string(format))
                     .with_hint("open it with the release of godwit that wrote it"));
   }
-  Self self{.id = unpacker.number()};
+  ReplicaState self{.id = unpacker.number()};
   self.counter = unpacker.number();
   self.clock = clock_of(unpacker);
-  self.heard = clock_of(unpacker);
+  self.seen_in_records = clock_of(unpacker);
   self.last = unpacker.number();
-  self.pulled = places_of(unpacker);
-  self.given = places_of(unpacker);
+  self.read_from = places_of(unpacker);
+  self.read_by = places_of(unpacker);
   self.is_paused = unpacker.number() != 0;
-  self.is_complete = unpacker.number() != 0;
+  const std::uint64_t flags = unpacker.number();
+  self.is_complete = (flags & kComplete) != 0;
+  self.may_vote = (flags & kNewcomer) == 0;
   return whole(unpacker, std::move(self));
 }
 
@@ -146,9 +153,10 @@ Result<Entry> decode_entry(std::string_view row) {
   Entry entry{.record = {.versions = versions_of(unpacker)}};
   entry.record.context = clock_of(unpacker);
   for (const Version& each : entry.record.versions) entry.record.context.raise(each.dot);
-  entry.place = unpacker.number();
-  entry.shown.size = unpacker.number();
-  entry.shown.etag = unpacker.text();
+  entry.position = unpacker.number();
+  entry.stored.size = unpacker.number();
+  entry.stored.etag = unpacker.text();
+  if (!unpacker.whole() && !unpacker.is_broken()) entry.stored.refusal = unpacker.text();
   return whole(unpacker, std::move(entry));
 }
 
@@ -167,8 +175,9 @@ Result<Intent> decode_intent(std::string_view row) {
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
 std::string record_end() { return "s"; }
 std::string intent_key(std::uint64_t number) { return numbered('i', number); }
-std::string feed_key(Place place) { return numbered('f', place); }
-std::string removed_key(Place place) { return numbered('t', place); }
+std::string feed_key(FeedPosition position) { return numbered('f', position); }
+std::string removed_key(FeedPosition position) { return numbered('t', position); }
+std::string refused_key(std::string_view key) { return std::string("x").append(key); }
 
 std::uint64_t number_of(std::string_view row_key) {
   std::uint64_t number = 0;

@@ -12,44 +12,65 @@
 /// What the catalog keeps in its database, row by row. Numbers in keys are big-endian, so that rows
 /// come in their order.
 ///
-///   s              what the replica knows of itself and its peers: Self
+///   s              what the replica knows of itself and its peers: ReplicaState
 ///   r KEY          what it knows of a key: Entry
-///   f PLACE        the feed: the key that has this place
-///   t PLACE        the key of that place was removed: to be collected when all peers have heard
+///   f POSITION     the feed: the key that has this position
+///   t POSITION     the key of that position was removed: to be collected when all peers have heard
 ///   i NUMBER       a write on its way to the store: Intent
+///   x KEY          the store cannot hold its object: see StoredObject::refusal
 namespace godwit::catalog {
 
 /// Changes whenever rows of an older program would be misread.
 inline constexpr std::uint32_t kFormat = 2;
 
-/// A place in the feed. Its upper 48 bits are the time at which the key came there (HybridTime), so
-/// that a place tells how old a change is.
-using Place = std::uint64_t;
+/// A position in the feed. Its upper 48 bits are the time at which the key came there (HybridTime),
+/// so that a position tells how old a change is.
+using FeedPosition = std::uint64_t;
 
-struct Self {
+/// Behind all rows: a page from here on tells where the feed ends.
+inline constexpr FeedPosition kEndOfFeed = ~FeedPosition{0} - 1;
+
+/// Of `ReplicaState::read_from` or `read_by`; 0 for a peer that is not there.
+[[nodiscard]] inline FeedPosition position_of(const std::map<ReplicaId, FeedPosition>& positions,
+                                              ReplicaId peer) {
+  const auto found = positions.find(peer);
+  return found == positions.end() ? 0 : found->second;
+}
+
+struct ReplicaState {
   ReplicaId id = 0;
   std::uint64_t counter = 0;  ///< of the last write that was begun
   Clock clock;
-  Clock heard;     ///< covers all dots of all records: beyond `clock`, some record knows more
-  Place last = 0;  ///< the newest place
-  std::map<ReplicaId, Place> pulled;  ///< how far this replica has read the feeds of its peers
-  std::map<ReplicaId, Place> given;   ///< how far they have read its own
-  bool is_paused = false;             ///< it takes writes, and exchanges nothing with its peers
-  bool is_complete = false;           ///< it knows all that the store had when they met first
-  bool operator==(const Self&) const = default;
+  Clock
+      seen_in_records;  ///< covers all dots of all records: beyond `clock`, some record knows more
+  FeedPosition last = 0;  ///< the newest position
+  std::map<ReplicaId, FeedPosition>
+      read_from;  ///< how far this replica has read the feeds of its peers
+  std::map<ReplicaId, FeedPosition> read_by;  ///< how far they have read its own
+  bool is_paused = false;    ///< it takes writes, and exchanges nothing with its peers
+  bool is_complete = false;  ///< it knows all that the store had when they met first
+  /// It has read the feeds of all others since it is new: see replica/newcomer.h.
+  bool may_vote = false;
+  /// Of each peer in `read_by` that lacks something: the position of the oldest change that it has
+  /// not read. Not in the row.
+  std::map<ReplicaId, FeedPosition> missing = {};
+  std::uint64_t refused = 0;  ///< objects that the store cannot hold. Not in the row
+  bool operator==(const ReplicaState&) const = default;
 };
 
 /// The object of a key, as its store has told it last.
-struct Shown {
+struct StoredObject {
   Bytes size = 0;
   std::string etag;  ///< "": not known, or there is none
-  bool operator==(const Shown&) const = default;
+  /// Why the store cannot hold the object, and shows none; else "".
+  std::string refusal = {};
+  bool operator==(const StoredObject&) const = default;
 };
 
 struct Entry {
   Record record;
-  Place place = 0;
-  Shown shown;  ///< for the version that readers get
+  FeedPosition position = 0;
+  StoredObject stored;  ///< for the version that readers get
 };
 
 /// What will be known of a key once the store has carried out what it was told.
@@ -66,11 +87,11 @@ struct Intent {
   std::optional<Entry> entry = {};
 };
 
-[[nodiscard]] std::string encode(const Self& self);
+[[nodiscard]] std::string encode(const ReplicaState& self);
 [[nodiscard]] std::string encode(const Entry& entry);
 [[nodiscard]] std::string encode(const Intent& intent);
 /// Failure: corrupted; unsupported for the rows of another program.
-[[nodiscard]] Result<Self> decode_self(std::string_view row);
+[[nodiscard]] Result<ReplicaState> decode_self(std::string_view row);
 [[nodiscard]] Result<Entry> decode_entry(std::string_view row);
 [[nodiscard]] Result<Intent> decode_intent(std::string_view row);
 
@@ -78,9 +99,10 @@ inline const std::string kSelfKey = "s";
 [[nodiscard]] std::string record_key(std::string_view key);
 [[nodiscard]] std::string record_end();  ///< behind all of them
 [[nodiscard]] std::string intent_key(std::uint64_t number);
-[[nodiscard]] std::string feed_key(Place place);
-[[nodiscard]] std::string removed_key(Place place);
-/// The number in each of the last three.
+[[nodiscard]] std::string feed_key(FeedPosition position);
+[[nodiscard]] std::string removed_key(FeedPosition position);
+[[nodiscard]] std::string refused_key(std::string_view key);
+/// The number in a key of the kinds i, f and t.
 [[nodiscard]] std::uint64_t number_of(std::string_view row_key);
 
 /// Changes of one atomic batch, which reads what it has written. Blocks: on the blocking pool.

@@ -14,13 +14,19 @@ bool Clock::covers(const Clock& other) const {
   return std::ranges::all_of(other.dots_, [this](const Dot& dot) { return covers(dot); });
 }
 
+std::uint64_t Clock::lacks_of(const Clock& other) const {
+  std::uint64_t lacks = 0;
+  for (const Dot& dot : other.dots_) lacks += dot.counter - std::min(dot.counter, of(dot.replica));
+  return lacks;
+}
+
 void Clock::raise(const Dot& dot) {
   if (covers(dot)) return;
-  const auto place = std::ranges::lower_bound(dots_, dot.replica, {}, &Dot::replica);
-  if (place != dots_.end() && place->replica == dot.replica) {
-    place->counter = dot.counter;
+  const auto position = std::ranges::lower_bound(dots_, dot.replica, {}, &Dot::replica);
+  if (position != dots_.end() && position->replica == dot.replica) {
+    position->counter = dot.counter;
   } else {
-    dots_.insert(place, dot);
+    dots_.insert(position, dot);
   }
 }
 
@@ -72,6 +78,10 @@ Record join(const Record& one, const Record& other) {
   Record both{.versions = merge(one, one.context, other).versions, .context = one.context};
   both.context.join(other.context);
   return both;
+}
+
+bool is_news(const Record& offer, const Record& known) {
+  return merge(known, known.context, offer).versions != known.versions;
 }
 
 const Version* chosen(ConflictPolicy policy, std::span<const Version> versions) {

@@ -35,6 +35,8 @@ class Clock {
   [[nodiscard]] std::uint64_t of(ReplicaId replica) const;
   [[nodiscard]] bool covers(const Dot& dot) const { return dot.counter <= of(dot.replica); }
   [[nodiscard]] bool covers(const Clock& other) const;
+  /// How many dots of `other` this one does not cover.
+  [[nodiscard]] std::uint64_t lacks_of(const Clock& other) const;
   /// Covers `dot` and all before it from now on, beside what it covers.
   void raise(const Dot& dot);
   void join(const Clock& other);
@@ -81,6 +83,8 @@ struct Merged {
 
 /// What two replicas know of a key together. Each `context` is all that is known there.
 [[nodiscard]] Record join(const Record& one, const Record& other);
+/// Whether `offer` changes the versions of a replica that has `known`. Contexts: as of `join`.
+[[nodiscard]] bool is_news(const Record& offer, const Record& known);
 
 /// The version that readers get, the same at every replica; null where there is none.
 /// last_write_wins: the latest, of equal times the greater dot. first_write_wins: the other end of

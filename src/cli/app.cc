@@ -21,7 +21,7 @@ standard output could not be written, 6 verify found no difference, but could no
 object the same, 130 interrupted.
 
 Examples:
-  godwit sync s3://backups?endpoint=https://s3.example.com /srv/backups
+  godwit sync 's3://backups?endpoint=https://s3.example.com' /srv/backups
   godwit verify --level checksum /srv/backups s3://backups
   godwit COMMAND --help)";
 
@@ -50,14 +50,18 @@ void add_globals(CLI::App& app, GlobalOptions& options) {
 std::string explain(const CLI::App& app, const CLI::ParseError& error,
                     const std::vector<std::string>& arguments) {
   std::string text = error.what();
-  std::vector<std::string> commands;
-  for (const CLI::App* command : app.get_subcommands({})) commands.push_back(command->get_name());
   const CLI::App* used = &app;
-  for (const std::string& argument : arguments) {
-    for (const CLI::App* command : app.get_subcommands({})) {
-      if (command->get_name() == argument) used = command;
+  std::size_t after = 0;  // the name of `used`
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    for (const CLI::App* command : used->get_subcommands({})) {
+      if (command->get_name() != arguments[i]) continue;
+      used = command;
+      after = i + 1;
+      break;
     }
   }
+  std::vector<std::string> commands;
+  for (const CLI::App* command : used->get_subcommands({})) commands.push_back(command->get_name());
   std::vector<std::string> flags;
   for (const CLI::App* source : {&app, used}) {
     for (const CLI::Option* option : source->get_options()) {
@@ -66,7 +70,7 @@ std::string explain(const CLI::App& app, const CLI::ParseError& error,
   }
   for (const std::string& argument : arguments) {
     if (!argument.starts_with("--")) {
-      const bool first = used == &app && &argument == &arguments.front();
+      const bool first = !commands.empty() && &argument == arguments.data() + after;
       if (first) return "'" + argument + "' is not a command (" + suggest(argument, commands) + ")";
       continue;
     }
@@ -100,10 +104,15 @@ int run_command(std::vector<std::string> arguments, const Streams& streams) {
   add_service_commands(app, chosen);
   add_rescued_command(app, chosen);
   add_upkeep_commands(app, chosen);
+  add_postgres_command(app, chosen);
   add_config_command(app, chosen);
   add_key_command(app, chosen);
   add_completions_command(app, chosen);
   add_reference_command(app, chosen);
+  if (arguments.empty()) {
+    streams.out << app.help();
+    return kUsage;
+  }
   std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());
   try {
     app.parse(reversed);

@@ -44,11 +44,13 @@ void add_service_commands(CLI::App& app, Chosen& chosen);
 void add_rescued_command(CLI::App& app, Chosen& chosen);
 /// Adds `drill doctor jobs`.
 void add_upkeep_commands(CLI::App& app, Chosen& chosen);
+/// Adds `pg`.
+void add_postgres_command(CLI::App& app, Chosen& chosen);
 /// Adds `config`.
 void add_config_command(CLI::App& app, Chosen& chosen);
 /// Adds `key`.
 void add_key_command(CLI::App& app, Chosen& chosen);
-/// Adds `completions`.
+/// Adds `completions`, and `complete`, which is not shown in the help.
 void add_completions_command(CLI::App& app, Chosen& chosen);
 /// Adds `reference`, which is not shown in the help.
 void add_reference_command(CLI::App& app, Chosen& chosen);

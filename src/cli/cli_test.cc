@@ -16,6 +16,7 @@
 #include "store/coding/coding_spec.h"
 #include "store/schemes/schemes.h"
 #include "support/fake_world.h"
+#include "support/run_task.h"
 #include "world/real/real_world.h"
 
 namespace godwit::cli {
@@ -50,12 +51,18 @@ TEST(Locations, a_destination_that_ends_in_a_slash_keeps_the_name) {
 TEST(Locations, have_options_only_in_urls) {
   Config config;
   config.remotes["prod"] = parse_store_url("s3://b", "/").value();
-  const std::string key = "a%20b?region=x";
-  EXPECT_EQ(parse_location("s3://b/" + key, Names::object, config, "/w")->key, "a%20b");
-  EXPECT_EQ(parse_location("prod:" + key, Names::object, config, "/w")->key, key);
-  EXPECT_EQ(parse_location("d/" + key, Names::object, config, "/w")->key, key);
-  EXPECT_EQ(parse_destination("d?fsync=x/", "f", config, "/w")->spec.prefix, "/w/d?fsync=x");
+  EXPECT_EQ(parse_location("s3://b/a%20b?region=x", Names::object, config, "/w")->key, "a%20b");
   EXPECT_EQ(parse_destination("file:///d/?fsync=never", "f", config, "/w")->spec.prefix, "/d");
+  // Else an encrypted copy would be one in plain text, below a name that ends so.
+  for (const std::string place : {"prod:", "d/", "./"}) {
+    for (const std::string key : {"a?encryption_key_file=k", "a?encryption_key_file", "?sse=x"}) {
+      const auto refused = parse_location(place + key, Names::tree, config, "/w");
+      EXPECT_EQ(refused.error().code(), Code::invalid_argument) << place << key;
+      EXPECT_EQ(parse_location(place + key + "?", Names::object, config, "/w")->key, key);
+    }
+    EXPECT_EQ(parse_location(place + "what?.txt", Names::object, config, "/w")->key, "what?.txt");
+  }
+  EXPECT_EQ(parse_destination("d?fsync=x/?", "f", config, "/w")->spec.prefix, "/w/d?fsync=x");
 }
 
 TEST(Locations, know_every_option_behind_a_key) {
@@ -124,11 +131,27 @@ TEST(Config, remotes_of_rclone_are_read_and_other_kinds_left_alone) {
       "secret_access_key = S\n[b]\ntype = drive\n[c]\ntype=local\n",
       "f");
   ASSERT_TRUE(remotes);
-  EXPECT_EQ(remotes->at("a").options.at("endpoint"), "https://h:1");
-  EXPECT_EQ(remotes->at("a").secrets.at("secret_key"), "S");
-  EXPECT_EQ(remotes->at("a").to_url().find('S'), std::string::npos);
-  EXPECT_FALSE(remotes->contains("b"));
-  EXPECT_EQ(remotes->at("c").scheme, "file");
+  EXPECT_EQ(remotes->at("a")->options.at("endpoint"), "https://h:1");
+  EXPECT_EQ(remotes->at("a")->secrets.at("secret_key"), "S");
+  EXPECT_EQ(remotes->at("a")->to_url().find('S'), std::string::npos);
+  EXPECT_FALSE(remotes->at("b"));
+  EXPECT_EQ(remotes->at("c")->scheme, "file");
+}
+
+TEST(Config, of_rclone_is_in_the_way_only_of_who_names_its_remotes) {
+  test::FakeWorld world;
+  const auto refusal = [&world](const std::string& rclone, const std::string& location) {
+    world.write("rclone.conf", rclone);
+    world.variables["RCLONE_CONFIG"] = world.path("rclone.conf");
+    const Config config = load_config(world, "", "/").value();
+    EXPECT_TRUE(parse_location("s3://b", Names::tree, config, "/"));
+    return parse_location(location, Names::tree, config, "/").error().to_string();
+  };
+  const std::string encrypted = "# Encrypted rclone configuration File\n\nRCLONE_ENCRYPT_V0:\nx1/=";
+  EXPECT_NE(refusal(encrypted, "mine:b").find("rclone.conf is encrypted"), std::string::npos);
+  EXPECT_NE(refusal("no setting", "mine:b").find("'no setting'"), std::string::npos);
+  const std::string crypt = "[safe]\ntype = crypt\nremote = mine:b\n";
+  EXPECT_NE(refusal(crypt, "safe:x").find("'safe' is of type 'crypt'"), std::string::npos);
 }
 
 TEST(Output, keys_that_a_line_cannot_show_are_escaped) {
@@ -198,17 +221,51 @@ TEST(App, help_and_version_exit_0) {
   EXPECT_TRUE(run({"--version"}).out.starts_with("godwit "));
 }
 
+TEST(App, alone_shows_what_there_is) {
+  const Ended ended = run({});
+  EXPECT_EQ(ended.code, kUsage);
+  EXPECT_EQ(ended.out, run({"--help"}).out);
+  EXPECT_EQ(ended.err, "");
+}
+
 TEST(App, prints_each_document_and_the_completions_of_each_shell) {
   for (const char* form : {"man", "markdown", "stores", "config"}) {
     EXPECT_EQ(run({"reference", form}).code, kDone) << form;
   }
-  EXPECT_NE(run({"reference", "markdown"}).out.find("## godwit sync"), std::string::npos);
+  EXPECT_NE(run({"reference", "markdown"}).out.find("# godwit sync"), std::string::npos);
   EXPECT_NE(run({"reference", "stores"}).out.find("| `endpoint` | text |"), std::string::npos);
   EXPECT_NE(run({"reference", "config"}).out.find("| `secret_key_file` |"), std::string::npos);
   EXPECT_EQ(run({"reference", "poem"}).code, kUsage);
   for (const char* shell : {"bash", "zsh", "fish"}) {
-    EXPECT_NE(run({"completions", shell}).out.find("verify"), std::string::npos) << shell;
+    EXPECT_NE(run({"completions", shell}).out.find("godwit complete -- "), std::string::npos)
+        << shell;
   }
+}
+
+TEST(App, knows_what_a_word_can_be) {
+  const test::FakeWorld world;
+  world.write("godwit.toml",
+              "[stores.sgp1]\nurl = \"memory:a\"\n[stores.nyc3]\nurl = \"memory:b\"\n"
+              "[groups.backups]\nprimary = \"sgp1\"\ntargets = [{ store = \"nyc3\" }]\n");
+  const auto words = [&](std::vector<std::string> typed) {
+    std::vector<std::string> arguments{"-c", world.path("godwit.toml"), "complete", "--"};
+    arguments.insert(arguments.end(), typed.begin(), typed.end());
+    std::istringstream lines(run(std::move(arguments)).out);
+    std::string all;
+    for (std::string line; std::getline(lines, line);) all += line.substr(0, line.find('\t')) + " ";
+    return all;
+  };
+  EXPECT_EQ(words({"ver"}), "verify ");
+  EXPECT_EQ(words({"--quiet", "ver"}), "verify ");
+  EXPECT_EQ(words({"verify", "--lev"}), "--level ");
+  EXPECT_EQ(words({"verify", "--level", "c"}), "checksum content ");
+  EXPECT_EQ(words({"verify", "--level", "checksum", ""}), "nyc3: sgp1: ");
+  EXPECT_EQ(words({"verify", "sgp1:", "n"}), "nyc3: ");
+  EXPECT_EQ(words({"verify", "a", "b", ""}), "");
+  EXPECT_EQ(words({"put", ""}), "") << "a file";
+  EXPECT_EQ(words({"status", ""}), "backups ");
+  EXPECT_EQ(words({"targets", "--group", ""}), "backups ");
+  EXPECT_EQ(words({"targets", "pause", ""}), "nyc3 sgp1 ");
 }
 
 /// Commands on a directory, which stands for any store.
@@ -309,6 +366,52 @@ TEST_F(AnyKeys, a_key_that_ends_like_options_is_printed_closed) {
   EXPECT_EQ(run({"ls", in_base("")}).out, "page\npage?missing=2?\n");
   EXPECT_EQ(run({"cat", in_base("page?missing=2?")}).out, "it");
   EXPECT_NE(run({"--json", "ls", in_base("")}).out.find("\"page?missing=2\""), std::string::npos);
+}
+
+TEST_F(AnyKeys, a_folder_that_a_console_has_marked_goes_with_what_is_below_it) {
+  put_as("f/a", "1");
+  put_as("fg", "1");
+  {
+    RealWorld real;
+    kv::RocksEngine engine;
+    const auto client = http::make_client(real, {});
+    StoreRegistry registry;
+    add_schemes(registry, *client, engine);
+    const StoreSpec spec = parse_store_url(in_base(""), "/").value();
+    const auto store = registry.open(real, spec).value();
+    const Context context(real);
+    const std::string marker = "f/";
+    const PutOptions none;
+    ViewBody nothing({});
+    const Upload empty{&nothing, 0};
+    ASSERT_TRUE(test::run_task(real, store->put(context, marker, empty, none)));
+  }
+  EXPECT_EQ(run({"rm", "-r", "-n", in_base("f")}).out, "would_delete a\nwould_delete f/\n");
+  EXPECT_EQ(run({"rm", "-r", "--yes", in_base("f")}).code, kDone);
+  EXPECT_EQ(run({"ls", "-r", in_base("")}).out, "fg\n");
+}
+
+TEST_F(AnyKeys, an_object_is_listed_by_its_name) {
+  put_as("d/x", "1");
+  EXPECT_EQ(run({"ls", in_base("d/x")}).out, "x\n");
+  EXPECT_NE(run({"ls", "-l", in_base("d/x")}).out.find(" 1  20"), std::string::npos);
+  EXPECT_EQ(run({"ls", put("a/y", "1")}).out, "y\n");
+  EXPECT_EQ(run({"ls", in_base("d/none")}).out, "");
+}
+
+TEST_F(AnyKeys, a_home_that_cannot_be_written_costs_the_checkpoints_alone) {
+  put_as("a", "1");
+  world.write("file", "");
+  const std::string state = world.path("file/state");
+  ASSERT_EQ(::setenv("XDG_STATE_HOME", state.c_str(), 1), 0);
+  const Ended ended = run({"sync", in_base(""), world.path("copy")});
+  const Ended named = run({"sync", "--state-dir", state, in_base(""), world.path("copy")});
+  ::unsetenv("XDG_STATE_HOME");
+  EXPECT_EQ(ended.code, kDone) << ended.err;
+  EXPECT_NE(ended.out.find("cannot be written"), std::string::npos) << ended.out;
+  EXPECT_EQ(run({"cat", world.path("copy/a")}).out, "1");
+  EXPECT_EQ(named.code, kFatal) << "who names a directory wants it";
+  EXPECT_NE(named.err.find("--state-dir"), std::string::npos) << named.err;
 }
 
 TEST_F(AnyKeys, a_copy_into_a_directory_keeps_the_name) {

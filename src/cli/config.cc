@@ -65,8 +65,8 @@ Result<std::string> api_url(const service::ApiConfig& api) {
 
 }  // namespace
 
-Result<std::map<std::string, StoreSpec>> parse_rclone(const std::string& text,
-                                                      const std::string& file) {
+Result<std::map<std::string, Result<StoreSpec>>> parse_rclone(const std::string& text,
+                                                              const std::string& file) {
   std::map<std::string, std::map<std::string, std::string>> sections;
   std::string section;
   for (std::size_t at = 0; at < text.size();) {
@@ -74,6 +74,10 @@ Result<std::map<std::string, StoreSpec>> parse_rclone(const std::string& text,
     const std::string line = trim(text.substr(at, end - at));
     at = end + 1;
     if (line.empty() || line[0] == '#' || line[0] == ';') continue;
+    if (line.starts_with("RCLONE_ENCRYPT_")) {
+      return fail(Error(Code::unsupported, file + " is encrypted")
+                      .with_hint("put the store into godwit.toml ([stores.NAME])"));
+    }
     if (line.front() == '[' && line.back() == ']') {
       section = line.substr(1, line.size() - 2);
       sections[section];
@@ -85,28 +89,44 @@ Result<std::map<std::string, StoreSpec>> parse_rclone(const std::string& text,
     }
     sections[section][trim(line.substr(0, equals))] = trim(line.substr(equals + 1));
   }
-  std::map<std::string, StoreSpec> remotes;
+  std::map<std::string, Result<StoreSpec>> remotes;
   for (const auto& [name, values] : sections) {
-    auto spec = rclone_remote(file, name, values);
-    // A remote of another kind is an error only for who names it.
-    if (spec) remotes[name] = *std::move(spec);
+    remotes.emplace(name, rclone_remote(file, name, values));
   }
   return remotes;
 }
+
+namespace {
+
+void add_rclone(Config& config, World& world) {
+  const std::string home = world.environment("HOME").value_or("");
+  const std::string file =
+      world.environment("RCLONE_CONFIG").value_or(home + "/.config/rclone/rclone.conf");
+  const auto text = read_file_if_there(world.disk(), file, kLargestFile);
+  if (text && !*text) return;
+  auto remotes = text ? parse_rclone(**text, file) : fail(Error(text.error()));
+  if (!remotes) {
+    config.unusable.emplace("", std::move(remotes).error());
+    return;
+  }
+  for (auto& [name, spec] : *remotes) {
+    if (spec) {
+      config.remotes.emplace(name, *std::move(spec));
+    } else {
+      config.unusable.emplace(name, std::move(spec).error());
+    }
+  }
+}
+
+}  // namespace
 
 Result<Config> load_config(World& world, const std::string& named,
                            const std::string& working_directory) {
   GODWIT_TRY(service::Config read, service::load_config(world, named, working_directory));
   Config config{.remotes = std::move(read.stores), .file = std::move(read.file)};
+  for (const ReplicationConfig& group : read.groups) config.groups.push_back(group.name);
   GODWIT_TRY(config.api, api_url(read.api));
-  const std::string home = world.environment("HOME").value_or("");
-  const std::string rclone =
-      world.environment("RCLONE_CONFIG").value_or(home + "/.config/rclone/rclone.conf");
-  GODWIT_TRY(const auto text, read_file_if_there(world.disk(), rclone, kLargestFile));
-  if (text) {
-    GODWIT_TRY(auto remotes, parse_rclone(*text, rclone));
-    config.remotes.merge(remotes);
-  }
+  add_rclone(config, world);
   return config;
 }
 

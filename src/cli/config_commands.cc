@@ -33,19 +33,22 @@ Task<int> check_config(Session& session, std::string file) {
   text +=
       ": " + counted(config.stores.size(), "store") + ", " + counted(config.groups.size(), "group");
   session.output().line(text);
+  const auto where = [](const auto& store) {
+    return store.node.empty() ? store.url : "the node " + store.node;
+  };
   for (const ReplicationConfig& group : config.groups) {
     if (group.topology != Topology::primary_replica) {
       session.output().line("group " + group.name + ": " + counted(group.replicas.size(), "store") +
                             " that take writes");
     } else {
       session.output().line("group " + group.name + ": " + group.primary.name + " = " +
-                            group.primary.url + ", " + counted(group.targets.size(), "target"));
+                            where(group.primary) + ", " + counted(group.targets.size(), "target"));
     }
     for (const PrimaryStore& replica : group.replicas) {
-      session.output().line("  " + replica.name + " = " + replica.url);
+      session.output().line("  " + replica.name + " = " + where(replica));
     }
     for (const ReplicaTarget& target : group.targets) {
-      session.output().line("  " + target.name + " = " + target.url);
+      session.output().line("  " + target.name + " = " + where(target));
     }
   }
   co_return kDone;

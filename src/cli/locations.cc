@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/suggest.h"
+#include "store/plain_name.h"
 #include "store/schemes/schemes.h"
 
 namespace godwit::cli {
@@ -31,20 +32,27 @@ void append(StoreSpec& spec, std::string rest) {
   spec.prefix += joint ? rest : "/" + rest;
 }
 
+std::unexpected<Error> no_such_remote(const std::string& text, const std::string& name,
+                                      const Config& config) {
+  const auto unusable = config.unusable.find(name);
+  if (unusable != config.unusable.end()) return fail(Error(unusable->second));
+  std::vector<std::string> known = scheme_names();
+  for (const auto& [remote, spec] : config.remotes) known.push_back(remote);
+  std::string message = "'" + name + "' is neither a kind of store nor a remote of godwit.toml";
+  const auto rclone = config.unusable.find("");
+  if (rclone != config.unusable.end()) message += "; " + rclone->second.message();
+  return fail(Error(Code::invalid_argument, std::move(message))
+                  .with_hint(suggest(name, known) + "; a file of that name is './" + text + "'"));
+}
+
 Result<StoreSpec> parse_remote(const std::string& text, const Config& config) {
   const std::size_t colon = text.find(':');
   const std::string name = text.substr(0, colon);
   const auto found = config.remotes.find(name);
-  if (found == config.remotes.end()) {
-    std::vector<std::string> known = scheme_names();
-    for (const auto& [remote, spec] : config.remotes) known.push_back(remote);
-    return fail(Error(Code::invalid_argument, "'" + name +
-                                                  "' is neither a kind of store nor a "
-                                                  "remote of godwit.toml")
-                    .with_hint(suggest(name, known) + "; a file of that name is './" + text + "'"));
-  }
+  if (found == config.remotes.end()) return no_such_remote(text, name, config);
   StoreSpec spec = found->second;
-  append(spec, text.substr(colon + 1));
+  GODWIT_TRY(std::string rest, parse_plain_name(text.substr(colon + 1)));
+  append(spec, std::move(rest));
   if (spec.scheme == "s3" && spec.name.empty()) {
     return fail(Error(Code::invalid_argument, "'" + text + "' names no bucket")
                     .with_hint("write " + name + ":BUCKET/PREFIX"));
@@ -56,6 +64,13 @@ Result<StoreSpec> parse_spec(const std::string& text, const Config& config,
                              const std::string& working_directory) {
   if (looks_like_remote(text)) return parse_remote(text, config);
   return parse_store_url(text, working_directory);
+}
+
+/// Whether a path ends in '/', which it loses when it is made absolute.
+bool names_directory(const std::string& text) {
+  const bool is_url = is_store_url(text) && !looks_like_remote(text);
+  if (is_url) return without_options(text).ends_with('/');
+  return parse_plain_name(text).value_or("").ends_with('/');
 }
 
 /// Cuts the last element off a file's path, or takes all of an S3 key.
@@ -71,10 +86,6 @@ void split_key(Location& location) {
 }
 
 }  // namespace
-
-bool takes_options(const std::string& text) {
-  return is_store_url(text) && !looks_like_remote(text);
-}
 
 Result<Location> parse_location(const std::string& text, Names names, const Config& config,
                                 const std::string& working_directory) {
@@ -98,13 +109,9 @@ Result<Location> parse_destination(const std::string& text, const std::string& n
                                    const Config& config, const std::string& working_directory) {
   Location location;
   GODWIT_TRY(location.spec, parse_spec(text, config, working_directory));
-  if (location.spec.scheme == "file") {
-    // A path loses its last '/' when it is made absolute.
-    const std::string_view path = takes_options(text) ? without_options(text) : text;
-    if (path.ends_with('/')) {
-      location.key = name;
-      return location;
-    }
+  if (location.spec.scheme == "file" && names_directory(text)) {
+    location.key = name;
+    return location;
   }
   split_key(location);
   if (location.key.empty() || location.key.ends_with('/')) location.key += name;

@@ -18,12 +18,9 @@ struct Location {
   std::string key;  ///< for Names::object
 };
 
-/// Whether options may follow in `text`: in a URL, but neither behind REMOTE:PREFIX nor a path.
-[[nodiscard]] bool takes_options(const std::string& text);
-
-/// Reads a URL, REMOTE:PREFIX or a path. Keys are taken as they stand. A prefix means the keys
-/// below it: "s3://b/logs" is "logs/…", never "logs-old/…". Failure: invalid_argument; an unknown
-/// remote with the nearest match.
+/// Reads a URL, REMOTE:PREFIX or a path; only a URL has options. Keys are taken as they stand. A
+/// prefix means the keys below it: "s3://b/logs" is "logs/…", never "logs-old/…". Failure:
+/// invalid_argument; an unknown remote with the nearest match.
 [[nodiscard]] Result<Location> parse_location(const std::string& text, Names names,
                                               const Config& config,
                                               const std::string& working_directory);

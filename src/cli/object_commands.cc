@@ -3,16 +3,18 @@
 #include <memory>
 
 #include "cli/app.h"
+#include "cli/group_objects.h"
 #include "cli/standard_streams.h"
-#include "transfer/bodies.h"
+#include "store/objects.h"
+#include "transfer/content_type.h"
 #include "transfer/copy.h"
+#include "transfer/incoming.h"
 #include "world/disk.h"
 
 namespace godwit::cli {
 namespace {
 
 constexpr std::size_t kBuffer = 256 * kKiB;
-constexpr Bytes kStdinPart = 16 * kMiB;
 constexpr std::size_t kRemoveBatch = 1000;
 
 struct ObjectArguments {
@@ -27,26 +29,6 @@ struct ObjectArguments {
 };
 using SharedObject = std::shared_ptr<ObjectArguments>;
 
-Task<int> run_ls(Session& session, SharedObject a) {
-  GODWIT_CO_TRY(const Location location, session.locate(a->location, Names::tree));
-  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
-  ListOptions options;
-  options.depth = a->recursive ? Depth::all : Depth::level;
-  const std::unique_ptr<Listing> listing = store->list(options);
-  const Detail detail = a->long_format ? Detail::verbose : Detail::normal;
-  // What is printed can be put behind the location, and then means the key.
-  const bool closes = takes_options(a->location) && session.output().format() == Format::text;
-  for (;;) {
-    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(session.context()));
-    // Nor is there more to do where the reader has gone.
-    if (page.empty() || !session.streams().out) co_return kDone;
-    for (ListEntry& entry : page) {
-      if (closes && needs_closing(location.spec.prefix + entry.key)) entry.key += '?';
-      session.output().entry(entry, detail);
-    }
-  }
-}
-
 struct OpenObject {
   std::unique_ptr<Store> store;
   std::string key;
@@ -58,6 +40,53 @@ Result<OpenObject> open_object(Session& session, const std::string& text) {
   object.key = location.key;
   GODWIT_TRY(object.store, session.open(std::move(location.spec), Role::source));
   return object;
+}
+
+/// `below`: where it was listed.
+void print_entry(Session& session, ListEntry entry, const std::string& below,
+                 const ObjectArguments& a) {
+  // What is printed can be put behind the location, and then means the key.
+  const bool is_text = session.output().format() == Format::text;
+  if (is_text && needs_closing(below + entry.key)) entry.key += '?';
+  session.output().entry(entry, a.long_format ? Detail::verbose : Detail::normal);
+}
+
+/// Where no key lies below the location, it may be an object itself.
+Task<void> print_object(Session& session, const ObjectArguments& a) {
+  const auto object = open_object(session, a.location);
+  if (!object || object->key.ends_with('/')) co_return Result<void>();
+  const auto info = co_await object->store->head(session.context(), object->key);
+  // Who may only list is told nothing, as of any prefix without keys.
+  if (!info) co_return Result<void>();
+  ListEntry entry = row_of(*info);
+  entry.key.erase(0, entry.key.find_last_of('/') + 1);
+  print_entry(session, std::move(entry), "", a);
+  co_return Result<void>();
+}
+
+bool is_regular(Session& session, const std::string& path) {
+  const Result<FileStat> there = session.world().disk().stat(path);
+  return there && there->type == FileType::regular;
+}
+
+Task<int> run_ls(Session& session, SharedObject a) {
+  GODWIT_CO_TRY(const Location location, session.locate(a->location, Names::tree));
+  const std::string& below = location.spec.prefix;
+  const bool is_file = location.spec.scheme == "file" && is_regular(session, below);
+  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
+  ListOptions options;
+  options.depth = a->recursive ? Depth::all : Depth::level;
+  const std::unique_ptr<Listing> listing = store->list(options);
+  bool any = false;
+  while (!is_file) {
+    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(session.context()));
+    // Nor is there more to do where the reader has gone.
+    if (page.empty() || !session.streams().out) break;
+    any = true;
+    for (ListEntry& entry : page) print_entry(session, std::move(entry), below, *a);
+  }
+  if (!any) GODWIT_CO_CHECK(co_await print_object(session, *a));
+  co_return kDone;
 }
 
 Result<OpenObject> open_destination(Session& session, const std::string& text,
@@ -77,19 +106,28 @@ Task<int> run_head(Session& session, SharedObject a) {
   co_return kDone;
 }
 
-Task<int> run_cat(Session& session, SharedObject a) {
-  GODWIT_CO_TRY(const OpenObject object, open_object(session, a->location));
-  const GetOptions options;
-  GODWIT_CO_TRY(GetResult got, co_await object.store->get(session.context(), object.key, options));
+Task<int> print_body(Session& session, Body& body) {
   std::string buffer(kBuffer, '\0');
   const MutableByteSpan space = std::as_writable_bytes(std::span(buffer));
   for (;;) {
-    GODWIT_CO_TRY(const std::size_t count, co_await got.body->read(space));
+    GODWIT_CO_TRY(const std::size_t count, co_await body.read(space));
     if (count == 0) co_return kDone;
     session.streams().out.write(buffer.data(), static_cast<std::streamsize>(count));
     // The reader has gone (`| head`), which is its right; of all else `run_app` tells.
     if (!session.streams().out) co_return kDone;
   }
+}
+
+Task<int> run_cat(Session& session, SharedObject a) {
+  GODWIT_CO_TRY(auto of_group, GroupObject::find(session, a->location, ""));
+  if (of_group) {
+    GODWIT_CO_TRY(const GroupObject::Found found, co_await of_group->get());
+    co_return co_await print_body(session, *found.body);
+  }
+  GODWIT_CO_TRY(const OpenObject object, open_object(session, a->location));
+  const GetOptions options;
+  GODWIT_CO_TRY(GetResult got, co_await object.store->get(session.context(), object.key, options));
+  co_return co_await print_body(session, *got.body);
 }
 
 /// What is known of an object that is to be copied. Failure: as `head`, with a word on folders.
@@ -121,10 +159,21 @@ Task<void> copy_one(Session& session, const OpenObject& from, const OpenObject& 
   co_return Result<void>();
 }
 
+Task<int> get_of_group(Session& session, GroupObject& from, const std::string& target) {
+  GODWIT_CO_TRY(const OpenObject to, open_destination(session, target, from.key()));
+  GODWIT_CO_TRY(const GroupObject::Found found, co_await from.get());
+  const PutOptions options{.modified = found.modified};
+  const Upload upload{found.body.get(), found.size};
+  GODWIT_CO_CHECK(co_await to.store->put(session.context(), to.key, upload, options));
+  co_return kDone;
+}
+
 Task<int> run_get(Session& session, SharedObject a) {
   if (a->file == "-") co_return co_await run_cat(session, a);
-  GODWIT_CO_TRY(const OpenObject from, open_object(session, a->location));
   const std::string target = a->file.empty() ? "./" : a->file;
+  GODWIT_CO_TRY(auto of_group, GroupObject::find(session, a->location, ""));
+  if (of_group) co_return co_await get_of_group(session, *of_group, target);
+  GODWIT_CO_TRY(const OpenObject from, open_object(session, a->location));
   GODWIT_CO_TRY(const OpenObject to, open_destination(session, target, from.key));
   GODWIT_CO_CHECK(co_await copy_one(session, from, to, nullptr));
   co_return kDone;
@@ -147,64 +196,60 @@ Result<PutOptions> parse_put(const ObjectArguments& a) {
   return options;
 }
 
-/// Reads up to a part of standard input, on the blocking pool.
-Task<std::string> read_stdin(Session& session) {
-  auto work = [&in = session.streams().in]() -> Result<std::string> {
-    std::string bytes(kStdinPart, '\0');
-    in.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-    GODWIT_CHECK(check_stream(in, "standard input"));
-    bytes.resize(static_cast<std::size_t>(in.gcount()));
-    return bytes;
-  };
-  co_return co_await run_blocking(session.world(), std::move(work));
-}
-
-Task<void> upload_parts(Session& session, const OpenObject& to, const UploadId& upload,
-                        std::string bytes, std::vector<PartInfo>& parts) {
-  Bytes offset = 0;
-  while (!bytes.empty()) {
-    const Bytes size = bytes.size();
-    MemoryBody body(std::move(bytes));
-    const PartPlace place{static_cast<std::uint32_t>(parts.size() + 1), offset};
-    const Upload part{&body, size};
-    GODWIT_CO_TRY(PartInfo info,
-                  co_await to.store->multipart()->put_part(session.context(), upload, place, part));
-    parts.push_back(std::move(info));
-    offset += size;
-    GODWIT_CO_TRY(bytes, co_await read_stdin(session));
+/// Standard input, read on the blocking pool.
+class InputBody final : public Body {
+ public:
+  explicit InputBody(Session& session) : session_(session) {}
+  Task<std::size_t> read(MutableByteSpan into) override {
+    auto work = [&in = session_.streams().in, into]() -> Result<std::size_t> {
+      in.read(reinterpret_cast<char*>(into.data()), static_cast<std::streamsize>(into.size()));
+      GODWIT_CHECK(check_stream(in, "standard input"));
+      return static_cast<std::size_t>(in.gcount());
+    };
+    co_return co_await run_blocking(session_.world(), std::move(work));
   }
-  co_return Result<void>();
+
+ private:
+  Session& session_;
+};
+
+Task<int> put_stdin(Session& session, const OpenObject& to, const PutOptions& options) {
+  InputBody input(session);
+  const transfer::Incoming incoming{.body = &input, .size = {}};
+  GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
+  GODWIT_CO_CHECK(co_await transfer::put_body(session.context(), *to.store, to.key, body, options));
+  co_return kDone;
 }
 
-/// The size is not known: what fits one part is put at once, more goes up in parts.
-Task<int> put_stdin(Session& session, const OpenObject& to, const PutOptions& options) {
-  GODWIT_CO_TRY(std::string first, co_await read_stdin(session));
-  if (first.size() < kStdinPart || to.store->multipart() == nullptr) {
-    const Bytes size = first.size();
-    MemoryBody body(std::move(first));
-    const Upload upload{&body, size};
-    GODWIT_CO_CHECK(co_await to.store->put(session.context(), to.key, upload, options));
+/// The type that an object gets where none was named, by its own name or that of the file.
+std::string usual_type(const OpenObject& to, const std::string& file) {
+  if (to.store->capabilities().keeps_modified) return {};
+  const std::string_view type = transfer::content_type_of(to.key);
+  return std::string(type.empty() ? transfer::content_type_of(file) : type);
+}
+
+Task<int> put_into_group(Session& session, GroupObject& to, const std::string& file,
+                         const PutOptions& options) {
+  if (file == "-") {
+    InputBody input(session);
+    GODWIT_CO_CHECK(co_await to.put(input, http::kUnknownSize, options.metadata));
     co_return kDone;
   }
-  GODWIT_CO_TRY(const UploadId upload,
-                co_await to.store->multipart()->create(session.context(), to.key, options));
-  std::vector<PartInfo> parts;
-  Result<void> sent = co_await upload_parts(session, to, upload, std::move(first), parts);
-  if (sent) {
-    const Result<PutResult> stored =
-        co_await to.store->multipart()->complete(session.context(), upload, parts, options);
-    if (!stored) sent = fail(Error(stored.error()));
-  }
-  if (sent) co_return kDone;
-  const Context last(session.world());
-  (void)co_await to.store->multipart()->abort(last, upload);
-  co_return fail(std::move(sent).error());
+  GODWIT_CO_TRY(const OpenObject from, open_object(session, file));
+  const GetOptions all;
+  GODWIT_CO_TRY(const GetResult got, co_await from.store->get(session.context(), from.key, all));
+  GODWIT_CO_CHECK(co_await to.put(*got.body, got.info.size, options.metadata));
+  co_return kDone;
 }
 
 Task<int> run_put(Session& session, SharedObject a) {
-  GODWIT_CO_TRY(const PutOptions options, parse_put(*a));
+  GODWIT_CO_TRY(PutOptions options, parse_put(*a));
   const std::string name = a->file == "-" ? "stdin" : a->file;
+  GODWIT_CO_TRY(auto of_group, GroupObject::find(session, a->location, name));
+  if (of_group) co_return co_await put_into_group(session, *of_group, a->file, options);
   GODWIT_CO_TRY(const OpenObject to, open_destination(session, a->location, name));
+  std::string& type = options.metadata.content_type;
+  if (type.empty()) type = usual_type(to, a->file);
   if (a->file == "-") co_return co_await put_stdin(session, to, options);
   GODWIT_CO_TRY(const OpenObject from, open_object(session, a->file));
   // It gets what was said of it, not what the file carries.
@@ -237,6 +282,20 @@ Task<std::size_t> remove_batch(Session& session, Store& store, std::vector<std::
   co_return failed;
 }
 
+/// Consoles mark a folder by an object whose name is that of the folder, with its '/'. It goes with
+/// what is below it.
+Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
+  GODWIT_CO_TRY(Location folder, session.locate(a.location, Names::tree));
+  const std::string marker = std::exchange(folder.spec.prefix, {});
+  if (folder.spec.scheme == "file" || marker.empty()) co_return std::size_t{0};
+  GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(folder.spec, Role::source));
+  const auto there = co_await store->head(session.context(), marker);
+  if (!there && there.error().code() == Code::not_found) co_return std::size_t{0};
+  if (!there) co_return fail(Error(there.error()));
+  std::vector<std::string> keys = {marker};
+  co_return co_await remove_batch(session, *store, std::move(keys), a);
+}
+
 Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
   GODWIT_CO_CHECK(
       check_consent(a.yes, a.dry_run, "rm --recursive deletes all below " + a.location));
@@ -254,6 +313,8 @@ Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
                   co_await remove_batch(session, *store, std::move(keys), a));
     failed += bad;
   }
+  GODWIT_CO_TRY(const std::size_t bad, co_await remove_marker(session, a));
+  failed += bad;
   co_return failed > 0 ? kPartial : kDone;
 }
 
@@ -298,16 +359,21 @@ void add_object_commands(CLI::App& app, Chosen& chosen) {
   CLI::App& get = add(app, chosen, a, "get", "fetch an object into a file", run_get);
   get.add_option("OBJECT", a->location, "what to fetch")->required();
   get.add_option("FILE", a->file, "where to (default: its name here; '-': standard output)");
-  get.footer("\nExamples:\n  godwit get s3://b/a.iso\n  godwit get s3://b/a.tar - | tar t");
+  get.footer(
+      "\nExamples:\n  godwit get s3://b/a.iso\n  godwit get s3://b/a.tar - | tar t\n"
+      "  godwit get GROUP:a.iso    # of a running daemon: what was acknowledged");
 
   a = std::make_shared<ObjectArguments>();
   CLI::App& put = add(app, chosen, a, "put", "store a file as an object", run_put);
   put.add_option("FILE", a->file, "what to store ('-': standard input)")->required();
   put.add_option("OBJECT", a->location, "where to; a '/' at its end keeps the file's name")
       ->required();
-  put.add_option("--content-type", a->content_type, "such as text/plain");
+  put.add_option("--content-type", a->content_type,
+                 "such as text/plain (default: by the extension)");
   put.add_option("--metadata", a->metadata, "user metadata NAME=VALUE, any number of times");
-  put.footer("\nExamples:\n  godwit put a.iso s3://b/\n  tar c /etc | godwit put - s3://b/etc.tar");
+  put.footer(
+      "\nExamples:\n  godwit put a.iso s3://b/\n  tar c /etc | godwit put - s3://b/etc.tar\n"
+      "  godwit put a.iso GROUP:a.iso    # through a running daemon, which replicates it");
 
   a = std::make_shared<ObjectArguments>();
   CLI::App& head = add(app, chosen, a, "head", "show what a store knows of an object", run_head);

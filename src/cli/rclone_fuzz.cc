@@ -19,7 +19,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (!remotes) {
     must(remotes.error().to_string().find("rclone.conf") != std::string::npos);
   } else {
-    for (const auto& [name, spec] : *remotes) must(spec.scheme == "s3" || spec.scheme == "file");
+    for (const auto& [name, spec] : *remotes) {
+      must(!spec || spec->scheme == "s3" || spec->scheme == "file");
+    }
   }
   return 0;
 }

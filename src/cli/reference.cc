@@ -1,4 +1,6 @@
 #include <CLI/CLI.hpp>
+#include <algorithm>
+#include <map>
 #include <memory>
 #include <sstream>
 
@@ -7,6 +9,7 @@
 #include "service/api.h"
 #include "service/config.h"
 #include "store/coding/coding_spec.h"
+#include "world/disk.h"
 
 namespace godwit::cli {
 namespace {
@@ -37,8 +40,16 @@ std::vector<const CLI::App*> commands_of(const CLI::App& app) {
   return commands;
 }
 
+/// "godwit pg drill". With `between` for the blanks: "godwit-pg-drill".
+std::string full_name(const CLI::App& command, const std::string& between = " ") {
+  const CLI::App* above = command.get_parent();
+  return above == nullptr ? command.get_name()
+                          : full_name(*above, between) + between + command.get_name();
+}
+
 std::string usage(const CLI::App& command) {
-  std::string text = "godwit " + command.get_name() + " [OPTIONS]";
+  std::string text = full_name(command) + " [OPTIONS]";
+  if (!commands_of(command).empty()) text += " COMMAND";
   for (const CLI::Option* option : command.get_options()) {
     if (!option->get_positional()) continue;
     const std::string name = option->get_name();
@@ -62,19 +73,53 @@ std::string heading(const std::string& title, const std::string& form) {
          "`; a test compares. -->\n\n";
 }
 
-std::string markdown(const CLI::App& app) {
-  std::ostringstream out;
-  out << heading("The command line", "markdown") << app.get_description() << "\n\n```\n"
-      << trimmed(app.get_footer()) << "\n```\n\n"
-      << "## Options of every command\n";
-  add_options(out, app);
-  for (const CLI::App* command : commands_of(app)) {
-    out << "\n## godwit " << command->get_name() << "\n\n`" << usage(*command)
-        << "`: " << command->get_description() << ".\n";
-    add_options(out, *command);
-    out << "\n```\n" << trimmed(command->get_footer()) << "\n```\n";
+/// The files of a manual, by their names.
+using Pages = std::map<std::string, std::string>;
+
+/// "pg-drill.md", beside the others.
+std::string page_name(const CLI::App& command) {
+  return full_name(command, "-").substr(std::string("godwit-").size()) + ".md";
+}
+
+/// `folder`: where their pages are, from this one.
+void add_commands(std::ostream& out, const CLI::App& above, const std::string& folder) {
+  out << "\n| command | what it does |\n|---|---|\n";
+  for (const CLI::App* command : commands_of(above)) {
+    out << "| [" << command->get_name() << "](" << folder << page_name(*command) << ") | "
+        << command->get_description() << " |\n";
   }
+}
+
+std::string command_page(const CLI::App& command) {
+  std::ostringstream out;
+  out << heading(full_name(command), "markdown --into docs/reference") << "`" << usage(command)
+      << "`: " << command.get_description()
+      << ". [Options of every command](../cli.md#options-of-every-command).\n";
+  if (!commands_of(command).empty()) add_commands(out, command, "");
+  add_options(out, command);
+  out << "\n```\n" << trimmed(command.get_footer()) << "\n```\n";
   return out.str();
+}
+
+/// And those of the commands below it.
+void add_pages(Pages& pages, const CLI::App& above) {
+  for (const CLI::App* command : commands_of(above)) {
+    pages["cli/" + page_name(*command)] = command_page(*command);
+    add_pages(pages, *command);
+  }
+}
+
+Pages markdown(const CLI::App& app) {
+  Pages pages;
+  std::ostringstream out;
+  out << heading("The command line", "markdown --into docs/reference") << app.get_description()
+      << "\n";
+  add_commands(out, app, "cli/");
+  add_pages(pages, app);
+  out << "\n```\n" << trimmed(app.get_footer()) << "\n```\n\n## Options of every command\n";
+  add_options(out, app);
+  pages["cli.md"] = out.str();
+  return pages;
 }
 
 /// Text as troff takes it: no line may begin with its control characters.
@@ -102,22 +147,58 @@ void add_man_options(std::ostream& out, const CLI::App& command) {
   }
 }
 
-std::string man_page(const CLI::App& app) {
-  std::ostringstream out;
-  out << ".TH GODWIT 1 2026-11-21 \"godwit " << kVersion << "\" \"User Commands\"\n"
-      << ".SH NAME\ngodwit \\- move, compare and replicate objects between stores\n"
-      << ".SH SYNOPSIS\n.B godwit\n.I COMMAND\n[\\fIOPTIONS\\fR] \\fIARGUMENTS\\fR\n"
-      << ".SH DESCRIPTION\n"
-      << troff(app.get_description()) << ".\n.SH OPTIONS\n";
-  add_man_options(out, app);
-  out << ".SH COMMANDS\n";
-  for (const CLI::App* command : commands_of(app)) {
-    out << ".SS " << troff(usage(*command)) << "\n" << troff(command->get_description()) << ".\n";
-    add_man_options(out, *command);
-    out << ".PP\n.nf\n" << troff(trimmed(command->get_footer())) << "\n.fi\n";
+/// Down to what it does. `name`: "godwit-sync".
+void begin_man_page(std::ostream& out, const std::string& name, const CLI::App& command) {
+  std::string title = name;
+  std::ranges::transform(title, title.begin(),
+                         [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+  out << ".TH " << title << " 1 2026-11-21 \"godwit " << kVersion << "\" \"User Commands\"\n"
+      << ".SH NAME\n"
+      << troff(name) << " \\- " << troff(command.get_description()) << "\n";
+}
+
+void add_man_commands(std::ostream& out, const CLI::App& above) {
+  out << ".SH COMMANDS\nEach has a page of its own, as\n.BR "
+      << troff(full_name(*commands_of(above).front(), "-")) << " (1).\n";
+  for (const CLI::App* command : commands_of(above)) {
+    out << ".TP\n\\fB" << troff(command->get_name()) << "\\fR\n"
+        << troff(command->get_description()) << "\n";
   }
-  out << ".SH NOTES\n.nf\n" << troff(trimmed(app.get_footer())) << "\n.fi\n";
+}
+
+std::string command_man_page(const CLI::App& command) {
+  std::ostringstream out;
+  begin_man_page(out, full_name(command, "-"), command);
+  out << ".SH SYNOPSIS\n" << troff(usage(command)) << "\n";
+  if (!commands_of(command).empty()) add_man_commands(out, command);
+  out << ".SH OPTIONS\n";
+  add_man_options(out, command);
+  out << ".SH EXAMPLES\n.nf\n"
+      << troff(trimmed(command.get_footer())) << "\n.fi\n"
+      << ".SH SEE ALSO\n.BR godwit (1)\nfor the options of every command\n";
   return out.str();
+}
+
+/// And those of the commands below it.
+void add_man_pages(Pages& pages, const CLI::App& above) {
+  for (const CLI::App* command : commands_of(above)) {
+    pages[full_name(*command, "-") + ".1"] = command_man_page(*command);
+    add_man_pages(pages, *command);
+  }
+}
+
+Pages man_pages(const CLI::App& app) {
+  Pages pages;
+  std::ostringstream out;
+  begin_man_page(out, "godwit", app);
+  out << ".SH SYNOPSIS\n.B godwit\n.I COMMAND\n[\\fIOPTIONS\\fR] \\fIARGUMENTS\\fR\n";
+  add_man_commands(out, app);
+  add_man_pages(pages, app);
+  out << ".SH OPTIONS\n";
+  add_man_options(out, app);
+  out << ".SH NOTES\n.nf\n" << troff(trimmed(app.get_footer())) << "\n.fi\n";
+  pages["godwit.1"] = out.str();
+  return pages;
 }
 
 std::string listed(const std::vector<std::string>& names) {
@@ -157,7 +238,10 @@ std::string stores_page(const StoreRegistry& registry) {
          "refused, and not taken for a key.\n"
          "- A key that ends so itself is closed by one more `?`: `s3://b/page?region=eu?` is "
          "`page?region=eu`. `ls` prints it so.\n"
-         "- Paths and `REMOTE:PREFIX` have no options, so nothing is special in them.\n"
+         "- Paths and `REMOTE:PREFIX` have no options. One that ends as if it had some is refused, "
+         "or it would be taken for a "
+         "name:\n  give the options to a URL, or to a store of godwit.toml. The same `?` closes "
+         "such names.\n"
       << "\n## Any store\n\nBodies can be compressed and encrypted on their way to a store "
          "([how](../how-to.md#compress-or-encrypt-what-a-store-gets)). These options are also "
          "keys of `[stores.NAME]`\nin [godwit.toml](config.md).\n\n";
@@ -214,32 +298,51 @@ std::string config_page() {
   return out.str();
 }
 
-/// What `reference` prints; `app` is all that is parsed.
-Task<int> print(Session& session, const CLI::App& app, std::string form) {
-  std::ostream& out = session.streams().out;
-  if (form == "man") out << man_page(app);
-  if (form == "markdown") out << markdown(app);
-  if (form == "stores") out << stores_page(session.registry());
-  if (form == "config") out << config_page();
-  if (form == "openapi") out << service::openapi();
+struct ReferenceArguments {
+  std::string form;
+  std::string directory;
+};
+
+Pages pages_of(Session& session, const CLI::App& app, const std::string& form) {
+  if (form == "man") return man_pages(app);
+  if (form == "markdown") return markdown(app);
+  if (form == "stores") return {{"stores.md", stores_page(session.registry())}};
+  if (form == "config") return {{"config.md", config_page()}};
+  return {{"openapi.json", service::openapi()}};
+}
+
+/// `app` is all that is parsed.
+Task<int> write_pages(Session& session, const CLI::App& app, ReferenceArguments a) {
+  const std::string here =
+      a.directory.starts_with('/') ? "" : session.streams().working_directory + "/";
+  Disk& disk = session.world().disk();
+  for (const auto& [name, text] : pages_of(session, app, a.form)) {
+    if (a.directory.empty()) {
+      session.streams().out << text;
+      continue;
+    }
+    const std::string path = here + a.directory + "/" + name;
+    const std::string directory = path.substr(0, path.find_last_of('/'));
+    GODWIT_CO_CHECK(disk.make_directory(directory, godwit::Access::shared));
+    GODWIT_CO_CHECK(replace_file(disk, path, as_bytes(text)));
+  }
   co_return kDone;
 }
 
 }  // namespace
 
 void add_reference_command(CLI::App& app, Chosen& chosen) {
-  const auto form = std::make_shared<std::string>();
-  CLI::App& command = *app.add_subcommand("reference", "print the manual");
+  const auto a = std::make_shared<ReferenceArguments>();
+  CLI::App& command = *app.add_subcommand("reference", "write the manual");
   // Without a group: for packagers, not in the help.
   command.group("");
   command
-      .add_option(
-          "FORM", *form,
-          "man, markdown (docs/reference/cli.md), stores, config and openapi (those beside it)")
+      .add_option("FORM", a->form, "man, markdown (of the command line), stores, config, openapi")
       ->required()
       ->check(CLI::IsMember({"man", "markdown", "stores", "config", "openapi"}));
-  command.callback([&chosen, &app, form] {
-    chosen = [&app, form](Session& session) { return print(session, app, *form); };
+  command.add_option("--into", a->directory, "directory that gets the files (default: print them)");
+  command.callback([&chosen, &app, a] {
+    chosen = [&app, a](Session& session) { return write_pages(session, app, *a); };
   });
 }
 

@@ -73,6 +73,7 @@ Task<std::vector<std::string>> stores_of_group(ServiceClient& client) {
   for (const ServiceJson& target : groups.at(0)["targets"]) {
     if (!target.value("remote", false)) stores.push_back(target.value("name", ""));
   }
+  if (groups.at(0).value("primary_remote", false)) std::erase(stores, primary);
   co_return stores;
 }
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "http/calls.h"
 #include "http/url.h"
 #include "world/disk.h"
 
@@ -44,8 +45,7 @@ Result<std::string> find_token(World& world, const std::string& file) {
   if (file.empty()) return world.environment("GODWIT_TOKEN").value_or("");
   GODWIT_TRY(auto token, read_secret_if_there(world.disk(), file, kMostToken));
   if (!token) return fail(Code::invalid_argument, file + " does not exist");
-  while (token->ends_with('\n') || token->ends_with('\r')) token->pop_back();
-  return *std::move(token);
+  return std::string(http::first_token(*token));
 }
 
 }  // namespace
@@ -75,6 +75,9 @@ Task<http::Response> ServiceClient::send(const ServiceCall& call) {
   http::Request request{.method = call.method,
                         .endpoint = url_.endpoint,
                         .target = url_.target + call.path,
+                        .headers = call.headers,
+                        .body = call.content,
+                        .body_size = call.content_size,
                         .proxying = http::Proxying::never};
   if (!call.body.is_null()) {
     request.body = &body;
@@ -93,6 +96,7 @@ Task<http::Response> ServiceClient::send(const ServiceCall& call) {
   co_return response;
 }
 
+/// A refusal is an error.
 Task<http::Response> ServiceClient::ask(const ServiceCall& call) {
   session_->output().refused_request.clear();
   GODWIT_CO_TRY(http::Response response, co_await send(call));
@@ -137,6 +141,10 @@ Task<std::string> ServiceClient::group() {
   if (!group_.empty()) co_return group_;
   GODWIT_CO_TRY(const Json all, co_await groups());
   if (all.size() == 1) co_return all[0]["name"].get<std::string>();
+  if (all.empty()) {
+    co_return fail(Error(Code::invalid_argument, "this daemon has no replication group")
+                       .with_hint("for PostgreSQL: godwit pg status NAME, godwit pg history NAME"));
+  }
   std::string names;
   for (const Json& each : all) {
     names += (names.empty() ? "" : ", ") + each["name"].get<std::string>();

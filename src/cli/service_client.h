@@ -25,7 +25,10 @@ enum class Followed : std::uint8_t {
 struct ServiceCall {
   std::string method = "GET";
   std::string path;
-  nlohmann::ordered_json body;  ///< null: none
+  nlohmann::ordered_json body;  ///< null: none, or `content`
+  http::Headers headers = {};
+  Body* content = nullptr;  ///< bytes, in place of JSON
+  Bytes content_size = 0;
 };
 
 /// A running `godwit run`, over its API.
@@ -43,6 +46,8 @@ class ServiceClient {
 
   /// Null where the answer has no body.
   [[nodiscard]] Task<Json> call(const ServiceCall& call);
+  /// The answer's head; its body is still on its way.
+  [[nodiscard]] Task<http::Response> ask(const ServiceCall& call);
   /// What the headers of an answer say that has no body.
   [[nodiscard]] Task<http::Headers> head(const std::string& path);
   /// All groups, or the one that the options name.
@@ -58,8 +63,6 @@ class ServiceClient {
   ServiceClient(Session& session, std::string group)
       : session_(&session), group_(std::move(group)) {}
   [[nodiscard]] Task<http::Response> send(const ServiceCall& call);
-  /// The same, but a refusal is an error.
-  [[nodiscard]] Task<http::Response> ask(const ServiceCall& call);
 
   Session* session_;
   std::string group_;

@@ -29,6 +29,9 @@ struct ServiceArguments {
   bool yes = false;
   bool dry_run = false;
   bool force = false;
+  bool pause = false;
+  bool resume = false;
+  bool history = false;
 };
 using SharedService = std::shared_ptr<ServiceArguments>;
 
@@ -49,14 +52,24 @@ void show(Session& session, const ServiceJson& groups, const std::string& text) 
   }
 }
 
+/// The groups, and behind them the PostgreSQL clusters, where none of the groups is chosen.
+Task<ServiceJson> ask_all(ServiceClient& client, const std::string& only) {
+  GODWIT_CO_TRY(ServiceJson all, co_await client.groups());
+  if (!only.empty()) co_return all;
+  const ServiceCall call{.path = "/api/v1/postgres"};
+  GODWIT_CO_TRY(const ServiceJson answer, co_await client.call(call));
+  for (const ServiceJson& cluster : answer["clusters"]) all.push_back(cluster);
+  co_return all;
+}
+
 /// Once the daemon has answered nothing ends this but Ctrl-C: its silence is shown, and what it
 /// said last.
-Task<int> watch_status(Session& session, ServiceClient client) {
+Task<int> watch_status(Session& session, ServiceClient client, std::string only) {
   client.set_patience(kPatience);
   ServiceJson groups;
   std::optional<WallTime> silent_since;
   for (;;) {
-    auto told = co_await client.groups();
+    auto told = co_await ask_all(client, only);
     const bool ends = !told && (groups.is_null() || told.error().code() == Code::cancelled);
     if (ends) co_return std::unexpected(std::move(told).error());
     if (session.streams().terminal_width > 0) print(session, "\x1b[H\x1b[2J");
@@ -76,8 +89,8 @@ Task<int> watch_status(Session& session, ServiceClient client) {
 
 Task<int> run_status(Session& session, SharedService a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  if (a->watch) co_return co_await watch_status(session, std::move(client));
-  GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
+  if (a->watch) co_return co_await watch_status(session, std::move(client), a->service.group);
+  GODWIT_CO_TRY(const ServiceJson groups, co_await ask_all(client, a->service.group));
   const StatusView view = status_view(groups);
   show(session, groups, view.text);
   co_return view.attention.empty() ? kDone : kDifferences;
@@ -296,10 +309,33 @@ Task<int> run_events(Session& session, SharedService a) {
   co_return kDone;
 }
 
+/// Moves of the primary, and why there was none, as far as the daemon remembers.
+Task<int> print_moves(Session& session, ServiceClient& client, const std::string& group) {
+  const ServiceCall call{.path = group_path(group, "/events?writes=false")};
+  GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
+  for (const ServiceJson& event : list_of(found, "events")) {
+    if (is_move(event)) print_event(session, event.dump());
+  }
+  co_return kDone;
+}
+
+Task<int> set_failover(Session& session, ServiceClient& client, const std::string& group,
+                       const std::string& verb) {
+  const ServiceCall call{.method = "POST", .path = group_path(group, "/failover/" + verb)};
+  GODWIT_CO_CHECK(co_await client.call(call));
+  print(session, verb == "pause" ? "The primary stays where it is until --resume, whatever happens "
+                                   "to it.\n"
+                                 : "The primary moves by itself again, if the config says so.\n");
+  co_return kDone;
+}
+
 /// The dry run first, always; then, if it was wanted, the move.
 Task<int> run_move(Session& session, SharedService a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
+  if (a->history) co_return co_await print_moves(session, client, group);
+  if (a->pause) co_return co_await set_failover(session, client, group, "pause");
+  if (a->resume) co_return co_await set_failover(session, client, group, "resume");
   ServiceCall call{.method = "POST", .path = group_path(group, "/" + a->action)};
   call.body["dry_run"] = true;
   if (!a->target.empty()) call.body["to"] = a->target;
@@ -331,8 +367,9 @@ void add_action(CLI::App& command, const SharedService& a,
 
 void add_views(CLI::App& app, Chosen& chosen) {
   auto a = std::make_shared<ServiceArguments>();
-  CLI::App& status = add_service_command(app, chosen, a, "status",
-                                         "how the groups of a daemon stand", &run_status);
+  CLI::App& status =
+      add_service_command(app, chosen, a, "status",
+                          "how the groups and PostgreSQL clusters of a daemon stand", &run_status);
   status.add_option("GROUP", a->service.group, "this one only");
   status.add_flag("-w,--watch", a->watch,
                   "again every two seconds, until Ctrl-C; also while the daemon is away");
@@ -433,6 +470,16 @@ void add_moves(CLI::App& app, Chosen& chosen) {
     if (name == "failover") {
       command.add_flag("--force", a->force,
                        "though older writes may still land at the new primary");
+      auto* const pause = command.add_flag(
+          "--pause", a->pause, "from now on the primary moves only when somebody asks for it");
+      auto* const resume =
+          command.add_flag("--resume", a->resume, "from now on it moves by itself again");
+      auto* const history =
+          command.add_flag("--history", a->history,
+                           "when the primary moved, and when it could not; also before the "
+                           "daemon's last start");
+      pause->excludes(resume)->excludes(history);
+      resume->excludes(history);
     }
     add_group_option(command, a, "which (default: the only one)");
     command.add_option("--patience", a->patience, "that it waits for the new primary, such as 30s");

@@ -44,6 +44,20 @@ std::string quorums_of(const ServiceJson& group) {
   return text;
 }
 
+/// What a daemon tells as null nobody knows.
+std::string unless_unknown(const ServiceJson& target, const char* name, std::string text) {
+  const auto found = target.find(name);
+  return found != target.end() && found->is_null() ? "unknown" : std::move(text);
+}
+
+std::string lag_of(const ServiceJson& target) {
+  return unless_unknown(target, "lag_ms", duration_of(target, "lag_ms"));
+}
+
+std::string tasks_of(const ServiceJson& target) {
+  return unless_unknown(target, "tasks", shown(count_of(target, "tasks")));
+}
+
 std::string group_text(const ServiceJson& group) {
   const std::string name = text_of(group, "name");
   if (!group.value("open", true)) return name + ": not open\n";
@@ -64,9 +78,8 @@ std::string group_text(const ServiceJson& group) {
                                                  "STATE", "LAG", "QUEUE", "LAST COMPARED", ""}};
   for (const ServiceJson& target : targets_of(group)) {
     rows.push_back({text_of(target, "name"), text_of(target, "region"), text_of(target, "health"),
-                    text_of(target, "state"), duration_of(target, "lag_ms"),
-                    shown(count_of(target, "tasks")), text_of(target, "compared"),
-                    text_of(target, "note")});
+                    text_of(target, "state"), lag_of(target), tasks_of(target),
+                    text_of(target, "compared"), text_of(target, "note")});
   }
   // Stores that all take writes are compared with their catalogs, not with one another.
   constexpr std::ptrdiff_t kCompared = 6;
@@ -76,9 +89,27 @@ std::string group_text(const ServiceJson& group) {
   return text + table(rows);
 }
 
+/// Of PostgreSQL servers.
+std::string cluster_text(const ServiceJson& cluster) {
+  const std::string leader = text_of(cluster, "leader");
+  std::string text = text_of(cluster, "name") + ": PostgreSQL, " +
+                     (leader.empty() ? "nobody leads" : "leader " + leader) + "\n";
+  std::vector<std::vector<std::string>> rows = {{"SERVER", "ROLE", "HEALTH", "LAG"}};
+  for (const ServiceJson& server : list_of(cluster, "servers")) {
+    const bool is_primary = text_of(server, "role") == "primary";
+    // What one that is away has been says nothing of what it is.
+    const bool is_away = text_of(server, "health") == "unhealthy";
+    rows.push_back({text_of(server, "name"), is_away ? "unknown" : text_of(server, "role"),
+                    text_of(server, "health"), is_primary ? "" : lag_of(server)});
+  }
+  return text + table(rows);
+}
+
 std::string groups_text(const ServiceJson& groups) {
   std::string text;
-  for (const ServiceJson& group : groups) text += "\n" + group_text(group);
+  for (const ServiceJson& group : groups) {
+    text += "\n" + (group.contains("servers") ? cluster_text(group) : group_text(group));
+  }
   return text;
 }
 
@@ -196,23 +227,24 @@ std::string colored(std::string_view status) {
 std::string lag_view(const ServiceJson& groups) {
   return rows_of_targets(groups, {"GROUP", "TARGET", "LAG", "QUEUE"},
                          [](const ServiceJson& target) {
-                           return std::vector<std::string>{duration_of(target, "lag_ms"),
-                                                           shown(count_of(target, "tasks"))};
+                           return std::vector<std::string>{lag_of(target), tasks_of(target)};
                          });
 }
 
 std::string queue_view(const ServiceJson& groups) {
-  return rows_of_targets(
-      groups,
-      {"GROUP", "TARGET", "TASKS", "BYTES", "ACTIVE", "WORKERS", "IN DOUBT", "DEAD", "CONFLICTS",
-       "DELIVERED"},
-      [](const ServiceJson& target) {
-        return std::vector<std::string>{
-            shown(count_of(target, "tasks")),     format_bytes(count_of(target, "bytes")),
-            shown(count_of(target, "active")),    shown(count_of(target, "workers")),
-            shown(count_of(target, "in_doubt")),  shown(dead_of(target)),
-            shown(count_of(target, "conflicts")), shown(count_of(target, "replicated"))};
-      });
+  return rows_of_targets(groups,
+                         {"GROUP", "TARGET", "TASKS", "BYTES", "ACTIVE", "WORKERS", "IN DOUBT",
+                          "DEAD", "CONFLICTS", "DELIVERED"},
+                         [](const ServiceJson& target) {
+                           return std::vector<std::string>{tasks_of(target),
+                                                           format_bytes(count_of(target, "bytes")),
+                                                           shown(count_of(target, "active")),
+                                                           shown(count_of(target, "workers")),
+                                                           shown(count_of(target, "in_doubt")),
+                                                           shown(dead_of(target)),
+                                                           shown(count_of(target, "conflicts")),
+                                                           shown(count_of(target, "replicated"))};
+                         });
 }
 
 double longest_lag_ms(const ServiceJson& groups) {
@@ -236,6 +268,10 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
     text += "  " + from +
             " answers. A switchover loses nothing; a failover does not wait for what is under "
             "way.\n";
+  }
+  if (failover && !report.value("exact", true) && list_of(report, "at_risk").empty()) {
+    return text + "  NOT EXACT: nobody here knows which writes " + from +
+           " alone has. They are at risk until it is back.\n";
   }
   text += lacks_of(report, dry) + risk_of(report, group);
   if (!report.value("exact", true)) {
@@ -268,6 +304,11 @@ std::string conflicts_view(const ServiceJson& conflicts) {
                     our_time, their_size, their_time, text_of(each, "message")});
   }
   return table(rows);
+}
+
+bool is_move(const ServiceJson& event) {
+  const std::string name = text_of(event, "event");
+  return name.starts_with("failover_") || name == "primary_moved" || name == "taken_over";
 }
 
 std::string event_view(const ServiceJson& event) {

@@ -38,6 +38,8 @@ struct StatusView {
 [[nodiscard]] std::string letter_view(const ServiceJson& letter);
 /// A table, with size and time of both objects.
 [[nodiscard]] std::string conflicts_view(const ServiceJson& conflicts);
+/// An event about who is primary: it moved, or could not.
+[[nodiscard]] bool is_move(const ServiceJson& event);
 /// "2026-11-21 05:31:10Z  backups  target_unhealthy  nyc3  KEY  what".
 [[nodiscard]] std::string event_view(const ServiceJson& event);
 

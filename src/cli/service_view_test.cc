@@ -56,6 +56,27 @@ TEST(StatusView, tells_why_a_target_may_lag_though_nothing_waits) {
             std::string::npos);
 }
 
+TEST(StatusView, calls_unknown_what_nobody_knows) {
+  ServiceJson silent = target("nyc3");
+  silent["lag_ms"] = nullptr;
+  silent["tasks"] = nullptr;
+  const ServiceJson groups = group({silent});
+  EXPECT_NE(status_view(groups).text.find("active  unknown  unknown  "), std::string::npos);
+  EXPECT_NE(lag_view(groups).find("nyc3    unknown  unknown"), std::string::npos);
+}
+
+TEST(StatusView, shows_postgresql_clusters_too) {
+  const ServiceJson servers = {
+      {{"name", "a:5432"}, {"role", "primary"}, {"health", "healthy"}, {"lag_ms", nullptr}},
+      {{"name", "b:5432"}, {"role", "standby"}, {"health", "healthy"}, {"lag_ms", 12.0}}};
+  const ServiceJson cluster = {{"name", "orders"}, {"leader", "a"}, {"servers", servers}};
+  EXPECT_EQ(status_view(ServiceJson::array({cluster})).text,
+            "All is well.\n\norders: PostgreSQL, leader a\n"
+            "  SERVER  ROLE     HEALTH   LAG\n"
+            "  a:5432  primary  healthy\n"
+            "  b:5432  standby  healthy  12ms\n");
+}
+
 TEST(StatusView, of_a_daemon_that_is_away_all_is_not_well) {
   const ServiceJson groups = group({target("nyc3")});
   const std::string text = silence_view(groups, WallTime(1'700'000'000s), "connection refused");

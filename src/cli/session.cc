@@ -10,6 +10,17 @@
 
 namespace godwit::cli {
 
+namespace {
+
+/// Cron jobs and containers often have a home that is not theirs, or none.
+bool may_write_in(Disk& disk, const std::string& directory) {
+  if (!disk.make_directory(directory, Access::owner_only)) return false;
+  const auto file = disk.open_unnamed(directory);
+  return file || file.error().code() != Code::permission_denied;
+}
+
+}  // namespace
+
 int exit_code_of(const Error& error) {
   switch (error.code()) {
     case Code::invalid_argument: return kUsage;
@@ -107,9 +118,15 @@ Result<std::unique_ptr<Store>> Session::open_tree(const std::string& text, Role 
 
 std::string Session::default_state_directory() {
   const auto state = world_.environment("XDG_STATE_HOME");
-  if (state && state->starts_with('/')) return *state + "/godwit";
   const auto home = world_.environment("HOME");
-  return home && home->starts_with('/') ? *home + "/.local/state/godwit" : "";
+  std::string directory;
+  if (home && home->starts_with('/')) directory = *home + "/.local/state/godwit";
+  if (state && state->starts_with('/')) directory = *state + "/godwit";
+  if (directory.empty() || may_write_in(world_.disk(), directory)) return directory;
+  output_.on_event({.kind = transfer::EventKind::note,
+                    .key = directory,
+                    .message = "cannot be written: what is cut off begins anew (see --state-dir)"});
+  return {};
 }
 
 bool Session::wants_progress() const {

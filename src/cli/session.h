@@ -71,6 +71,7 @@ class Session {
   [[nodiscard]] Traffic traffic() const { return {client_->stats().requests, metrics_}; }
   [[nodiscard]] const Config& config() const { return config_; }
   [[nodiscard]] const StoreRegistry& registry() const { return registry_; }
+  /// Empty where the user's home cannot be written: runs do without checkpoints and locks then.
   [[nodiscard]] std::string default_state_directory();
   [[nodiscard]] bool wants_progress() const;
   [[nodiscard]] const Streams& streams() const { return streams_; }

@@ -3,6 +3,7 @@
 
 #include "cli/app.h"
 #include "cli/progress_line.h"
+#include "transfer/content_type.h"
 #include "transfer/copy.h"
 #include "world/disk.h"
 
@@ -54,8 +55,9 @@ void add_transfer_options(CLI::App& command, const SharedSync& a) {
   command.add_option("--part-size", a->part_size, "of uploads without a layout to keep (16MiB)");
   command.add_option("--multipart-threshold", a->multipart_threshold,
                      "from here on such uploads are resumable parts (64MiB)");
-  command.add_option("--state-dir", a->state_directory,
-                     "for checkpoints and locks (default: ~/.local/state/godwit)");
+  command.add_option(
+      "--state-dir", a->state_directory,
+      "for checkpoints and locks (default: ~/.local/state/godwit, where it can be written)");
 }
 
 void add_filters(CLI::App& command, const SharedSync& a) {
@@ -282,9 +284,13 @@ Task<SyncSummary> copy_object(Session& session, const SyncArguments& a, const Fo
   summary.progress.total = summary.progress.replicated = 1;
   if (!a.dry_run) {
     Slots slots(session.world(), options.transfers);
-    const CopyResources resources{session.world(), slots, summary.progress, session.output()};
-    Copier copier(StorePair{*from.store, *target}, options, resources);
+    const StorePair stores{*from.store, *target};
+    ContentTypes types(stores);
+    const CopyResources resources{session.world(), slots, summary.progress, session.output(),
+                                  types.annotate()};
+    Copier copier(stores, options, resources);
     const ListEntry entry{key, from.info.size, from.info.etag, from.info.modified, false};
+    co_await types.keep(session.context(), key, to.key);
     GODWIT_CO_CHECK(co_await copier.copy(session.context(), entry, to.key));
   }
   const EventKind done = a.dry_run ? EventKind::would_copy : EventKind::copied;

@@ -179,7 +179,8 @@ void add_upkeep_commands(CLI::App& app, Chosen& chosen) {
   a = std::make_shared<UpkeepArguments>();
   CLI::App& doctor = add_service_command(app, chosen, a, "doctor",
                                          "what experience says of a daemon's setup", &run_doctor);
-  doctor.add_option("GROUP", a->service.group, "this one only");
+  doctor.add_option("GROUP", a->service.group,
+                    "this one only, or this cluster of PostgreSQL servers");
   doctor.add_flag("--no-probe", a->no_probe,
                   "leave the stores alone: a read token will do, access and clocks stay unknown");
   doctor.footer(

@@ -26,6 +26,9 @@ struct Holder {
   bool operator==(const Holder&) const = default;
 };
 
+/// 0: none.
+using LeaseId = std::int64_t;
+
 /// What the nodes of a group agree on.
 struct GroupState {
   std::uint32_t epoch = 0;  ///< only ever grows; 0: never had a primary
@@ -33,8 +36,11 @@ struct GroupState {
   std::string primary_region;
   std::set<std::string> fenced;  ///< targets that were deposed, and not let in again
   FailoverCount failovers;
-  Holder holder;        ///< who served last, as far as this coordinator knows
+  bool failover_is_paused = false;  ///< an operator lets the primary stay, whatever happens to it
+  Holder holder;                    ///< who served last, as far as this coordinator knows
   bool marked = false;  ///< the primary carries a marker: a store without one is another place
+  LeaseId lease = 0;    ///< of the primary's node, where each store has its own
+  std::uint64_t changes = 0;  ///< so far: of two states of one epoch the later one has more
   bool operator==(const GroupState&) const = default;
 };
 
@@ -47,8 +53,8 @@ struct GroupSnapshot {
 inline constexpr std::size_t kMostTargets = 64;  ///< in `fenced`
 
 /// Where the nodes of a group agree who is its primary, in which epoch, and who was deposed. Which
-/// node may write is not told here but by the primary's marker, which all nodes can reach
-/// (replication/tenure.h).
+/// node may write is told by a lease (topology/primary_lease.h), or, where one node serves all
+/// stores, by their markers.
 ///
 /// **Another primary** is a `compare_and_swap` to a greater epoch, before it takes a write: of two
 /// that would move it at once, one is refused.
@@ -75,6 +81,14 @@ class Coordinator {
   [[nodiscard]] virtual Task<std::uint64_t> compare_and_swap(const Context& context,
                                                              const std::string& group,
                                                              const GroupSnapshot& next) = 0;
+
+  /// A lease that ends when nobody has renewed it for `ttl`, or somewhat later.
+  [[nodiscard]] virtual Task<LeaseId> grant_lease(const Context& context,
+                                                  std::chrono::seconds ttl) = 0;
+  // Failure of these three also: not_found for a lease that has ended.
+  [[nodiscard]] virtual Task<void> renew_lease(const Context& context, LeaseId lease) = 0;
+  [[nodiscard]] virtual Task<void> check_lease(const Context& context, LeaseId lease) = 0;
+  [[nodiscard]] virtual Task<void> revoke_lease(const Context& context, LeaseId lease) = 0;
 
   /// Lets go of what is held open. No call may be under way, none may follow.
   [[nodiscard]] virtual Task<void> close() = 0;

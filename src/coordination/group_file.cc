@@ -25,8 +25,11 @@ Json to_json(const GroupState& state) {
            {{"last_ns", to_json(state.failovers.last)},
             {"day_ns", to_json(state.failovers.day)},
             {"that_day", state.failovers.that_day}}},
+          {"failover_is_paused", state.failover_is_paused},
           {"holder", state.holder},
-          {"marked", state.marked}};
+          {"marked", state.marked},
+          {"lease", state.lease},
+          {"changes", state.changes}};
 }
 
 GroupState to_state(const Json& json) {
@@ -42,6 +45,9 @@ GroupState to_state(const Json& json) {
   // Older releases did not know these.
   state.holder = json.value("holder", Holder{});
   state.marked = json.value("marked", state.holder.term > 0);
+  state.failover_is_paused = json.value("failover_is_paused", false);
+  state.lease = json.value("lease", LeaseId{0});
+  state.changes = json.value("changes", std::uint64_t{0});
   return state;
 }
 

@@ -172,6 +172,32 @@ Task<std::uint64_t> LocalCoordinator::compare_and_swap(const Context& context,
   co_return next.revision + 1;
 }
 
+Task<LeaseId> LocalCoordinator::grant_lease(const Context& /*context*/, std::chrono::seconds ttl) {
+  const MonoTime now = world_.mono_now();
+  std::erase_if(leases_, [now](const auto& each) { return each.second.end <= now; });
+  const auto lease = static_cast<LeaseId>(1 + (world_.random() >> 2U));
+  leases_[lease] = {.ttl = ttl, .end = now + ttl};
+  co_return lease;
+}
+
+Task<void> LocalCoordinator::check_lease(const Context& /*context*/, LeaseId lease) {
+  const auto found = leases_.find(lease);
+  if (found != leases_.end() && world_.mono_now() < found->second.end) co_return Result<void>();
+  co_return fail(Code::not_found, "the lease has ended");
+}
+
+Task<void> LocalCoordinator::renew_lease(const Context& context, LeaseId lease) {
+  GODWIT_CO_CHECK(co_await check_lease(context, lease));
+  leases_[lease].end = world_.mono_now() + leases_[lease].ttl;
+  co_return Result<void>();
+}
+
+Task<void> LocalCoordinator::revoke_lease(const Context& context, LeaseId lease) {
+  GODWIT_CO_CHECK(co_await check_lease(context, lease));
+  leases_.erase(lease);
+  co_return Result<void>();
+}
+
 Task<void> LocalCoordinator::close() {
   lock_.reset();
   co_return Result<void>();

@@ -18,6 +18,7 @@ namespace godwit {
 ///   before anyone is told it, so no read is ever taken back.
 /// - A damaged file, or one of a newer format, fails every call of its group, with the path and
 ///   what to do; it is never taken for an empty one, which would begin at epoch 0 again.
+/// - Leases end with the process.
 ///
 /// Cost: a change is two fsyncs and a rename, one at a time; a read is free after the first.
 /// Concurrency: as Coordinator. Many holders may share one.
@@ -32,6 +33,11 @@ class LocalCoordinator final : public Coordinator {
   [[nodiscard]] Task<std::uint64_t> compare_and_swap(const Context& context,
                                                      const std::string& group,
                                                      const GroupSnapshot& next) override;
+  [[nodiscard]] Task<LeaseId> grant_lease(const Context& context,
+                                          std::chrono::seconds ttl) override;
+  [[nodiscard]] Task<void> renew_lease(const Context& context, LeaseId lease) override;
+  [[nodiscard]] Task<void> check_lease(const Context& context, LeaseId lease) override;
+  [[nodiscard]] Task<void> revoke_lease(const Context& context, LeaseId lease) override;
   [[nodiscard]] Task<void> close() override;
 
   static constexpr std::size_t kMostGroups = 1024;
@@ -40,6 +46,10 @@ class LocalCoordinator final : public Coordinator {
   struct Group {
     GroupRecord record;
     bool is_sure = false;  ///< `record` is what the disk says, and durable
+  };
+  struct Lease {
+    Duration ttl{};
+    MonoTime end{};
   };
   class Turn;
   struct Visit;
@@ -55,6 +65,7 @@ class LocalCoordinator final : public Coordinator {
   std::string directory_;
   std::shared_ptr<void> lock_;
   std::map<std::string, Group> groups_;
+  std::map<LeaseId, Lease> leases_;
   Signal free_;
   bool busy_ = false;
 };

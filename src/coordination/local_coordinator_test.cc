@@ -2,16 +2,13 @@
 
 #include <gtest/gtest.h>
 
-#include <algorithm>
-#include <optional>
-
 #include "support/fake_world.h"
 #include "support/run_task.h"
 
 namespace godwit {
 namespace {
 
-/// On the machine's disk.
+/// On the machine's disk. What it shares with etcd is tested in tests/coordination.
 class LocalCoordination : public testing::Test {
  protected:
   LocalCoordination() { restart(); }
@@ -42,47 +39,6 @@ class LocalCoordination : public testing::Test {
   std::unique_ptr<LocalCoordinator> coordinator_;
 };
 
-TEST_F(LocalCoordination, begins_with_a_group_that_nobody_has_written) {
-  EXPECT_EQ(read().value(), GroupSnapshot());
-}
-
-TEST_F(LocalCoordination, swaps_only_what_nobody_changed_meanwhile) {
-  EXPECT_EQ(write(1, 0).value(), 1U);
-  const auto late = write(2, 0);
-  ASSERT_FALSE(late);
-  EXPECT_EQ(late.error().code(), Code::precondition_failed);
-  EXPECT_EQ(read()->state.epoch, 1U);
-  EXPECT_EQ(write(2, 1).value(), 2U);
-  EXPECT_EQ(write(1, 2).error().code(), Code::invalid_argument) << "the epoch never goes back";
-  restart();
-  EXPECT_EQ(read()->state.epoch, 2U);
-  EXPECT_EQ(read()->revision, 2U);
-}
-
-asio::awaitable<void> swap_group(Coordinator& coordinator, Context context, std::uint32_t epoch,
-                                 std::optional<Result<std::uint64_t>>& result) {
-  const GroupSnapshot next{.state = {.epoch = epoch}, .revision = 0};
-  const std::string group = "backups";
-  result = co_await coordinator.compare_and_swap(context, group, next);
-}
-
-asio::awaitable<void> swap_side_by_side(
-    Coordinator& coordinator, Context context,
-    std::vector<std::optional<Result<std::uint64_t>>>& results) {
-  TaskGroup tasks(context.world().executor());
-  for (std::uint32_t i = 0; i < results.size(); ++i) {
-    tasks.spawn(swap_group(coordinator, context, i + 1, results[i]));
-  }
-  co_await tasks.join();
-}
-
-TEST_F(LocalCoordination, lets_one_of_many_swaps_win) {
-  std::vector<std::optional<Result<std::uint64_t>>> results(8);
-  ASSERT_TRUE(world_.run(swap_side_by_side(*coordinator_, context_, results)));
-  EXPECT_EQ(std::ranges::count_if(results, [](const auto& one) { return one->has_value(); }), 1);
-  EXPECT_EQ(read()->revision, 1U);
-}
-
 TEST_F(LocalCoordination, keeps_every_other_process_out) {
   const auto second = open();
   ASSERT_FALSE(second);
@@ -90,13 +46,6 @@ TEST_F(LocalCoordination, keeps_every_other_process_out) {
   EXPECT_NE(second.error().hint().find("one process serves a store"), std::string::npos);
   ASSERT_TRUE(run(coordinator_->close()));
   EXPECT_TRUE(open());
-}
-
-TEST_F(LocalCoordination, refuses_names_that_could_lead_elsewhere) {
-  for (const char* name : {"", "../x", "a/b", "A"}) {
-    group_ = name;
-    EXPECT_EQ(read().error().code(), Code::invalid_argument) << name;
-  }
 }
 
 TEST_F(LocalCoordination, takes_no_damaged_or_newer_file_for_a_fresh_start) {

@@ -1,5 +1,6 @@
 #include "http/calls.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/checksum.h"
@@ -17,7 +18,100 @@ constexpr char kStillThere = ' ';
 constexpr char kDone = '+';
 constexpr char kFailed = '-';
 
-std::string encode(const Error& error) {
+/// The first line that is not empty, and takes it away.
+std::string_view take_line(std::string_view& lines) {
+  constexpr std::string_view kEnds = "\r\n";
+  lines.remove_prefix(std::min(lines.find_first_not_of(kEnds), lines.size()));
+  const std::string_view line = lines.substr(0, lines.find_first_of(kEnds));
+  lines.remove_prefix(line.size());
+  return line;
+}
+
+asio::awaitable<void> respond(Exchange& exchange, unsigned status, std::string body) {
+  Answer answer{.status = status, .headers = {}, .body = std::move(body)};
+  (void)co_await exchange.respond(std::move(answer));
+}
+
+asio::awaitable<void> show_life(Context context, Exchange& exchange, const bool* is_reading) {
+  static const std::string sign(1, kStillThere);
+  while (true) {
+    const auto slept = co_await context.sleep(kSign);
+    if (!slept) co_return;
+    if (is_reading != nullptr && *is_reading) continue;
+    if (!exchange.answered()) {
+      Answer head;
+      const AnswerSize until_its_end;
+      (void)co_await exchange.begin(std::move(head), until_its_end);
+    }
+    (void)co_await exchange.send(as_bytes(sign));
+  }
+}
+
+Task<std::string> read_answer(const Response& answer) {
+  GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kLongestAnswer));
+  const std::size_t begin = told.find_first_not_of(kStillThere);
+  if (begin == std::string::npos) co_return fail(Code::unavailable, "the node has not answered");
+  if (told[begin] == kDone) co_return told.substr(begin + 1);
+  co_return fail(decode_error(std::string_view(told).substr(begin + 1)));
+}
+
+}  // namespace
+
+Request Caller::request_of(const std::string& call, Body& body, Bytes size) const {
+  Request request{.method = "POST",
+                  .endpoint = node_.endpoint,
+                  .target = path_ + call,
+                  .body = &body,
+                  .body_size = size,
+                  .lane = lane_};
+  if (!node_.token.empty()) {
+    request.headers.set("Authorization", "Bearer " + std::string(first_token(node_.token)));
+  }
+  if (!node_.from.empty()) request.headers.set(kFromHeader, node_.from);
+  return request;
+}
+
+Task<void> Caller::check_status(const Response& answer, const std::string& call) const {
+  if (answer.status == 200) co_return Result<void>();
+  GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kMiB));
+  if (answer.status == 500) co_return fail(decode_error(told));
+  const bool is_refused = answer.status == 401 || answer.status == 404;
+  co_return fail(Error(is_refused ? Code::permission_denied : Code::unavailable,
+                       "the node answers " + std::to_string(answer.status))
+                     .with_hint(is_refused ? "do both nodes have the same token and group?" : "")
+                     .at({.store = url(), .operation = call}));
+}
+
+Task<Response> Caller::begin(const Context& context, const std::string& call,
+                             const std::string& arguments) const {
+  ViewBody body(as_bytes(arguments));
+  Request request = request_of(call, body, arguments.size());
+  GODWIT_CO_TRY(Response answer, co_await transport_.send(context, request));
+  GODWIT_CO_CHECK(co_await check_status(answer, call));
+  co_return answer;
+}
+
+Task<std::string> Caller::ask(const Context& context, const std::string& call,
+                              const std::string& arguments) const {
+  GODWIT_CO_TRY(const Response answer, co_await begin(context, call, arguments));
+  co_return co_await read_answer(answer);
+}
+
+Task<std::string> Caller::send(const Context& context, const std::string& call,
+                               const std::string& arguments, Body& body, Bytes size) const {
+  Request request = request_of(call, body, size);
+  request.headers.set(kArgumentsHeader, to_base64(as_bytes(arguments)));
+  GODWIT_CO_TRY(const Response answer, co_await transport_.send(context, request));
+  auto taken = co_await check_status(answer, call);
+  // A proxy answers 502 or 504 also where the node has got the call.
+  const Outcome outcome = answer.status < 500 ? Outcome::not_applied : Outcome::unknown;
+  if (!taken) co_return fail(std::move(taken).error().with(outcome));
+  auto told = co_await read_answer(answer);
+  if (!told) co_return fail(std::move(told).error().with(Outcome::unknown));
+  co_return told;
+}
+
+std::string encode_error(const Error& error) {
   Packer packer;
   packer.add(static_cast<std::uint64_t>(error.code()));
   packer.add(std::string_view(error.message()));
@@ -38,70 +132,33 @@ Error decode_error(std::string_view text) {
   return Error(static_cast<Code>(code), std::move(message)).with(retry).with_hint(std::move(hint));
 }
 
-asio::awaitable<void> respond(Exchange& exchange, unsigned status, std::string body) {
-  Answer answer{.status = status, .headers = {}, .body = std::move(body)};
-  (void)co_await exchange.respond(std::move(answer));
-}
-
-asio::awaitable<void> show_life(Context context, Exchange& exchange) {
-  static const std::string sign(1, kStillThere);
-  while (true) {
-    const auto slept = co_await context.sleep(kSign);
-    if (!slept) co_return;
-    if (!exchange.answered()) {
-      Answer head;
-      const AnswerSize until_its_end;
-      (void)co_await exchange.begin(std::move(head), until_its_end);
-    }
-    (void)co_await exchange.send(as_bytes(sign));
+bool is_token(std::string_view shown, std::string_view tokens) {
+  bool is_one = false;
+  while (!tokens.empty()) {
+    const std::string_view token = take_line(tokens);
+    is_one = is_same_secret(shown, token) || is_one;
   }
+  return is_one;
 }
 
-}  // namespace
+std::string_view first_token(std::string_view tokens) { return take_line(tokens); }
 
-Task<Response> Caller::begin(const Context& context, const std::string& call,
-                             const std::string& arguments) const {
-  ViewBody body(as_bytes(arguments));
-  Request request{.method = "POST",
-                  .endpoint = node_.endpoint,
-                  .target = path_ + call,
-                  .body = &body,
-                  .body_size = arguments.size()};
-  if (!node_.token.empty()) request.headers.set("Authorization", "Bearer " + node_.token);
-  GODWIT_CO_TRY(Response answer, co_await transport_.send(context, request));
-  if (answer.status == 200) co_return answer;
-  GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kMiB));
-  if (answer.status == 500) co_return fail(decode_error(told));
-  const bool is_refused = answer.status == 401 || answer.status == 404;
-  co_return fail(Error(is_refused ? Code::permission_denied : Code::unavailable,
-                       "the node answers " + std::to_string(answer.status))
-                     .with_hint(is_refused ? "do both nodes have the same token and group?" : "")
-                     .at({.store = url(), .operation = call}));
+bool shows_token(const RequestHead& head, const std::string& tokens) {
+  constexpr std::string_view kBearer = "Bearer ";
+  const std::string_view shown = head.headers.find("Authorization").value_or("");
+  return tokens.empty() ||
+         (shown.starts_with(kBearer) && is_token(shown.substr(kBearer.size()), tokens));
 }
 
-Task<std::string> Caller::ask(const Context& context, const std::string& call,
-                              const std::string& arguments) const {
-  GODWIT_CO_TRY(const Response answer, co_await begin(context, call, arguments));
-  GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kLongestAnswer));
-  const std::size_t begin = told.find_first_not_of(kStillThere);
-  if (begin == std::string::npos) co_return fail(Code::unavailable, "the node has not answered");
-  if (told[begin] == kDone) co_return told.substr(begin + 1);
-  co_return fail(decode_error(std::string_view(told).substr(begin + 1)));
-}
-
-bool shows_token(const RequestHead& head, const std::string& token) {
-  const std::string shown(head.headers.find("Authorization").value_or(""));
-  return token.empty() || is_same_secret(shown, "Bearer " + token);
-}
-
-asio::awaitable<void> answer_call(World& world, Exchange& exchange, Task<std::string> work) {
+asio::awaitable<void> answer_call(World& world, Exchange& exchange, Task<std::string> work,
+                                  const bool* is_reading) {
   CancelSource done;
   TaskGroup signs(world.executor());
-  signs.spawn(show_life(Context(world).with_cancel(done.token()), exchange));
+  signs.spawn(show_life(Context(world).with_cancel(done.token()), exchange, is_reading));
   const auto told = co_await std::move(work);
   done.cancel();
   co_await signs.join();
-  std::string answer = told ? kDone + *told : kFailed + encode(told.error());
+  std::string answer = told ? kDone + *told : kFailed + encode_error(told.error());
   if (!exchange.answered()) co_return co_await respond(exchange, 200, std::move(answer));
   (void)co_await exchange.send(as_bytes(answer));
   (void)co_await exchange.end();
@@ -112,7 +169,7 @@ asio::awaitable<void> refuse_call(Exchange& exchange, unsigned status) {
 }
 
 asio::awaitable<void> refuse_call(Exchange& exchange, const Error& error) {
-  return respond(exchange, 500, encode(error));
+  return respond(exchange, 500, encode_error(error));
 }
 
 }  // namespace godwit::http

@@ -5,6 +5,7 @@
 #include <array>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/write.hpp>
+#include <filesystem>
 #include <utility>
 
 #include "http/connection.h"
@@ -19,6 +20,18 @@ using boost::system::error_code;
 
 /// What an address gets at most while there is another one to try.
 constexpr Duration kHeadStart = 2s;
+
+/// Changes with each file that the options name.
+std::string stamp_of(const TlsOptions& options) {
+  std::string stamp;
+  for (const std::string& file : {options.ca_file, options.certificate_file, options.key_file}) {
+    if (file.empty()) continue;
+    std::error_code none;
+    const auto written = std::filesystem::last_write_time(file, none);
+    stamp += std::to_string(written.time_since_epoch().count()) + " ";
+  }
+  return stamp;
+}
 
 struct AddressesDeleter {
   void operator()(addrinfo* list) const { ::freeaddrinfo(list); }
@@ -197,15 +210,19 @@ Task<void> Pool::secure(Lease& lease, tcp::socket socket) {
 
 Task<void> Pool::load_tls(const TlsOptions& asked, TlsContext& tls) {
   while (tls.loading) co_await tls.loaded.wait();
-  if (tls.context) co_return Result<void>();
+  std::string stamp = stamp_of(options_.tls) + stamp_of(asked);
+  if (tls.context && tls.stamp == stamp) co_return Result<void>();
   tls.loading = true;
   auto load = [&all = options_.tls, &asked] { return make_tls(all, asked); };
   Result<std::unique_ptr<asio::ssl::context>> loaded =
       co_await run_blocking(world_, std::move(load));
   tls.loading = false;
   tls.loaded.notify_all();
+  // A file that is just being written does no harm: the next connection looks again.
+  if (!loaded && tls.context) co_return Result<void>();
   if (!loaded) co_return fail(std::move(loaded).error());
   tls.context = *std::move(loaded);
+  tls.stamp = std::move(stamp);
   co_return Result<void>();
 }
 

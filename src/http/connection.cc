@@ -67,7 +67,7 @@ Error Lease::explain(std::string_view doing, const error_code& error) const {
   }
   Error failure(Code::unavailable, where + error.message());
   if (error == asio::error::connection_refused) {
-    return std::move(failure).with_hint("is the server up, and the endpoint's port right?");
+    return std::move(failure).with_hint(kConnectionRefused);
   }
   if (is_tls_error(error)) {
     return std::move(failure)

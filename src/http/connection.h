@@ -79,10 +79,12 @@ class Lease {
   bool keep_ = false;
 };
 
-/// TLS as one set of options has it; loaded once, for all servers that they hold for.
+/// TLS as one set of options has it, for all servers that they hold for. Loaded anew when a file
+/// that they name has changed.
 struct TlsContext {
   explicit TlsContext(asio::any_io_executor executor) : loaded(std::move(executor)) {}
   std::unique_ptr<asio::ssl::context> context;
+  std::string stamp;  ///< of the files that it was made of
   bool loading = false;
   Signal loaded;
 };

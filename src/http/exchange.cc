@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdio>
 #include <utility>
 
 namespace godwit::http {
@@ -29,7 +30,9 @@ void format_head(const Request& request, const Connection& connection, std::stri
   for (const auto& [name, value] : request.headers.fields()) {
     head.append("\r\n").append(name).append(": ").append(value);
   }
-  if (request.body != nullptr || request.method == "PUT" || request.method == "POST") {
+  if (request.body_size == kUnknownSize) {
+    head += "\r\nTransfer-Encoding: chunked";
+  } else if (request.body != nullptr || request.method == "PUT" || request.method == "POST") {
     head.append("\r\nContent-Length: ").append(std::to_string(request.body_size));
   }
   if (request.expect == Expect::continue_100 && request.body_size > kInlineBody) {
@@ -86,7 +89,25 @@ Task<void> ClientExchange::send() {
     GODWIT_CO_TRY(const bool go_on, co_await await_continue());
     if (!go_on) co_return fail(Code::unavailable, "the server did not want the body");
   }
+  if (request_.body_size == kUnknownSize) co_return co_await send_chunks();
   co_return co_await send_body();
+}
+
+Task<void> ClientExchange::send_chunks() {
+  std::string piece(kSendBuffer, '\0');
+  const MutableByteSpan space = std::as_writable_bytes(std::span(piece));
+  for (std::size_t size = 1; size > 0;) {
+    const Result<std::size_t> count = co_await request_.body->read(space);
+    if (!count) co_return source_failed(count.error());
+    size = *count;
+    whole_ = size == 0;
+    std::array<char, 32> head{};
+    const int digits = std::snprintf(head.data(), head.size(), "%zx\r\n", size);
+    std::string chunk(head.data(), static_cast<std::size_t>(digits));
+    chunk.append(piece, 0, size).append("\r\n");
+    GODWIT_CO_CHECK(co_await write(as_bytes(chunk)));
+  }
+  co_return Result<void>();
 }
 
 Task<void> ClientExchange::send_inline() {

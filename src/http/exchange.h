@@ -33,6 +33,7 @@ class ClientExchange {
   [[nodiscard]] Task<void> send();
   [[nodiscard]] Task<void> send_inline();
   [[nodiscard]] Task<void> send_body();
+  [[nodiscard]] Task<void> send_chunks();
   [[nodiscard]] Task<void> check_end();
   [[nodiscard]] Task<void> write(ByteSpan bytes);
   [[nodiscard]] Task<bool> await_continue();

@@ -5,7 +5,9 @@
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/redirect_error.hpp>
+#include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "http/server_exchange.h"
@@ -25,6 +27,16 @@ Answer plain_refusal(unsigned status, const std::string& why) {
   return answer;
 }
 
+/// Who goes first where places run out: strangers, of those the addresses with the most
+/// connections, of those whoever waits longest.
+bool goes_before(const Wire& one, const Wire& other) {
+  const auto rank = [](const Wire& wire) {
+    return std::tuple(wire.is_known, -static_cast<std::int64_t>(*wire.neighbours),
+                      wire.waits_since);
+  };
+  return rank(one) < rank(other);
+}
+
 class AsioServer final : public Server {
  public:
   AsioServer(World& world, ServerOptions options, Handler handler)
@@ -32,7 +44,8 @@ class AsioServer final : public Server {
         options_(std::move(options)),
         handler_(std::move(handler)),
         acceptor_(world.executor()),
-        tasks_(world.executor()) {
+        tasks_(world.executor()),
+        watching_(world.executor()) {
     if (!options_.refuse) options_.refuse = plain_refusal;
   }
 
@@ -46,7 +59,9 @@ class AsioServer final : public Server {
  private:
   static asio::awaitable<void> accept_all(AsioServer& server);
   static asio::awaitable<void> serve(AsioServer& server, std::unique_ptr<Wire> wire);
+  static asio::awaitable<void> watch(AsioServer& server);
   [[nodiscard]] std::unique_ptr<Wire> make_wire(tcp::socket socket, const tcp::endpoint& peer);
+  [[nodiscard]] bool make_room();
   [[nodiscard]] asio::awaitable<void> answer_all(Wire& wire);
   [[nodiscard]] asio::awaitable<bool> answer_one(Wire& wire);
   [[nodiscard]] asio::awaitable<void> refuse(Wire& wire, const Error& error);
@@ -58,8 +73,11 @@ class AsioServer final : public Server {
   Endpoint endpoint_;
   tcp::acceptor acceptor_;
   std::set<Wire*> wires_;
+  std::map<std::string, std::size_t> addresses_;  // of those wires, and how many each has
   CancelSource stopping_;
   TaskGroup tasks_;
+  CancelSource ended_;  // no connection is left, and none will come
+  TaskGroup watching_;  // while there are connections
 };
 
 Error cannot_listen(const std::string& where, const error_code& error) {
@@ -139,9 +157,31 @@ asio::awaitable<void> AsioServer::accept_all(AsioServer& server) {
   }
 }
 
+/// Whether there is a place for one more; if need be, who has the least claim to his goes.
+bool AsioServer::make_room() {
+  if (wires_.size() < options_.max_connections) return true;
+  std::size_t taken = 0;
+  Wire* last = nullptr;
+  for (Wire* wire : wires_) {
+    if (wire->is_leaving) continue;
+    ++taken;
+    const bool may_go = !wire->is_known || wire->idle;
+    if (may_go && (last == nullptr || goes_before(*wire, *last))) last = wire;
+  }
+  if (taken < options_.max_connections) return true;
+  if (last == nullptr) return false;
+  last->is_leaving = true;
+  last->stream->close();
+  return true;
+}
+
 asio::awaitable<void> AsioServer::serve(AsioServer& server, std::unique_ptr<Wire> wire) {
-  const bool too_many = server.wires_.size() >= server.options_.max_connections;
+  wire->is_leaving = !server.make_room();
+  const bool too_many = wire->is_leaving;
   server.wires_.insert(wire.get());
+  if (server.watching_.running() == 0) server.watching_.spawn(watch(server));
+  const auto address = server.addresses_.try_emplace(wire->peer).first;
+  wire->neighbours = &++address->second;
   const bool usable = wire->secured == nullptr || co_await wire->shake_hands();
   if (usable && too_many) {
     const Error full(Code::throttled, "too many connections");
@@ -151,6 +191,23 @@ asio::awaitable<void> AsioServer::serve(AsioServer& server, std::unique_ptr<Wire
   }
   wire->stream->close();
   server.wires_.erase(wire.get());
+  if (--address->second == 0) server.addresses_.erase(address);
+}
+
+asio::awaitable<void> AsioServer::watch(AsioServer& server) {
+  constexpr Duration kLeast = std::chrono::milliseconds(10);
+  constexpr Duration kMost = std::chrono::milliseconds(250);
+  const ServerOptions& limits = server.options_;
+  const Duration shortest = std::min({limits.head_timeout, limits.keep_alive, limits.idle_timeout});
+  const Duration pause = std::clamp(shortest / 10, kLeast, kMost);
+  while (!server.wires_.empty()) {
+    const MonoTime next = server.world_.mono_now() + until_next(server.world_, pause);
+    (void)co_await server.world_.sleep_until(next, server.ended_.token());
+    const MonoTime now = server.world_.mono_now();
+    // This process has stood still: what clients have sent meanwhile is read first.
+    if (now - next > std::chrono::seconds(1)) continue;
+    for (Wire* wire : server.wires_) wire->look(now);
+  }
 }
 
 asio::awaitable<void> AsioServer::answer_all(Wire& wire) {
@@ -203,6 +260,8 @@ asio::awaitable<void> AsioServer::stop(Duration grace) {
   }
   for (Wire* wire : wires_) wire->stream->close();
   co_await tasks_.join();
+  ended_.cancel();
+  co_await watching_.join();
 }
 
 }  // namespace

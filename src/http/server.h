@@ -16,13 +16,17 @@ struct Answer {
   std::string body;
 };
 
+/// Limits in time are looked at a few times a second: they end a wait up to 0.25 s late.
 struct ServerOptions {
   std::string address = "127.0.0.1";  ///< an IP address of this machine
   std::uint16_t port = 0;             ///< 0: one that is free
   Bytes max_head = Bytes{32} << 10;
-  std::size_t max_connections = 256;                 ///< further ones get a 503, or nothing
+  /// A further one takes the place of one that waits for a request, or of a client that has not
+  /// shown who it is (`Exchange::keep_place`); where there is none it gets a 503.
+  std::size_t max_connections = 256;
   Duration head_timeout = std::chrono::seconds(10);  ///< from its first byte to its last
-  Duration keep_alive = std::chrono::seconds(75);    ///< that a connection may be without a request
+  /// Between two requests. The first one has `head_timeout` from the connection's beginning.
+  Duration keep_alive = std::chrono::seconds(75);
   Duration idle_timeout = std::chrono::seconds(30);  ///< no byte of a body or an answer has moved
   std::string certificate_file;                      ///< PEM chain; empty: plain http
   std::string key_file;                              ///< PEM; empty: in `certificate_file`
@@ -44,6 +48,9 @@ class Exchange {
   [[nodiscard]] virtual const RequestHead& head() const = 0;
   /// Of the body, where the client tells.
   [[nodiscard]] virtual std::optional<Bytes> body_size() const = 0;
+  /// The client has shown who it is. Where places run out, its connection is not closed while a
+  /// request is under way, and goes after those of strangers else.
+  virtual void keep_place() = 0;
   /// The next bytes of the body, up to the size of `into` (> 0); 0: it has ended.
   /// Failure: timed_out, unavailable; invalid_argument for what is no body of HTTP.
   [[nodiscard]] virtual Task<std::size_t> read(MutableByteSpan into) = 0;
@@ -61,6 +68,12 @@ class Exchange {
   [[nodiscard]] virtual bool answered() const = 0;
   /// Cancelled when the server stops: answers without an end should come to one.
   [[nodiscard]] virtual const CancelToken& stopping() const = 0;
+  /// Cancelled when nobody waits for the answer any more, and it has not begun: the client has
+  /// closed its side, or the time of `answer_by` has come.
+  [[nodiscard]] virtual const CancelToken& unwanted() const = 0;
+  virtual void answer_by(MonoTime deadline) = 0;
+  /// Nobody wants the body any more: a `read` under way fails with `cancelled`, as all others do.
+  virtual void refuse_body() = 0;
 };
 
 /// Answers one request. Where it has answered nothing, the client gets a 500; an answer that was

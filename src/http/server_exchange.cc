@@ -31,11 +31,30 @@ std::string clean(std::string text) {
 // Wire.
 
 asio::awaitable<bool> Wire::shake_hands() {
-  const MonoTime deadline = world.mono_now() + options.head_timeout;
-  Alarm alarm(world, deadline, [this] { stream->close(); });
+  expires = world.mono_now() + options.head_timeout;
   const Result<void> shaken = co_await secured->handshake();
-  const bool rung = co_await alarm.stop();
-  co_return shaken.has_value() && !rung;
+  expires = kNoDeadline;
+  const bool was_late = std::exchange(is_late, false);
+  co_return shaken.has_value() && !was_late;
+}
+
+/// Of the read or write that has ended with `error`.
+bool Wire::had_time(const error_code& error) {
+  expires = kNoDeadline;
+  const bool was_late = std::exchange(is_late, false);
+  // One that has ended well at the same moment counts.
+  const bool was_cut = was_late && error;
+  return !was_cut;
+}
+
+void Wire::look(MonoTime now) {
+  if (expires <= now) {
+    // Once more at the next look, if need be: a write has several steps.
+    is_late = true;
+    stream->interrupt();
+  }
+  const bool only_waits = expires == kNoDeadline && is_asked;
+  if (only_waits && (answer_due <= now || stream->has_left())) unwanted.cancel();
 }
 
 Task<std::size_t> Wire::read_more(MonoTime deadline) {
@@ -47,17 +66,20 @@ Task<std::size_t> Wire::read_more(MonoTime deadline) {
   }
   const MutableByteSpan space = std::as_writable_bytes(std::span(input)).subspan(end);
   error_code error;
-  const auto count = co_await stream->read_before(world, deadline, space, error);
-  if (!count) co_return fail(Code::timed_out, "the client sent nothing for too long");
+  expires = deadline;
+  const std::size_t count = co_await stream->read(space, error);
+  if (!had_time(error)) co_return fail(Code::timed_out, "the client sent nothing for too long");
   if (error) co_return fail(Code::unavailable, "the client has gone: " + error.message());
-  end += *count;
-  co_return *count;
+  end += count;
+  co_return count;
 }
 
 Task<bool> Wire::read_head(RequestParser& parser) {
   if (unread().empty()) {
     idle = true;
-    const Result<std::size_t> first = co_await read_more(world.mono_now() + options.keep_alive);
+    waits_since = world.mono_now();
+    const Duration patience = has_asked ? options.keep_alive : options.head_timeout;
+    const Result<std::size_t> first = co_await read_more(waits_since + patience);
     idle = false;
     if (!first || *first == 0) co_return false;
   }
@@ -65,7 +87,8 @@ Task<bool> Wire::read_head(RequestParser& parser) {
   for (;;) {
     GODWIT_CO_TRY(const std::size_t used, parser.put(unread()));
     begin += used;
-    if (parser.has_head()) co_return true;
+    has_asked = parser.has_head();
+    if (has_asked) co_return true;
     const Result<std::size_t> more = co_await read_more(deadline);
     if (!more && more.error().code() == Code::timed_out) co_return std::unexpected(more.error());
     if (!more || *more == 0) co_return false;
@@ -73,11 +96,10 @@ Task<bool> Wire::read_head(RequestParser& parser) {
 }
 
 Task<void> Wire::write(ByteSpan bytes) {
-  Alarm alarm(world, world.mono_now() + options.idle_timeout, [this] { stream->close(); });
   error_code error;
+  expires = world.mono_now() + options.idle_timeout;
   co_await stream->write(bytes, error);
-  const bool rung = co_await alarm.stop();
-  if (rung) co_return fail(Code::timed_out, "the client reads nothing");
+  if (!had_time(error)) co_return fail(Code::timed_out, "the client reads nothing");
   if (error) co_return fail(Code::unavailable, "the client has gone: " + error.message());
   co_return Result<void>();
 }
@@ -138,10 +160,14 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
 }
 
 Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
-  if (parser_.expects_continue() && !parser_.is_done() && !std::exchange(continued_, true)) {
+  const bool is_awaited = parser_.expects_continue() && !parser_.is_done() && !refused_;
+  if (is_awaited && !std::exchange(continued_, true)) {
     GODWIT_CO_CHECK(co_await wire_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n")));
   }
-  co_return co_await read_piece(into, wire_.options.idle_timeout);
+  Result<std::size_t> count = 0;
+  if (!refused_) count = co_await read_piece(into, wire_.options.idle_timeout);
+  if (refused_) co_return fail(Code::cancelled, "the body is not wanted any more");
+  co_return count;
 }
 
 Task<std::string> ServerExchange::read_body(Bytes most) {
@@ -177,6 +203,7 @@ Task<void> ServerExchange::begin(Answer answer, AnswerSize size) {
   silent_ = !has_body(answer.status);
   chunked_ = !size.bytes && next_ == Next::keep;
   left_ = size.bytes.value_or(0);
+  wire_.is_asked = false;
   const std::string text = write_head(answer, size, next_);
   state_ = State::broken;
   GODWIT_CO_CHECK(co_await wire_.write(as_bytes(text)));
@@ -218,6 +245,7 @@ Task<void> ServerExchange::end() {
 }
 
 asio::awaitable<void> ServerExchange::discard_body() {
+  if (parser_.is_done()) co_return;
   const MonoTime deadline =
       wire_.world.mono_now() + std::min(kLongestDrain, wire_.options.idle_timeout);
   std::string piece(kReadSize, '\0');

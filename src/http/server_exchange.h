@@ -23,6 +23,9 @@ struct Wire {
   /// Reads what the client still sends, for a while: an answer is lost when its connection is
   /// closed over unread bytes.
   [[nodiscard]] asio::awaitable<void> drain();
+  /// Ends what has had its time, and cancels what a client that has gone has asked for. The server
+  /// calls it now and then: no timer for each read and write.
+  void look(MonoTime now);
 
   [[nodiscard]] ByteSpan unread() const {
     return as_bytes(std::string_view(input).substr(begin, end - begin));
@@ -33,10 +36,26 @@ struct Wire {
   std::unique_ptr<Stream> stream;
   TlsStream* secured = nullptr;  ///< `stream`, where it is TLS
   std::string peer;
-  bool idle = false;  ///< between two requests
+  bool idle = false;          ///< between two requests, or before the first
+  bool has_asked = false;     ///< a whole head has come
+  bool is_known = false;      ///< its client has shown who it is
+  bool is_leaving = false;    ///< it holds no place any more
+  MonoTime waits_since{};     ///< for a request; of one under way: since before that
+  std::size_t* neighbours{};  ///< connections of this address
+
+  // What `look` looks at.
+  MonoTime expires = kNoDeadline;     ///< the read or write under way has time until then
+  bool is_late = false;               ///< it was ended
+  bool is_asked = false;              ///< a handler has not begun its answer
+  MonoTime answer_due = kNoDeadline;  ///< as of Exchange::answer_by
+  CancelSource unwanted;              ///< that answer
+
   std::string input;  ///< what is unread is [begin, end)
   std::size_t begin = 0;
   std::size_t end = 0;
+
+ private:
+  [[nodiscard]] bool had_time(const boost::system::error_code& error);
 };
 
 /// What becomes of the connection after an answer.
@@ -48,10 +67,19 @@ enum class Next : std::uint8_t { keep, close };
 class ServerExchange final : public Exchange {
  public:
   ServerExchange(Wire& wire, RequestParser& parser, RequestHead head, CancelToken stopping)
-      : wire_(wire), parser_(parser), head_(std::move(head)), stopping_(std::move(stopping)) {}
+      : wire_(wire), parser_(parser), head_(std::move(head)), stopping_(std::move(stopping)) {
+    wire_.is_asked = true;
+    if (wire_.unwanted.token().cancelled()) wire_.unwanted = CancelSource();
+  }
+  ServerExchange(ServerExchange&&) = delete;
+  ~ServerExchange() override {
+    wire_.is_asked = false;
+    wire_.answer_due = kNoDeadline;
+  }
 
   [[nodiscard]] const RequestHead& head() const override { return head_; }
   [[nodiscard]] std::optional<Bytes> body_size() const override { return parser_.length(); }
+  void keep_place() override { wire_.is_known = true; }
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   [[nodiscard]] Task<std::string> read_body(Bytes most) override;
   [[nodiscard]] Task<void> respond(Answer answer) override;
@@ -60,6 +88,12 @@ class ServerExchange final : public Exchange {
   [[nodiscard]] Task<void> end() override;
   [[nodiscard]] bool answered() const override { return state_ != State::waiting; }
   [[nodiscard]] const CancelToken& stopping() const override { return stopping_; }
+  [[nodiscard]] const CancelToken& unwanted() const override { return wire_.unwanted.token(); }
+  void answer_by(MonoTime deadline) override { wire_.answer_due = deadline; }
+  void refuse_body() override {
+    refused_ = true;
+    wire_.stream->interrupt();
+  }
 
   /// After the handler. Whether the connection can serve another request.
   [[nodiscard]] asio::awaitable<bool> finish();
@@ -85,6 +119,7 @@ class ServerExchange final : public Exchange {
   bool chunked_ = false;    // the answer
   Bytes left_ = 0;          // of an answer whose size is known
   bool continued_ = false;  // the client was told to send its body
+  bool refused_ = false;    // the body
 };
 
 }  // namespace godwit::http

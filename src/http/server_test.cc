@@ -10,6 +10,8 @@
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <latch>
+#include <list>
 #include <thread>
 
 #include "http/client.h"
@@ -78,6 +80,15 @@ asio::awaitable<void> echo(Exchange& exchange) {
   Answer answer{.status = body ? 200U : 413U, .body = head.method + " " + head.target + " "};
   answer.headers.set("X-Evil", "a\r\nSet-Cookie: b");
   answer.body += body ? *body : body.error().message();
+  (void)co_await exchange.respond(std::move(answer));
+}
+
+/// Works until nobody waits for the answer. That to "/late" is due at once.
+asio::awaitable<void> tell_when_unwanted(World& world, Exchange& exchange, std::latch& told) {
+  if (exchange.head().target == "/late") exchange.answer_by(world.mono_now());
+  (void)co_await world.sleep_until(kNoDeadline, exchange.unwanted());
+  told.count_down();
+  Answer answer{.body = "too late"};
   (void)co_await exchange.respond(std::move(answer));
 }
 
@@ -189,6 +200,20 @@ TEST_F(ServerTest, who_waits_for_a_hundred_is_told_to_go_on_or_refused) {
   EXPECT_TRUE(refused.starts_with("HTTP/1.1 413 ")) << refused;
 }
 
+TEST_F(ServerTest, who_works_for_nobody_is_told) {
+  std::latch told(3);
+  start({.idle_timeout = 100ms},
+        [&](Exchange& exchange) { return tell_when_unwanted(world_, exchange, told); });
+  {
+    const RawClient leaves(port_);
+    leaves.send("GET /gone HTTP/1.1\r\n\r\n");
+  }
+  const RawClient waits(port_);
+  waits.send("GET /late HTTP/1.1\r\n\r\nGET /late HTTP/1.1\r\n\r\n");
+  EXPECT_NE(waits.read_until("too late").find("200 OK"), std::string::npos);
+  told.wait();
+}
+
 TEST_F(ServerTest, bad_requests_are_answered_without_the_handler) {
   ServerOptions options{.max_head = 500, .head_timeout = 200ms, .idle_timeout = 200ms};
   options.refuse = [](unsigned status, const std::string& why) {
@@ -257,15 +282,47 @@ TEST_F(ServerTest, a_body_of_bad_chunks_is_an_error_of_its_client_and_ends_the_c
 
 TEST_F(ServerTest, who_asks_for_nothing_is_sent_away) {
   start({.keep_alive = 100ms});
+  EXPECT_TRUE(ask("GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a "));
+}
+
+/// Answers `/known` in two parts, the second when it has a byte of the body, to who is known.
+asio::awaitable<void> serve_known(Exchange& exchange) {
+  if (exchange.head().target != "/known") co_return co_await echo(exchange);
+  exchange.keep_place();
+  const Answer answer;
+  (void)co_await exchange.begin(answer, {});
+  (void)co_await exchange.send(as_bytes("begun"));
+  (void)co_await exchange.read_body(1);
+  (void)co_await exchange.end();
+}
+
+TEST_F(ServerTest, silent_connections_take_no_place_from_those_who_ask) {
+  start({.max_connections = 8}, serve_known);
+  const RawClient known(port_);
+  known.send("POST /known HTTP/1.1\r\nContent-Length: 1\r\n\r\n");
+  EXPECT_NE(known.read_until("begun").find("200"), std::string::npos);
+  std::list<RawClient> silent;
+  for (int i = 0; i < 30; ++i) {
+    silent.emplace_back(port_);
+    if (i % 2 == 0) silent.back().send("GET / HTTP/1.1\r\nSlow: ");
+    if (i % 3 == 0) silent.back().send("POST / HTTP/1.1\r\nContent-Length: 9\r\n\r\n");
+  }
+  EXPECT_TRUE(ask("GET /a HTTP/1.0\r\n\r\n").starts_with("HTTP/1.1 200 "));
+  known.send("x");
+  EXPECT_NE(known.read_until("0\r\n\r\n").find("0\r\n"), std::string::npos) << "it was cut off";
+}
+
+TEST_F(ServerTest, a_first_request_does_not_take_as_long_as_a_pause_between_two) {
+  start({.head_timeout = 100ms, .keep_alive = 1h});
   EXPECT_EQ(ask(""), "");
 }
 
 TEST_F(ServerTest, connections_have_their_limit_and_come_back) {
-  start({.max_connections = 1, .idle_timeout = 200ms});
+  start({.max_connections = 1, .idle_timeout = 200ms}, serve_known);
   {
     const RawClient first(port_);
-    first.send("GET /a HTTP/1.1\r\n\r\n");
-    EXPECT_NE(first.read_until("GET /a ").find("200"), std::string::npos);
+    first.send("POST /known HTTP/1.1\r\nContent-Length: 1\r\n\r\n");
+    EXPECT_NE(first.read_until("begun").find("200"), std::string::npos);
     EXPECT_TRUE(ask("").starts_with("HTTP/1.1 503 "));
   }
   std::string answer;
@@ -274,6 +331,27 @@ TEST_F(ServerTest, connections_have_their_limit_and_come_back) {
     std::this_thread::sleep_for(10ms);
   }
   EXPECT_TRUE(answer.starts_with("HTTP/1.1 200 ")) << answer;
+}
+
+TEST_F(ServerTest, a_client_sends_a_body_whose_size_nobody_knows) {
+  std::string stored;
+  start({}, [&stored](Exchange& exchange) { return store(exchange, stored); });
+  RealWorld their_world;
+  const auto client = make_client(their_world);
+  for (const std::string& text : {std::string(), std::string(999, 'x')}) {
+    ViewBody body(as_bytes(text));
+    Request request{.method = "PUT",
+                    .endpoint = {Scheme::http, "127.0.0.1", port_},
+                    .target = "/",
+                    .body = &body,
+                    .body_size = kUnknownSize};
+    const auto got =
+        test::run_task(their_world, test::fetch(*client, Context(their_world), request));
+    ASSERT_TRUE(got) << got.error().to_string();
+    EXPECT_EQ(got->status, 200U);
+    EXPECT_EQ(stored, text);
+  }
+  (void)test::run_task(their_world, client->close());
 }
 
 asio::awaitable<void> slow(Exchange& exchange, World& world) {
@@ -390,6 +468,17 @@ TEST_F(TlsServerTest, shows_a_renewed_certificate_to_those_who_come_then) {
   EXPECT_EQ(put(*before, "4"), "PUT /t 4") << "a connection from before goes on";
   close(*before);
   close(*after);
+}
+
+TEST_F(TlsServerTest, a_client_believes_a_renewed_authority_when_it_connects_again) {
+  const test::Identity authority = test::make_identity(nullptr, {.alternative_names = ""});
+  start({.certificate_file = write("own.pem", test::make_identity(&authority, {}))});
+  const test::Identity former = test::make_identity(nullptr, {.alternative_names = ""});
+  const auto client = client_of(write("ca.pem", former));
+  EXPECT_NE(put(*client, "1"), "PUT /t 1");
+  write("ca.pem", authority);
+  EXPECT_EQ(put(*client, "2"), "PUT /t 2");
+  close(*client);
 }
 
 TEST_F(ServerTest, has_no_certificate_to_renew_where_it_speaks_plain_http) {

@@ -17,6 +17,7 @@ struct Credentials {
   std::string session_token;  ///< empty: long-lived keys
 
   [[nodiscard]] bool anonymous() const { return access_key.empty(); }
+  bool operator==(const Credentials&) const = default;
 };
 
 inline constexpr std::string_view kUnsignedPayload = "UNSIGNED-PAYLOAD";

@@ -2,6 +2,7 @@
 
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -37,10 +38,7 @@ class AsioStream : public Base {
   asio::awaitable<std::optional<std::size_t>> read_before(World& world, MonoTime deadline,
                                                           MutableByteSpan into,
                                                           error_code& error) override {
-    Alarm alarm(world, deadline, [this] {
-      error_code ignored;
-      socket_.lowest_layer().cancel(ignored);
-    });
+    Alarm alarm(world, deadline, [this] { interrupt(); });
     const std::size_t count = co_await read(into, error);
     const bool rung = co_await alarm.stop();
     if (!rung || error != asio::error::operation_aborted) co_return count;
@@ -63,6 +61,16 @@ class AsioStream : public Base {
     const auto count =
         ::recv(socket_.lowest_layer().native_handle(), &one, 1, MSG_PEEK | MSG_DONTWAIT);
     return count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
+  }
+
+  bool has_left() override {
+    pollfd side{.fd = socket_.lowest_layer().native_handle(), .events = POLLRDHUP, .revents = 0};
+    return ::poll(&side, 1, 0) > 0;
+  }
+
+  void interrupt() override {
+    error_code ignored;
+    socket_.lowest_layer().cancel(ignored);
   }
 
   void close() override {

@@ -46,6 +46,11 @@ class Stream {
   /// Of an idle connection: the peer has neither closed it nor said what nobody asked for.
   /// Cost: one system call.
   [[nodiscard]] virtual bool quiet() = 0;
+  /// The peer has closed its side, whether or not all that it sent has been read.
+  /// Cost: one system call.
+  [[nodiscard]] virtual bool has_left() = 0;
+  /// Pending calls end with an error; others may follow.
+  virtual void interrupt() = 0;
   /// Pending calls end with an error.
   virtual void close() = 0;
 };
@@ -82,7 +87,7 @@ class TlsStream : public Stream {
 [[nodiscard]] Result<std::unique_ptr<asio::ssl::context>> make_tls(const TlsOptions& all,
                                                                    const TlsOptions& own);
 
-/// For a server known as `host`, a name or an address. `tls` and `session` must outlive it.
+/// For a server known as `host`, a name or an address. `session` must outlive it.
 [[nodiscard]] std::unique_ptr<TlsStream> tls_stream(asio::ip::tcp::socket socket,
                                                     asio::ssl::context& tls, std::string host,
                                                     TlsSession& session);

@@ -82,13 +82,17 @@ enum class Lane : std::uint8_t {
   second,
 };
 
+/// Of a body that is sent in chunks until it ends.
+inline constexpr Bytes kUnknownSize = ~Bytes{0};
+
 struct Request {
   std::string method;
   Endpoint endpoint;
   std::string target;  ///< path and query, encoded
   Headers headers;     ///< without Host, Content-Length, Connection: the transport's own
   Body* body = nullptr;
-  Bytes body_size = 0;  ///< announced as Content-Length; the body must yield just as many
+  /// Announced as Content-Length; the body must yield just as many. Or kUnknownSize.
+  Bytes body_size = 0;
   Expect expect = Expect::nothing;
   /// For this server: authorities besides the client's, a certificate in place of the client's.
   const TlsOptions* tls = nullptr;
@@ -101,6 +105,10 @@ struct Response {
   Headers headers;
   std::unique_ptr<Body> body;  ///< never null; empty for HEAD, 204, 304
 };
+
+/// The hint of an error where the machine has answered, and nobody listens at the port.
+inline constexpr const char* kConnectionRefused =
+    "is the server up, and the endpoint's port right?";
 
 /// Sends one request and gives back the answer's head, with its body still streaming.
 ///

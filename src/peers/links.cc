@@ -4,11 +4,15 @@
 
 namespace godwit::peers {
 
-Links::Links(World& world, http::Transport& transport, std::vector<RemoteOptions> remote)
-    : world_(world), tasks_(world.executor()) {
+Links::Links(World& world, const Transports& transports, NodeInfo own,
+             std::vector<RemoteOptions> remote)
+    : world_(world), own_(std::move(own)), tasks_(world.executor()) {
+  own_.process = std::to_string(world.random());
   const Context context = Context(world).with_cancel(stopped_.token()).with_request_id("peers");
   for (RemoteOptions& options : remote) {
-    remote_.push_back(std::make_unique<RemotePeer>(world, transport, std::move(options)));
+    options.node.from = own_.store + " " + own_.process;
+    remote_.push_back(std::make_unique<RemotePeer>(world, transports.nodes, own_, options));
+    nodes_.push_back(std::make_unique<RemoteNode>(transports, options, *remote_.back()));
     tasks_.spawn(remote_.back()->run(context));
   }
 }
@@ -21,9 +25,33 @@ std::vector<replica::RemoteReplica*> Links::peers() const {
   return peers;
 }
 
-Result<void> Links::listen(PeerServerOptions options, std::vector<replica::Replica*> replicas) {
-  GODWIT_TRY(server_, PeerServer::start(world_, std::move(options), std::move(replicas)));
+std::vector<topology::OtherNode*> Links::nodes() const {
+  std::vector<topology::OtherNode*> nodes;
+  for (const auto& each : nodes_) nodes.push_back(each.get());
+  return nodes;
+}
+
+KnownNodes Links::known_nodes() const {
+  KnownNodes known{.own = own_};
+  for (const auto& each : remote_) known.others.push_back(each.get());
+  return known;
+}
+
+Result<void> Links::listen(PeerServerOptions options, const Served& served) {
+  options.known = known_nodes();
+  GODWIT_TRY(server_, PeerServer::start(world_, std::move(options), served));
   return {};
+}
+
+Result<void> Links::renew(const http::TlsOptions& own, const std::string& token) {
+  if (server_) GODWIT_CHECK(server_->renew(own, token));
+  for (const auto& peer : remote_) peer->set_token(token);
+  for (const auto& node : nodes_) node->set_token(token);
+  return {};
+}
+
+asio::awaitable<void> Links::drain(const Context& context) const {
+  if (server_) co_await server_->drain(context);
 }
 
 asio::awaitable<void> Links::stop_listening() {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/checksum.h"
 #include "base/packing.h"
 #include "http/calls.h"
+#include "peers/primary_calls.h"
 
 namespace godwit::peers {
 namespace {
@@ -14,82 +14,124 @@ namespace {
 constexpr Duration kWait = std::chrono::seconds(15);
 /// How often is looked for news meanwhile.
 constexpr Duration kLook = std::chrono::milliseconds(10);
-constexpr Bytes kLongestArguments = 64 * kKiB;
-constexpr std::size_t kPiece = 256 * kKiB;
+/// Each other node may have hundreds of copies, acks and forwarded calls under way.
+constexpr std::size_t kMostConnections = 4096;
 
-Known told_of(const replica::Replica& replica) {
-  const catalog::Self& self = replica.self();
-  return {.id = self.id,
-          .last = self.last,
-          .is_paused = self.is_paused,
-          .unrecorded = replica.unrecorded(),
-          .clock = self.clock};
-}
-
-Task<void> send_object(const Context& context, http::Exchange& exchange, Store& store,
-                       const std::string& arguments) {
+Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& store,
+                      const std::string& arguments) {
   GODWIT_CO_TRY(const Wanted wanted, decode_wanted(arguments));
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, wanted.key, wanted.options));
-  http::Answer head;
-  const std::string packed = encode(got.info);
-  head.headers.set(kInfoHeader, to_hex(as_bytes(packed)));
-  GODWIT_CO_TRY(const ByteRange range, resolve_range(wanted.options, got.info.size));
-  const http::AnswerSize size{.bytes = range.size};
-  GODWIT_CO_CHECK(co_await exchange.begin(std::move(head), size));
-  std::vector<std::byte> piece(kPiece);
-  while (true) {
-    GODWIT_CO_TRY(const std::size_t read, co_await got.body->read(piece));
-    if (read == 0) break;
-    const ByteSpan bytes(piece.data(), read);
-    GODWIT_CO_CHECK(co_await exchange.send(bytes));
-  }
-  co_return co_await exchange.end();
+  const std::string head = encode(got.info);
+  co_return co_await send_object(exchange, head, got, wanted.options);
 }
 
 }  // namespace
 
-PeerServer::PeerServer(World& world, PeerServerOptions options,
-                       std::vector<replica::Replica*> replicas)
-    : world_(world), options_(std::move(options)), replicas_(std::move(replicas)) {}
+PeerServer::PeerServer(World& world, PeerServerOptions options, const Served& served)
+    : world_(world), options_(std::move(options)), served_(served) {}
 
 Result<std::unique_ptr<PeerServer>> PeerServer::start(World& world, PeerServerOptions options,
-                                                      std::vector<replica::Replica*> replicas) {
-  auto server = std::make_unique<PeerServer>(world, std::move(options), std::move(replicas));
+                                                      const Served& served) {
+  options.http.max_connections = kMostConnections;
+  options.http.max_head = 2 * kLongestArguments;
+  auto server = std::make_unique<PeerServer>(world, std::move(options), served);
   auto handler = [self = server.get()](http::Exchange& exchange) { return self->answer(exchange); };
   GODWIT_TRY(server->server_, http::listen(world, server->options_.http, std::move(handler)));
   return server;
 }
 
+asio::awaitable<void> PeerServer::drain(const Context& context) const {
+  for (Result<void> slept; slept && forwarded_ > 0;) slept = co_await context.sleep(kLook);
+}
+
 asio::awaitable<void> PeerServer::stop() { return server_->stop(std::chrono::seconds(1)); }
+
+Result<void> PeerServer::renew(const http::TlsOptions& own, std::string token) {
+  if (!own.certificate_file.empty()) GODWIT_CHECK(server_->renew_certificate(own));
+  options_.token = std::move(token);
+  return {};
+}
 
 asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   const http::RequestHead& head = exchange.head();
   if (!http::shows_token(head, options_.token)) {
     co_return co_await http::refuse_call(exchange, 401);
   }
-  const std::string own = "/" + options_.group + "/";
+  exchange.keep_place();
+  const std::string own = "/" + served_.stores.options().group + "/";
   const std::size_t end = head.target.find('/', std::min(own.size(), head.target.size()));
   const bool is_call = head.target.starts_with(own) && end != std::string::npos;
   const std::string store = is_call ? head.target.substr(own.size(), end - own.size()) : "";
-  const auto replica = std::ranges::find(replicas_, store, [](auto* each) { return each->name(); });
-  if (replica == replicas_.end()) co_return co_await http::refuse_call(exchange, 404);
-  const auto arguments = co_await exchange.read_body(kLongestArguments);
-  if (!arguments) co_return co_await http::refuse_call(exchange, 400);
+  const auto member = served_.stores.find(store);
+  if (!member) co_return co_await http::refuse_call(exchange, 404);
   const Context context = Context(world_).with_cancel(exchange.stopping());
   const std::string call = head.target.substr(end + 1);
+  const auto recognized = co_await recognize(context, head, call);
+  if (!recognized) co_return co_await http::refuse_call(exchange, recognized.error());
+  constexpr std::string_view kOfPrimary = "primary/";
+  if (call.starts_with(kOfPrimary) && served_.with_primary != nullptr) {
+    const std::string name = call.substr(kOfPrimary.size());
+    ++forwarded_;
+    co_await answer_primary_call(context, exchange, *served_.with_primary, name);
+    --forwarded_;
+    co_return;
+  }
+  replica::Replica& replica = *(*member)->replica;
+  const auto arguments = co_await exchange.read_body(kLongestArguments);
+  if (!arguments) co_return co_await http::refuse_call(exchange, 400);
   if (call != "get") {
-    auto work = carry_out(context, **replica, call, *arguments);
+    auto work = carry_out(context, replica, call, *arguments);
     co_return co_await http::answer_call(world_, exchange, std::move(work));
   }
-  const auto sent = co_await send_object(context, exchange, (*replica)->store(), *arguments);
+  const auto sent = co_await answer_get(context, exchange, replica.store(), *arguments);
   if (!sent && !exchange.answered()) co_await http::refuse_call(exchange, sent.error());
+}
+
+/// Whoever follows a replica is recognized, and whoever is to be counted on must be.
+Task<void> PeerServer::recognize(const Context& context, const http::RequestHead& head,
+                                 const std::string& call) const {
+  const bool is_counted_on = call == "take" || call == "read" || call == "primary/heartbeat";
+  if (!is_counted_on && call != "self") co_return Result<void>();
+  const std::string from(head.headers.find(http::kFromHeader).value_or(""));
+  const std::size_t space = from.find(' ');
+  const auto& others = options_.known.others;
+  const auto caller = std::ranges::find(others, from.substr(0, space), &RemotePeer::name);
+  if (caller == others.end() || space == std::string::npos) co_return Result<void>();
+  // A node with other settings is to learn so by `self`, and to change nothing here.
+  const auto& refusal = (*caller)->refusal();
+  if (is_counted_on && refusal && refusal->code() == Code::invalid_argument) {
+    co_return fail(Code::unavailable, "the nodes have other settings");
+  }
+  auto recognized = co_await (*caller)->recognize(context, from.substr(space + 1));
+  const bool is_duplicate = !recognized && recognized.error().code() == Code::precondition_failed;
+  if (is_duplicate || is_counted_on) co_return recognized;
+  co_return Result<void>();
+}
+
+Known PeerServer::known_of(const replica::Replica& replica) const {
+  const catalog::ReplicaState& self = replica.self();
+  Known known{.id = self.id,
+              .last = self.last,
+              .is_paused = self.is_paused,
+              .is_complete = self.is_complete,
+              .may_vote = self.may_vote,
+              .unrecorded = replica.unrecorded(),
+              .clock = self.clock,
+              .node = options_.known.own,
+              .report = served_.stores.report_of(replica.name())};
+  for (const RemotePeer* const each : options_.known.others) {
+    if (each->has_duplicate()) known.duplicates.insert(each->name());
+  }
+  return known;
 }
 
 Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica& replica,
                                         const std::string& call,
                                         const std::string& arguments) const {
   std::string answer;
-  if (call == "self") {
+  if (call == "who") {
+    answer = options_.known.own.process;
+  } else if (call == "self") {
     GODWIT_CO_TRY(answer, co_await wait_for_news(context, replica, arguments));
   } else if (call == "feed" || call == "read") {
     Unpacker packed(arguments);
@@ -100,24 +142,25 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
       GODWIT_CO_CHECK(co_await replica.note_read(context, first, second));
     } else {
       const std::size_t most = std::clamp<std::uint64_t>(second, 1, kMostRows);
-      GODWIT_CO_TRY(const catalog::Page page, co_await replica.tell(context, first, most));
+      GODWIT_CO_TRY(const catalog::Page page, co_await replica.read_feed(context, first, most));
       answer = encode(page);
     }
   } else if (call == "key") {
-    GODWIT_CO_TRY(const catalog::Page page, co_await replica.tell_of(context, arguments));
+    GODWIT_CO_TRY(const catalog::Page page, co_await replica.read_key(context, arguments));
     answer = encode(page);
   } else if (call == "state") {
-    GODWIT_CO_TRY(const catalog::Record record, co_await replica.state_of(context, arguments));
-    catalog::Page page{.offers = {}, .clock = record.context};
-    page.offers.push_back({.key = arguments, .record = record});
-    answer = encode(page);
+    GODWIT_CO_TRY(const replica::Vote vote, co_await replica.state_of(context, arguments));
+    answer = encode(vote);
   } else if (call == "take") {
     GODWIT_CO_TRY(const Taken taken, decode_taken(arguments));
-    GODWIT_CO_CHECK(co_await options_.take(context, replica.name(), taken));
+    GODWIT_CO_CHECK(co_await served_.stores.take(context, replica.name(), taken.from, taken.known));
+    // Last: what this node has when it learns of a failover, the next primary gets.
+    if (served_.with_primary != nullptr)
+      GODWIT_CO_CHECK(served_.with_primary->check_writer(taken.from));
   } else if (call == "last") {
     Unpacker packed(arguments);
     Packer told;
-    told.add(replica.self().heard.of(packed.number()));
+    told.add(replica.self().seen_in_records.of(packed.number()));
     answer = told.take();
   } else if (call == "recheck") {
     replica.recheck(arguments);
@@ -136,11 +179,11 @@ Task<std::string> PeerServer::wait_for_news(const Context& context, replica::Rep
                                             const std::string& arguments) const {
   GODWIT_CO_TRY(const Known known, decode_known(arguments));
   const Context patient = context.with_timeout(kWait);
-  while (told_of(replica) == known) {
+  while (known_of(replica) == known) {
     const auto slept = co_await patient.sleep(kLook);
     if (!slept) break;
   }
-  const Known told = told_of(replica);
+  const Known told = known_of(replica);
   co_return encode(told);
 }
 

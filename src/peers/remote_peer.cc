@@ -9,13 +9,19 @@ namespace {
 
 /// After a call that was not answered.
 constexpr Duration kPause = std::chrono::seconds(1);
+/// To say who it is.
+constexpr Duration kPatience = std::chrono::seconds(2);
+/// For so long it counts that a second process was met, which calls each second while it runs.
+constexpr Duration kDuplicated = std::chrono::seconds(30);
 
 }  // namespace
 
-RemotePeer::RemotePeer(World& world, http::Transport& transport, RemoteOptions options)
-    : options_(std::move(options)),
-      caller_(transport, options_.node, "/" + options_.group + "/" + options_.name + "/"),
-      store_(make_remote_store(caller_)),
+RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo& own,
+                       RemoteOptions options)
+    : own_(own),
+      options_(std::move(options)),
+      caller_(transport, options_.node, options_.calls()),
+      store_(make_remote_store(caller_, is_silent_)),
       world_(world),
       changed_(world.executor()),
       tasks_(world.executor()) {}
@@ -25,8 +31,9 @@ asio::awaitable<void> RemotePeer::run(Context context) {
     // Who has not answered last is to do so at once.
     const std::string asked = encode(trouble_.empty() ? known_ : Known());
     const auto answer = co_await caller_.ask(context, "self", asked);
-    Result<Known> known = answer ? decode_known(*answer) : std::unexpected(answer.error());
+    Result<Known> known = check(answer ? decode_known(*answer) : std::unexpected(answer.error()));
     trouble_ = known ? "" : known.error().to_string();
+    is_silent_ = !answer && answer.error().code() == Code::timed_out;
     if (known) {
       hear(*std::move(known));
     } else {
@@ -37,6 +44,56 @@ asio::awaitable<void> RemotePeer::run(Context context) {
   co_await tasks_.join();
 }
 
+/// Notes also why it is refused, or refuses this node: that counts until it says otherwise.
+Result<Known> RemotePeer::check(Result<Known> heard) {
+  if (!heard) {
+    note_failure(heard.error());
+    return heard;
+  }
+  refusal_.reset();
+  process_ = heard->node.process;
+  const std::string differs = difference(own_.settings, heard->node.settings);
+  if (differs.empty()) return heard;
+  refusal_ = Error(Code::invalid_argument, differs)
+                 .with_hint("all nodes of a group need the same: correct the config of one");
+  return fail(Error(*refusal_));
+}
+
+Task<void> RemotePeer::recognize(const Context& context, const std::string& process) {
+  is_silent_ = false;
+  if (process == process_) co_return Result<void>();
+  // It may have begun anew since it was heard last.
+  const Context patient = context.with_timeout(kPatience);
+  const std::string nothing;
+  GODWIT_CO_TRY(process_, co_await caller_.ask(patient, "who", nothing));
+  if (process == process_) co_return Result<void>();
+  duplicate_seen_ = world_.mono_now();
+  const std::string url = options_.node.endpoint.to_string();
+  co_return fail(
+      Error(Code::precondition_failed, "another process serves '" + name() + "', at " + url +
+                                           ": this one may run on a clone of its machine")
+          .with_hint("end it, or start it with an empty data_dir, an empty store and "
+                     "another name"));
+}
+
+bool RemotePeer::has_duplicate() const {
+  return duplicate_seen_ && world_.mono_now() < *duplicate_seen_ + kDuplicated;
+}
+
+bool RemotePeer::has_met_duplicate() const {
+  return trouble_.empty() && known_.duplicates.contains(own_.store);
+}
+
+/// Nothing is exchanged with a node that has other settings, or takes another one for this.
+Task<std::string> RemotePeer::call(const Context& context, const std::string& name,
+                                   const std::string& arguments) const {
+  if (refusal_) co_return fail(Error(*refusal_));
+  auto answer = co_await caller_.ask(context, name, arguments);
+  if (answer) co_return answer;
+  // None of these calls is the write that its caller may be making.
+  co_return fail(std::move(answer).error().with(Outcome::not_applied));
+}
+
 void RemotePeer::recheck(const std::string& key) {
   const bool is_new = !stopped_.token().cancelled() && rechecked_.insert(key).second;
   if (is_new) tasks_.spawn(ask_to_recheck(key));
@@ -44,9 +101,9 @@ void RemotePeer::recheck(const std::string& key) {
 
 asio::awaitable<void> RemotePeer::ask_to_recheck(std::string key) {
   const Context context = Context(world_).with_cancel(stopped_.token());
-  const std::string call = "recheck";
+  const std::string what = "recheck";
   // If it gets lost, whoever wants the key asks again.
-  (void)co_await caller_.ask(context, call, key);
+  (void)co_await caller_.ask(context, what, key);
   rechecked_.erase(key);
 }
 
@@ -54,47 +111,41 @@ void RemotePeer::hear(Known known) {
   self_.id = known.id;
   self_.last = known.last;
   self_.is_paused = known.is_paused;
+  self_.is_complete = known.is_complete;
+  self_.may_vote = known.may_vote;
   self_.clock = known.clock;
   unrecorded_ = known.unrecorded;
   known_ = std::move(known);
   changed_.notify_all();
 }
 
-Task<catalog::Page> RemotePeer::tell(const Context& context, catalog::Place after,
-                                     std::size_t most) {
+Task<catalog::Page> RemotePeer::read_feed(const Context& context, catalog::FeedPosition after,
+                                          std::size_t most) {
   Packer arguments;
   arguments.add(after);
   arguments.add(std::uint64_t{most});
   const std::string packed = arguments.take();
-  GODWIT_CO_TRY(const std::string answer, co_await caller_.ask(context, "feed", packed));
+  GODWIT_CO_TRY(const std::string answer, co_await call(context, "feed", packed));
   co_return decode_page(answer);
 }
 
-Task<catalog::Page> RemotePeer::tell_of(const Context& context, const std::string& key) {
-  return ask_of(context, "key", key);
-}
-
-/// The answer is of one key.
-Task<catalog::Page> RemotePeer::ask_of(const Context& context, std::string call,
-                                       const std::string& key) const {
-  GODWIT_CO_TRY(const std::string answer, co_await caller_.ask(context, call, key));
+Task<catalog::Page> RemotePeer::read_key(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const std::string answer, co_await call(context, "key", key));
   GODWIT_CO_TRY(catalog::Page page, decode_page(answer));
   if (page.offers.size() == 1) co_return page;
   co_return fail(Code::corrupted, "a node has answered for another key");
 }
 
-Task<catalog::Record> RemotePeer::state_of(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(catalog::Page page, co_await ask_of(context, "state", key));
-  catalog::Record record = std::move(page.offers.front().record);
-  record.context = std::move(page.clock);
-  co_return record;
+Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const std::string answer, co_await call(context, "state", key));
+  co_return decode_vote(answer);
 }
 
 Task<void> RemotePeer::take(const Context& context, const std::string& from,
                             const catalog::Page& known) {
   const Taken taken{.from = from, .known = known};
   const std::string packed = encode(taken);
-  GODWIT_CO_CHECK(co_await caller_.ask(context, "take", packed));
+  GODWIT_CO_CHECK(co_await call(context, "take", packed));
   co_return Result<void>();
 }
 
@@ -102,7 +153,7 @@ Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::Replica
   Packer arguments;
   arguments.add(replica);
   const std::string packed = arguments.take();
-  GODWIT_CO_TRY(const std::string answer, co_await caller_.ask(context, "last", packed));
+  GODWIT_CO_TRY(const std::string answer, co_await call(context, "last", packed));
   Unpacker told(answer);
   const std::uint64_t last = told.number();
   if (told.whole()) co_return last;
@@ -110,12 +161,12 @@ Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::Replica
 }
 
 Task<void> RemotePeer::note_read(const Context& context, catalog::ReplicaId reader,
-                                 catalog::Place place) {
+                                 catalog::FeedPosition place) {
   Packer arguments;
   arguments.add(reader);
   arguments.add(place);
   const std::string packed = arguments.take();
-  GODWIT_CO_CHECK(co_await caller_.ask(context, "read", packed));
+  GODWIT_CO_CHECK(co_await call(context, "read", packed));
   co_return Result<void>();
 }
 

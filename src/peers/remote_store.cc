@@ -7,17 +7,24 @@
 namespace godwit::peers {
 namespace {
 
-std::string from_hex(std::string_view hex) {
-  std::string text;
-  for (std::size_t i = 0; i + 1 < hex.size(); i += 2) {
-    text += static_cast<char>(hex_value(hex[i]) * 16 + hex_value(hex[i + 1]));
-  }
-  return text;
-}
-
 std::unexpected<Error> read_only() {
   return fail(Code::unsupported, "another node writes to this store");
 }
+
+/// Reads travel as POSTs, whose outcome the transport calls unknown. A copy that fails with such an
+/// error would leave its key in doubt, although its store has got nothing.
+class RemoteBody final : public Body {
+ public:
+  explicit RemoteBody(std::unique_ptr<Body> inner) : inner_(std::move(inner)) {}
+  Task<std::size_t> read(MutableByteSpan into) override {
+    auto count = co_await inner_->read(into);
+    if (count) co_return count;
+    co_return fail(std::move(count).error().with(Outcome::not_applied));
+  }
+
+ private:
+  std::unique_ptr<Body> inner_;
+};
 
 class NoListing final : public Listing {
  public:
@@ -26,8 +33,9 @@ class NoListing final : public Listing {
 
 class RemoteStore final : public Store {
  public:
-  explicit RemoteStore(const http::Caller& caller)
+  RemoteStore(const http::Caller& caller, const bool& is_silent)
       : caller_(caller),
+        is_silent_(is_silent),
         identity_{
             .scheme = "node", .url = caller.url(), .service = caller.url(), .place = caller.url()} {
     capabilities_.user_metadata = true;
@@ -37,19 +45,28 @@ class RemoteStore final : public Store {
   [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
     const Wanted wanted{.key = key, .options = {}};
     const std::string arguments = encode(wanted);
-    GODWIT_CO_TRY(const std::string answer, co_await caller_.ask(context, "head", arguments));
-    co_return decode_info(answer);
+    auto answer = co_await caller_.ask(context, "head", arguments);
+    if (!answer)
+      co_return fail(
+          std::move(answer).error().with(Outcome::not_applied).at(location_of(*this, "head", key)));
+    co_return decode_info(*answer);
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
+    if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
     const Wanted wanted{.key = key, .options = options};
     const std::string arguments = encode(wanted);
-    GODWIT_CO_TRY(http::Response answer, co_await caller_.begin(context, "get", arguments));
-    const std::string packed(answer.headers.find(kInfoHeader).value_or(""));
-    GODWIT_CO_TRY(ObjectInfo info, decode_info(from_hex(packed)));
-    co_return GetResult{.info = std::move(info), .body = std::move(answer.body)};
+    auto answer = co_await caller_.begin(context, "get", arguments);
+    if (!answer)
+      co_return fail(
+          std::move(answer).error().with(Outcome::not_applied).at(location_of(*this, "get", key)));
+    const std::string packed(answer->headers.find(kInfoHeader).value_or(""));
+    GODWIT_CO_TRY(ObjectInfo info, decode_info(from_base64(packed).value_or("")));
+    co_return GetResult{.info = std::move(info),
+                        .body = std::make_unique<RemoteBody>(std::move(answer->body))};
   }
   Task<PutResult> put(const Context& /*context*/, const std::string& /*key*/, Upload /*upload*/,
                       const PutOptions& /*options*/) override {
@@ -73,14 +90,33 @@ class RemoteStore final : public Store {
 
  private:
   const http::Caller& caller_;
+  const bool& is_silent_;
   StoreIdentity identity_;
   Capabilities capabilities_;
 };
 
 }  // namespace
 
-std::unique_ptr<Store> make_remote_store(const http::Caller& caller) {
-  return std::make_unique<RemoteStore>(caller);
+std::unique_ptr<Store> make_remote_store(const http::Caller& caller, const bool& is_silent) {
+  return std::make_unique<RemoteStore>(caller, is_silent);
+}
+
+Task<void> send_object(http::Exchange& exchange, const std::string& head, GetResult& got,
+                       const GetOptions& part) {
+  constexpr Bytes kPiece = 256 * kKiB;
+  http::Answer answer;
+  answer.headers.set(kInfoHeader, to_base64(as_bytes(head)));
+  GODWIT_CO_TRY(const ByteRange range, resolve_range(part, got.info.size));
+  const http::AnswerSize size{.bytes = range.size};
+  GODWIT_CO_CHECK(co_await exchange.begin(std::move(answer), size));
+  std::vector<std::byte> piece(std::min(kPiece, range.size + 1));
+  while (true) {
+    GODWIT_CO_TRY(const std::size_t read, co_await got.body->read(piece));
+    if (read == 0) break;
+    const ByteSpan bytes(piece.data(), read);
+    GODWIT_CO_CHECK(co_await exchange.send(bytes));
+  }
+  co_return co_await exchange.end();
 }
 
 }  // namespace godwit::peers

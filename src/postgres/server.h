@@ -1,44 +1,71 @@
 #pragma once
 
-#include <string>
+#include <condition_variable>
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
 
-#include "postgres/wal.h"
-#include "world/context.h"
+#include "postgres/connection.h"
 
 namespace godwit::postgres {
 
-/// The PostgreSQL of this node, as its agent needs it. It runs as long as the agent does at most.
-///
-/// Failure of all calls: unavailable with what PostgreSQL or its tools say; timed_out, cancelled.
-/// Concurrency: engine executor, one call at a time, but for those that are const.
+/// The connections to one server, which are kept when they are not needed.
+/// Thread-safety: any thread.
 class Server {
  public:
-  virtual ~Server() = default;
+  Server(Address address, std::size_t max_connections)
+      : address_(std::move(address)), max_connections_(max_connections) {}
+  Server(Server&&) = delete;
 
-  /// Whether there is a database cluster in its directory.
-  [[nodiscard]] virtual bool has_data() const = 0;
-  [[nodiscard]] virtual bool is_running() const = 0;
-  [[nodiscard]] virtual bool is_primary() const = 0;
+  /// A connection, and the way back for it.
+  class Lease {
+   public:
+    Lease(Server& server, Connection::Use use, std::unique_ptr<Connection> connection)
+        : server_(&server), use_(use), connection_(std::move(connection)) {}
+    Lease(Lease&& other) noexcept = default;
+    Lease& operator=(Lease&&) = delete;
+    ~Lease() {
+      if (connection_) server_->take_back(use_, std::move(connection_));
+    }
+    /// Ends the connection.
+    void discard() { server_->end(std::move(connection_)); }
+    [[nodiscard]] const Server& server() const { return *server_; }
+    [[nodiscard]] Connection* operator->() const { return connection_.get(); }
+    [[nodiscard]] Connection& operator*() const { return *connection_; }
 
-  /// Makes an empty cluster.
-  [[nodiscard]] virtual Task<void> create(const Context& context) = 0;
-  /// Replaces its cluster by a copy of that of the primary at `primary` ("HOST:PORT").
-  [[nodiscard]] virtual Task<void> clone(const Context& context, const std::string& primary) = 0;
-  /// Drops what the primary's WAL lacks. The server is ended for it.
-  [[nodiscard]] virtual Task<void> rewind(const Context& context, const std::string& primary) = 0;
+   private:
+    Server* server_;
+    Connection::Use use_;
+    std::unique_ptr<Connection> connection_;
+  };
 
-  /// Runs as a standby that follows nobody. One that runs otherwise is ended first.
-  [[nodiscard]] virtual Task<void> start(const Context& context) = 0;
-  /// Follows nobody from now on. Yields the end of its WAL, all of which is replayed then.
-  [[nodiscard]] virtual Task<Lsn> halt(const Context& context) = 0;
-  /// Gets WAL from the primary of a term, and of no other one that is there later.
-  [[nodiscard]] virtual Task<void> follow(const Context& context, const std::string& primary,
-                                          std::uint64_t term) = 0;
-  /// Takes writes. From now on only who follows this term gets WAL. Yields where its own begins.
-  [[nodiscard]] virtual Task<Lsn> promote(const Context& context, std::uint64_t term) = 0;
-  /// Up to where it has WAL now.
-  [[nodiscard]] virtual Task<Lsn> end(const Context& context) = 0;
-  [[nodiscard]] virtual asio::awaitable<void> stop() = 0;
+  /// Failure: as `Connection::open`; timed_out while all `max_connections` are in use.
+  [[nodiscard]] Result<Lease> lease(Connection::Use use, const Patience& patience);
+  [[nodiscard]] const Address& address() const { return address_; }
+
+ private:
+  void end(std::unique_ptr<Connection> connection) {
+    connection.reset();
+    leave_place();
+  }
+  using Idle = std::vector<std::unique_ptr<Connection>>;
+  void take_back(Connection::Use use, std::unique_ptr<Connection> connection);
+  [[nodiscard]] Result<void> wait_for_place(const Patience& patience);
+  [[nodiscard]] std::unique_ptr<Connection> take_idle(Connection::Use use);
+  void leave_place();
+  [[nodiscard]] Idle& idle(Connection::Use use) {
+    return use == Connection::Use::read ? readers_ : writers_;
+  }
+
+  const Address address_;
+  const std::size_t max_connections_;
+  std::mutex mutex_;
+  std::condition_variable left_;
+  std::size_t in_use_ = 0;
+  Idle readers_;  ///< who worked last is last
+  Idle writers_;
 };
 
 }  // namespace godwit::postgres

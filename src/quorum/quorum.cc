@@ -15,6 +15,7 @@ constexpr Duration kHedge = std::chrono::milliseconds(250);
 struct Reply {
   std::size_t rank = 0;  ///< of the store
   Record record;         ///< its context: all that is known there
+  bool counts = true;    ///< also while others are silent
 };
 
 /// Stores that are asked at once.
@@ -24,23 +25,33 @@ struct Poll {
   std::vector<Reply> replies = {};
   std::optional<Error> error = {};
   CancelSource enough = {};  ///< have answered, or all were asked
+
+  [[nodiscard]] std::size_t votes() const {
+    return static_cast<std::size_t>(std::ranges::count(replies, true, &Reply::counts));
+  }
+  [[nodiscard]] bool is_decided() const {
+    return votes() >= asked.quorum || replies.size() == asked.order.size();
+  }
 };
 
-/// Until one has answered.
+/// Until one has answered that counts.
 asio::awaitable<void> ask_next(const Context& context, Poll& poll) {
   while (poll.next < poll.asked.order.size()) {
     const std::size_t rank = poll.next++;
     replica::Peer& peer = *poll.asked.order[rank];
     const Context patient = context.with_timeout(poll.asked.patience);
-    auto record = co_await peer.state_of(patient, poll.asked.key);
-    if (record) {
-      poll.replies.push_back({.rank = rank, .record = *std::move(record)});
-      if (poll.replies.size() >= poll.asked.quorum) poll.enough.cancel();
-      co_return;
+    auto vote = co_await peer.state_of(patient, poll.asked.key);
+    if (vote) {
+      const bool counts = vote->missing.empty();
+      poll.replies.push_back({.rank = rank, .record = std::move(vote->record), .counts = counts});
+      if (poll.is_decided()) poll.enough.cancel();
+      if (counts || poll.is_decided()) co_return;
+      poll.error = Error(Code::unavailable, std::move(vote->missing));
+      continue;
     }
     if (poll.enough.token().cancelled()) co_return;
     peer.suspect();
-    poll.error = std::move(record).error().because_of(peer.name());
+    poll.error = std::move(vote).error().because_of(peer.name());
   }
 }
 
@@ -50,27 +61,6 @@ asio::awaitable<void> hedge(const Context& context, Poll& poll, TaskGroup& asked
     const auto slept = co_await context.sleep(kHedge);
     if (!slept) co_return;
     if (poll.next < poll.asked.order.size()) asked.spawn(ask_next(context, poll));
-  }
-}
-
-/// What others say of the writes of this node.
-struct Testimony {
-  bool is_heard = false;
-  bool knows_more = false;
-};
-
-asio::awaitable<void> question(const Context& context,
-                               const std::vector<const replica::Replica*>& own,
-                               replica::RemoteReplica& other, Testimony& testimony) {
-  constexpr Duration patience = std::chrono::seconds(1);
-  while (!testimony.is_heard) {
-    for (const auto* const each : own) {
-      const auto last = co_await other.last_of(context.with_timeout(patience), each->self().id);
-      testimony.is_heard = testimony.is_heard || last;
-      testimony.knows_more = testimony.knows_more || (last && *last > each->self().counter);
-    }
-    const auto slept = co_await context.sleep(kHedge);
-    if (!slept) co_return;
   }
 }
 
@@ -104,7 +94,9 @@ asio::awaitable<void> Acks::hedge(std::shared_ptr<Acks> acks, TaskGroup& tasks, 
 asio::awaitable<void> Acks::ask_next(std::shared_ptr<Acks> acks, Context context) {
   while (acks->wants_another()) {
     const Ask& asked = acks->order_[acks->next_++];
-    const auto brought = co_await asked.bring(context);
+    const Context patient =
+        asked.timeout > Duration() ? context.with_timeout(asked.timeout) : context;
+    const auto brought = co_await asked.replicate_now(patient);
     if (brought) {
       acks->have_.push_back(asked.store);
       break;
@@ -134,9 +126,9 @@ Task<Newest> find_newest(const Context& context, const Question& question) {
     co_await asked.join();
   }
   GODWIT_CO_CHECK(context.check());
-  if (poll.replies.size() < quorum) {
-    const std::string answers = std::to_string(poll.replies.size()) + " of " +
-                                std::to_string(quorum) + " stores have answered";
+  if (poll.votes() < quorum && poll.replies.size() < question.order.size()) {
+    const std::string answers =
+        std::to_string(poll.votes()) + " of " + std::to_string(quorum) + " stores have answered";
     const std::string reason = poll.error ? ": " + poll.error->to_string() : "";
     co_return fail(Error(Code::unavailable, "no quorum: " + answers + reason).with(Retry::later));
   }
@@ -155,17 +147,6 @@ Task<Newest> find_newest(const Context& context, const Question& question) {
     if (has_all) newest.holders.push_back(question.order[each.rank]);
   }
   co_return newest;
-}
-
-asio::awaitable<bool> is_set_back(const Context& context,
-                                  const std::vector<const replica::Replica*>& own,
-                                  const std::vector<replica::RemoteReplica*>& others) {
-  const auto is_new = [](const auto* each) { return each->self().counter == 0; };
-  Testimony testimony{.is_heard = others.empty() || std::ranges::all_of(own, is_new)};
-  TaskGroup asked(context.world().executor());
-  for (auto* const each : others) asked.spawn(question(context, own, *each, testimony));
-  co_await asked.join();
-  co_return testimony.knows_more || !testimony.is_heard;
 }
 
 }  // namespace godwit::quorum

@@ -21,7 +21,8 @@ class Acks {
   struct Ask {
     std::string store;
     bool seems_away = false;
-    std::function<Task<void>(const Context&)> bring;
+    std::function<Task<void>(const Context&)> replicate_now;
+    Duration timeout{};  ///< of that; 0: none. What it lacks then, the feed brings
   };
 
   /// `wanted`: how many must have it.
@@ -73,15 +74,9 @@ struct Newest {
 };
 
 /// Asks the first `quorum` stores, and others beside those that are slow, or in place of those that
-/// fail or take longer than `patience`. Failure: unavailable when too few answer. Cost: a HEAD for
+/// fail or take longer than `patience`. Newcomers count only where all of `order` answer. Failure:
+/// unavailable when too few answer. Cost: a HEAD for
 /// each.
 [[nodiscard]] Task<Newest> find_newest(const Context& context, const Question& question);
-
-/// Whether this node was restored from a backup with its stores: others know of more writes of its
-/// replicas than these do. Waits for the first that answers; where none does until `context` ends,
-/// it may have been.
-[[nodiscard]] asio::awaitable<bool> is_set_back(const Context& context,
-                                                const std::vector<const replica::Replica*>& own,
-                                                const std::vector<replica::RemoteReplica*>& others);
 
 }  // namespace godwit::quorum

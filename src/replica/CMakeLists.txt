@@ -1,4 +1,7 @@
 godwit_add_library(replica
-  SOURCES archive.cc differences.cc fetcher.cc identity.cc merging.cc offers.cc replica.cc stamp.cc
+  SOURCES archive.cc classify.cc differences.cc fetcher.cc identity.cc merging.cc newcomer.cc
+          offers.cc reconcile.cc refusals.cc replica.cc restored.cc stamp.cc
   DEPS base world kv store version catalog coordination transfer
-  LINK nlohmann_json::nlohmann_json)
+  LINK nlohmann_json::nlohmann_json
+  TESTS classify_test.cc replica_test.cc
+  TEST_DEPS store_memory store_layers)

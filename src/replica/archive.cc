@@ -75,24 +75,41 @@ Task<std::vector<RescuedObject>> list_archive(const Context& context, Store& sto
   }
 }
 
-Task<Written> restore_archived(const Context& context, Replica& replica, const std::string& name) {
-  GODWIT_CO_TRY(const ObjectInfo kept, co_await find(context, replica.store(), name));
+Task<std::string> archived_key(const Context& context, Store& store, const std::string& name) {
+  GODWIT_CO_TRY(const ObjectInfo kept, co_await find(context, store, name));
+  co_return key_of(kept);
+}
+
+Task<Written> restore_archived(const Context& context, Store& store, Replica& writer,
+                               const std::string& name, const catalog::Clock& replaced) {
+  GODWIT_CO_TRY(const ObjectInfo kept, co_await find(context, store, name));
   const GetOptions options{.range = {}, .if_match = {}};
-  GODWIT_CO_TRY(const GetResult got, co_await replica.store().get(context, kept.key, options));
+  GODWIT_CO_TRY(const GetResult got, co_await store.get(context, kept.key, options));
   const transfer::Incoming incoming{.body = got.body.get(), .size = got.info.size};
   GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
-  PutRequest request{.body = body, .metadata = got.info.metadata};
+  PutRequest request{.body = body, .metadata = got.info.metadata, .replaced = replaced};
   request.metadata.user.erase(kKeyMetadata);
   const std::string key = key_of(kept);
-  GODWIT_CO_CHECK(co_await replica.archive_shown(context, key));
-  GODWIT_CO_TRY(Written written, co_await replica.put(context, key, request));
-  GODWIT_CO_CHECK(co_await remove_one(context, replica.store(), kept.key));
+  GODWIT_CO_CHECK(co_await writer.archive_shown(context, key));
+  GODWIT_CO_TRY(Written written, co_await writer.put(context, key, request));
+  GODWIT_CO_CHECK(co_await remove_one(context, store, kept.key));
   co_return written;
 }
 
 Task<void> drop_archived(const Context& context, Store& store, const std::string& name) {
   GODWIT_CO_TRY(const ObjectInfo kept, co_await find(context, store, name));
   co_return co_await remove_one(context, store, kept.key);
+}
+
+Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest) {
+  const auto listing = store.list({.prefix = std::string(kFolder)});
+  while (true) {
+    GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+    if (page.empty()) co_return Result<void>();
+    for (const ListEntry& entry : page) {
+      if (entry.modified < oldest) GODWIT_CO_CHECK(co_await remove_one(context, store, entry.key));
+    }
+  }
 }
 
 }  // namespace godwit::replica

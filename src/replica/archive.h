@@ -21,12 +21,20 @@ void note_key(const std::string& key, PutOptions& copy);
 [[nodiscard]] Task<std::vector<RescuedObject>> list_archive(const Context& context, Store& store,
                                                             const std::string& start_after,
                                                             std::size_t most);
-/// Writes what is kept as `name` anew, as the newest version of its key, and keeps it no longer,
-/// but what it replaces. Failure: not_found; those of `Replica::put`.
-[[nodiscard]] Task<Written> restore_archived(const Context& context, Replica& replica,
+/// The key of what is kept as `name`. Failure: not_found.
+[[nodiscard]] Task<std::string> archived_key(const Context& context, Store& store,
                                              const std::string& name);
+/// Has `writer` write what `store` keeps as `name`, as the newest version of its key. It is kept no
+/// longer, but what it replaces is. `replaced`: as PutRequest. Failure: not_found; those of
+/// `Replica::put`.
+[[nodiscard]] Task<Written> restore_archived(const Context& context, Store& store, Replica& writer,
+                                             const std::string& name,
+                                             const catalog::Clock& replaced);
 /// Removes it for good. Failure: not_found.
 [[nodiscard]] Task<void> drop_archived(const Context& context, Store& store,
                                        const std::string& name);
+/// Removes for good what is kept since before `oldest`, by the store's clock. Cost: a listing.
+[[nodiscard]] Task<void> drop_archived_before(const Context& context, Store& store,
+                                              WallTime oldest);
 
 }  // namespace godwit::replica

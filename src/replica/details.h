@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+
 #include "replica/replica.h"
 
 /// What the files of the class Replica share.
@@ -20,10 +22,23 @@ inline transfer::Precondition unchanged(bool is_there, const std::string& etag) 
   return {.condition = etag.empty() ? Condition::none : Condition::matches, .etag = etag};
 }
 
+/// Later than what is replaced, also where that came from a clock that is ahead.
+inline Result<HybridTime> later_than_known(const catalog::Changes& changes, const std::string& key,
+                                           HybridTime time) {
+  GODWIT_TRY(const catalog::Entry old, catalog::CatalogTables::find(changes, key));
+  for (const catalog::Version& each : old.record.versions) {
+    time = std::max(time, HybridTime{each.time.value + 1});
+  }
+  return time;
+}
+
 inline std::unexpected<Error> not_settled(const Store& store, const std::string& key) {
   return fail(Error(Code::unavailable, "an earlier write of the key may land yet")
-                  .at(place_of(store, "put", key)));
+                  .at(location_of(store, "put", key)));
 }
+
+/// The store can never hold the object, whatever is tried: it has refused it itself.
+[[nodiscard]] bool is_refused(const Store& store, const Error& error);
 
 /// What an offer means for a key.
 struct Replica::Change {
@@ -31,8 +46,8 @@ struct Replica::Change {
   std::optional<catalog::Version> after;   ///< what it should
   /// One of the two sides' that no write has replaced, and that is not shown any more, or never.
   std::optional<catalog::Version> loser;
-  bool is_of_peer = false;  ///< a peer has written the loser, and tells of the conflict
-  catalog::Shown shown;     ///< of `before`
+  bool is_of_peer = false;       ///< a peer has written the loser, and tells of the conflict
+  catalog::StoredObject stored;  ///< of `before`
 
   [[nodiscard]] bool is_known() const { return before == after && !loser; }
 };

@@ -10,7 +10,7 @@ namespace {
 constexpr std::size_t kSome = 1000;
 
 bool is_same(const ListEntry& listed, const catalog::Row& known) {
-  return !listed.etag.empty() && listed.etag == known.entry.shown.etag;
+  return !listed.etag.empty() && listed.etag == known.entry.stored.etag;
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "replica/fetcher.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "replica/archive.h"
@@ -12,7 +13,7 @@ namespace godwit::replica {
 namespace {
 
 /// Up to here a copy passes through us, also where a service could make it: one GET and one PUT
-/// that check what they replace, and no look before and after.
+/// that check what they replace.
 constexpr Bytes kStreamed = kMiB;
 
 bool can_check(const Store& store, Condition condition) {
@@ -20,16 +21,14 @@ bool can_check(const Store& store, Condition condition) {
   return condition == Condition::matches ? can.put_if_match : can.put_if_absent;
 }
 
-ListEntry row_of(const std::string& key, const catalog::Shown& shown) {
+ListEntry row_of(const std::string& key, const catalog::StoredObject& shown) {
   return {.key = key, .size = shown.size, .etag = shown.etag};
 }
 
-/// As the user has written them.
-Metadata metadata_of(const ObjectInfo& info) {
-  Metadata metadata = info.metadata;
-  metadata.user.erase(kStampMetadata);
-  metadata.user.erase(kVersionMetadata);
-  return metadata;
+/// Whatever its reason, one of ours alone would be taken for an answer.
+Error not_heard(const Peer& peer, const Error& why) {
+  return Error(Code::unavailable,
+               peer.name() + " may have the object, and does not answer: " + why.message());
 }
 
 /// For stores that cannot check it themselves.
@@ -41,7 +40,7 @@ Task<void> check_replaced(const Context& context, Store& store, const std::strin
   if (etag == replaced.etag) co_return Result<void>();
   co_return fail(
       Error(Code::precondition_failed, "the object is not the one that was to be replaced")
-          .at(place_of(store, "put", key)));
+          .at(location_of(store, "put", key)));
 }
 
 }  // namespace
@@ -57,38 +56,66 @@ Task<void> remove_replaced(const Context& context, Store& store, const std::stri
   co_return co_await remove_one(context, store, key, options);
 }
 
+Task<std::vector<catalog::Record>> Fetcher::ask_all(const Context& context,
+                                                    const std::string& key) const {
+  std::vector<catalog::Record> answers;
+  for (Peer* const peer : peers_) {
+    const auto page = co_await peer->read_key(context, key);
+    if (!page) co_return fail(not_heard(*peer, page.error()));
+    catalog::Record record = page->offers.front().record;
+    record.context = seen(record, page->clock);
+    answers.push_back(std::move(record));
+  }
+  co_return answers;
+}
+
+Fetcher::Fetcher(World& world, Replica& own)
+    : own_(own),
+      copies_(world, {.multipart_threshold = own.options().part_size,
+                      .part_size = own.options().part_size,
+                      .state_directory = own.options().state_directory}) {}
+
 /// The catalogs tell who shows the version; else it is in an archive.
-Task<std::vector<Fetcher::Source>> Fetcher::sources(const Context& context, const Wanted& wanted) {
+Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wanted) {
   const bool is_for_archive = wanted.target_key != wanted.key;
   std::vector<Peer*> shown_by = peers_;
   if (is_for_archive) shown_by.insert(shown_by.begin(), &own_);
-  std::vector<Source> sources;
+  Sources sources;
   for (Peer* const replica : shown_by) {
-    const auto told = co_await replica->tell_of(context, wanted.key);
-    if (!told) continue;  // it does not answer: perhaps another one has it
-    const catalog::Offer& known = told->offers.front();
+    const auto page = co_await replica->read_key(context, wanted.key);
+    if (!page) {
+      sources.unheard = not_heard(*replica, page.error());
+      continue;  // perhaps another one has it
+    }
+    const catalog::Offer& known = page->offers.front();
     const auto* const shown = chosen(own_.options().policy, known.record.versions);
     if (shown == nullptr || shown->dot != wanted.version.dot) continue;
-    sources.push_back({replica, row_of(wanted.key, known.shown)});
+    sources.all.push_back({replica, row_of(wanted.key, known.stored)});
   }
+  // A catalog that is out of date may not know that the key was removed. What once lost a conflict
+  // stays in the archive then, unless it is a part of a merged value.
+  const bool may_be_removed = own_.is_renewed() && wanted.replaced.condition == Condition::absent;
+  if (may_be_removed && !is_for_archive && !own_.options().joiner) co_return sources;
   std::vector<Peer*> archives = peers_;
   if (!is_for_archive) archives.insert(archives.begin(), &own_);
   const std::string archived = archive_key(wanted.version.dot, wanted.key);
-  for (Peer* const replica : archives) sources.push_back({replica, {.key = archived}});
+  for (Peer* const replica : archives) sources.all.push_back({replica, {.key = archived}});
   co_return sources;
 }
 
-Task<catalog::Shown> Fetcher::fetch(const Context& context, const Wanted& wanted,
-                                    const Source& first) {
+Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const Wanted& wanted,
+                                           const Source& first) {
   std::vector<Source> all;
   if (first.replica != nullptr) all.push_back(first);
   bool is_complete = false;
   Error last(Code::not_found, "no store has this version of the object");
   for (std::size_t i = 0; i < all.size() || !is_complete; ++i) {
     if (i == all.size()) {
-      GODWIT_CO_TRY(std::vector<Source> others, co_await sources(context, wanted));
-      std::ranges::move(others, std::back_inserter(all));
+      GODWIT_CO_TRY(Sources others, co_await sources(context, wanted));
+      std::ranges::move(others.all, std::back_inserter(all));
+      if (others.unheard) last = *std::move(others.unheard);
       is_complete = true;
+      if (i == all.size()) break;
     }
     const Source& source = all[i];
     auto copied = co_await copy(context, source, wanted);
@@ -102,12 +129,12 @@ Task<catalog::Shown> Fetcher::fetch(const Context& context, const Wanted& wanted
     const bool is_over = last.code() == Code::precondition_failed;
     if (is_over || last.outcome() != Outcome::not_applied) break;
   }
-  co_return fail(std::move(last).at(place_of(own_.store(), "copy", wanted.key)));
+  co_return fail(std::move(last).at(location_of(own_.store(), "copy", wanted.key)));
 }
 
 /// Failure also: not_found where the source does not have this version.
-Task<catalog::Shown> Fetcher::copy(const Context& context, const Source& source,
-                                   const Wanted& wanted) {
+Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& source,
+                                          const Wanted& wanted) {
   Store& from = source.replica->store();
   ListEntry row = source.row;
   if (row.etag.empty()) {
@@ -126,13 +153,27 @@ Task<catalog::Shown> Fetcher::copy(const Context& context, const Source& source,
   };
   const transfer::Annotate annotate = [&](const ObjectInfo& info, PutOptions& copy) {
     if (wanted.target_key != wanted.key) note_key(wanted.key, copy);
-    if (!fits(info) || is_stamped(info)) return;
+    if (!fits(info)) return;
+    if (wanted.as) return put_stamp(copy.metadata, owner, *wanted.as);
+    if (is_stamped(info)) return;
     const Version version{
         .epoch = 1, .time = wanted.version.time, .region = source.replica->region()};
     put_stamp(copy.metadata, owner, {.dot = wanted.version.dot, .version = version, .context = {}});
   };
-  auto copier = copies_.between({from, own_.store()}, &annotate);
-  auto copied = co_await copy_with(context, copier, row, wanted, fits);
+  const transfer::StorePair stores{from, own_.store()};
+  auto copier = copies_.between(stores, &annotate);
+  // Up to here through us also where a service could make the copy.
+  const bool is_small = row.size <= std::min(kStreamed, own_.options().part_size);
+  const bool is_in_service = !is_small && transfer::same_service(stores);
+  // Without a token it goes in parts, also where it was put whole: a failure costs one of them.
+  if (row.size > own_.options().part_size && !is_in_service) row.etag.clear();
+  Result<catalog::StoredObject> copied;
+  if (is_in_service) {
+    copied = co_await copy_in_service(context, copier, row, wanted);
+  } else {
+    const transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};
+    copied = co_await copy_with(context, copier, row, wanted.target_key, guard);
+  }
   if (!is_other) co_return copied;
   // Where it was found out too late, the store shows that other version now.
   const bool is_harmless = !copied && copied.error().outcome() == Outcome::not_applied;
@@ -141,25 +182,28 @@ Task<catalog::Shown> Fetcher::copy(const Context& context, const Source& source,
       Error(Code::unavailable, "the object changed while it was copied").with(Outcome::applied));
 }
 
-/// In one GET and one PUT that check what they take and replace; or with a look before and after.
-Task<catalog::Shown> Fetcher::copy_with(const Context& context, transfer::Copier& copier,
-                                        const ListEntry& row, const Wanted& wanted,
-                                        const std::function<bool(const ObjectInfo&)>& fits) {
-  Store& to = own_.store();
-  const std::string& key = wanted.target_key;
-  const bool is_one_put = row.size <= kStreamed || copier.goes_in_one_put(row);
-  transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};
-  if (!is_one_put || !can_check(to, wanted.replaced.condition)) {
-    GODWIT_CO_CHECK(co_await check_replaced(context, to, key, wanted.replaced));
+/// Checks what it takes and what it replaces.
+Task<catalog::StoredObject> Fetcher::copy_with(const Context& context, transfer::Copier& copier,
+                                               const ListEntry& row, const std::string& key,
+                                               transfer::CopyGuard guard) {
+  if (!can_check(own_.store(), guard.target.condition)) {
+    GODWIT_CO_CHECK(co_await check_replaced(context, own_.store(), key, guard.target));
     guard.target = {};
   }
-  if (is_one_put) {
-    GODWIT_CO_TRY(transfer::Copied copied, co_await copier.copy_if(context, row, key, guard));
-    co_return catalog::Shown{copied.source.size, std::move(copied.etag)};
-  }
+  GODWIT_CO_TRY(transfer::Copied copied, co_await copier.copy_if(context, row, key, guard));
+  co_return catalog::StoredObject{copied.source.size, std::move(copied.etag)};
+}
+
+/// No byte passes through us, and nothing is checked but by a look before.
+Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
+                                                     transfer::Copier& copier, const ListEntry& row,
+                                                     const Wanted& wanted) {
+  Store& to = own_.store();
+  const std::string& key = wanted.target_key;
+  GODWIT_CO_CHECK(co_await check_replaced(context, to, key, wanted.replaced));
   GODWIT_CO_CHECK(co_await copier.copy(context, row, key));
   GODWIT_CO_TRY(const ObjectInfo there, co_await to.head(context, key));
-  co_return catalog::Shown{there.size, there.etag};
+  co_return catalog::StoredObject{there.size, there.etag};
 }
 
 Task<void> Fetcher::keep(const Context& context, const ObjectInfo& there, const catalog::Dot& dot) {
@@ -180,8 +224,8 @@ Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& there,
   const bool is_it = theirs && theirs->etag == source.row.etag && theirs->size == there.size;
   const Capabilities& from = peer.capabilities();
   const Capabilities& to = own.capabilities();
-  const bool may_be =
-      is_it && transfer::same_metadata(from, to, metadata_of(*theirs), metadata_of(there));
+  const bool may_be = is_it && transfer::same_metadata(from, to, without_stamp(theirs->metadata),
+                                                       without_stamp(there.metadata));
   if (!may_be) co_return false;
   auto verdict = transfer::Verdict::unproven;
   if (from.etag_is_md5 && to.etag_is_md5) {
@@ -197,12 +241,13 @@ Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& there,
 Task<bool> Fetcher::is_shown_by_peer(const Context& context, const ObjectInfo& there,
                                      const catalog::Version& version) {
   const Wanted wanted{there.key, version, there.key, {}};
-  GODWIT_CO_TRY(const auto all, co_await sources(context, wanted));
-  for (const Source& source : all) {
+  GODWIT_CO_TRY(Sources found, co_await sources(context, wanted));
+  for (const Source& source : found.all) {
     if (source.row.key != there.key) break;
     GODWIT_CO_TRY(const bool is_it, co_await is_equal(context, there, source));
     if (is_it) co_return true;
   }
+  if (found.unheard) co_return fail(*std::move(found.unheard));
   co_return false;
 }
 

@@ -1,10 +1,12 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "replica/peer.h"
+#include "replica/stamp.h"
 #include "store/objects.h"
 #include "transfer/copies.h"
 
@@ -16,11 +18,15 @@ class Replica;
 /// Concurrency: engine executor; any number of calls at once.
 class Fetcher {
  public:
-  Fetcher(World& world, Replica& own) : own_(own), copies_(world, {}) {}
+  Fetcher(World& world, Replica& own);
 
   /// Who else may have a version. They live as long as this.
   void set_peers(std::vector<Peer*> peers) { peers_ = std::move(peers); }
   [[nodiscard]] const std::vector<Peer*>& peers() const { return peers_; }
+
+  /// What each peer knows of a key. Failure: unavailable where one of them does not answer.
+  [[nodiscard]] Task<std::vector<catalog::Record>> ask_all(const Context& context,
+                                                           const std::string& key) const;
 
   /// Where a version is said to be.
   struct Source {
@@ -33,30 +39,42 @@ class Fetcher {
     catalog::Version version;
     std::string target_key;
     transfer::Precondition replaced;  ///< what the target must show until then
+    std::optional<Stamp> as = {};     ///< the write that the copy is; absent: the version's own
   };
 
   /// Copies a version to the own store, from whoever has it, as the object or in the conflict
-  /// archive: `first` is asked first, if its replica is not null. Failure: not_found where all have
-  /// answered, and none has it; precondition_failed where `replaced` does not hold; the stores'.
-  [[nodiscard]] Task<catalog::Shown> fetch(const Context& context, const Wanted& wanted,
-                                           const Source& first);
+  /// archive: `first` is asked first, if its replica is not null. Failure: not_found where every
+  /// peer has answered, and none has it; unavailable where one that may have it has not answered;
+  /// precondition_failed where `replaced` does not hold; the stores'.
+  [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context, const Wanted& wanted,
+                                                  const Source& first);
   /// Copies an object of the own store that others have written to the conflict archive, as `dot`.
   [[nodiscard]] Task<void> keep(const Context& context, const ObjectInfo& there,
                                 const catalog::Dot& dot);
   /// Whether a peer shows the same bytes and metadata as the own store has `there`.
   [[nodiscard]] Task<bool> is_equal(const Context& context, const ObjectInfo& there,
                                     const Source& source);
-  /// The same of whoever shows this version.
+  /// The same of whoever shows this version. Failure also: unavailable where nobody does who has
+  /// answered, and one has not.
   [[nodiscard]] Task<bool> is_shown_by_peer(const Context& context, const ObjectInfo& there,
                                             const catalog::Version& version);
 
  private:
-  [[nodiscard]] Task<std::vector<Source>> sources(const Context& context, const Wanted& wanted);
-  [[nodiscard]] Task<catalog::Shown> copy(const Context& context, const Source& source,
-                                          const Wanted& wanted);
-  [[nodiscard]] Task<catalog::Shown> copy_with(const Context& context, transfer::Copier& copier,
-                                               const ListEntry& row, const Wanted& wanted,
-                                               const std::function<bool(const ObjectInfo&)>& fits);
+  struct Sources {
+    std::vector<Source> all;
+    std::optional<Error> unheard;  ///< a peer that has not answered may have the version too
+  };
+  [[nodiscard]] Task<Sources> sources(const Context& context, const Wanted& wanted);
+  [[nodiscard]] Task<catalog::StoredObject> copy(const Context& context, const Source& source,
+                                                 const Wanted& wanted);
+  [[nodiscard]] Task<catalog::StoredObject> copy_with(const Context& context,
+                                                      transfer::Copier& copier,
+                                                      const ListEntry& row, const std::string& key,
+                                                      transfer::CopyGuard guard);
+  [[nodiscard]] Task<catalog::StoredObject> copy_in_service(const Context& context,
+                                                            transfer::Copier& copier,
+                                                            const ListEntry& row,
+                                                            const Wanted& wanted);
 
   Replica& own_;
   std::vector<Peer*> peers_;

@@ -1,5 +1,6 @@
 #include "replica/identity.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
 
@@ -12,23 +13,52 @@ using Json = nlohmann::json;
 const std::string kMarkerKey = ".godwit/group";
 constexpr int kFormat = 1;
 constexpr Bytes kLargest = 64 * kKiB;
+/// Between the time that a marker names and the one that its store gives it.
+constexpr Duration kSameTime = std::chrono::seconds(5);
+
+std::int64_t to_number(WallTime time) {
+  return std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch()).count();
+}
+
+WallTime to_time(std::int64_t milliseconds) {
+  return WallTime(std::chrono::milliseconds(milliseconds));
+}
+
+/// Up to when objects of a store were changed that was restored with this marker. Where the tool
+/// has kept no times, the marker is younger than it says, and all may be old.
+WallTime restored_until(const Json& marker, WallTime modified) {
+  const WallTime put = to_time(marker.value("time", to_number(modified)));
+  return modified - put < kSameTime ? modified : WallTime::max();
+}
+
+/// Fails with precondition_failed where the marker is another one, or gone.
+Task<void> check_marker(const Context& context, Store& store, const std::string& etag) {
+  const auto there = co_await store.head(context, kMarkerKey);
+  if (there && there->etag == etag) co_return Result<void>();
+  if (!there && there.error().code() != Code::not_found) {
+    co_return std::unexpected(there.error());
+  }
+  co_return fail(Error(Code::precondition_failed, "the marker has changed since it was read")
+                     .at(location_of(store, "put", kMarkerKey)));
+}
 
 }  // namespace
 
 Identity::Identity(Store& store, LastMarkers& markers, std::string group, std::string name)
     : store_(store), markers_(markers), group_(std::move(group)), name_(std::move(name)) {
   const auto known = markers_.of(name_);
-  if (store_.place() != nullptr && known) store_.place()->bind(known->place);
+  if (store_.mount_point() != nullptr && known) store_.mount_point()->bind(known->place);
 }
 
 Task<Continuity> Identity::check(const Context& context) {
   GODWIT_CO_TRY(const bool is_elsewhere, co_await this->is_elsewhere(context));
   GODWIT_CO_TRY(there_, co_await read(context));
   if (markers_.is_copy() && !is_marked_) co_return Continuity::ahead;
-  if (is_elsewhere) co_return Continuity::set_back;
   const auto number = there_ > 0 ? std::optional(there_) : std::nullopt;
   const auto known = markers_.of(name_);
-  const Continuity continuity = judge(known, number);
+  const Continuity continuity = is_elsewhere ? Continuity::set_back : judge(known, number);
+  if (continuity == Continuity::set_back) copy_ = StoreCopy{.made = changed_};
+  if (is_elsewhere) co_return continuity;
   // An older one may be of a former process, and have landed late.
   const bool is_of_others = is_marked_ && writer_ != self_ && known && there_ >= known->sent;
   if (!is_of_others) co_return continuity;
@@ -38,19 +68,26 @@ Task<Continuity> Identity::check(const Context& context) {
 }
 
 /// The directory is another one than it was. A copy of it has a marker of ours, and may take its
-/// place; anything else may be what lies beneath a disk that is not mounted.
+/// place; anything else may be what lies beneath a disk that is not mounted. Such a place has no
+/// name: while the store is bound to it, writes of others would land there.
 Task<bool> Identity::is_elsewhere(const Context& context) {
-  Place* const place = store_.place();
+  MountPoint* const place = store_.mount_point();
   const auto known = markers_.of(name_);
   if (place == nullptr || !known || known->place.empty()) co_return false;
-  GODWIT_CO_TRY(const std::string there, co_await place->name(context));
-  if (there == known->place) co_return false;
-  place->bind(there);
-  const auto number = co_await read(context);
-  if (number && *number > 0) co_return true;
-  place->bind(known->place);
+  const auto there = co_await place->name(context);
+  if (there && *there == known->place) co_return false;
+  if (!there && there.error().code() != Code::unavailable) {
+    co_return std::unexpected(there.error());
+  }
+  if (there) {
+    place->bind(*there);
+    const auto number = co_await read(context);
+    if (number && *number > 0) co_return true;
+    place->bind(known->place);
+  }
+  const std::string url = store_.identity().url;
   co_return fail(
-      Error(Code::unavailable, store_.identity().url + " is another directory than it was")
+      Error(Code::unavailable, url + " leads to another directory than it did, or to none")
           .with_hint("mount its disk; if that is lost for good, give the store another name in "
                      "`replicas`, or, where each region has its own node, start this one with an "
                      "empty data_dir: then it is filled anew"));
@@ -60,6 +97,8 @@ Task<bool> Identity::is_elsewhere(const Context& context) {
 Task<std::uint64_t> Identity::read(const Context& context) {
   const GetOptions options;
   etag_.clear();
+  copy_.reset();
+  changed_ = {};
   auto got = co_await store_.get(context, kMarkerKey, options);
   if (!got && got.error().code() == Code::not_found) co_return 0;
   if (!got) co_return std::unexpected(std::move(got).error());
@@ -69,12 +108,15 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   const bool is_marker = json.is_object() && json.contains("group") && json.contains("target");
   if (!is_marker || !json["group"].is_string() || !json["target"].is_string()) {
     co_return fail(Error(Code::corrupted, "the store's marker cannot be read")
-                       .at(place_of(store_, "get", kMarkerKey))
+                       .at(location_of(store_, "get", kMarkerKey))
                        .with_hint("remove it, if nobody else uses the store"));
   }
   const std::string group = json["group"];
   const std::string name = json["target"];
   writer_ = json.value("writer", "");
+  changed_ = restored_until(json, got->info.modified);
+  if (json.contains("copy")) copy_ = StoreCopy{.made = to_time(json.value("copy", 0L))};
+  if (copy_) changed_ = std::max(changed_, copy_->made);
   if (group == group_ && name == name_) co_return json.value("number", std::uint64_t{1});
   co_return fail(
       Error(Code::precondition_failed,
@@ -83,19 +125,24 @@ Task<std::uint64_t> Identity::read(const Context& context) {
                      "' there, if that is no more"));
 }
 
-Task<void> Identity::mark(const Context& context) {
-  NextMarker next{.store = name_, .above = there_, .put = [this, &context](std::uint64_t number) {
-                    return put(context, number);
-                  }};
+Task<void> Identity::mark(const Context& context, const std::optional<StoreCopy>& copy) {
+  auto put = [this, &context, &copy](std::uint64_t number) {
+    return this->put(context, number, copy);
+  };
+  NextMarker next{.store = name_, .above = there_, .put = std::move(put)};
   GODWIT_CO_CHECK(co_await markers_.mark(std::move(next)));
   co_return Result<void>();
 }
 
 /// Yields the name of the place where it is now.
-Task<std::string> Identity::put(const Context& context, std::uint64_t number) {
+Task<std::string> Identity::put(const Context& context, std::uint64_t number,
+                                const std::optional<StoreCopy>& copy) {
   if (self_.empty()) self_ = std::to_string(context.world().random());
-  const Json json = {{"format", kFormat}, {"group", group_},  {"target", name_}, {"epoch", 0},
-                     {"primary", ""},     {"number", number}, {"writer", self_}};
+  Json json = {{"format", kFormat}, {"group", group_},
+               {"target", name_},   {"epoch", 0},
+               {"primary", ""},     {"number", number},
+               {"writer", self_},   {"time", to_number(context.world().wall_now())}};
+  if (copy) json["copy"] = to_number(copy->made);
   const std::string text = json.dump(2) + "\n";
   ViewBody body(as_bytes(text));
   const Upload upload{.body = &body, .size = text.size()};
@@ -104,11 +151,16 @@ Task<std::string> Identity::put(const Context& context, std::uint64_t number) {
   const Capabilities& can = store_.capabilities();
   if (!etag_.empty() && can.put_if_match) options.condition = Condition::matches;
   if (etag_.empty() && can.put_if_absent) options.condition = Condition::absent;
+  // Directories know no such condition. A last look leaves little time to empty them.
+  if (!etag_.empty() && !can.put_if_match) {
+    GODWIT_CO_CHECK(co_await check_marker(context, store_, etag_));
+  }
   GODWIT_CO_TRY(PutResult put, co_await store_.put(context, kMarkerKey, upload, options));
   etag_ = std::move(put.etag);
   there_ = number;
+  copy_ = copy;
   is_marked_ = true;
-  Place* const place = store_.place();
+  MountPoint* const place = store_.mount_point();
   if (place == nullptr) co_return std::string();
   GODWIT_CO_TRY(std::string name, co_await place->name(context));
   place->bind(name);

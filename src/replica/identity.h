@@ -1,9 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "coordination/last_markers.h"
+#include "replica/classify.h"
 #include "store/objects.h"
 
 namespace godwit::replica {
@@ -11,6 +13,10 @@ namespace godwit::replica {
 /// Whether a store is still the one that was written to last: it is trusted only while it shows the
 /// marker that was put there last (see LastMarkers). A directory that is not mounted, or has become
 /// another one, is out of reach.
+///
+/// One that was emptied or set back gets a marker that says so, before it is compared with its
+/// catalog, and one that does not say so afterwards: so neither a crash meanwhile, nor somebody who
+/// goes on to remove objects, makes it a whole one.
 /// Concurrency: engine executor, one call at a time.
 class Identity {
  public:
@@ -23,13 +29,17 @@ class Identity {
   [[nodiscard]] Task<Continuity> check(const Context& context);
   /// Whether it had a marker then.
   [[nodiscard]] bool has_marker() const { return there_ > 0; }
-  /// Puts the next marker, once the catalog knows what the store has.
-  [[nodiscard]] Task<void> mark(const Context& context);
+  /// Set while the store is not known to be whole again since it was emptied or set back.
+  [[nodiscard]] const std::optional<StoreCopy>& copy() const { return copy_; }
+  /// Puts the next marker: with `copy`, before a comparison; without, once the catalog knows what
+  /// the store has. Failure also: precondition_failed where the last one is gone.
+  [[nodiscard]] Task<void> mark(const Context& context, const std::optional<StoreCopy>& copy);
 
  private:
   [[nodiscard]] Task<std::uint64_t> read(const Context& context);
   [[nodiscard]] Task<bool> is_elsewhere(const Context& context);
-  [[nodiscard]] Task<std::string> put(const Context& context, std::uint64_t number);
+  [[nodiscard]] Task<std::string> put(const Context& context, std::uint64_t number,
+                                      const std::optional<StoreCopy>& copy);
 
   Store& store_;
   LastMarkers& markers_;
@@ -38,8 +48,10 @@ class Identity {
   std::uint64_t there_ = 0;  ///< the number that the store shows; 0: it has no marker
   std::string etag_;         ///< of that marker
   std::string writer_;       ///< the same
-  std::string self_;         ///< this process, in the markers that it puts
-  bool is_marked_ = false;   ///< by this process
+  WallTime changed_{};       ///< the newest that was restored with that marker
+  std::optional<StoreCopy> copy_;
+  std::string self_;        ///< this process, in the markers that it puts
+  bool is_marked_ = false;  ///< by this process
 };
 
 }  // namespace godwit::replica

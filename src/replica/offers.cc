@@ -7,23 +7,71 @@
 
 namespace godwit::replica {
 
+using catalog::CatalogTables;
 using catalog::Changes;
 using catalog::Dot;
 using catalog::Offer;
 using catalog::Record;
-using catalog::Shown;
-using catalog::State;
+using catalog::StoredObject;
 
-Task<catalog::Page> Replica::tell(const Context& /*context*/, catalog::Place after,
-                                  std::size_t most) {
-  return catalog_->tell(after, most);
+/// So long a newcomer waits for its vote, before it answers without.
+constexpr Duration kFirstVote = std::chrono::milliseconds(200);
+
+Task<catalog::Page> Replica::read_feed(const Context& /*context*/, catalog::FeedPosition after,
+                                       std::size_t most) {
+  return catalog_->read_feed(after, most);
 }
 
-Task<catalog::Page> Replica::tell_of(const Context& /*context*/, const std::string& key) {
-  return catalog_->tell_of(key);
+Task<catalog::Page> Replica::read_key(const Context& /*context*/, const std::string& key) {
+  return catalog_->read_key(key);
 }
 
-Task<catalog::Record> Replica::state_of(const Context& context, const std::string& key) {
+Task<catalog::Page> Replica::read_settled_key(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
+  GODWIT_CO_CHECK(co_await until_settled(context, key));
+  co_return co_await catalog_->read_key(key);
+}
+
+std::string Replica::missing_for_vote() {
+  return self().may_vote ? "" : newcomer_.missing(self(), fetcher_.peers());
+}
+
+Task<void> Replica::begin_to_vote() {
+  if (self().may_vote) co_return Result<void>();
+  const std::string missing = missing_for_vote();
+  if (!missing.empty()) {
+    co_return fail(Code::unavailable,
+                   name() + " is being filled, and does not vote yet: " + missing);
+  }
+  auto step = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    tables.set_may_vote(true);
+    return {};
+  };
+  co_return co_await catalog_->write(step, kv::Durability::now);
+}
+
+Task<void> Replica::stop_voting() {
+  auto step = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    tables.set_may_vote(false);
+    return {};
+  };
+  co_return co_await catalog_->write(step, kv::Durability::later);
+}
+
+/// Replicas that begin together have soon read what there is.
+Task<void> Replica::until_voting(const Context& context) {
+  const Context patient = context.with_timeout(kFirstVote);
+  while (true) {
+    auto votes = co_await begin_to_vote();
+    if (votes) co_return votes;
+    const auto slept = co_await patient.sleep(kFirstVote / 20);
+    if (!slept) co_return votes;
+  }
+}
+
+Task<Vote> Replica::state_of(const Context& context, const std::string& key) {
+  const auto votes = co_await until_voting(context);
+  const std::string missing = votes ? "" : votes.error().message();
   // Before the record: what is removed meanwhile may be told as there, never the other way.
   const catalog::Clock clock = self().clock;
   const auto shown = co_await head(context, key);
@@ -33,14 +81,15 @@ Task<catalog::Record> Replica::state_of(const Context& context, const std::strin
   // The store may show what it was told last, and not have answered it.
   const std::optional<Stamp> stamp =
       shown ? stamp_of(shown->info.metadata, owner_of(key)) : Stamp{.dot = kNothing};
-  const bool has_landed = stamp && stamp->dot == known.told;
-  co_return has_landed ? join(known.record, known.change) : known.record;
+  const bool has_landed = stamp && stamp->dot == known.pending;
+  if (has_landed) known.record = join(known.record, known.change);
+  co_return Vote{.record = std::move(known.record), .missing = missing};
 }
 
 /// Takes what all peers know of a key, ahead of their feeds, as far as they answer.
 asio::awaitable<void> Replica::catch_up(const Context& context, const std::string& key) {
   for (Peer* const peer : fetcher_.peers()) {
-    auto told = co_await peer->tell_of(context, key);
+    auto told = co_await peer->read_key(context, key);
     if (!told) continue;
     Offer& offer = told->offers.front();
     offer.record.context = seen(offer.record, told->clock);
@@ -49,10 +98,54 @@ asio::awaitable<void> Replica::catch_up(const Context& context, const std::strin
 }
 
 Task<void> Replica::note_read(const Context& /*context*/, catalog::ReplicaId reader,
-                              catalog::Place place) {
-  auto step = [reader, place](State& state, Changes& /*changes*/) -> Result<void> {
-    state.note_given(reader, place);
+                              catalog::FeedPosition place) {
+  auto step = [reader, place](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    return tables.note_read_by(reader, place);
+  };
+  co_return co_await catalog_->write(step, kv::Durability::later);
+}
+
+Task<Record> Replica::record_of(const std::string& key, Pending pending) const {
+  // Before the record: what is removed meanwhile may be told as there, never the other way.
+  const catalog::Clock clock = self().clock;
+  GODWIT_CO_TRY(catalog::Known known, co_await catalog_->find(key));
+  known.record.context = seen(known.record, clock);
+  if (known.pending && pending == Pending::included) co_return join(known.record, known.change);
+  co_return std::move(known.record);
+}
+
+Task<void> Replica::save_progress(const FeedProgress& progress) {
+  auto step = [&progress](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    if (tables.self().id != progress.reader) return {};
+    tables.advance(progress.feed, progress.position, progress.clock);
     return {};
+  };
+  co_return co_await catalog_->write(step, kv::Durability::now);
+}
+
+Task<void> Replica::set_paused(bool is_paused) {
+  auto step = [is_paused](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    tables.set_paused(is_paused);
+    return {};
+  };
+  co_return co_await catalog_->write(step, kv::Durability::now);
+}
+
+Task<void> Replica::forget_all_but(const std::set<catalog::ReplicaId>& members) {
+  auto step = [&members](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    const auto read_from = tables.self().read_from;
+    for (const auto& [peer, position] : read_from) {
+      if (!members.contains(peer)) tables.forget(peer);
+    }
+    return {};
+  };
+  co_return co_await catalog_->write(step, kv::Durability::later);
+}
+
+Task<void> Replica::collect_removals() {
+  const ReplicaIds peers = peer_ids();
+  auto step = [&peers](CatalogTables& tables, Changes& changes) {
+    return tables.collect(changes, peers);
   };
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
@@ -75,7 +168,7 @@ Replica::Change Replica::compare(const catalog::Entry& old, const catalog::Clock
   Change change{.before = shown_of(old.record.versions),
                 .after = shown_of(merged.versions),
                 .loser = {},
-                .shown = old.shown};
+                .stored = old.stored};
   if (change.before != change.after && holds(merged.versions, change.before)) {
     change.loser = change.before;
   }
@@ -87,16 +180,17 @@ Replica::Change Replica::compare(const catalog::Entry& old, const catalog::Clock
   return change;
 }
 
-Task<std::vector<Offer>> Replica::sift(const Context& context, std::vector<Offer> offers) {
+Task<std::vector<Offer>> Replica::apply_metadata_only(const Context& context,
+                                                      std::vector<Offer> offers) {
   GODWIT_CO_CHECK(co_await until_known(context));
   const ReplicaIds peers = peer_ids();
-  auto step = [&](State& state, Changes& changes) -> Result<std::vector<Offer>> {
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::vector<Offer>> {
     std::vector<Offer> left;
     for (Offer& offer : offers) {
-      GODWIT_TRY(const catalog::Entry old, State::find(changes, offer.key));
-      const bool is_known = compare(old, state.self().clock, offer.record, peers).is_known();
-      if (is_known && !state.intents().contains(offer.key)) {
-        GODWIT_CHECK(state.take(changes, offer.key, offer.record));
+      GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, offer.key));
+      const bool is_known = compare(old, tables.self().clock, offer.record, peers).is_known();
+      if (is_known && !tables.intents().contains(offer.key)) {
+        GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
       } else {
         left.push_back(std::move(offer));
       }
@@ -106,12 +200,28 @@ Task<std::vector<Offer>> Replica::sift(const Context& context, std::vector<Offer
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
+/// A version that was replaced while its offer waited cannot be copied any more. Its successor is
+/// taken under the same lock: behind the other offers of a busy key it would be out of date again.
 Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& offer) {
+  GODWIT_CO_CHECK(co_await until_known(context));
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, offer.key));
+  std::optional<Offer> newer;
+  for (int tries = 1;; ++tries) {
+    const Offer& tried = newer ? *newer : offer;
+    auto applied = co_await apply_locked(context, peer, tried);
+    if (applied || tries == kMostTries || !peer.trouble().empty()) co_return applied;
+    const auto now = co_await peer.read_key(context, offer.key);
+    if (!now || !now->record().context.covers(tried.record.context)) co_return applied;
+    if (now->offers.front().record.versions == tried.record.versions) co_return applied;
+    newer = now->offers.front();
+    newer->record = now->record();
+  }
+}
+
+Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Offer& offer) {
   const std::string& key = offer.key;
   const Fetcher::Source source{&peer,
-                               {.key = key, .size = offer.shown.size, .etag = offer.shown.etag}};
-  GODWIT_CO_CHECK(co_await until_known(context));
-  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
+                               {.key = key, .size = offer.stored.size, .etag = offer.stored.etag}};
   GODWIT_CO_TRY(const bool settled, co_await is_settled(context, key));
   if (!settled) co_return not_settled(*store_, key);
   for (const catalog::Version& each : offer.record.versions) {
@@ -133,16 +243,19 @@ Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& of
       continue;
     }
     if (change.before == change.after) co_return applied;
-    const auto replaced = unchanged(change.before.has_value(), change.shown.etag);
+    const auto replaced = unchanged(change.before.has_value(), change.stored.etag);
     const bool has_it = change.after == copy_of(chosen(options_.policy, offer.record.versions));
     const Fetcher::Source& from = has_it ? source : kAnybody;
-    const auto shown = co_await show(context, key, change.after, replaced, from);
-    applied.is_shown = true;
-    applied.bytes = change.after ? source.row.size : 0;
-    if (shown) co_return applied;
+    const auto shown = co_await deliver(context, key, change.after, replaced, from);
+    if (shown) {
+      applied.refusal = shown->refusal;
+      applied.is_shown = applied.refusal.empty();
+      applied.bytes = change.after ? source.row.size : 0;
+      co_return applied;
+    }
     if (shown.error().code() != Code::precondition_failed) co_return std::unexpected(shown.error());
     // What others have put there is not to be lost: it takes part in the conflict.
-    GODWIT_CO_CHECK(co_await correct_held(context, key));
+    GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
   }
   co_return not_settled(*store_, key);
 }
@@ -151,15 +264,15 @@ Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& of
 Task<Replica::Change> Replica::begin_apply(const Offer& offer,
                                            const std::optional<catalog::Version>& judged) {
   const ReplicaIds peers = peer_ids();
-  auto step = [&](State& state, Changes& changes) -> Result<Change> {
-    GODWIT_TRY(const catalog::Entry old, State::find(changes, offer.key));
-    Change change = compare(old, state.self().clock, offer.record, peers);
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<Change> {
+    GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, offer.key));
+    Change change = compare(old, tables.self().clock, offer.record, peers);
     if (change.loser && change.loser != judged) return change;
     if (change.before == change.after) {
-      GODWIT_CHECK(state.take(changes, offer.key, offer.record));
+      GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
     } else {
       const Dot shows = change.after ? change.after->dot : kNothing;
-      state.begin_copy(changes, offer.key, offer.record, shows);
+      tables.begin_copy(changes, offer.key, offer.record, shows);
     }
     return change;
   };
@@ -170,17 +283,17 @@ Task<Replica::Change> Replica::begin_apply(const Offer& offer,
 Task<bool> Replica::is_equal(const Context& context, const Change& change,
                              const Fetcher::Source& source) {
   const bool may_be =
-      change.before && !source.row.etag.empty() && change.shown.size == source.row.size;
+      change.before && !source.row.etag.empty() && change.stored.size == source.row.size;
   if (!may_be) co_return false;
   GODWIT_CO_TRY(const auto there, co_await look(context, *store_, source.row.key));
-  if (!there || there->etag != change.shown.etag) co_return false;
+  if (!there || there->etag != change.stored.etag) co_return false;
   co_return co_await fetcher_.is_equal(context, *there, source);
 }
 
 Task<void> Replica::take_equal(const Offer& offer) {
   world_.mark("what is equal is not copied");
-  auto step = [&](State& state, Changes& changes) {
-    return state.take(changes, offer.key, offer.record);
+  auto step = [&](CatalogTables& tables, Changes& changes) {
+    return tables.take(changes, offer.key, offer.record);
   };
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
@@ -209,20 +322,34 @@ Task<void> Replica::archive(const Context& context, const std::string& key,
   co_return Result<void>();
 }
 
-/// Makes the store show a version; none: no object. With the key's lock, and its intent.
 Task<void> Replica::show(const Context& context, const std::string& key,
                          const std::optional<catalog::Version>& version,
                          const transfer::Precondition& replaced, const Fetcher::Source& source) {
-  Result<Shown> sent;
+  GODWIT_CO_CHECK(co_await deliver(context, key, version, replaced, source));
+  co_return Result<void>();
+}
+
+/// Makes the store show a version; none: no object. With the key's lock, and its intent. Yields
+/// what it shows, or why it cannot hold the version.
+Task<StoredObject> Replica::deliver(const Context& context, const std::string& key,
+                                    const std::optional<catalog::Version>& version,
+                                    const transfer::Precondition& replaced,
+                                    const Fetcher::Source& source) {
+  Result<StoredObject> sent;
   if (version) {
     const Fetcher::Wanted wanted{key, *version, key, replaced};
     sent = co_await fetcher_.fetch(context, wanted, source);
+    if (!sent && is_refused(*store_, sent.error())) {
+      Error refusal = sent.error();
+      sent = co_await take_refusal(context, wanted, source, std::move(refusal));
+    }
   } else {
     const auto removed = co_await remove_replaced(context, *store_, key, replaced);
-    if (!removed) sent = std::unexpected(removed.error());
+    // Where the store can hold no object there is none.
+    if (!removed && !is_refused(*store_, removed.error())) sent = std::unexpected(removed.error());
   }
   end(key, sent);
-  if (sent) co_return Result<void>();
+  if (sent) co_return sent;
   // A write that waits for this was not begun.
   co_return fail(std::move(sent).error().with(Outcome::not_applied));
 }

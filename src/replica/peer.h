@@ -3,9 +3,31 @@
 #include <string>
 
 #include "catalog/catalog.h"
+#include "godwit/types.h"
 #include "store/store.h"
 
 namespace godwit::replica {
+
+/// What a replica answers where several must.
+struct Vote {
+  catalog::Record record;  ///< `context`: all that is known there
+  /// Why it does not count as long as another replica is silent (newcomer.h); "": it does.
+  std::string missing = {};
+};
+
+/// How a replica is doing, as its own node sees it.
+struct SelfReport {
+  Health health = Health::unknown;
+  std::string last_error;      ///< why it is not healthy, or lacks what it does
+  bool caught_up = false;      ///< it lacks nothing that it has heard of
+  std::uint64_t tasks = 0;     ///< writes of others that it lacks
+  WallTime lacks_since{};      ///< when the oldest of them was made; 1970: there is none
+  std::uint64_t in_doubt = 0;  ///< keys at which an older write may still land
+  std::uint64_t replicated = 0;
+  Bytes bytes = 0;  ///< of those
+  WallTime counted_since{};
+  bool operator==(const SelfReport&) const = default;
+};
 
 /// Another replica of the group, as those that follow it see it: it is in this process, or on
 /// another node (src/peers).
@@ -19,7 +41,7 @@ class Peer {
   [[nodiscard]] virtual const std::string& name() const = 0;  ///< of its store in the group
   [[nodiscard]] virtual const std::string& region() const = 0;
   /// What it has told of itself last. Of id 0: nothing yet.
-  [[nodiscard]] virtual const catalog::Self& self() const = 0;
+  [[nodiscard]] virtual const catalog::ReplicaState& self() const = 0;
   /// Writes that it has answered, and that are not in its feed yet.
   [[nodiscard]] virtual std::size_t unrecorded() const = 0;
   /// Why it does not answer; "": it does.
@@ -30,17 +52,17 @@ class Peer {
   virtual void wake() = 0;
 
   /// Its feed after a place: at most `most` rows.
-  [[nodiscard]] virtual Task<catalog::Page> tell(const Context& context, catalog::Place after,
-                                                 std::size_t most) = 0;
+  [[nodiscard]] virtual Task<catalog::Page> read_feed(const Context& context,
+                                                      catalog::FeedPosition after,
+                                                      std::size_t most) = 0;
   /// The same of one key: its record and the clock belong together.
-  [[nodiscard]] virtual Task<catalog::Page> tell_of(const Context& context,
-                                                    const std::string& key) = 0;
-  /// What its store shows of a key and its catalog knows. `context`: all that is known there.
-  [[nodiscard]] virtual Task<catalog::Record> state_of(const Context& context,
-                                                       const std::string& key) = 0;
+  [[nodiscard]] virtual Task<catalog::Page> read_key(const Context& context,
+                                                     const std::string& key) = 0;
+  /// What its store shows of a key and its catalog knows.
+  [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
   /// `reader` has its feed up to there for good: so it may forget removed keys.
   [[nodiscard]] virtual Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                             catalog::Place place) = 0;
+                                             catalog::FeedPosition place) = 0;
   /// Its objects, to be read.
   [[nodiscard]] virtual Store& store() = 0;
   /// It has not answered a call. Soon it is asked how it is.
@@ -52,13 +74,22 @@ class Peer {
 /// A replica on another node, which follows those of this one by itself.
 class RemoteReplica : public Peer {
  public:
+  /// As its node told last: see `trouble` for whether that still answers.
+  [[nodiscard]] virtual const SelfReport& report() const = 0;
   /// Has it take at once what `from`, a replica of this node, knows of a key. `known`: of that key
-  /// alone, as Peer::tell_of.
+  /// alone, as Peer::read_key.
   [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,
                                         const catalog::Page& known) = 0;
   /// The last write of a replica that is known there; 0: none.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;
+  /// Why nothing is exchanged, as it was heard last. precondition_failed: that node takes another
+  /// process for this one; else both have other settings.
+  [[nodiscard]] virtual const std::optional<Error>& refusal() const = 0;
+  /// Two processes call themselves like that node: the one that is not followed was refused.
+  [[nodiscard]] virtual bool has_duplicate() const = 0;
+  /// The same of this node: that one has refused the other process.
+  [[nodiscard]] virtual bool has_met_duplicate() const = 0;
 };
 
 }  // namespace godwit::replica

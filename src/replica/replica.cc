@@ -11,12 +11,12 @@
 namespace godwit::replica {
 namespace {
 
+using catalog::CatalogTables;
 using catalog::Changes;
 using catalog::Dot;
 using catalog::Intent;
 using catalog::Record;
-using catalog::Shown;
-using catalog::State;
+using catalog::StoredObject;
 
 /// How often a write that waits for an earlier one looks what became of that.
 constexpr Duration kLook = std::chrono::milliseconds(500);
@@ -27,16 +27,6 @@ constexpr Duration kSoon = std::chrono::milliseconds(5);
 /// Keys that are compared at once.
 constexpr std::size_t kComparers = 16;
 
-/// Later than what is replaced, also where that came from a clock that is ahead.
-Result<HybridTime> later_than_known(const Changes& changes, const std::string& key,
-                                    HybridTime time) {
-  GODWIT_TRY(const catalog::Entry old, State::find(changes, key));
-  for (const catalog::Version& each : old.record.versions) {
-    time = std::max(time, HybridTime{each.time.value + 1});
-  }
-  return time;
-}
-
 /// Exact to a fraction of a millisecond, where the clock counts: two writes of one are told apart.
 HybridTime exact_time(WallTime time) {
   const HybridTime whole = HybridTime::at(time);
@@ -45,18 +35,9 @@ HybridTime exact_time(WallTime time) {
   return {whole.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
-transfer::Precondition precondition_of(const ObjectInfo* there) {
-  return unchanged(there != nullptr, there != nullptr ? there->etag : "");
-}
-
 bool is_of_one_key(Code code) {
   return code == Code::permission_denied || code == Code::corrupted ||
          code == Code::invalid_argument || code == Code::unsupported;
-}
-
-/// What should be there is nowhere any more, and nobody knows what has replaced it.
-bool is_nowhere(const Result<void>& corrected) {
-  return !corrected && corrected.error().code() == Code::not_found;
 }
 
 }  // namespace
@@ -82,8 +63,9 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, kv::Engine& engine, L
   auto replica = std::unique_ptr<Replica>(
       new Replica(world, markers, std::move(store), std::move(options), std::move(catalog)));
   const bool has_ended = replica->store().capabilities().ends_with_process;
-  for (const auto& [key, told] : replica->catalog().told()) {
+  for (const auto& [key, told] : replica->catalog().pending()) {
     replica->doubt(key);
+    replica->unfinished_.insert(key);
     if (has_ended) replica->doubts_[key] = world.mono_now();
   }
   co_return replica;
@@ -118,10 +100,12 @@ Task<bool> Replica::is_outdated(const Context& context) {
   co_return is_outdated(continuity);
 }
 
-Task<void> Replica::renew() {
+Task<void> Replica::renew(Outdated outdated) {
   world_.mark("a catalog that is out of date gets another id");
-  auto step = [id = catalog::random_id(world_)](State& state, Changes& /*changes*/) {
-    state.renew(id);
+  const catalog::ReplicaId id = catalog::random_id(world_);
+  auto step = [id, outdated](CatalogTables& tables, Changes& /*changes*/) {
+    tables.renew(id);
+    if (outdated == Outdated::yes) tables.set_may_vote(false);
     return Result<void>();
   };
   GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
@@ -130,7 +114,7 @@ Task<void> Replica::renew() {
   co_return Result<void>();
 }
 
-Task<void> Replica::meet(const Context& context) {
+Task<void> Replica::verify_store(const Context& context) {
   is_suspect_ = false;
   const Context looking = context.with_timeout(options_.probe_timeout);
   const auto checked = co_await identity_.check(looking);
@@ -138,31 +122,69 @@ Task<void> Replica::meet(const Context& context) {
   if (!checked && checked.error().code() == Code::precondition_failed) refusal_ = checked.error();
   if (!checked) co_return std::unexpected(checked.error());
   const Continuity continuity = *checked;
-  if (is_outdated(continuity) && !renewed_) GODWIT_CO_CHECK(co_await renew());
   // Each marker tells a snapshot of the catalog that is older from one that is not: so there is a
   // new one whenever something has changed.
-  const catalog::Place last = catalog_->self().last;
-  const bool is_itself = continuity == Continuity::same && catalog_->self().is_complete;
+  const catalog::FeedPosition last = catalog_->self().last;
+  copy_ = identity_.copy();
+  // A copy that has a marker is of before the last change: all that was removed since is older.
+  const bool is_restored = continuity == Continuity::set_back && identity_.has_marker();
+  if (is_restored) copy_->made = std::max(copy_->made, HybridTime{last}.wall());
+  if (is_outdated(continuity)) {
+    copy_ = StoreCopy();
+    if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
+  }
+  const bool is_same = continuity == Continuity::same && catalog_->self().is_complete;
+  const bool is_itself = is_same && !copy_;
   if (is_itself && is_known_ && last == marked_) co_return Result<void>();
   // What the catalog knows puts right each answer of a store that was set back.
-  is_known_ = is_known_ || is_itself || continuity == Continuity::set_back;
-  is_set_back_ = continuity == Continuity::set_back;
-  if (!is_itself) GODWIT_CO_CHECK(co_await scan(context));
-  is_set_back_ = false;
+  is_known_ = is_known_ || is_same || continuity == Continuity::set_back;
+  if (!is_itself) {
+    GODWIT_CO_TRY(const bool is_whole, co_await compare_copy(context, continuity));
+    if (!is_whole) co_return Result<void>();
+  }
+  newcomer_.note_compared(self());
   is_known_ = true;
   // Writes that the catalog has forgotten may land yet: until then the store is compared again.
   const bool may_land = renewed_ && world_.mono_now() < *renewed_ + options_.late_write_window;
   if (may_land) co_return Result<void>();
-  auto complete = [](State& state, Changes& /*changes*/) -> Result<void> {
-    state.set_complete();
+  auto complete = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    tables.set_complete();
     return {};
   };
   GODWIT_CO_CHECK(co_await catalog_->write(complete, kv::Durability::now));
   const Context marking = context.with_timeout(options_.probe_timeout);
-  GODWIT_CO_CHECK(co_await identity_.mark(marking));
+  GODWIT_CO_CHECK(co_await identity_.mark(marking, std::nullopt));
+  copy_.reset();
+  incomplete_.clear();
   marked_ = last;
   renewed_.reset();
   co_return Result<void>();
+}
+
+/// Whether the store has now all that its catalog knows. Who empties a store may be at it still,
+/// and have removed the marker first: so one that was set back is whole only if a later look finds
+/// the marker that it got then, and a comparison between two such looks finds nothing to bring
+/// back.
+Task<bool> Replica::compare_copy(const Context& context, Continuity continuity) {
+  const bool is_set_back = continuity == Continuity::set_back;
+  if (is_set_back) {
+    incomplete_ = "it was emptied or set back to an old copy, and is compared with its catalog";
+    const Context marking = context.with_timeout(options_.probe_timeout);
+    const std::optional<StoreCopy> copy = copy_;
+    GODWIT_CO_CHECK(co_await identity_.mark(marking, copy));
+  }
+  const std::uint64_t restored = restored_;
+  GODWIT_CO_TRY(Comparison compared, co_await compare_all(context));
+  is_known_ = true;
+  if (!compared.lacks.empty()) {
+    incomplete_ = std::move(compared.lacks);
+    co_return false;
+  }
+  if (continuity != Continuity::same || !copy_) co_return !is_set_back;
+  const Context looking = context.with_timeout(options_.probe_timeout);
+  GODWIT_CO_TRY(const Continuity now, co_await identity_.check(looking));
+  const bool is_whole = now == Continuity::same && restored == restored_;
+  co_return is_whole;
 }
 
 Task<void> Replica::until_known(const Context& context) {
@@ -172,44 +194,54 @@ Task<void> Replica::until_known(const Context& context) {
     const auto waited = co_await patient.sleep(kMeeting);
     if (waited) continue;
     co_return fail(Error(Code::unavailable, "the store has not answered yet, or is being compared")
-                       .at(place_of(*store_, "open", "")));
+                       .at(location_of(*store_, "open", "")));
   }
   co_return Result<void>();
 }
 
 Task<ScanReport> Replica::scan(const Context& context) {
+  GODWIT_CO_TRY(Comparison compared, co_await compare_all(context));
+  co_return std::move(compared.report);
+}
+
+Task<Replica::Comparison> Replica::compare_all(const Context& context) {
   world_.mark("a store is compared with its catalog");
-  ScanReport report;
+  Comparison compared;
+  ScanReport& report = compared.report;
   const std::uint64_t imported = imported_;
   Differences differences(*store_, *catalog_);
   while (!report.error) {
     GODWIT_CO_TRY(std::vector<std::string> keys, co_await differences.next(context));
     if (keys.empty()) break;
     TaskGroup workers(world_.executor());
-    for (std::size_t i = 0; i < kComparers; ++i) workers.spawn(compare(context, keys, report));
+    for (std::size_t i = 0; i < kComparers; ++i) workers.spawn(compare(context, keys, compared));
     co_await workers.join();
   }
   if (report.error) co_return std::unexpected(*std::move(report.error));
   if (options_.joiner) GODWIT_CO_CHECK(co_await drop_replaced(context, *this));
   report.total = differences.total();
   report.written = imported_ - imported;
-  co_return report;
+  co_return compared;
 }
 
 /// Takes keys off the end, beside others that do the same.
 asio::awaitable<void> Replica::compare(const Context& context, std::vector<std::string>& keys,
-                                       ScanReport& report) {
+                                       Comparison& comparison) {
+  ScanReport& report = comparison.report;
   while (!report.error && !keys.empty()) {
     const std::string key = std::move(keys.back());
     keys.pop_back();
+    // What was in its way may be gone.
+    if (self().refused > 0) (void)co_await retry_refused(context, key);
     const auto there = co_await head_now(context, key);
     if (there || there.error().code() == Code::not_found) continue;
     // One file that may not be read does not keep all others away: reads of it fail.
-    if (is_of_one_key(there.error().code())) {
-      ++report.failed;
-    } else {
-      report.error = there.error();
-    }
+    ++report.failed;
+    if (is_of_one_key(there.error().code())) continue;
+    // Nor does one that only a peer has which does not answer. A store that is away does.
+    const auto own = co_await look(context, *store_, key);
+    if (own) comparison.lacks = there.error().to_string();
+    if (!own) report.error = there.error();
   }
 }
 
@@ -222,8 +254,9 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await check_expected(context, key, request.expected));
   PutOptions options{.metadata = request.metadata};
+  std::optional<catalog::Clock> joined;
   if (request.is_joined) {
-    GODWIT_CO_CHECK(co_await join_with_all(context, key, request.body, options.metadata));
+    GODWIT_CO_TRY(joined, co_await join_with_all(context, key, request.body, options.metadata));
   }
   HybridTime time = clock_.tick(world_.wall_now());
   if (request.time) {
@@ -232,7 +265,7 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
     const Version version{.epoch = 1, .time = time, .region = options_.region};
     if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
   }
-  GODWIT_CO_TRY(const Intent intent, co_await begin(context, key, time, request.replaced));
+  GODWIT_CO_TRY(const Intent intent, co_await begin(context, key, time, request.replaced, joined));
   Written written{.stamp = stamp_of_own(intent, intent.change.versions.front().time)};
   put_stamp(options.metadata, owner_of(key), written.stamp);
   transfer::BegunBody& body = request.body;
@@ -244,7 +277,7 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
   }
   written.etag = std::move(put->etag);
   // Without a size nobody can tell how to copy it: then the store is asked.
-  end(key, size ? Shown{*size, written.etag} : Shown());
+  end(key, size ? StoredObject{*size, written.etag} : StoredObject());
   co_return written;
 }
 
@@ -258,44 +291,52 @@ Task<Written> Replica::remove(const Context& context, const std::string& key,
   const HybridTime time = clock_.tick(world_.wall_now());
   GODWIT_CO_TRY(const Intent intent, co_await begin(context, key, std::nullopt, replaced));
   const auto removed = co_await remove_one(context, *store_, key);
-  Result<Shown> sent;
+  Result<StoredObject> sent;
   if (!removed) sent = std::unexpected(removed.error());
   end(key, sent);
   if (!removed) co_return std::unexpected(removed.error());
   co_return Written{.stamp = stamp_of_own(intent, time), .etag = {}};
 }
 
-/// Makes a body all that the store has of the key, and itself. With the key's lock.
-Task<void> Replica::join_with_all(const Context& context, const std::string& key,
-                                  transfer::BegunBody& body, Metadata& metadata) {
+/// Makes a body all that the store has of the key, and itself. Yields the writes that it has: those
+/// it replaces, and no other. With the key's lock.
+Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::string& key,
+                                            transfer::BegunBody& body, Metadata& metadata) {
   if (!options_.joiner) {
     co_return fail(Error(Code::unsupported, "the group merges nothing")
                        .with_hint("set conflict_resolution = \"merge\""));
   }
   GODWIT_CO_CHECK(co_await until_settled(context, key));
-  const auto corrected = co_await correct_held(context, key);
-  if (!corrected && !is_nowhere(corrected)) co_return corrected;
+  GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
+  // After the end of the write before this one, which nobody waits for. What peers tell from here
+  // on may be in the record before this write is, and not in its body.
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<catalog::Clock> {
+    GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
+    return seen(old.record, tables.self().clock);
+  };
+  GODWIT_CO_TRY(catalog::Clock joined, co_await catalog_->write(step, kv::Durability::later));
   const GetOptions whole;
   auto there = co_await store_->get(context, key, whole);
   if (!there && there.error().code() == Code::not_found) {
     // What could never be merged is not to be the first.
     const MergeSide first{.body = body.begun, .version = {}};
     GODWIT_CO_CHECK(options_.joiner({first, first, metadata.content_type}));
-    co_return Result<void>();
+    co_return joined;
   }
   if (!there) co_return std::unexpected(there.error());
-  GODWIT_CO_TRY(auto version, co_await identify(key, &there->info));
+  GODWIT_CO_TRY(auto version, co_await matches_catalog(key, &there->info));
   if (!version) co_return not_settled(*store_, key);
   Got shown{*std::move(there), *std::move(version)};
   GODWIT_CO_TRY(Got all, co_await with_others(context, *this, key, whole, std::move(shown), true));
-  co_return co_await join_into(*this, std::move(all), body, metadata);
+  GODWIT_CO_CHECK(co_await join_into(*this, std::move(all), body, metadata));
+  co_return joined;
 }
 
 /// Whether the key has a version of that time or later. With the key's lock.
 Task<bool> Replica::has_later(const Context& context, const std::string& key, HybridTime time) {
   GODWIT_CO_CHECK(co_await until_settled(context, key));
-  auto step = [&](State& /*state*/, Changes& changes) -> Result<bool> {
-    GODWIT_TRY(const catalog::Entry old, State::find(changes, key));
+  auto step = [&](CatalogTables& /*tables*/, Changes& changes) -> Result<bool> {
+    GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     return std::ranges::any_of(old.record.versions,
                                [&](const catalog::Version& each) { return each.time >= time; });
   };
@@ -305,24 +346,27 @@ Task<bool> Replica::has_later(const Context& context, const std::string& key, Hy
 
 /// Once it has returned the store may be told. With the key's lock.
 Task<Intent> Replica::begin(const Context& context, const std::string& key,
-                            std::optional<HybridTime> time, const catalog::Clock& replaced) {
-  auto step = [&](State& state, Changes& changes) -> Result<std::optional<Intent>> {
-    if (state.intents().contains(key)) return std::nullopt;
+                            std::optional<HybridTime> time, const catalog::Clock& replaced,
+                            const std::optional<catalog::Clock>& joined) {
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::optional<Intent>> {
+    if (tables.intents().contains(key)) return std::nullopt;
     if (time) {
       GODWIT_TRY(time, later_than_known(changes, key, *time));
     }
-    std::optional<catalog::Clock> all;
+    std::optional<catalog::Clock> all = joined;
     if (!replaced.empty()) {
-      GODWIT_TRY(const catalog::Entry old, State::find(changes, key));
-      all = seen(old.record, state.self().clock);
+      GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
+      all = seen(old.record, tables.self().clock);
       all->join(replaced);
     }
-    return state.begin(changes, key, time, std::move(all));
+    return tables.begin(changes, key, time, std::move(all));
   };
   while (true) {
     GODWIT_CO_CHECK(co_await until_settled(context, key));
-    GODWIT_CO_TRY(auto begun, co_await catalog_->write(step, kv::Durability::now));
-    if (begun) co_return *std::move(begun);
+    auto begun = co_await catalog_->write(step, kv::Durability::now);
+    // The store has not heard of it.
+    if (!begun) co_return fail(std::move(begun).error().with(Outcome::not_applied));
+    if (*begun) co_return **std::move(begun);
     doubt(key);  // a commit of its end has failed
   }
 }
@@ -334,17 +378,20 @@ Stamp Replica::stamp_of_own(const Intent& intent, HybridTime time) const {
 }
 
 /// What was sent to the store has been answered, or nobody knows. With the key's lock.
-void Replica::end(const std::string& key, const Result<Shown>& sent) {
+void Replica::end(const std::string& key, const Result<StoredObject>& sent) {
   if (sent || sent.error().outcome() == Outcome::not_applied) {
     // Nobody waits for this: after a crash the store is asked.
     ++unrecorded_;
     auto shown = sent ? std::optional(*sent) : std::nullopt;
-    auto step = [key, shown = std::move(shown)](State& state, Changes& changes) {
-      return state.finish(changes, key, shown);
+    auto step = [key, shown = std::move(shown)](CatalogTables& tables, Changes& changes) {
+      return tables.finish(changes, key, shown);
     };
     auto ended = [this, key](const Result<void>& finished) {
       --unrecorded_;
-      if (!finished) doubt(key);
+      if (finished) return;
+      // The store has answered: nothing is on its way any more.
+      doubts_[key] = world_.mono_now();
+      unfinished_.insert(key);
     };
     catalog_->write_behind(std::move(step), std::move(ended));
     return;
@@ -374,25 +421,30 @@ Task<bool> Replica::is_settled(const Context& context, const std::string& key) {
   const MonoTime until = doubt->second;
   const bool is_over = world_.mono_now() > until;
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
-  if (known.told) {
+  if (known.pending) {
     GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
     const auto stamp = there ? stamp_of(there->metadata, owner_of(key)) : std::nullopt;
     const Dot shown = stamp ? stamp->dot : kNothing;
-    const Dot& wanted = *known.told;
+    const Dot& wanted = *known.pending;
     // That there is nothing proves no removal: there may have been nothing before.
     const bool has_landed = shown == wanted && (wanted != kNothing || (is_over && !there));
     if (!has_landed && !is_over) co_return false;
-    std::optional<Shown> ended;
-    if (has_landed) ended = there ? Shown{there->size, there->etag} : Shown();
-    auto step = [&](State& state, Changes& changes) { return state.finish(changes, key, ended); };
+    std::optional<StoredObject> ended;
+    if (has_landed) ended = there ? StoredObject{there->size, there->etag} : StoredObject();
+    auto step = [&](CatalogTables& tables, Changes& changes) {
+      return tables.finish(changes, key, ended);
+    };
     GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::later));
   }
   doubts_.erase(key);
   // What has landed may be neither what was there before nor what was meant: see Fetcher::copy.
-  const auto corrected = co_await correct_held(context, key);
-  if (corrected || is_nowhere(corrected)) co_return true;
+  const auto reconciled = co_await reconcile_locked(context, key);
+  if (reconciled) {
+    unfinished_.erase(key);
+    co_return true;
+  }
   doubts_.emplace(key, until);
-  co_return std::unexpected(corrected.error());
+  co_return std::unexpected(reconciled.error());
 }
 
 Task<void> Replica::settle(const Context& context) {
@@ -409,18 +461,16 @@ Task<void> Replica::check_expected(const Context& context, const std::string& ke
                                    const std::optional<Expected>& expected) {
   if (!expected) co_return Result<void>();
   GODWIT_CO_CHECK(co_await until_settled(context, key));
-  const auto corrected = co_await correct_held(context, key);
-  if (is_nowhere(corrected)) co_return not_settled(*store_, key);
-  GODWIT_CO_CHECK(corrected);
+  GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
   GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
   std::optional<Version> version;
   if (there) {
-    GODWIT_CO_TRY(version, co_await identify(key, &*there));
+    GODWIT_CO_TRY(version, co_await matches_catalog(key, &*there));
   }
   const bool is_as_expected = there.has_value() == expected->version.has_value();
   if (is_as_expected && version == expected->version) co_return Result<void>();
   co_return fail(Error(Code::precondition_failed, "the object is not what the write expects")
-                     .at(place_of(*store_, "put", key)));
+                     .at(location_of(*store_, "put", key)));
 }
 
 // Reads.
@@ -433,8 +483,11 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
     auto got = co_await store_->get(context, key, is_joined ? whole : options);
     if (!got && got.error().code() != Code::not_found) co_return std::unexpected(got.error());
     const ObjectInfo* const there = got ? &got->info : nullptr;
-    GODWIT_CO_TRY(auto version, co_await identify(key, there));
-    if (version && !got) co_return std::unexpected(got.error());
+    GODWIT_CO_TRY(auto version, co_await matches_catalog(key, there));
+    if (version && !got) {
+      GODWIT_CO_CHECK(co_await check_refusal(key));
+      co_return std::unexpected(got.error());
+    }
     if (version) {
       Got shown{*std::move(got), *std::move(version)};
       if (!is_joined) co_return shown;
@@ -447,7 +500,7 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
       continue;
     }
     if (got) got->body.reset();  // lets go of its connection
-    GODWIT_CO_CHECK(co_await correct(context, key));
+    GODWIT_CO_CHECK(co_await reconcile(context, key));
   }
   co_return not_settled(*store_, key);
 }
@@ -466,7 +519,7 @@ Task<bool> Replica::has_several(const std::string& key) {
   if (!options_.joiner) co_return false;
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
   // One that is on its way may be one more.
-  co_return known.record.versions.size() > 1 || known.told.has_value();
+  co_return known.record.versions.size() > 1 || known.pending.has_value();
 }
 
 Task<Head> Replica::head_now(const Context& context, const std::string& key) {
@@ -474,187 +527,15 @@ Task<Head> Replica::head_now(const Context& context, const std::string& key) {
     auto info = co_await store_->head(context, key);
     if (!info && info.error().code() != Code::not_found) co_return std::unexpected(info.error());
     const ObjectInfo* const there = info ? &*info : nullptr;
-    GODWIT_CO_TRY(auto version, co_await identify(key, there));
-    if (version && !info) co_return std::unexpected(info.error());
+    GODWIT_CO_TRY(auto version, co_await matches_catalog(key, there));
+    if (version && !info) {
+      GODWIT_CO_CHECK(co_await check_refusal(key));
+      co_return std::unexpected(info.error());
+    }
     if (version) co_return Head{*std::move(info), *std::move(version), options_.name};
-    GODWIT_CO_CHECK(co_await correct(context, key));
+    GODWIT_CO_CHECK(co_await reconcile(context, key));
   }
   co_return not_settled(*store_, key);
-}
-
-/// The version of what the store shows, if that is what the catalog knows, or what the store was
-/// told last; of no object: none. Absent: something else is there.
-Task<std::optional<Version>> Replica::identify(const std::string& key, const ObjectInfo* there) {
-  GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
-  const catalog::Version* const wanted = chosen(options_.policy, known.record.versions);
-  if (there == nullptr) {
-    const bool is_told = known.told == kNothing;
-    co_return is_told || wanted == nullptr ? std::optional(Version()) : std::nullopt;
-  }
-  const auto stamp = stamp_of(there->metadata, owner_of(key));
-  if (stamp && known.told == stamp->dot) co_return stamp->version;
-  if (wanted == nullptr) co_return std::nullopt;
-  const bool is_stamped = stamp && stamp->dot == wanted->dot;
-  const bool is_token_known = !known.shown.etag.empty() && !is_doubtful(there->etag);
-  const bool is_as_told = is_token_known && there->etag == known.shown.etag;
-  // A file that others have changed in place has its stamp still, and another token.
-  if (!is_as_told && (is_token_known || !is_stamped)) co_return std::nullopt;
-  if (is_stamped) co_return stamp->version;
-  // Others have written it, or it equals a version that another store has.
-  co_return Version{.epoch = 1, .time = wanted->time, .region = options_.region};
-}
-
-/// Makes store and catalog agree on a key where the store shows something else: others have written
-/// there, a late write has landed, the store was set back, or the catalog is new.
-Task<void> Replica::correct(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
-  co_return co_await correct_held(context, key);
-}
-
-/// With the key's lock.
-Task<void> Replica::correct_held(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const bool settled, co_await is_settled(context, key));
-  if (!settled) co_return not_settled(*store_, key);
-  GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
-  const ObjectInfo* const shown = there ? &*there : nullptr;
-  GODWIT_CO_TRY(const auto version, co_await identify(key, shown));
-  if (version) co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
-  const auto wanted = copy_of(chosen(options_.policy, known.record.versions));
-  if (!there) co_return co_await give(context, key, wanted, nullptr);
-  const auto stamp = stamp_of(there->metadata, owner_of(key));
-  const bool is_in_place = stamp && wanted && stamp->dot == wanted->dot;
-  if (stamp && !is_in_place) {
-    const catalog::Clock clock = catalog_->self().clock;
-    const bool is_old = seen(known.record, clock).covers(stamp->dot);
-    if (!is_old) co_return co_await learn(context, *stamp, *there);
-    // Others may have put it back on purpose.
-    if (!is_set_back_) GODWIT_CO_CHECK(co_await fetcher_.keep(context, *there, stamp->dot));
-    co_return co_await give(context, key, wanted, shown);
-  }
-  if (!is_set_back_ || !wanted) co_return co_await import_external(key, *there);
-  // In a copy of a store all may have other tokens.
-  bool is_same = is_in_place;
-  if (!is_same) {
-    GODWIT_CO_TRY(is_same, co_await fetcher_.is_shown_by_peer(context, *there, *wanted));
-  }
-  if (is_same) co_return co_await note(key, *there);
-  // It takes no part in the conflict, for it may be old; but it may be news after all.
-  const std::uint64_t modified = HybridTime::at(there->modified).value;
-  const Dot as{.replica = catalog_->self().id, .counter = modified};
-  GODWIT_CO_CHECK(co_await fetcher_.keep(context, *there, as));
-  co_return co_await give(context, key, wanted, shown);
-}
-
-/// The object is the one that is known.
-Task<void> Replica::note(const std::string& key, const ObjectInfo& there) {
-  auto step = [&](State& /*state*/, Changes& changes) {
-    return State::note_shown(changes, key, {there.size, there.etag});
-  };
-  co_return co_await catalog_->write(step, kv::Durability::later);
-}
-
-/// The catalog has lost a write, or never had it: the object tells.
-Task<void> Replica::learn(const Context& context, const Stamp& stamp, const ObjectInfo& there) {
-  const catalog::Version version{.dot = stamp.dot, .time = stamp.version.time};
-  Record offer{.versions = {version}, .context = stamp.context};
-  offer.context.raise(stamp.dot);
-  bool is_kept = false;
-  auto step = [&](State& state, Changes& changes) -> Result<bool> {
-    GODWIT_TRY(const catalog::Entry old, State::find(changes, there.key));
-    const bool is_shown = compare(old, state.self().clock, offer, {}).after == version;
-    if (!is_shown && !is_kept) return false;
-    GODWIT_CHECK(state.take(changes, there.key, offer));
-    if (is_shown) GODWIT_CHECK(State::note_shown(changes, there.key, {there.size, there.etag}));
-    return true;
-  };
-  GODWIT_CO_TRY(const bool is_taken, co_await catalog_->write(step, kv::Durability::later));
-  if (is_taken) co_return Result<void>();
-  // It loses a conflict, and will be replaced here.
-  GODWIT_CO_CHECK(co_await fetcher_.keep(context, there, stamp.dot));
-  is_kept = true;
-  GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::later));
-  co_return Result<void>();
-}
-
-/// Brings the store the version that it should have in place of what is there; null: nothing.
-Task<void> Replica::give(const Context& context, const std::string& key,
-                         const std::optional<catalog::Version>& wanted, const ObjectInfo* there) {
-  world_.mark("a store is given what it should have");
-  auto step = [&](State& state, Changes& changes) -> Result<void> {
-    GODWIT_TRY(const catalog::Entry old, State::find(changes, key));
-    const Record as_it_is{.versions = old.record.versions, .context = {}};
-    state.begin_copy(changes, key, as_it_is, wanted ? wanted->dot : kNothing);
-    return {};
-  };
-  GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
-  const transfer::Precondition replaced = precondition_of(there);
-  auto done = co_await show(context, key, wanted, replaced, kAnybody);
-  if (!is_nowhere(done)) co_return done;
-  GODWIT_CO_TRY(const bool is_replaced, co_await take_replacement(context, key, *wanted, there));
-  if (is_replaced) co_return Result<void>();
-  // The only copy of the newest was replaced by an old one: that is all there is.
-  if (there != nullptr) co_return co_await import_external(key, *there);
-  // Others have removed it everywhere, or this replica did, and its catalog is an old copy.
-  world_.mark("what no store has any more is taken for removed");
-  GODWIT_CO_CHECK(co_await begin(context, key, std::nullopt));
-  end(key, Shown());
-  co_return Result<void>();
-}
-
-/// A version that is nowhere any more: true where a peer knows what has replaced it. Then this
-/// store shows that too.
-Task<bool> Replica::take_replacement(const Context& context, const std::string& key,
-                                     const catalog::Version& replaced, const ObjectInfo* there) {
-  for (Peer* const peer : fetcher_.peers()) {
-    GODWIT_CO_TRY(const catalog::Page told, co_await peer->tell_of(context, key));
-    Record offer = told.offers.front().record;
-    offer.context = seen(offer, told.clock);
-    const bool is_held = std::ranges::find(offer.versions, replaced) != offer.versions.end();
-    if (is_held || !offer.context.covers(replaced.dot)) continue;
-    const auto wanted = copy_of(chosen(options_.policy, offer.versions));
-    auto step = [&](State& state, Changes& changes) -> Result<void> {
-      state.begin_copy(changes, key, offer, wanted ? wanted->dot : kNothing);
-      return {};
-    };
-    GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
-    const transfer::Precondition seen_there = precondition_of(there);
-    GODWIT_CO_CHECK(co_await show(context, key, wanted, seen_there, kAnybody));
-    co_return true;
-  }
-  co_return false;
-}
-
-void Replica::recheck(const std::string& key) {
-  if (stopped_.token().cancelled()) return;
-  if (rechecked_.insert(key).second) tasks_.spawn(look_again(key));
-}
-
-/// Not while the peer waits: it holds the key there, and may be asked for it by this one. After a
-/// pause, for looking may make this one ask the peer to look.
-asio::awaitable<void> Replica::look_again(std::string key) {
-  const Context patient =
-      Context(world_).with_cancel(stopped_.token()).with_timeout(options_.probe_timeout);
-  (void)co_await patient.sleep(kLook);
-  (void)co_await correct(patient, key);
-  rechecked_.erase(key);
-}
-
-/// An object that others have put, or changed in place, becomes a write of this replica.
-Task<void> Replica::import_external(const std::string& key, const ObjectInfo& there) {
-  world_.mark("what others have written is taken in");
-  auto step = [&](State& state, Changes& changes) -> Result<bool> {
-    if (state.intents().contains(key)) return false;
-    GODWIT_TRY(const HybridTime time,
-               later_than_known(changes, key, HybridTime::at(there.modified)));
-    GODWIT_CHECK(state.begin(changes, key, time, std::nullopt));
-    GODWIT_CHECK(state.finish(changes, key, Shown{there.size, there.etag}));
-    return true;
-  };
-  GODWIT_CO_TRY(const bool imported, co_await catalog_->write(step, kv::Durability::later));
-  if (!imported) co_return not_settled(*store_, key);
-  ++imported_;
-  co_return Result<void>();
 }
 
 }  // namespace godwit::replica

@@ -74,6 +74,12 @@ void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp) {
   metadata.user[kVersionMetadata] = stamp.version.to_text();
 }
 
+Metadata without_stamp(Metadata metadata) {
+  metadata.user.erase(kStampMetadata);
+  metadata.user.erase(kVersionMetadata);
+  return metadata;
+}
+
 std::optional<Stamp> stamp_of(const Metadata& metadata, const Owner& owner) {
   const auto text = metadata.user.find(kStampMetadata);
   const auto version_text = metadata.user.find(kVersionMetadata);

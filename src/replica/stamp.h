@@ -32,6 +32,8 @@ struct Owner {
 
 /// Beside what the user has said of the object.
 void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp);
+/// As the user has written them.
+[[nodiscard]] Metadata without_stamp(Metadata metadata);
 /// Absent: `owner` has not written this object.
 [[nodiscard]] std::optional<Stamp> stamp_of(const Metadata& metadata, const Owner& owner);
 

@@ -7,5 +7,5 @@ godwit_add_library(replication
   LINK nlohmann_json::nlohmann_json
   TESTS conflicts_test.cc delivery_test.cc edge_cases_test.cc events_test.cc group_test.cc identity_test.cc large_put_test.cc
         last_comparison_test.cc
-        late_at_primary_test.cc listing_test.cc meanwhile_test.cc moves_test.cc noticed_test.cc reads_test.cc refusals_test.cc rescue_test.cc settling_test.cc tenure_test.cc workers_test.cc
+        late_at_primary_test.cc listing_test.cc meanwhile_test.cc moves_test.cc noticed_test.cc reads_test.cc refusals_test.cc requests_test.cc rescue_test.cc settling_test.cc tenure_test.cc workers_test.cc
   TEST_DEPS kv store_layers store_memory)

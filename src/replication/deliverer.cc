@@ -36,7 +36,7 @@ Task<Arrived> Deliverer::deliver(const Context& context, const journal::TargetTa
     if (!arrived || !arrived->outdated) co_return arrived;
   }
   co_return fail(Error(Code::unavailable, "the target's object changes all the time")
-                     .at(place_of(*target_.store, "put", task.write.key)));
+                     .at(location_of(*target_.store, "put", task.write.key)));
 }
 
 /// What has failed once, or is in conflict or in doubt, is looked at.
@@ -155,7 +155,7 @@ Task<Arrived> Deliverer::carry_out(const Context& context, const journal::Target
     }
     case Step::look_again:
       co_return fail(Error(Code::not_found, "the primary does not show what was written to it")
-                         .at(place_of(*engine_.primary, "head", key)));
+                         .at(location_of(*engine_.primary, "head", key)));
     case Step::adopt: co_return co_await adopt(context, task, primary);
     case Step::adopt_anew: {
       GODWIT_CO_TRY(const ObjectInfo theirs,
@@ -179,7 +179,7 @@ Task<Arrived> Deliverer::carry_out(const Context& context, const journal::Target
     case Step::ask:
       co_return fail(Error(Code::precondition_failed, "conflict: both objects stay")
                          .with_hint("choose one of them")
-                         .at(place_of(*target_.store, "put", key)));
+                         .at(location_of(*target_.store, "put", key)));
   }
   co_return arrived;
 }

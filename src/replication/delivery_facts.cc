@@ -43,7 +43,7 @@ Task<DeliveryFacts> Inquiry::run() {
   const std::string& key = task_.write.key;
   if (engine_.suspects.contains(key)) {
     co_return fail(Error(Code::unavailable, "an older write may land at the primary yet")
-                       .at(place_of(*engine_.primary, "head", key)));
+                       .at(location_of(*engine_.primary, "head", key)));
   }
   found_.write = task_.write;
   found_.rules.doubted = target_.doubts.contains(key);

@@ -157,8 +157,8 @@ class RefusingStore final : public ForwardingStore {
   Task<void> admit(const Context& context, const char* operation, const std::string& key) {
     GODWIT_CO_CHECK(co_await context.sleep(10ms));
     if (!*refuses_) co_return Result<void>();
-    co_return fail(
-        Error(Code::permission_denied, "InvalidAccessKeyId").at(place_of(*this, operation, key)));
+    co_return fail(Error(Code::permission_denied, "InvalidAccessKeyId")
+                       .at(location_of(*this, operation, key)));
   }
 
   const bool* refuses_;
@@ -192,7 +192,7 @@ class FullStore final : public ForwardingStore {
     if (!*full_) co_return co_await inner().put(context, key, upload, options);
     *refused_ += 1;
     co_return fail(
-        Error(Code::no_space, "No space left on device").at(place_of(*this, "put", key)));
+        Error(Code::no_space, "No space left on device").at(location_of(*this, "put", key)));
   }
 
  private:

@@ -18,7 +18,7 @@ Result<void> Engine::check_primary(const std::optional<LastMarker>& known,
                     "filled again then");
   }
   if (!wrong) return {};
-  return fail(std::move(*wrong).at(place_of(*primary, "get", std::string(kMarkerKey))));
+  return fail(std::move(*wrong).at(location_of(*primary, "get", std::string(kMarkerKey))));
 }
 
 Error Engine::as_told(const Context& caller, Error error) const {

@@ -86,6 +86,8 @@ struct Engine {
   Signal changed;
   CancelSource writes;             ///< cancelled when the primary is given up; see `as_told`
   std::optional<Refusal> refusal;  ///< of writes; see GroupStatus
+  std::optional<FailoverHold> failover_hold;  ///< the same
+  bool failover_is_paused = false;            ///< as the coordinator knows it
   std::uint32_t epoch = 1;
   Holder holder;                ///< this node, as it serves the group or wants to
   std::string state_directory;  ///< where copies keep notes of what has arrived; empty: nowhere

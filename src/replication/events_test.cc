@@ -1,7 +1,7 @@
 #include "topology/events.h"
-#include "replication/target_watch.h"
 
 #include "support/group_fixture.h"
+#include "topology/status_watch.h"
 
 namespace godwit::replication {
 namespace {
@@ -301,7 +301,7 @@ TEST_F(EventsTest, limits_of_alerts_change_while_it_is_open) {
 }
 
 TEST(AlarmTest, rings_again_only_after_it_has_come_down_to_half) {
-  Alarm alarm;
+  topology::Alarm alarm;
   EXPECT_FALSE(alarm.rings(10, 10));
   EXPECT_TRUE(alarm.rings(11, 10));
   EXPECT_FALSE(alarm.rings(20, 10));

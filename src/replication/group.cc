@@ -157,7 +157,7 @@ bool is_itself(const Heard& heard, const std::string& target, const LastMarkers&
 /// Calls of a store reach the place that it had, or fail.
 void bind_places(const GroupStores& stores, const LastMarkers& markers) {
   for (const auto& [name, store] : stores) {
-    Place* const place = store->place();
+    MountPoint* const place = store->mount_point();
     const auto known = markers.of(name);
     if (place != nullptr && known) place->bind(known->place);
   }
@@ -474,7 +474,10 @@ Task<void> Group::resolve(const Context& context, const std::string& name, const
   GODWIT_CO_TRY(const auto pass, co_await impl_->engine.gate.enter(context));
   const auto found = impl_->engine.targets.find(name);
   if (found == impl_->engine.targets.end()) co_return unknown_target(name);
-  co_return co_await impl_->conflicts.resolve(context, *found->second, key, keep);
+  const CancelScope scope(context, impl_->engine.writes.token());
+  auto resolved = co_await impl_->conflicts.resolve(scope.context(), *found->second, key, keep);
+  if (!resolved) co_return fail(impl_->engine.as_told(context, std::move(resolved).error()));
+  co_return resolved;
 }
 
 Task<std::vector<RescuedObject>> Group::rescued(const Context& context, const std::string& store,
@@ -523,6 +526,12 @@ Health Group::primary_health() const { return impl_->engine.primary_health.healt
 std::size_t Group::unsettled() const { return impl_->engine.journal.unsettled().size(); }
 std::size_t Group::being_written() const { return impl_->engine.being_written.size(); }
 const std::optional<Refusal>& Group::refusal() const { return impl_->engine.refusal; }
+const std::optional<FailoverHold>& Group::failover_hold() const {
+  return impl_->engine.failover_hold;
+}
+Task<void> Group::pause_failover(const Context& context) { return impl_->watch.pause(context); }
+Task<void> Group::resume_failover(const Context& context) { return impl_->watch.resume(context); }
+bool Group::failover_is_paused() const { return impl_->engine.failover_is_paused; }
 
 Result<void> Group::compare_anew(const std::string& name) {
   auto* queue = impl_->engine.journal.target(name);

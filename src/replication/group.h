@@ -201,6 +201,12 @@ class Group {
   /// See GroupStatus.
   [[nodiscard]] std::size_t being_written() const;
   [[nodiscard]] const std::optional<Refusal>& refusal() const;
+  [[nodiscard]] const std::optional<FailoverHold>& failover_hold() const;
+  /// The primary does not move by itself, also after a restart, until `resume_failover`; or it does
+  /// again. Failure: the coordinator's.
+  [[nodiscard]] Task<void> pause_failover(const Context& context);
+  [[nodiscard]] Task<void> resume_failover(const Context& context);
+  [[nodiscard]] bool failover_is_paused() const;
   /// Compares a target as a whole, if possible instead of what it is owed. Failure: not_found.
   [[nodiscard]] Result<void> compare_anew(const std::string& target);
 

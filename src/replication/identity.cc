@@ -51,7 +51,7 @@ Task<std::string> put_numbered(const Context& context, Store& store, Marker mark
                                std::uint64_t number, Condition condition) {
   marker.number = number;
   GODWIT_CO_CHECK(co_await put_marker(context, store, marker, condition));
-  Place* const place = store.place();
+  MountPoint* const place = store.mount_point();
   if (place == nullptr) co_return std::string();
   GODWIT_CO_TRY(std::string name, co_await place->name(context));
   place->bind(name);
@@ -145,7 +145,7 @@ Task<std::optional<Marker>> read_marker(const Context& context, Store& store) {
   GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kLargest));
   auto marker = parse_marker(text);
   if (marker) co_return *std::move(marker);
-  co_return fail(std::move(marker).error().at(place_of(store, "get", key)));
+  co_return fail(std::move(marker).error().at(location_of(store, "get", key)));
 }
 
 Task<void> write_marker(const Context& context, Store& store, const Marker& marker) {

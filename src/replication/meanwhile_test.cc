@@ -44,7 +44,7 @@ class Meddled final : public ForwardingStore {
     if (meddling_.refuses_conditions && options.condition != Condition::none) {
       // No probe is to learn it before a delivery does.
       const Code code = key == kMarkerKey ? Code::unavailable : Code::unsupported;
-      co_return fail(Error(code, "no conditions here").at(place_of(*this, "put", key)));
+      co_return fail(Error(code, "no conditions here").at(location_of(*this, "put", key)));
     }
     co_await meddle(key, meddling_.before_put);
     co_return co_await inner().put(context, key, upload, options);
@@ -53,7 +53,8 @@ class Meddled final : public ForwardingStore {
                                          const RemoveOptions& options) override {
     if (meddling_.refuses_conditions && !options.if_match.empty()) {
       const Code code = keys.front() == "k" ? Code::unsupported : Code::unavailable;
-      co_return fail(Error(code, "no conditions here").at(place_of(*this, "remove", keys.front())));
+      co_return fail(
+          Error(code, "no conditions here").at(location_of(*this, "remove", keys.front())));
     }
     co_return co_await inner().remove(context, keys, options);
   }

@@ -3,6 +3,7 @@
 #include "replication/versioned.h"
 #include "store/layers/forwarding.h"
 #include "support/deaf_store.h"
+#include "support/far_store.h"
 #include "support/group_fixture.h"
 #include "support/mute_coordinator.h"
 
@@ -23,39 +24,6 @@ class Clocked final : public ForwardingStore {
   World& world_;
   std::vector<MonoTime>& looks_;
 };
-
-/// Each request takes `way`, or for as long as its caller waits.
-class Far final : public ForwardingStore {
- public:
-  Far(std::unique_ptr<Store> inner, const Duration& way)
-      : ForwardingStore(std::move(inner)), way_(way) {}
-  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    GODWIT_CO_CHECK(co_await travel(context));
-    co_return co_await inner().head(context, key);
-  }
-  Task<GetResult> get(const Context& context, const std::string& key,
-                      const GetOptions& options) override {
-    GODWIT_CO_CHECK(co_await travel(context));
-    co_return co_await inner().get(context, key, options);
-  }
-  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
-                      const PutOptions& options) override {
-    GODWIT_CO_CHECK(co_await travel(context));
-    co_return co_await inner().put(context, key, upload, options);
-  }
-
- private:
-  Task<void> travel(const Context& context) const {
-    World& world = context.world();
-    const MonoTime there = std::min(world.mono_now() + way_, context.deadline());
-    (void)co_await world.sleep_until(there, context.cancel());
-    co_return context.check();
-  }
-
-  const Duration& way_;
-};
-
-constexpr Duration kForEver = std::chrono::hours(24);
 
 struct Ended {
   bool is_done = false;
@@ -145,8 +113,8 @@ TEST_F(GroupTest, a_switchover_to_a_target_that_does_not_catch_up_changes_nothin
 }
 
 TEST_F(GroupTest, a_switchover_to_a_target_that_hangs_ends_in_its_time_and_changes_nothing) {
-  start_with("a", std::make_unique<Far>(store("a"), way_));
-  way_ = kForEver;
+  start_with("a", std::make_unique<test::FarStore>(store("a"), way_));
+  way_ = test::kForEver;
   ASSERT_TRUE(put("k", "1"));
   const MonoTime begun = world_.mono_now();
   const auto late = move({.to = "a", .patience = 10s});
@@ -192,7 +160,7 @@ TEST_F(GroupTest, a_primary_that_is_replaced_while_it_is_claimed_keeps_its_name)
   begin_unmarked();
   take_away("p");
   way_ = 400ms;
-  start_with("p", std::make_unique<Far>(with_chaos(store("p"), &faults_["p"]), way_));
+  start_with("p", std::make_unique<test::FarStore>(with_chaos(store("p"), &faults_["p"]), way_));
   bring_back("p");
   wait(600ms);  // its marker is being read, and would be written next
   ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "a"}));
@@ -536,18 +504,18 @@ TEST_F(Automatic, a_lost_primary_is_replaced_within_five_seconds) {
 }
 
 TEST_F(Automatic, a_primary_that_hangs_just_after_it_was_asked_is_replaced_within_five_seconds) {
-  open_with("p", std::make_unique<Far>(store("p"), way_));
+  open_with("p", std::make_unique<test::FarStore>(store("p"), way_));
   ASSERT_TRUE(put("k", "1"));
   wait(until_next(world_, 1s) + 1ms);
-  way_ = kForEver;
+  way_ = test::kForEver;
   EXPECT_LE(silence(), 4500ms);
   EXPECT_EQ(group_->epoch(), 2U);
 }
 
 TEST_F(Automatic, a_write_that_a_lost_primary_has_not_taken_goes_to_the_next_one) {
-  open_with("p", std::make_unique<Far>(store("p"), way_));
+  open_with("p", std::make_unique<test::FarStore>(store("p"), way_));
   ASSERT_TRUE(put("k", "1"));
-  way_ = kForEver;
+  way_ = test::kForEver;
   ASSERT_TRUE(put("k", "2"));
   EXPECT_EQ(group_->epoch(), 2U);
   EXPECT_EQ(held(group_->primary(), "k"), "2");
@@ -562,8 +530,8 @@ TEST_F(Automatic, nor_does_one_fail_that_a_lost_primary_refuses) {
 }
 
 TEST_F(Automatic, what_others_wrote_may_be_noticed_again_when_the_primary_is_given_up) {
-  open_with("p", std::make_unique<Far>(store("p"), way_));
-  way_ = kForEver;
+  open_with("p", std::make_unique<test::FarStore>(store("p"), way_));
+  way_ = test::kForEver;
   const auto noticed = notice("k");
   ASSERT_FALSE(noticed);
   EXPECT_EQ(noticed.error().retry(), Retry::later);
@@ -590,7 +558,7 @@ TEST_F(Automatic, a_lost_primary_is_replaced_soon_though_much_was_not_delivered_
 
 TEST_F(Automatic, a_primary_that_is_far_away_is_not_lost) {
   way_ = 400ms;
-  open_with("p", std::make_unique<Far>(store("p"), way_));
+  open_with("p", std::make_unique<test::FarStore>(store("p"), way_));
   ASSERT_TRUE(put("k", "1"));
   wait(10min);
   EXPECT_TRUE(moves_.empty());
@@ -676,8 +644,28 @@ TEST_F(Automatic, a_second_failover_waits_for_the_cooldown) {
   take_away("a");
   wait(3min);
   EXPECT_EQ(moves_.size(), 1U) << "not within five minutes";
+  const auto& hold = group_->failover_hold();
+  ASSERT_TRUE(hold);
+  EXPECT_TRUE(hold->why.starts_with("the last failover was at 20")) << hold->why;
+  ASSERT_TRUE(hold->until);
+  EXPECT_NEAR(std::chrono::duration<double>(*hold->until - world_.wall_now()).count(), 60, 15);
   wait(2min);
   EXPECT_EQ(moves_.size(), 2U);
+  EXPECT_FALSE(group_->failover_hold());
+}
+
+TEST_F(Automatic, the_primary_stays_while_an_operator_works_on_its_region) {
+  start();
+  const Context context(world_);
+  ASSERT_TRUE(test::run_task(world_, group_->pause_failover(context)));
+  take_away("p");
+  wait(1min);
+  EXPECT_TRUE(moves_.empty());
+  ASSERT_TRUE(group_->failover_hold());
+  EXPECT_EQ(group_->failover_hold()->why, "an operator has paused failovers");
+  ASSERT_TRUE(test::run_task(world_, group_->resume_failover(context)));
+  wait(10s);
+  EXPECT_EQ(moves_.size(), 1U);
 }
 
 TEST_F(Automatic, there_is_a_daily_limit) {

@@ -73,7 +73,7 @@ Task<std::optional<ObjectInfo>> Noticed::look_when_settled(const Context& contex
 Result<void> Noticed::check_settled(const std::string& key) const {
   if (!engine_.is_open(key) && !engine_.open_puts.contains(key)) return {};
   return fail(Error(Code::unavailable, "a write of '" + key + "' is under way")
-                  .at(place_of(*engine_.primary, "head", key)));
+                  .at(location_of(*engine_.primary, "head", key)));
 }
 
 Task<Notice> Noticed::written(const std::string& key, const ObjectInfo& there) {
@@ -83,7 +83,7 @@ Task<Notice> Noticed::written(const std::string& key, const ObjectInfo& there) {
   if (!rests &&
       engine_.being_written.saw(key, engine_.world.mono_now()) < detection.longest_settle) {
     co_return fail(Error(Code::unavailable, "'" + key + "' has only just been written")
-                       .at(place_of(*engine_.primary, "head", key)));
+                       .at(location_of(*engine_.primary, "head", key)));
   }
   // One that does not rest is delivered as it is by then.
   const bool is_this_one = rests && !is_doubtful(there.etag);

@@ -76,6 +76,8 @@ GroupStatus PrimaryReplica::status() const {
           .being_written = group_->being_written(),
           .writes_degraded = group_->metrics().writes_degraded,
           .refusal = group_->refusal(),
+          .failover_hold = group_->failover_hold(),
+          .failover_is_paused = group_->failover_is_paused(),
           .targets = group_->status()};
 }
 

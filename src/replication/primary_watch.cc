@@ -5,16 +5,25 @@
 #include <utility>
 #include <vector>
 
-#include "base/duration.h"
+#include "base/timestamp.h"
 #include "replication/tenure.h"
 #include "replication/versioned.h"
 
 namespace godwit::replication {
 namespace {
 
-std::unexpected<Error> not_now(std::string why) {
-  return fail(Error(Code::precondition_failed, std::move(why))
-                  .with_hint("`godwit failover` moves the primary by hand"));
+std::unexpected<Error> not_now(std::string why, Duration pause = Duration::zero()) {
+  Error error = Error(Code::precondition_failed, std::move(why))
+                    .with_hint("`godwit failover` moves the primary by hand");
+  if (pause == Duration::zero()) return fail(std::move(error));
+  const auto rounded = std::chrono::ceil<std::chrono::milliseconds>(pause);
+  return fail(std::move(error).with_retry_after(rounded));
+}
+
+/// "2026-11-21 21:00:38Z"
+std::string time_of_day(WallTime time) {
+  std::string text = timestamp(time);
+  return text.substr(0, text.find('T')) + " " + text.substr(text.find('T') + 1, 8) + "Z";
 }
 
 }  // namespace
@@ -27,6 +36,8 @@ asio::awaitable<void> PrimaryWatch::stop() {
 asio::awaitable<void> PrimaryWatch::watch() {
   const Context context = this->context();
   const FailoverConfig& config = engine_.config.failover;
+  const auto known = co_await coordinator_.read(context, engine_.config.name);
+  if (known) engine_.failover_is_paused = known->state.failover_is_paused;
   while (!context.cancel().cancelled()) {
     const MonoTime begun = engine_.world.mono_now();
     co_await check();
@@ -144,6 +155,7 @@ void PrimaryWatch::tell_health() {
   const bool lost = is_lost();
   if (lost == std::exchange(is_told_lost_, lost)) return;
   why_not_.clear();
+  engine_.failover_hold.reset();
   engine_.events.emit({.type = lost ? EventType::primary_unhealthy : EventType::primary_healthy,
                        .target = engine_.config.primary,
                        .message = lost ? last_error_ : ""});
@@ -152,6 +164,10 @@ void PrimaryWatch::tell_health() {
 /// Each reason once.
 void PrimaryWatch::tell_why_not(const Error& error) {
   if (context().cancel().cancelled()) return;
+  engine_.failover_hold = {.why = error.message(), .until = {}};
+  if (error.retry_after()) {
+    engine_.failover_hold->until = engine_.world.wall_now() + *error.retry_after();
+  }
   std::string why = error.to_string();
   if (why == std::exchange(why_not_, why)) return;
   engine_.events.emit({.type = EventType::failover_failed,
@@ -163,18 +179,32 @@ void PrimaryWatch::tell_why_not(const Error& error) {
 Task<void> PrimaryWatch::may_fail_over() {
   const FailoverConfig& config = engine_.config.failover;
   if (!config.automatic) co_return not_now("automatic failover is off");
+  if (engine_.failover_is_paused) co_return not_now("an operator has paused failovers");
   if (engine_.tenure.is_contested) co_return not_now("another node may serve the group");
   GODWIT_CO_TRY(const auto snapshot, co_await coordinator_.read(context(), engine_.config.name));
   const FailoverCount& count = snapshot.state.failovers;
   const WallTime now = engine_.world.wall_now();
-  const bool same_day = std::chrono::floor<std::chrono::days>(now.time_since_epoch()) ==
-                        std::chrono::floor<std::chrono::days>(count.day.time_since_epoch());
+  const auto today = std::chrono::floor<std::chrono::days>(now.time_since_epoch());
+  const bool same_day =
+      today == std::chrono::floor<std::chrono::days>(count.day.time_since_epoch());
   if (same_day && count.that_day >= config.most_per_day) {
-    co_return not_now("the limit of failovers in a day is reached");
+    const Duration left = WallTime(today + std::chrono::days(1)) - now;
+    co_return not_now("there were " + std::to_string(count.that_day) + " failovers today", left);
   }
   // A clock that went back would hold it up for long.
   if (now < count.last || now - count.last >= config.cooldown) co_return Result<void>();
-  co_return not_now("the last failover is less than " + format_duration(config.cooldown) + " ago");
+  co_return not_now("the last failover was at " + time_of_day(count.last),
+                    count.last + config.cooldown - now);
+}
+
+Task<void> PrimaryWatch::note(const Context& context, Failovers wanted) {
+  const std::string& group = engine_.config.name;
+  const bool is_paused = wanted == Failovers::paused;
+  GODWIT_CO_TRY(GroupSnapshot snapshot, co_await coordinator_.read(context, group));
+  snapshot.state.failover_is_paused = is_paused;
+  GODWIT_CO_CHECK(co_await coordinator_.compare_and_swap(context, group, snapshot));
+  engine_.failover_is_paused = is_paused;
+  co_return Result<void>();
 }
 
 Task<void> PrimaryWatch::fail_over() {
@@ -185,6 +215,7 @@ Task<void> PrimaryWatch::fail_over() {
   const Context patient = context().with_timeout(engine_.config.health_check_timeout * 6);
   GODWIT_CO_CHECK(co_await mover_.move(patient, options));
   failures_ = 0;
+  engine_.failover_hold.reset();
   co_return Result<void>();
 }
 

@@ -26,9 +26,19 @@ class PrimaryWatch {
 
   void start() { tasks_.spawn(watch()); }
   [[nodiscard]] asio::awaitable<void> stop();
+  /// See Group::pause_failover.
+  [[nodiscard]] Task<void> pause(const Context& context) {
+    return note(context, Failovers::paused);
+  }
+  [[nodiscard]] Task<void> resume(const Context& context) {
+    return note(context, Failovers::as_configured);
+  }
 
  private:
   static constexpr int kChecks = 3;
+
+  enum class Failovers : std::uint8_t { as_configured, paused };
+  [[nodiscard]] Task<void> note(const Context& context, Failovers wanted);
 
   [[nodiscard]] asio::awaitable<void> watch();
   [[nodiscard]] asio::awaitable<void> check();

@@ -40,18 +40,22 @@ Task<std::uint64_t> Requests::ask(const Context& context, const std::string& key
                                   Priority priority) {
   GODWIT_CO_CHECK(check_user_key(key));
   GODWIT_CO_TRY(const auto pass, co_await engine_.gate.enter(context));
-  GODWIT_CO_TRY(const auto there, co_await look(context, *engine_.primary, key));
+  // A failover waits for whoever has passed the gate.
+  const CancelScope scope(context, engine_.writes.token());
+  const Context patient = scope.context().with_timeout(engine_.config.health_check_timeout);
+  const auto there = co_await look(patient, *engine_.primary, key);
+  if (!there) co_return fail(engine_.as_told(context, there.error()));
   GODWIT_CO_CHECK(check_answers(engine_));
-  if (!there) {
+  if (!*there) {
     co_return fail(Error(Code::not_found, "the primary has no such object")
-                       .at(place_of(*engine_.primary, "head", key)));
+                       .at(location_of(*engine_.primary, "head", key)));
   }
   GODWIT_CO_CHECK(make_room());
   GODWIT_CO_CHECK(co_await engine_.journal.compare(key, priority));
   // Nothing has run since the tasks were made.
   auto& request = requests_[++last_];
   request = std::make_unique<Request>();
-  request->status = {.key = key, .size = there->size, .asked = engine_.world.wall_now()};
+  request->status = {.key = key, .size = (*there)->size, .asked = engine_.world.wall_now()};
   listen(*request);
   co_return last_;
 }

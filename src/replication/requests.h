@@ -21,7 +21,8 @@ class Requests {
   explicit Requests(Engine& engine) : engine_(engine) {}
 
   /// Each target is to compare the key with the primary, durably; yields the number of the request.
-  /// Failure: not_found where the primary has no such object; of check_answers; limit_exceeded; the
+  /// Failure: not_found where the primary has no such object; unavailable, timed_out within
+  /// `health_check_timeout` where it does not answer; of check_answers; limit_exceeded; the
   /// journal's.
   [[nodiscard]] Task<std::uint64_t> ask(const Context& context, const std::string& key,
                                         Priority priority);

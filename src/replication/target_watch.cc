@@ -153,23 +153,27 @@ Task<void> TargetWatch::mark(const Context& context, const std::optional<Marker>
 /// when nothing is on its way any more, and is compared; anything else may be what lies beneath a
 /// disk that is not mounted, and nothing is written there. Failure: unavailable.
 Task<void> TargetWatch::find_place(const Context& context) {
-  Place* const place = target_.store->place();
+  MountPoint* const place = target_.store->mount_point();
   const std::string& name = target_.config.name;
   const auto known = engine_.markers.of(name);
   if (place == nullptr || !known || known->place.empty()) co_return Result<void>();
-  GODWIT_CO_TRY(const std::string there, co_await place->name(context));
-  if (there == known->place) co_return Result<void>();
+  const auto there = co_await place->name(context);
+  if (there && *there == known->place) co_return Result<void>();
+  if (!there && there.error().code() != Code::unavailable) {
+    co_return std::unexpected(there.error());
+  }
+  const std::string url = target_.store->identity().url;
   const auto other = fail(
-      Error(Code::unavailable, target_.store->identity().url + " is another directory than it was")
+      Error(Code::unavailable, url + " leads to another directory than it did, or to none")
           .with_hint("mount its disk; a new disk is filled when the target is removed and added "
                      "again"));
-  if (target_.active > 0 || target_.takes_deliveries()) co_return other;
-  place->bind(there);
+  if (!there || target_.active > 0 || target_.takes_deliveries()) co_return other;
+  place->bind(*there);
   const auto marker = co_await read_marker(context, *target_.store);
   const bool is_copy = marker && *marker && why_not_ours(*marker).empty();
   if (is_copy && co_await compare_anew()) {
     engine_.world.mark("a copy takes the place of a target");
-    co_return co_await engine_.markers.move(name, there);
+    co_return co_await engine_.markers.move(name, *there);
   }
   place->bind(known->place);
   co_return other;

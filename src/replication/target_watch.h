@@ -5,23 +5,9 @@
 
 #include "replication/engine.h"
 #include "replication/target_writer.h"
+#include "topology/status_watch.h"
 
 namespace godwit::replication {
-
-/// Says when something passes a limit: once, until it has come down to half of that.
-class Alarm {
- public:
-  /// True when it is to be told now.
-  [[nodiscard]] bool rings(std::uint64_t value, std::uint64_t limit) {
-    const bool over = value > limit;
-    const bool rings = over && !raised_;
-    if (over || value <= limit / 2) raised_ = over;
-    return rings;
-  }
-
- private:
-  bool raised_ = false;
-};
 
 /// Watches one target: asks it now and then whether it answers, and as the one that it should be;
 /// tells of its health, its lag and its backlog, whoever has seen a change.
@@ -66,8 +52,8 @@ class TargetWatch {
   Target& target_;
   TargetWriter& writer_;
   Context context_;
-  Alarm lag_alarm_;
-  Alarm queue_alarm_;
+  topology::Alarm lag_alarm_;
+  topology::Alarm queue_alarm_;
   bool is_asking_ = false;  ///< whether it takes writes
   bool took_write_ = true;  ///< the last answer
   MonoTime ask_again_{};

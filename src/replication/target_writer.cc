@@ -188,7 +188,7 @@ Task<Arrived> TargetWriter::copy(const Context& context, const journal::Write& w
   const Bytes most = engine_.config.part_size;
   if (!copier.goes_in_one_put(row)) {
     co_return fail(Error(Code::precondition_failed, "it goes in parts")
-                       .at(place_of(*engine_.primary, "get", key)));
+                       .at(location_of(*engine_.primary, "get", key)));
   }
   const auto fits = [&](const ObjectInfo& found) {
     engine_.last_seen.met(key, found);

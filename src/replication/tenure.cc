@@ -34,7 +34,8 @@ Error not_itself(const Engine& engine, Code code) {
 /// Why the primary does not answer. One that is not the place that it was may be new on purpose.
 Error no_answer(const Engine& engine, const Error& why) {
   Error told = Error(why).with(Outcome::not_applied);
-  const bool is_elsewhere = engine.primary->place() != nullptr && why.code() == Code::unavailable;
+  const bool is_elsewhere =
+      engine.primary->mount_point() != nullptr && why.code() == Code::unavailable;
   if (!is_elsewhere || why.hint().empty()) return told;
   return std::move(told).with_hint(why.hint() + engine.if_made_anew());
 }
@@ -186,7 +187,7 @@ Task<void> check_place(const Context& context, Engine& engine) {
   GODWIT_CO_CHECK(engine.check_primary(known, marker));
   if (engine.primary_is_marked) co_return Result<void>();
   co_return fail(Error(Code::precondition_failed, "the primary is not claimed by this node yet")
-                     .at(place_of(*engine.primary, "get", std::string(kMarkerKey))));
+                     .at(location_of(*engine.primary, "get", std::string(kMarkerKey))));
 }
 
 Result<void> check_takes_marker(const Engine& engine, MonoTime since) {

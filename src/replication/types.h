@@ -18,6 +18,7 @@ using godwit::Ack;
 using godwit::Detection;
 using godwit::Expected;
 using godwit::FailoverConfig;
+using godwit::FailoverHold;
 using godwit::Health;
 using godwit::Mode;
 using godwit::MoveKind;

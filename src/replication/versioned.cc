@@ -55,7 +55,8 @@ bool is_of_others(const ObjectInfo& info) {
 }
 
 Error changed_meanwhile(const Store& store, const std::string& key) {
-  return Error(Code::unavailable, "the object changed meanwhile").at(place_of(store, "head", key));
+  return Error(Code::unavailable, "the object changed meanwhile")
+      .at(location_of(store, "head", key));
 }
 
 }  // namespace godwit::replication

@@ -283,10 +283,11 @@ Task<void> Writer::check_expected(const Context& context, const Pending& write) 
                           : std::string("there is none");
   if (as_expected)
     why = "a newer write has come meanwhile, or an earlier one may still take effect";
-  co_return fail(Error(Code::precondition_failed, std::move(why))
-                     .with(Outcome::not_applied)
-                     .with_hint("read it again, and decide anew")
-                     .at(place_of(*engine_.primary, write.puts() ? "put" : "remove", write.key)));
+  co_return fail(
+      Error(Code::precondition_failed, std::move(why))
+          .with(Outcome::not_applied)
+          .with_hint("read it again, and decide anew")
+          .at(location_of(*engine_.primary, write.puts() ? "put" : "remove", write.key)));
 }
 
 /// A replacement gets a new version for what was there before. So it gives way to whoever writes

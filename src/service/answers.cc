@@ -24,8 +24,9 @@ std::vector<Schema> system_schemas() {
         {"operation?", "string", "of the store"},
         {"key?", "string"}}},
       {"Alive", {{"status", "string"}, {"version", "string"}}},
-      {"Readiness", {{"ready", "boolean"}, {"groups", "{open|opening|not_served}"}}},
+      {"Readiness", {{"ready", "boolean"}, {"groups", "{open|no_store|opening|not_served}"}}},
       {"Role", {{"role", "read|operate"}}},
+      {"StoreRole", {{"role", "primary|target|away", "away: a primary that does not answer"}}},
       {"Reloaded",
        {{"applied", "[string]", "keys of the config that hold now"}, {"refused", "[NotReloaded]"}}},
       {"NotReloaded", {{"key", "string"}, {"why", "string"}}},
@@ -50,6 +51,50 @@ std::vector<Schema> system_schemas() {
        {{"topic", "string"}, {"confirm", "string", "a link"}, {"what_to_do", "string"}}}};
 }
 
+std::vector<Schema> postgres_schemas() {
+  return {{"PostgresClusters", {{"clusters", "[PostgresCluster|GroupThatOpens]"}}},
+          {"PostgresCluster",
+           {{"name", "string"},
+            {"open", "boolean"},
+            {"leader", "string", "as Patroni has it; \"\": nobody"},
+            {"failover_paused", "boolean", "Patroni lets the leader stay where it is"},
+            {"cluster", "string", "PostgreSQL's system identifier"},
+            {"primary", "string", "the server that takes writes, as it says itself"},
+            {"alarms", "[string]"},
+            {"servers", "[PostgresServer]"},
+            {"synchronous", "unknown|off|on|quorum"},
+            {"may_lose_bytes", "integer?",
+             "of the WAL, if the leader were lost now; null: nobody knows"},
+            {"history", "[PostgresPromotion]", "the oldest first"},
+            {"proxy", "PostgresProxy"},
+            {"sessions_ended", "integer", "of leaders that this node has proven dead"},
+            {"last_failover_ms", "number?", "from the proof to the next leader"},
+            {"attention", "[Attention]", "what a person should look at"}}},
+          {"PostgresServer",
+           {{"name", "string"},
+            {"role", "unknown|primary|standby"},
+            {"health", "unknown|healthy|degraded|unhealthy"},
+            {"why", "string", "it is not healthy"},
+            {"timeline", "integer"},
+            {"position", "integer"},
+            {"lag_ms", "number?", "null: of a primary, or nobody knows"},
+            {"lag_bytes", "integer?"}}},
+          {"PostgresPromotion",
+           {{"timeline", "integer", "that has ended"},
+            {"position", "integer", "where"},
+            {"when", "string"},
+            {"leader", "string", "of the next one; \"\": it was not noted"},
+            {"why", "string"}}},
+          {"PostgresProxy",
+           {{"sessions", "integer", "now"},
+            {"waiting", "integer", "of them: for a leader"},
+            {"begun", "integer"},
+            {"cut", "integer", "that were with a former leader"},
+            {"refused", "integer"},
+            {"bytes", "integer", "both ways"}}},
+          {"PostgresPort", {{"server", "string", "that gets the next session; \"\": none"}}}};
+}
+
 std::vector<Schema> group_schemas() {
   return {
       {"Groups", {{"groups", "[Group|GroupThatOpens]"}}},
@@ -69,10 +114,13 @@ std::vector<Schema> group_schemas() {
          "objects that others are writing to the primary: taken when they rest, or after a while"},
         {"writes_degraded", "integer", "that had too few acknowledgements in time"},
         {"refusal?", "Refusal", "writes are refused; until an object is put again"},
+        {"failover_paused", "boolean", "an operator lets the primary stay where it is"},
+        {"failover_hold?", "FailoverHold", "the primary is lost, and no other store takes over"},
         {"targets", "[Target]"},
         {"handler_errors", "integer"},
         {"events_dropped", "integer"},
         {"last_sync_time?", "string", "the oldest of its targets', once all have one"},
+        {"primary_remote", "boolean", "another node serves the primary"},
         {"configured_primary", "string"},
         {"attention", "[Attention]", "what a person should look at"},
         {"open", "boolean"},
@@ -81,6 +129,8 @@ std::vector<Schema> group_schemas() {
        {{"since", "string"},
         {"store", "string", "the primary; \"\": it is the journal's disk"},
         {"why", "string", "the error of the last one"}}},
+      {"FailoverHold",
+       {{"why", "string"}, {"until?", "string", "then one may; absent: nobody knows"}}},
       {"Attention",
        {{"kind", "string"},
         {"message", "string"},
@@ -105,8 +155,8 @@ std::vector<Schema> target_schemas() {
         {"state", "active|paused|syncing|failed|removed"},
         {"caught_up", "boolean", "it has every write that was made through godwit"},
         {"in_doubt", "integer", "keys at which an older write may still land"},
-        {"lag_ms", "number", "the age of the oldest write that it lacks"},
-        {"tasks", "integer", "writes that wait for it"},
+        {"lag_ms", "number?", "the age of the oldest write that it lacks; null: nobody knows"},
+        {"tasks", "integer?", "writes that wait for it; null: nobody knows"},
         {"bytes", "integer", "of those"},
         {"dead_letters", "integer"},
         {"replicated", "integer"},
@@ -114,6 +164,7 @@ std::vector<Schema> target_schemas() {
         {"attempts", "integer"},
         {"conflicts", "integer", "that wait for a person"},
         {"left_alone", "integer", "objects of others that were not overwritten"},
+        {"put_back", "integer", "objects that others had removed there"},
         {"counted_since_ms", "integer", "since 1970: when it became a target, or the group opened"},
         {"workers", "integer"},
         {"active", "integer", "deliveries under way"},
@@ -383,8 +434,9 @@ Json any_of(std::string_view types) {
 const std::vector<Schema>& schemas() {
   static const std::vector<Schema> all = [] {
     std::vector<Schema> made;
-    for (auto&& some : {system_schemas(), group_schemas(), target_schemas(), move_schemas(),
-                        figure_schemas(), object_schemas(), job_schemas(), report_schemas()}) {
+    for (auto&& some :
+         {system_schemas(), postgres_schemas(), group_schemas(), target_schemas(), move_schemas(),
+          figure_schemas(), object_schemas(), job_schemas(), report_schemas()}) {
       made.insert(made.end(), some.begin(), some.end());
     }
     return made;

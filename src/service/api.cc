@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "base/checksum.h"
+#include "http/calls.h"
 #include "service/request.h"
 #include "service/service.h"
 
@@ -28,13 +28,16 @@ Reply refusal(unsigned status, const Error& error, const std::string& id) {
   return reply;
 }
 
-/// Where nobody needs a token, a page of others in a browser of this machine must not do.
+/// Where nobody needs a token, a browser of this machine may show a page that gives orders: one of
+/// another host (whose name leads here by now), or of another program on this machine.
 bool is_foreign_page(const Service& service, const http::RequestHead& head) {
   const ApiConfig& api = service.config().api;
   if (!api.read_token.empty() || !api.operate_token.empty()) return false;
   const auto host = head.headers.find("Host");
   const auto origin = head.headers.find("Origin");
-  return (host && !names_loopback(*host)) || (origin && !names_loopback(*origin));
+  if (host && !names_loopback(*host)) return true;
+  const std::string own = api.certificate_file.empty() ? "http://" : "https://";
+  return origin && *origin != own + std::string(host.value_or(""));
 }
 
 struct Found {
@@ -70,7 +73,7 @@ Hook check_hook(Service& service, const http::RequestHead& head, const Found& fo
   const std::string& secret = group->second.detect.hook_secret;
   for (const std::string& shown :
        shown_secrets(head.headers.find("Authorization").value_or(""), query)) {
-    if (is_same_secret(shown, secret)) return Hook::welcome;
+    if (http::is_token(shown, secret)) return Hook::welcome;
   }
   // Without tokens this machine may do everything else, but this is asked for.
   const ApiConfig& api = service.config().api;
@@ -89,7 +92,7 @@ Reply no_token(const Route& route, const std::string& id) {
 std::optional<Reply> check_access(const Service& service, const http::RequestHead& head,
                                   const Route& route, const std::string& id) {
   if (is_foreign_page(service, head)) {
-    Error error(Code::permission_denied, "not for pages of other hosts");
+    Error error(Code::permission_denied, "not for pages of other hosts or ports");
     return refusal(403, std::move(error).with_hint("ask for 127.0.0.1, or set a token"), id);
   }
   if (route.access == Access::open) return std::nullopt;
@@ -167,6 +170,7 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
     co_return *std::move(limited);
   }
   if (denied) co_return *std::move(denied);
+  if (found->route->access != Access::open) exchange.keep_place();
   Call call{.service = service,
             .exchange = exchange,
             .id = id,
@@ -287,9 +291,9 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
 const std::vector<Route>& routes() {
   static const std::vector<Route> all = [] {
     std::vector<Route> made;
-    for (auto&& some :
-         {system_routes(), group_routes(), target_routes(), letter_routes(), rescued_routes(),
-          object_routes(), job_routes(), doctor_routes(), dashboard_routes(), hook_routes()}) {
+    for (auto&& some : {system_routes(), group_routes(), target_routes(), letter_routes(),
+                        rescued_routes(), object_routes(), job_routes(), doctor_routes(),
+                        dashboard_routes(), hook_routes(), postgres_routes()}) {
       made.insert(made.end(), some.begin(), some.end());
     }
     return made;

@@ -102,5 +102,6 @@ struct Route {
 [[nodiscard]] std::vector<Route> doctor_routes();
 [[nodiscard]] std::vector<Route> dashboard_routes();
 [[nodiscard]] std::vector<Route> hook_routes();
+[[nodiscard]] std::vector<Route> postgres_routes();
 
 }  // namespace godwit::service

@@ -34,6 +34,18 @@ Result<void> fill(const ServedGroup& group, Probing probing, GroupFacts& facts) 
   return {};
 }
 
+std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::string& only) {
+  std::vector<ClusterFacts> all;
+  for (const auto& [name, served] : clusters.all()) {
+    if (!only.empty() && only != name) continue;
+    const auto open = clusters.find(name);
+    patroni::Status status =
+        open ? (*open)->cluster->status() : patroni::Status{.trouble = open.error().message()};
+    all.push_back({name, std::move(status.state), std::move(status.trouble)});
+  }
+  return all;
+}
+
 /// A group, as it was when the question came.
 struct Patient {
   const ServedGroup* group;
@@ -44,14 +56,16 @@ struct Patient {
 Task<Reply> answer(Call& call, Probing probing) {
   Service& service = call.service;
   const std::string only = call.argument("group");
-  if (!only.empty()) GODWIT_CO_CHECK(service.groups().find(only));
+  std::vector<ClusterFacts> clusters = clusters_named(service.postgres(), only);
+  if (!only.empty() && clusters.empty()) GODWIT_CO_CHECK(service.groups().find(only));
   std::vector<Patient> patients;
   for (const auto& [name, group] : service.groups().all()) {
     if (only.empty() || only == name) patients.push_back({&group, group.config, !!group.store});
   }
   auto gather = [&world = service.world(), data_dir = service.config().node.data_dir, patients,
-                 probing, node = node_facts(service)]() -> Result<Json> {
-    Facts facts{.node = node};
+                 probing, node = node_facts(service),
+                 clusters = std::move(clusters)]() mutable -> Result<Json> {
+    Facts facts{.node = node, .groups = {}, .clusters = std::move(clusters)};
     if (const auto space = world.disk().space(data_dir)) facts.node.space = *space;
     for (const Patient& patient : patients) {
       GroupFacts& each =

@@ -1,7 +1,9 @@
+#include <algorithm>
 #include <utility>
 
 #include "godwit/replication_manager.h"
 #include "service/api.h"
+#include "service/attention.h"
 #include "service/service.h"
 #include "service/shapes.h"
 
@@ -81,18 +83,22 @@ Task<Reply> group_kpis(Call& call) {
 
 Task<Reply> group_events(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  auto work = [store = group->store.get()] { return store->events(); };
-  const auto events = co_await call.service.calls().quick(std::move(work));
-  if (!events) co_return std::unexpected(events.error());
+  std::vector<Json> all = group->record->all();
+  if (call.argument("writes") != "false") {
+    auto work = [store = group->store.get()] { return store->events(); };
+    const auto events = co_await call.service.calls().quick(std::move(work));
+    if (!events) co_return std::unexpected(events.error());
+    for (const Event& event : *events) {
+      if (event.type == EventType::write_replicated) all.push_back(Json::parse(to_json(event)));
+    }
+    std::ranges::sort(all, {},
+                      [](const Json& event) { return event["number"].get<std::uint64_t>(); });
+  }
   const std::uint64_t after = count_argument(call, "after", 0);
-  const bool writes = call.argument("writes") != "false";
   Reply reply;
   reply.body["events"] = Json::array();
-  for (const Event& event : *events) {
-    const bool wanted = writes || event.type != EventType::write_replicated;
-    if (wanted && event.number > after) {
-      reply.body["events"].push_back(Json::parse(to_json(event)));
-    }
+  for (const Json& event : all) {
+    if (event["number"] > after) reply.body["events"].push_back(event);
   }
   co_return reply;
 }
@@ -133,6 +139,38 @@ Task<Reply> failover(Call& call) {
 Task<Reply> switchover(Call& call) {
   GODWIT_CO_TRY(MoveOptions options, move_options(call, MoveKind::switchover));
   co_return co_await move(call, std::move(options));
+}
+
+/// For work on the primary's region: see ReplicatedStore::pause_failover.
+Task<Reply> set_failover(Call& call, Result<void> (ReplicatedStore::*set)()) {
+  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  auto work = [store = group->store.get(), set] { return (store->*set)(); };
+  GODWIT_CO_CHECK(co_await call.service.calls().slow(std::move(work)));
+  Reply reply{.status = 204};
+  co_return reply;
+}
+
+Task<Reply> pause_failover(Call& call) {
+  co_return co_await set_failover(call, &ReplicatedStore::pause_failover);
+}
+
+Task<Reply> resume_failover(Call& call) {
+  co_return co_await set_failover(call, &ReplicatedStore::resume_failover);
+}
+
+/// For load balancers, which look at the status alone.
+Task<Reply> store_role(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  auto ask = [store = group->store.get()] { return store->status(); };
+  const auto status = co_await call.service.calls().quick(std::move(ask));
+  if (!status) co_return std::unexpected(status.error());
+  const std::string role = role_of(*status, call.path["target"]);
+  if (role.empty()) {
+    co_return fail(Code::not_found, "the group has no store '" + call.path["target"] + "'");
+  }
+  Reply reply{.status = role == "primary" ? 200U : 503U};
+  reply.body = {{"role", role}};
+  co_return reply;
 }
 
 /// Back to the primary that the config names.
@@ -193,67 +231,91 @@ Route failover_route(std::string path, const char* to) {
   return route;
 }
 
+/// Who is primary, and how that changes.
+std::vector<Route> primary_routes(const std::string& base) {
+  const char* to = "the target that becomes primary (default: the best)";
+  return {failover_route(base + "/failover", to),
+          move_route(base + "/switchover", switchover,
+                     "Makes a target primary once it has everything", to),
+          move_route(base + "/failback", failback,
+                     "Switches back to the primary that the config names", nullptr),
+          {.method = "POST",
+           .path = base + "/failover/pause",
+           .access = Access::operate,
+           .work = pause_failover,
+           .summary = "From now on the primary moves only when somebody asks for it"},
+          {.method = "POST",
+           .path = base + "/failover/resume",
+           .access = Access::operate,
+           .work = resume_failover,
+           .summary = "From now on it moves by itself again, if the config says so"},
+          {.method = "GET",
+           .path = "/primary/{group}/{target}",
+           .access = Access::open,
+           .work = store_role,
+           .summary = "Whether a store takes writes now (200) or not (503), for load balancers",
+           .answer = "StoreRole",
+           .fails_alike = 503}};
+}
+
 }  // namespace
 
 std::vector<Route> group_routes() {
   const std::string base = "/api/v1/groups/{group}";
-  const char* to = "the target that becomes primary (default: the best)";
   const Argument key{.name = "key", .required = true, .help = "of the primary's object"};
   const Argument priority{.name = "priority", .help = "urgent, normal or bulk"};
   const Argument after{.name = "after", .type = Type::count, .help = "the last number known"};
   const Argument writes{.name = "writes",
                         .type = Type::truth,
                         .help = "false: all but write_replicated, which comes for each write"};
-  return {{.method = "GET",
-           .path = "/api/v1/groups",
-           .work = list_groups,
-           .summary = "All groups and how they stand",
-           .answer = "Groups"},
-          {.method = "GET",
-           .path = base,
-           .work = group_status,
-           .summary = "How a group stands",
-           .answer = "Group"},
-          {.method = "GET",
-           .path = base + "/metrics",
-           .work = group_metrics,
-           .summary = "What a group has done since it was opened",
-           .answer = "Metrics"},
-          {.method = "GET",
-           .path = base + "/replication",
-           .work = group_replication,
-           .summary = "Queue, workers and lag of all targets together",
-           .answer = "Replication"},
-          {.method = "GET",
-           .path = base + "/kpis",
-           .work = group_kpis,
-           .summary = "Lag, success, queue and throughput against their limits",
-           .answer = "Kpis"},
-          {.method = "GET",
-           .path = base + "/history",
-           .work = group_history,
-           .summary = "Lag, queue and throughput of each target, every 5 s of the last hour",
-           .answer = "History",
-           .query = {after}},
-          {.method = "GET",
-           .path = base + "/events",
-           .work = group_events,
-           .summary = "The last events",
-           .answer = "Events",
-           .query = {after, writes}},
-          failover_route(base + "/failover", to),
-          move_route(base + "/switchover", switchover,
-                     "Makes a target primary once it has everything", to),
-          move_route(base + "/failback", failback,
-                     "Switches back to the primary that the config names", nullptr),
-          {.method = "POST",
-           .path = base + "/replicate",
-           .access = Access::operate,
-           .work = replicate,
-           .summary = "Brings an object of the primary to all targets, whoever wrote it",
-           .answer = "Requested",
-           .input = Input::json,
-           .fields = {key, priority}}};
+  std::vector<Route> routes = {
+      {.method = "GET",
+       .path = "/api/v1/groups",
+       .work = list_groups,
+       .summary = "All groups and how they stand",
+       .answer = "Groups"},
+      {.method = "GET",
+       .path = base,
+       .work = group_status,
+       .summary = "How a group stands",
+       .answer = "Group"},
+      {.method = "GET",
+       .path = base + "/metrics",
+       .work = group_metrics,
+       .summary = "What a group has done since it was opened",
+       .answer = "Metrics"},
+      {.method = "GET",
+       .path = base + "/replication",
+       .work = group_replication,
+       .summary = "Queue, workers and lag of all targets together",
+       .answer = "Replication"},
+      {.method = "GET",
+       .path = base + "/kpis",
+       .work = group_kpis,
+       .summary = "Lag, success, queue and throughput against their limits",
+       .answer = "Kpis"},
+      {.method = "GET",
+       .path = base + "/history",
+       .work = group_history,
+       .summary = "Lag, queue and throughput of each target, every 5 s of the last hour",
+       .answer = "History",
+       .query = {after}},
+      {.method = "GET",
+       .path = base + "/events",
+       .work = group_events,
+       .summary = "The last events",
+       .answer = "Events",
+       .query = {after, writes}},
+      {.method = "POST",
+       .path = base + "/replicate",
+       .access = Access::operate,
+       .work = replicate,
+       .summary = "Brings an object of the primary to all targets, whoever wrote it",
+       .answer = "Requested",
+       .input = Input::json,
+       .fields = {key, priority}}};
+  std::ranges::move(primary_routes(base), std::back_inserter(routes));
+  return routes;
 }
 
 }  // namespace godwit::service

@@ -1,31 +1,22 @@
 #include <charconv>
+#include <limits>
 #include <utility>
 
+#include "api/object_calls.h"
 #include "service/api.h"
-#include "service/body_pipe.h"
 #include "service/service.h"
 #include "service/shapes.h"
-#include "world/callback.h"
-#include "world/real/real_thread.h"
-#include "world/signal.h"
 
 namespace godwit::service {
 namespace {
 
-/// Of an object that is sent; larger ones go in more than one read of the store.
-constexpr Bytes kPiece = 4 * kMiB;
-/// Bodies up to this size are held whole, all of them together up to `kBodiesHeld`; larger ones,
-/// and those of an unknown size, are stored while they come in, by `kMostUploads` threads at most.
-constexpr Bytes kLargestSmall = 4 * kMiB;
+/// Of bodies that are held whole, all of them together.
 constexpr Bytes kBodiesHeld = 64 * kMiB;
-constexpr Bytes kMostUploads = 16;
-constexpr std::size_t kPipePiece = 256 * kKiB;
+/// Of those that are stored while they come in: each takes a part of an upload, at least.
+constexpr Bytes kUploadHeld = 8 * kMiB;
+constexpr Bytes kUploadsHeld = 512 * kMiB;
 constexpr std::uint64_t kMostListed = 1000;
 constexpr std::string_view kMetaPrefix = "x-godwit-meta-";
-
-Error busy(const std::string& why) {
-  return Error(Code::throttled, why).with(Retry::later).with_retry_after(std::chrono::seconds(1));
-}
 
 Result<Duration> timeout_of(const Call& call) {
   GODWIT_TRY(const auto timeout, duration_argument("timeout", call.argument("timeout")));
@@ -122,9 +113,21 @@ http::Headers headers_of(const Head& head) {
   return headers;
 }
 
-/// "bytes=5-9", "bytes=5-", "bytes=-5" of an object of `size` bytes; nothing: all of it, also for
-/// what we do not understand, as HTTP has it.
-std::optional<ByteRange> range_of(std::string_view text, Bytes size) {
+/// One range of bytes, as a client asks for it: "bytes=5-9", "bytes=5-", "bytes=-5".
+struct AskedRange {
+  std::optional<Bytes> first;  ///< absent: the last bytes, and `last` says how many
+  std::optional<Bytes> last;
+
+  /// What it is of an object of `size` bytes; of size 0 where no byte is in it.
+  [[nodiscard]] ByteRange of(Bytes size) const {
+    if (!first) return {.offset = size - std::min(size, *last), .size = std::min(size, *last)};
+    const Bytes end = last && *last < size ? *last + 1 : size;
+    return {.offset = *first, .size = end > *first ? end - *first : 0};
+  }
+};
+
+/// Nothing: all of the object, also for what we do not understand, as HTTP has it.
+std::optional<AskedRange> range_of(std::string_view text) {
   constexpr std::string_view kUnit = "bytes=";
   if (!text.starts_with(kUnit)) return std::nullopt;
   text.remove_prefix(kUnit.size());
@@ -136,131 +139,130 @@ std::optional<ByteRange> range_of(std::string_view text, Bytes size) {
     const bool whole = read.ec == std::errc() && read.ptr == digits.data() + digits.size();
     return whole ? std::optional(value) : std::nullopt;
   };
-  const auto first = number(text.substr(0, dash));
-  const auto last = number(text.substr(dash + 1));
-  if (!first && !last) return std::nullopt;
-  if (!first)
-    return ByteRange{.offset = size - std::min(size, *last), .size = std::min(size, *last)};
-  if (last && *last < *first) return std::nullopt;
-  const Bytes end = last ? std::min(size, *last + 1) : size;
-  return ByteRange{.offset = *first, .size = end > *first ? end - *first : 0};
+  const AskedRange asked{.first = number(text.substr(0, dash)),
+                         .last = number(text.substr(dash + 1))};
+  if (!asked.first && !asked.last) return std::nullopt;
+  if (asked.first && asked.last && *asked.last < *asked.first) return std::nullopt;
+  return asked;
 }
 
-Task<Object> get_piece(Call& call, ReplicatedStore& store, ReadOptions options) {
-  auto start = [&store, key = call.path["key"], options](auto callback) {
-    return store.get_async(key, options, std::move(callback));
-  };
-  co_return co_await await_callback<Object>(call.service.world(), std::move(start));
-}
-
-Task<Head> look(Call& call, ReplicatedStore& store, const ReadOptions& options) {
-  auto work = [&store, key = call.path["key"], options] { return store.head(key, options); };
-  co_return co_await call.service.calls().slow(std::move(work));
-}
-
-/// What is sent of an object, as far as it is known before anything is.
+/// An object's answer as it begins. A range without a byte has no body.
 struct FoundObject {
-  Head head;
-  std::optional<ByteRange> wanted;  ///< the part that the client has asked for
-  ByteRange range;                  ///< what is still to be sent
-  std::string piece;                ///< the beginning of that, once it is read
+  api::OpenObject object;
+  ByteRange range;  ///< what of it is sent
 };
 
-/// The next piece of what `found` tells of. Failure: unavailable when it is another object by now.
-Task<void> read_piece(Call& call, ReplicatedStore& store, const ReadOptions& asked,
-                      FoundObject& found) {
-  ReadOptions options = asked;
-  const Bytes size = std::min(found.range.size, kPiece);
-  const bool all = !found.wanted && size == found.head.info.size;
-  options.max_bytes = kPiece;
-  options.range = all ? std::nullopt : std::optional(ByteRange{found.range.offset, size});
-  GODWIT_CO_TRY(Object piece, co_await get_piece(call, store, options));
-  if (all) {
-    // It tells of itself what it is, whatever was there before.
-    found.head = std::move(piece.head);
-    found.range.size = piece.body.size();
-  } else if (piece.head.version != found.head.version || piece.body.size() != size) {
-    co_return fail(Code::unavailable, "the object has changed meanwhile");
-  }
-  found.piece = std::move(piece.body);
-  co_return Result<void>();
-}
-
-/// Cuts what was asked for from all of the object, which is of one version then.
-Task<void> read_and_cut(Call& call, ReplicatedStore& store, const ReadOptions& options,
-                        FoundObject& found) {
-  found.wanted.reset();
-  found.range = {.offset = 0, .size = found.head.info.size};
-  GODWIT_CO_CHECK(co_await read_piece(call, store, options, found));
-  const std::string_view range = call.exchange.head().headers.find("Range").value_or("");
-  found.wanted = range_of(range, found.head.info.size);
-  if (!found.wanted) co_return Result<void>();
-  found.range = *found.wanted;
-  found.piece =
-      found.piece.substr(std::min(found.range.offset, found.head.info.size), found.range.size);
-  co_return Result<void>();
-}
-
-/// Looks at the object, and reads the first piece: an answer that has begun cannot say any more
-/// that the object was written anew.
-Task<FoundObject> find_object(Call& call, ReplicatedStore& store, const ReadOptions& options) {
+/// Where the range is one from the end, or lies behind it, only the object's size tells what to
+/// read: one look more.
+Task<FoundObject> look_and_open(api::ObjectCalls& objects, const std::string& key,
+                                ReadOptions options, const AskedRange& asked) {
   constexpr int kMostLooks = 5;
-  const http::RequestHead& asked = call.exchange.head();
   for (int looks = 1;; ++looks) {
     FoundObject found;
-    GODWIT_CO_TRY(found.head, co_await look(call, store, options));
-    const Bytes size = found.head.info.size;
-    found.wanted = range_of(asked.headers.find("Range").value_or(""), size);
-    found.range = found.wanted.value_or(ByteRange{.offset = 0, .size = size});
-    if (found.range.size == 0 || asked.method == "HEAD") co_return found;
-    // One that is written all the time would have changed again after the next look.
-    const bool cut = found.wanted && looks > 1 && size <= kPiece;
-    auto read_first = cut ? &read_and_cut : &read_piece;
-    const Result<void> read = co_await read_first(call, store, options, found);
-    if (read) co_return found;
-    const Result<Head> now = co_await look(call, store, options);
-    const bool changed = !now || now->version != found.head.version;
-    if (!changed || looks == kMostLooks) co_return std::unexpected(read.error());
+    GODWIT_CO_TRY(found.object.head, co_await objects.head(key, options));
+    const Bytes size = found.object.head.info.size;
+    found.range = asked.of(size);
+    if (found.range.size == 0) co_return found;
+    options.range = found.range;
+    auto opened = co_await objects.get(key, options);
+    // Otherwise it was written anew meanwhile.
+    const bool is_same = opened && opened->head.info.size == size;
+    if (!is_same && looks < kMostLooks) continue;
+    if (!opened) co_return std::unexpected(opened.error());
+    if (!is_same) co_return fail(Code::unavailable, "the object changes all the time");
+    found.object = *std::move(opened);
+    co_return found;
   }
 }
 
-/// Sends what was found, and what follows; breaks off when it is another object meanwhile.
-Task<void> send_object(Call& call, ReplicatedStore& store, const ReadOptions& options,
-                       FoundObject& found) {
-  while (found.range.size > 0) {
-    if (found.piece.empty()) GODWIT_CO_CHECK(co_await read_piece(call, store, options, found));
-    GODWIT_CO_CHECK(co_await call.exchange.send(as_bytes(found.piece)));
-    found.range.offset += found.piece.size();
-    found.range.size -= found.piece.size();
-    found.piece.clear();
+Task<FoundObject> open_object(api::ObjectCalls& objects, const std::string& key,
+                              ReadOptions options, const std::optional<AskedRange>& asked) {
+  if (asked && !asked->first) co_return co_await look_and_open(objects, key, options, *asked);
+  if (asked) options.range = asked->of(std::numeric_limits<Bytes>::max());
+  FoundObject found;
+  auto opened = co_await objects.get(key, options);
+  const bool may_lie_behind = asked && !opened && opened.error().code() == Code::invalid_argument;
+  options.range.reset();
+  if (may_lie_behind) co_return co_await look_and_open(objects, key, options, *asked);
+  if (!opened) co_return std::unexpected(opened.error());
+  found.object = *std::move(opened);
+  const Bytes size = found.object.head.info.size;
+  found.range = asked ? asked->of(size) : ByteRange{.offset = 0, .size = size};
+  co_return found;
+}
+
+Reply no_byte_in_range(const Call& call, Bytes size) {
+  Reply reply =
+      error_reply(Error(Code::invalid_argument, "no byte of it is in that range"), call.id);
+  reply.status = 416;
+  reply.headers.set("Content-Range", "bytes */" + std::to_string(size));
+  return reply;
+}
+
+http::Answer answer_of(const Call& call, const Head& head, const std::optional<ByteRange>& range) {
+  http::Answer answer{.status = range ? 206U : 200U, .headers = headers_of(head)};
+  answer.headers.set("X-Request-Id", call.id);
+  answer.headers.set("Accept-Ranges", "bytes");
+  if (range) {
+    answer.headers.set("Content-Range", "bytes " + std::to_string(range->offset) + "-" +
+                                            std::to_string(range->offset + range->size - 1) + "/" +
+                                            std::to_string(head.info.size));
   }
-  co_return co_await call.exchange.end();
+  return answer;
+}
+
+/// Sends an answer whose body is longer than its beginning; breaks off where that ends early.
+Task<void> stream_object(http::Exchange& exchange, http::Answer answer, FoundObject& found) {
+  GODWIT_CO_CHECK(co_await exchange.begin(std::move(answer), {found.range.size}));
+  std::string& piece = found.object.begun;
+  GODWIT_CO_CHECK(co_await exchange.send(as_bytes(piece)));
+  piece.resize(api::ObjectCalls::kPiece);
+  const MutableByteSpan room = std::as_writable_bytes(std::span(piece));
+  for (std::size_t count = room.size(); count == room.size();) {
+    GODWIT_CO_TRY(count, co_await found.object.rest->read(room));
+    GODWIT_CO_CHECK(co_await exchange.send(room.first(count)));
+  }
+  co_return co_await exchange.end();
 }
 
 Task<Reply> get_object(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  GODWIT_CO_TRY(const ReadOptions options, read_options(call));
-  GODWIT_CO_TRY(FoundObject found, co_await find_object(call, *group->store, options));
-  const ByteRange range = found.range;
-  const std::string total = "/" + std::to_string(found.head.info.size);
-  if (found.wanted && range.size == 0) {
-    Reply reply =
-        error_reply(Error(Code::invalid_argument, "no byte of it is in that range"), call.id);
-    reply.status = 416;
-    reply.headers.set("Content-Range", "bytes *" + total);
+  GODWIT_CO_TRY(ReadOptions options, read_options(call));
+  World& world = call.service.world();
+  // A client that names no limit may read as slowly as he likes, once the answer has begun.
+  if (call.argument("timeout").empty()) {
+    call.exchange.answer_by(world.mono_now() + std::exchange(options.timeout, {}));
+  }
+  api::ObjectCalls objects(world, *group->store, call.exchange.unwanted());
+  const auto asked = range_of(call.exchange.head().headers.find("Range").value_or(""));
+  auto opened = co_await open_object(objects, call.path["key"], options, asked);
+  if (!opened && call.exchange.unwanted().cancelled()) {
+    co_return fail(Code::timed_out, "no store has answered within api.request_timeout");
+  }
+  if (!opened) co_return std::unexpected(opened.error());
+  FoundObject& found = *opened;
+  const Head& head = found.object.head;
+  if (asked && found.range.size == 0) co_return no_byte_in_range(call, head.info.size);
+  http::Answer answer = answer_of(call, head, asked ? std::optional(found.range) : std::nullopt);
+  Reply reply{.status = answer.status, .sent = true};
+  if (found.object.rest) {
+    GODWIT_CO_CHECK(co_await stream_object(call.exchange, std::move(answer), found));
     co_return reply;
   }
-  http::Answer answer{.status = found.wanted ? 206U : 200U, .headers = headers_of(found.head)};
-  answer.headers.set("X-Request-Id", call.id);
-  answer.headers.set("Accept-Ranges", "bytes");
-  if (found.wanted) {
-    answer.headers.set("Content-Range", "bytes " + std::to_string(range.offset) + "-" +
-                                            std::to_string(range.offset + range.size - 1) + total);
-  }
+  answer.body = std::move(found.object.begun);
+  GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(answer)));
+  co_return reply;
+}
+
+Task<Reply> look_at_object(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  GODWIT_CO_TRY(const ReadOptions options, read_options(call));
+  api::ObjectCalls objects(call.service.world(), *group->store);
+  GODWIT_CO_TRY(const Head head, co_await objects.head(call.path["key"], options));
+  http::Answer answer = answer_of(call, head, std::nullopt);
   Reply reply{.status = answer.status, .sent = true};
-  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(answer), {range.size}));
-  if (call.exchange.head().method == "HEAD") found.range.size = 0;
-  GODWIT_CO_CHECK(co_await send_object(call, *group->store, options, found));
+  GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(answer), {head.info.size}));
+  GODWIT_CO_CHECK(co_await call.exchange.end());
   co_return reply;
 }
 
@@ -281,64 +283,32 @@ Result<Reply> answer_write(const Call& call, const Result<Receipt>& written,
   return reply;
 }
 
-/// A body that is held whole: one call of the library, and none of its threads waits.
-Task<Receipt> put_small(Call& call, ReplicatedStore& store, const WriteOptions& options) {
-  const Bytes size = call.exchange.body_size().value_or(0);
-  const auto share = call.service.bodies().take(size, kBodiesHeld);
-  if (!share) co_return fail(busy("too many bodies are held"));
-  GODWIT_CO_TRY(std::string body, co_await call.exchange.read_body(size));
-  auto start = [&store, key = call.path["key"], body = std::move(body),
-                options](auto callback) mutable {
-    return store.put_async(key, std::move(body), options, std::move(callback));
-  };
-  co_return co_await await_callback<Receipt>(call.service.world(), std::move(start));
-}
+/// What a client sends, up to the largest that is taken.
+class RequestBody final : public Body {
+ public:
+  RequestBody(http::Exchange& exchange, Bytes most) : exchange_(exchange), most_(most) {}
 
-/// Moves a body from the client into the pipe.
-asio::awaitable<void> feed(http::Exchange& exchange, BodyPipe& pipe, Bytes most) {
-  Bytes total = 0;
-  for (;;) {
-    std::string piece(kPipePiece, '\0');
-    const MutableByteSpan room = std::as_writable_bytes(std::span(piece));
-    const Result<std::size_t> count = co_await exchange.read(room);
-    if (!count || *count == 0) {
-      pipe.finish(count ? std::nullopt : std::optional(count.error()));
-      co_return;
-    }
-    total += *count;
-    if (total > most) {
-      pipe.finish(Error(Code::limit_exceeded, "the body is larger than " + format_bytes(most)));
-      co_return;
-    }
-    piece.resize(*count);
-    const bool taken = co_await pipe.push(std::move(piece));
-    if (!taken) co_return;
+  Task<std::size_t> read(MutableByteSpan into) override {
+    GODWIT_CO_TRY(const std::size_t count, co_await exchange_.read(into));
+    read_ += count;
+    if (read_ > most_) co_return too_large(most_);
+    co_return count;
   }
-}
+  [[nodiscard]] static std::unexpected<Error> too_large(Bytes most) {
+    return fail(Code::limit_exceeded, "the body is larger than " + format_bytes(most));
+  }
 
-/// A body that is stored while it comes in, by a thread of its own.
-Task<Receipt> put_large(Call& call, ReplicatedStore& store, const WriteOptions& options) {
+ private:
+  http::Exchange& exchange_;
+  Bytes most_;
+  Bytes read_ = 0;
+};
+
+Task<std::unique_ptr<Budget::Share>> take_memory(Call& call, std::optional<Bytes> size) {
   Service& service = call.service;
-  const auto share = service.uploads().take(1, kMostUploads);
-  if (!share) co_return fail(busy("too many large bodies are on their way"));
-  const auto pipe = std::make_shared<BodyPipe>(service.world());
-  RealThread thread;
-  auto start = [&store, &thread, pipe, key = call.path["key"], options,
-                size = call.exchange.body_size()](auto callback) -> Result<void> {
-    thread =
-        RealThread([&store, pipe, key, options, size, callback = std::move(callback)]() mutable {
-          auto written = store.put(
-              key, [&pipe](MutableByteSpan into) { return pipe->pull(into); }, size, options);
-          pipe->close();
-          callback(std::move(written));
-        });
-    return {};
-  };
-  TaskGroup feeding(service.world().executor());
-  feeding.spawn(feed(call.exchange, *pipe, service.config().api.max_body));
-  auto written = co_await await_callback<Receipt>(service.world(), std::move(start));
-  co_await feeding.join();
-  co_return written;
+  const bool is_held = size && *size <= api::ObjectCalls::kHeldBody;
+  if (is_held) co_return co_await service.bodies().take(service.world(), *size, kBodiesHeld);
+  co_return co_await service.uploads().take(service.world(), kUploadHeld, kUploadsHeld);
 }
 
 Task<Reply> put_object(Call& call) {
@@ -346,18 +316,19 @@ Task<Reply> put_object(Call& call) {
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   options.metadata = metadata_of(call.exchange.head().headers);
   const Bytes most = call.service.config().api.max_body;
-  const auto announced = call.exchange.body_size();
-  if (announced.value_or(0) > most) {
-    co_return fail(Code::limit_exceeded, "the body is larger than " + format_bytes(most));
-  }
+  const std::optional<Bytes> size = call.exchange.body_size();
+  if (size.value_or(0) > most) co_return RequestBody::too_large(most);
+  const bool is_large = size.value_or(kUploadHeld) > api::ObjectCalls::kHeldBody;
+  // The time of a large one is that of its client, unless he says otherwise.
+  if (is_large && call.argument("timeout").empty()) options.timeout = {};
+  GODWIT_CO_TRY(const auto share, co_await take_memory(call, size));
   Receipt receipt;
   options.receipt = &receipt;
-  const bool small = announced && *announced <= kLargestSmall;
-  // The time of a large one is that of its client, unless he says otherwise.
-  if (!small && call.argument("timeout").empty()) options.timeout = {};
-  auto work =
-      small ? put_small(call, *group->store, options) : put_large(call, *group->store, options);
-  const Result<Receipt> written = co_await std::move(work);
+  RequestBody body(call.exchange, most);
+  api::ObjectCalls objects(call.service.world(), *group->store);
+  const api::SentBody sent{
+      .body = &body, .size = size, .give_up = [&call] { call.exchange.refuse_body(); }};
+  const auto written = co_await objects.put(call.path["key"], sent, options);
   if (!written && written.error().code() == Code::limit_exceeded) {
     co_return std::unexpected(written.error());
   }
@@ -369,11 +340,8 @@ Task<Reply> remove_object(Call& call) {
   GODWIT_CO_TRY(WriteOptions options, write_options(call));
   Receipt receipt;
   options.receipt = &receipt;
-  auto start = [store = group->store.get(), key = call.path["key"], options](auto callback) {
-    return store->remove_async(key, options, std::move(callback));
-  };
-  const Result<Receipt> written =
-      co_await await_callback<Receipt>(call.service.world(), std::move(start));
+  api::ObjectCalls objects(call.service.world(), *group->store);
+  const Result<Receipt> written = co_await objects.remove(call.path["key"], options);
   co_return answer_write(call, written, receipt);
 }
 
@@ -384,23 +352,11 @@ Task<Reply> list_objects(Call& call) {
       std::clamp<std::uint64_t>(count_argument(call, "limit", kMostListed), 1, kMostListed);
   const ListRange range{.prefix = call.argument("prefix"),
                         .start_after = call.argument("start_after")};
-  auto work = [store = group->store.get(), range, most, options]() -> Result<Json> {
-    Json found{{"objects", Json::array()}, {"more", false}};
-    const auto note = [&found, most](const ListEntry& entry) {
-      if (found["objects"].size() == most) {
-        found["more"] = true;
-        return false;
-      }
-      found["objects"].push_back(shape(entry));
-      return true;
-    };
-    GODWIT_CHECK(store->list(range, note, options));
-    return found;
-  };
-  auto found = co_await call.service.calls().slow(std::move(work));
-  if (!found) co_return std::unexpected(std::move(found).error());
+  api::ObjectCalls objects(call.service.world(), *group->store);
+  GODWIT_CO_TRY(const api::ListPage page, co_await objects.list(range, most, options));
   Reply reply;
-  reply.body = *std::move(found);
+  reply.body = {{"objects", Json::array()}, {"more", page.has_more}};
+  for (const ListEntry& entry : page.entries) reply.body["objects"].push_back(shape(entry));
   co_return reply;
 }
 
@@ -448,7 +404,7 @@ std::vector<Route> object_routes() {
            .query = reads},
           {.method = "HEAD",
            .path = one,
-           .work = get_object,
+           .work = look_at_object,
            .summary = "What is known of an object",
            .query = reads},
           {.method = "PUT",

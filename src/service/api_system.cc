@@ -1,7 +1,9 @@
+#include <algorithm>
 #include <utility>
 
 #include "base/version.h"
 #include "service/api.h"
+#include "service/attention.h"
 #include "service/metrics_text.h"
 #include "service/request.h"
 #include "service/service.h"
@@ -26,13 +28,26 @@ Task<Reply> healthz(Call&) {
   co_return reply;
 }
 
+/// Whoever asks this daemon would wait for stores in vain.
+asio::awaitable<bool> is_usable(Service& service, const ServedGroup& group) {
+  auto ask = [store = group.store.get()] { return store->status(); };
+  const auto status = co_await service.calls().quick(std::move(ask));
+  co_return status.has_value() && has_store(*status);
+}
+
 Task<Reply> readyz(Call& call) {
-  Reply reply{.status = call.service.is_ready() ? 200U : 503U};
+  Service& service = call.service;
+  bool ready = service.is_ready();
   Json groups = Json::object();
-  for (const auto& [name, group] : call.service.groups().all()) {
-    groups[name] = group.store ? "open" : group.failure ? "not_served" : "opening";
+  for (const auto& [name, group] : service.groups().all()) {
+    groups[name] = group.failure ? "not_served" : "opening";
+    if (!group.store) continue;
+    const bool usable = co_await is_usable(service, group);
+    groups[name] = usable ? "open" : "no_store";
+    ready = ready && usable;
   }
-  reply.body = {{"ready", call.service.is_ready()}, {"groups", std::move(groups)}};
+  Reply reply{.status = ready ? 200U : 503U};
+  reply.body = {{"ready", ready}, {"groups", std::move(groups)}};
   co_return reply;
 }
 
@@ -68,10 +83,16 @@ Task<Reply> metrics(Call& call) {
   };
   const auto figures = co_await service.calls().quick(std::move(collect));
   if (!figures) co_return std::unexpected(figures.error());
-  const ProcessFigures process{.ready = service.is_ready() && service.groups().all_open(),
+  const auto usable = [](const GroupFigures& group) { return has_store(group.status); };
+  const bool ready = service.is_ready() && service.groups().all_open();
+  const ProcessFigures process{.ready = ready && std::ranges::all_of(*figures, usable),
                                .connections = service.connections(),
                                .jobs_running = service.jobs().running()};
-  std::string text = metrics_text(*figures, process, service.config().api.metrics_alias);
+  std::vector<PostgresFigures> clusters;
+  for (const auto& [name, served] : service.postgres().all()) {
+    if (served.cluster) clusters.push_back({.name = name, .status = served.cluster->status()});
+  }
+  std::string text = metrics_text(*figures, clusters, process, service.config().api.metrics_alias);
   GODWIT_CO_CHECK(
       co_await respond(call, "text/plain; version=0.0.4; charset=utf-8", std::move(text)));
   Reply reply{.sent = true};
@@ -91,7 +112,7 @@ Task<void> send_events(Call& call, Subscription& subscription) {
   const CancelToken& stopping = call.exchange.stopping();
   while (!stopping.cancelled()) {
     co_await subscription.wait(call.service.world(), kStillHere, stopping);
-    std::string lines = subscription.take();
+    std::string lines = server_sent(subscription.take());
     if (lines.empty() && !stopping.cancelled()) lines = ": still here\n\n";
     GODWIT_CO_CHECK(co_await call.exchange.send(as_bytes(lines)));
   }
@@ -144,7 +165,7 @@ std::vector<Route> system_routes() {
            .path = "/readyz",
            .access = Access::open,
            .work = readyz,
-           .summary = "All groups that can be served are (200), or not yet (503)",
+           .summary = "Each group that can be served has a store that answers (200), or not (503)",
            .answer = "Readiness",
            .fails_alike = 503},
           {.method = "GET",

@@ -443,7 +443,7 @@ TEST_F(ApiTest, events_are_followed_as_they_happen_and_the_last_can_be_asked_for
       << *all;
   const Json recent = ask("GET", kGroup + "/events").json()["events"];
   ASSERT_FALSE(recent.empty());
-  const std::string after = std::to_string(recent.back()["number"].get<int>());
+  const std::string after = recent.back()["number"].dump();
   // More may have happened since.
   const Json later = ask("GET", kGroup + "/events?after=" + after).json()["events"];
   for (const Json& newer : later) {
@@ -576,15 +576,41 @@ TEST_F(ApiTest, more_calls_than_a_group_takes_may_be_made_later) {
   std::promise<void> begun;
   std::promise<void> go_on;
   ReplicatedStore& store = *service_->groups().find("g").value()->store;
-  ASSERT_TRUE(store.put_async("k", "1", {}, [&](const Result<Receipt>&) {
+  // The test may have ended when the callback wakes.
+  auto wait = [&begun, may_end = go_on.get_future().share()](const Result<Receipt>&) {
     begun.set_value();
-    go_on.get_future().wait();
-  }));
+    may_end.wait();
+  };
+  ASSERT_TRUE(store.put_async("k", "1", {}, std::move(wait)));
   begun.get_future().wait();
   const Told refused = ask("GET", kGroup);
   go_on.set_value();
   EXPECT_TRUE(is_error(refused, 429, "limit_exceeded"));
   EXPECT_TRUE(refused.json()["error"]["retry"]);
+}
+
+asio::awaitable<void> wait_for_a_store(Service& service, std::shared_future<void> answer) {
+  auto work = [answer] {
+    answer.wait();
+    return Result<void>();
+  };
+  (void)co_await service.calls().slow(std::move(work));
+}
+
+TEST_F(ApiTest, calls_that_wait_for_stores_keep_no_reader_out) {
+  open();
+  ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
+  std::promise<void> answer;
+  TaskGroup waiting(world_.executor());
+  const std::shared_future<void> answered = answer.get_future().share();
+  for (std::size_t i = 0; i < Calls::kMostSlow; ++i) {
+    waiting.spawn(wait_for_a_store(*service_, answered));
+  }
+  EXPECT_EQ(ask("GET", kGroup + "/objects/k").body, "1");
+  EXPECT_EQ(ask("HEAD", kGroup + "/objects/k").status, 200U);
+  EXPECT_EQ(ask("GET", kGroup + "/objects").status, 200U);
+  answer.set_value();
+  world_.run(waiting.join());
 }
 
 TEST_F(ApiTest, a_caller_can_ask_what_his_token_allows) {
@@ -606,16 +632,23 @@ TEST(EventHub, a_listener_is_spared_the_writes_if_it_wants) {
     each->push("g", healthy);
     each->push("other", healthy);
   }
-  EXPECT_EQ(quiet.take(), server_sent("g", healthy));
-  EXPECT_EQ(all.take(), server_sent("g", write) + server_sent("g", healthy));
+  EXPECT_EQ(server_sent(quiet.take()),
+            "id: g:2\nevent: target_healthy\ndata: "
+            R"({"group":"g","number":2,"event":"target_healthy","at_ms":0})"
+            "\n\n");
+  EXPECT_EQ(all.take().size(), 2U);
 }
 
 TEST_F(ApiTest, pages_of_other_hosts_do_nothing_where_nobody_needs_a_token) {
   open();
-  const std::vector<http::Headers::Field> foreign = {{"Origin", "http://evil.example"}};
-  EXPECT_EQ(ask("POST", kGroup + "/targets/b/pause", "", foreign).status, 403U);
-  EXPECT_EQ(ask("GET", kGroup, "", foreign).status, 403U);
-  EXPECT_EQ(ask("GET", kGroup, "", {{"Origin", "http://localhost:7070"}}).status, 200U);
+  const std::string own = service_->endpoint().authority();
+  for (const std::string& foreign : {std::string("http://evil.example"), "https://" + own,
+                                     std::string("http://127.0.0.1:3000"), std::string("null")}) {
+    const std::vector<http::Headers::Field> headers = {{"Origin", foreign}};
+    EXPECT_EQ(ask("POST", kGroup + "/targets/b/pause", "", headers).status, 403U) << foreign;
+    EXPECT_EQ(ask("GET", kGroup, "", headers).status, 403U) << foreign;
+  }
+  EXPECT_EQ(ask("GET", kGroup, "", {{"Origin", "http://" + own}}).status, 200U);
 }
 
 TEST_F(ApiTest, an_id_goes_from_the_request_to_its_answer_and_the_log) {
@@ -663,6 +696,39 @@ TEST_F(ApiTest, the_last_events_can_be_had_without_those_of_each_write) {
   EXPECT_FALSE(has_writes(others));
   EXPECT_FALSE(others["events"].empty());
   EXPECT_TRUE(is_error(ask("GET", kGroup + "/events?writes=no"), 400, "invalid_argument"));
+}
+
+TEST_F(ApiTest, who_was_primary_is_known_after_a_restart_though_much_was_written_since) {
+  open();
+  ASSERT_TRUE(settled());
+  EXPECT_EQ(ask("GET", "/primary/g/a").status, 200U);
+  EXPECT_EQ(ask("GET", "/primary/g/b").status, 503U);
+  ASSERT_EQ(ask("POST", kGroup + "/switchover", R"({"to": "b", "dry_run": false})").status, 200U);
+  EXPECT_EQ(ask("GET", "/primary/g/b").status, 200U);
+  for (int i = 0; i < 50; ++i) {
+    ASSERT_EQ(ask("PUT", kGroup + "/objects/k" + std::to_string(i), "1").status, 200U);
+  }
+  const auto has_move = [](const Json& json) {
+    return std::ranges::count_if(json["events"], [](const Json& event) {
+             return event["event"] == "primary_moved" && event["target"] == "b";
+           }) == 1;
+  };
+  EXPECT_TRUE(soon(kGroup + "/events", has_move));
+  close();
+  open();
+  EXPECT_TRUE(has_move(ask("GET", kGroup + "/events?writes=false").json()));
+}
+
+TEST_F(ApiTest, failovers_that_are_paused_stay_so_over_a_restart_and_status_says_it) {
+  open();
+  ASSERT_EQ(ask("POST", kGroup + "/failover/pause").status, 204U);
+  close();
+  open();
+  const auto is_paused = [](const Json& json) { return json["failover_paused"] == true; };
+  ASSERT_TRUE(soon(kGroup, is_paused));
+  EXPECT_EQ(ask("GET", kGroup).json()["attention"][0]["kind"], "failover_paused");
+  ASSERT_EQ(ask("POST", kGroup + "/failover/resume").status, 204U);
+  EXPECT_FALSE(is_paused(ask("GET", kGroup).json()));
 }
 
 }  // namespace

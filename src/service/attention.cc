@@ -13,6 +13,7 @@ std::string counted(std::uint64_t count, const char* one, const char* many) {
 }
 
 std::string waiting(const TargetStatus& target) {
+  if (!target.is_known) return "how many writes wait is not known";
   return counted(target.tasks, "write waits", "writes wait");
 }
 
@@ -21,6 +22,16 @@ std::string missed(const TargetStatus& target) {
   if (target.unreadable == 0) return waiting(target);
   return waiting(target) + "; " + counted(target.unreadable, "key", "keys") +
          " cannot be read without it";
+}
+
+/// Regions that take writes of which nobody here hears: "nyc3, fra1".
+std::string who_is_silent(const GroupStatus& status) {
+  std::string names;
+  for (const TargetStatus& each : status.targets) {
+    const bool is_silent = each.is_remote && each.health == Health::unhealthy;
+    if (is_silent) names += (names.empty() ? "" : ", ") + each.name;
+  }
+  return names;
 }
 
 /// What is wrong whatever was configured.
@@ -84,12 +95,16 @@ std::optional<Attention> difference_of(const TargetStatus& target, const GroupSt
 
 std::optional<Attention> alert_of(const TargetStatus& target, const ReplicationConfig& config) {
   const Duration most = config.alerts.lag.value_or(config.max_replication_lag);
+  if (!target.is_known) return std::nullopt;
   if (target.lag > most) {
     Attention lags{
         .kind = "lag",
         .target = target.name,
         .message = "lags " + format_duration(target.lag) + ", more than " + format_duration(most)};
-    if (!target.last_error.empty()) lags.message += ": " + target.last_error;
+    if (!target.last_error.empty()) {
+      lags.message += ": " + target.last_error;
+      lags.todo = "mend what is named here; then it goes on by itself";
+    }
     // No worker can hurry that: see ReplicationConfig::late_write_window.
     if (target.state == State::syncing || target.in_doubt > 0) {
       lags.todo =
@@ -106,6 +121,12 @@ std::optional<Attention> alert_of(const TargetStatus& target, const ReplicationC
         .message = waiting(target) + ", more than " + std::to_string(config.alerts.queue)};
   }
   return std::nullopt;
+}
+
+/// It works, and somebody should see to it.
+std::optional<Attention> warning_of(const TargetStatus& target) {
+  if (target.health != Health::healthy || target.last_error.empty()) return std::nullopt;
+  return Attention{.kind = "warning", .target = target.name, .message = target.last_error};
 }
 
 /// Too few stores are there for what must be there for a write, or a read.
@@ -127,8 +148,9 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
                                         const std::string& scan_trouble) {
   std::vector<Attention> all;
   if (status.primary_health == Health::unhealthy) {
-    all.push_back(
-        {.kind = "primary_away", .message = "primary " + status.primary + " does not answer"});
+    const std::string why =
+        status.primary_error.empty() ? " does not answer" : " fails: " + status.primary_error;
+    all.push_back({.kind = "primary_away", .message = "primary " + status.primary + why});
   } else if (status.refusal) {
     const Refusal& refusal = *status.refusal;
     const Duration age = std::max<Duration>(status.at - refusal.since, Duration::zero());
@@ -137,6 +159,15 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
     all.push_back(
         {.kind = "writes_refused",
          .message = who + " has refused writes for " + format_duration(age) + ": " + refusal.why});
+  }
+  if (status.failover_is_paused) {
+    all.push_back({.kind = "failover_paused",
+                   .message = "failovers are paused: no store takes over if the primary is lost"});
+  }
+  if (!status.etcd_error.empty()) {
+    all.push_back({.kind = "etcd",
+                   .message = "no store takes over if the primary is lost, for etcd fails: " +
+                              status.etcd_error});
   }
   if (auto missed = quorum_of(status)) all.push_back(*std::move(missed));
   if (status.targets.empty()) {
@@ -150,12 +181,22 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
   return all;
 }
 
+/// How long nobody takes over, and why.
+std::string held_back(const FailoverHold& hold, WallTime now) {
+  std::string text = "no other store takes over";
+  if (hold.until)
+    text += " for " + format_duration(std::max<Duration>(*hold.until - now, {})) + " more";
+  return text + ": " + hold.why + "; to move it now: ";
+}
+
 std::string todo_of_group(const std::string& kind, const GroupStatus& status,
                           const ReplicationConfig& config) {
   const std::string group = " --group " + config.name;
   if (kind == "primary_away") {
     std::string failover = "godwit failover" + group;
     if (!config.failover.automatic) return failover;
+    if (status.failover_hold) return held_back(*status.failover_hold, status.at) + failover;
+    if (!status.etcd_error.empty()) return "bring back the primary, or etcd";
     return "another store takes over by itself, within seconds; if none does: " + failover;
   }
   if (kind == "writes_refused") {
@@ -164,6 +205,8 @@ std::string todo_of_group(const std::string& kind, const GroupStatus& status,
     if (status.refusal->store.empty()) return mend;
     return mend + "; until then another store can take the writes: godwit switchover" + group;
   }
+  if (kind == "failover_paused") return "godwit failover --resume" + group;
+  if (kind == "etcd") return "mend that; until then writes go on while all daemons answer";
   if (kind == "no_quorum") return "bring back the stores that are named below";
   if (kind == "one_copy") return "godwit targets add STORE" + group;
   return "let the daemon read what the message names";
@@ -186,6 +229,7 @@ std::string todo_of(const Attention& attention, const std::string& group) {
            " --delete";
   }
   if (kind == "paused") return "godwit targets resume" + where;
+  if (kind == "warning") return "what the message says";
   if (kind == "full") return "make room there; removals are still carried out";
   if (kind == "failed") {
     return "bring back the store that it was; to fill a new one in its place: godwit targets "
@@ -198,6 +242,14 @@ std::string todo_of(const Attention& attention, const std::string& group) {
   return "is the store up, can it be reached, is it the right place? The log says more";
 }
 
+/// The same where another daemon serves the target.
+std::string todo_elsewhere(const Attention& attention) {
+  if (attention.kind == "away") {
+    return "is the daemon of " + attention.target + " up, and can it be reached? Its log says more";
+  }
+  return "ask the daemon of " + attention.target + ": " + attention.todo;
+}
+
 }  // namespace
 
 std::vector<Attention> attention_of(const GroupStatus& status, const ReplicationConfig& config,
@@ -208,17 +260,43 @@ std::vector<Attention> attention_of(const GroupStatus& status, const Replication
     auto found = trouble_of(target, conflicts);
     if (!found) found = difference_of(target, status, config);
     if (!found) found = alert_of(target, config);
+    if (!found) found = warning_of(target);
     if (!found) continue;
     if (found->todo.empty()) found->todo = todo_of(*found, config.name);
+    if (target.is_remote) found->todo = todo_elsewhere(*found);
     all.push_back(*std::move(found));
   }
   return all;
 }
 
-std::string note_of(const TargetStatus& target, const Conflicts& conflicts) {
+bool has_store(const GroupStatus& status) {
+  const bool has_primary = !status.primary.empty() && status.primary_health != Health::unhealthy;
+  return has_primary || std::ranges::any_of(status.targets, [](const TargetStatus& each) {
+           return !each.is_remote &&
+                  (each.health == Health::healthy || each.health == Health::degraded);
+         });
+}
+
+std::string role_of(const GroupStatus& status, const std::string& store) {
+  if (store.empty()) return "";
+  if (store == status.primary) {
+    return status.primary_health == Health::unhealthy ? "away" : "primary";
+  }
+  const auto found = std::ranges::find(status.targets, store, &TargetStatus::name);
+  if (found == status.targets.end()) return "";
+  if (!status.primary.empty()) return "target";
+  return found->health == Health::unhealthy ? "away" : "primary";
+}
+
+std::string note_of(const TargetStatus& target, const Conflicts& conflicts,
+                    const GroupStatus& status) {
   const auto trouble = trouble_of(target, conflicts);
   if (trouble) return trouble->message;
-  if (target.caught_up) return "has every write made through godwit";
+  if (target.caught_up) {
+    const std::string silent = who_is_silent(status);
+    if (silent.empty()) return "has every write made through godwit";
+    return "has every write that it has heard of; what " + silent + " took since is not known";
+  }
   if (target.state == State::syncing) return "is being compared";
   if (!target.last_error.empty()) return "catching up, but: " + target.last_error;
   return "catching up";

@@ -12,9 +12,9 @@ namespace godwit::service {
 
 /// Something that a person should look at.
 struct Attention {
-  /// For programs: "primary_away", "writes_refused", "one_copy", "scan", "failed", "paused",
-  /// "away", "full", "dead_letters", "conflicts", "differs", "removals_held", "extra", "lag",
-  /// "queue".
+  /// For programs: "primary_away", "writes_refused", "failover_paused", "etcd", "no_quorum",
+  /// "one_copy", "scan", "failed", "paused", "away", "full", "dead_letters", "conflicts",
+  /// "differs", "removals_held", "extra", "lag", "queue".
   std::string kind;
   std::string target;  ///< "" where it is about the group
   std::string message;
@@ -28,8 +28,16 @@ struct Attention {
                                                   const Conflicts& conflicts = {},
                                                   const std::string& scan_trouble = {});
 
-/// How a target stands, in a few words.
-[[nodiscard]] std::string note_of(const TargetStatus& target, const Conflicts& conflicts = {});
+/// Whether any store of the group that this process serves answers.
+[[nodiscard]] bool has_store(const GroupStatus& status);
+
+/// "primary" for a store that takes writes now, "away" for one that would if it answered, else
+/// "target"; "" for none of the group.
+[[nodiscard]] std::string role_of(const GroupStatus& status, const std::string& store);
+
+/// How a target stands, in a few words. `status` is its group's.
+[[nodiscard]] std::string note_of(const TargetStatus& target, const Conflicts& conflicts = {},
+                                  const GroupStatus& status = {});
 
 /// When a target was last compared with the primary, and what differs since: "3h 02m ago: 202
 /// differ", "never".

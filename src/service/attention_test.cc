@@ -114,6 +114,59 @@ TEST(Attention, does_not_ask_for_a_failover_that_comes_by_itself) {
   EXPECT_EQ(attention_of(status, config)[0].todo, "godwit failover --group g");
 }
 
+TEST(Attention, says_why_no_failover_comes_for_how_long_and_how_to_make_one) {
+  using namespace std::chrono_literals;
+  const WallTime now(20'000h);
+  GroupStatus status{.at = now, .primary = "a", .primary_health = Health::unhealthy};
+  status.targets = {target("b")};
+  status.failover_hold =
+      FailoverHold{.why = "the last failover was at 21:00:38", .until = now + 190s};
+  EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
+            "no other store takes over for 3m 10s more: the last failover was at 21:00:38; to move "
+            "it now: godwit failover --group g");
+  status.failover_hold = FailoverHold{.why = "no target answers either"};
+  EXPECT_TRUE(attention_of(status, {.name = "g"})[0].todo.starts_with(
+      "no other store takes over: no target answers either; "));
+  status = {.primary = "a", .primary_health = Health::healthy, .failover_is_paused = true};
+  status.targets = {target("b")};
+  EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo, "godwit failover --resume --group g");
+}
+
+TEST(Attention, of_another_region_tells_what_waits_or_that_nobody_knows_and_whom_to_ask) {
+  GroupStatus status{.write_quorum = 1, .read_quorum = 1};
+  TargetStatus away = target("nyc3");
+  away.is_remote = true;
+  away.health = Health::unhealthy;
+  away.last_error = "connection refused";
+  away.tasks = 100;
+  status.targets = {target("sgp1"), away};
+  EXPECT_EQ(told(status),
+            (std::vector<std::string>{"away|nyc3|fails: connection refused; 100 writes wait"}));
+  EXPECT_TRUE(attention_of(status, {})[0].todo.starts_with("is the daemon of nyc3 up"));
+  status.targets.back().state = State::paused;
+  EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
+            "ask the daemon of nyc3: godwit targets resume nyc3 --group g");
+  EXPECT_EQ(note_of(status.targets[0], {}, status),
+            "has every write that it has heard of; what nyc3 took since is not known");
+  away.is_known = false;
+  EXPECT_EQ(note_of(away), "fails: connection refused; how many writes wait is not known");
+  EXPECT_TRUE(has_store(status));
+  status.targets.front().health = Health::unhealthy;
+  EXPECT_FALSE(has_store(status));
+}
+
+TEST(Attention, knows_who_takes_writes_for_load_balancers) {
+  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
+  status.targets = {target("b")};
+  EXPECT_EQ(role_of(status, "a"), "primary");
+  EXPECT_EQ(role_of(status, "b"), "target");
+  EXPECT_EQ(role_of(status, "c"), "");
+  status.primary_health = Health::unhealthy;
+  EXPECT_EQ(role_of(status, "a"), "away");
+  status.primary = "";
+  EXPECT_EQ(role_of(status, "b"), "primary") << "all take writes";
+}
+
 TEST(Attention, names_the_worst_of_each_target_and_the_primary_first) {
   GroupStatus status{.primary = "sgp1", .primary_health = Health::unhealthy};
   TargetStatus failed = target("b");
@@ -144,6 +197,14 @@ TEST(Attention, names_the_worst_of_each_target_and_the_primary_first) {
   away.last_error.clear();
   away.unreadable = 2;
   EXPECT_EQ(note_of(away), "does not answer; 1234 writes wait; 2 keys cannot be read without it");
+}
+
+TEST(Attention, tells_what_somebody_should_see_to_though_all_works) {
+  GroupStatus status;
+  status.targets = {target("sgp1")};
+  status.targets[0].last_error = "two processes call themselves so";
+  EXPECT_EQ(told(status),
+            std::vector<std::string>{"warning|sgp1|two processes call themselves so"});
 }
 
 TEST(Attention, tells_that_scans_of_the_primary_break_off) {

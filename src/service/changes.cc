@@ -22,6 +22,17 @@ constexpr Duration kWhenBlind = minutes(1);
 /// After a scan that could not look at everything; doubles.
 constexpr Duration kFirstRetry = seconds(1);
 
+/// Why a scan has not found all that others wrote; empty: it has.
+std::string gap_of(const Result<ScanReport>& report) {
+  if (!report) return report.error().to_string();
+  if (report->error) return report->error->to_string();
+  if (report->failed > 0) {
+    return std::to_string(report->failed) + " objects could not be looked at";
+  }
+  const bool has_compared_nothing = report->total == 0 && !report->skipped.empty();
+  return has_compared_nothing ? "no store could be asked for what it has" : "";
+}
+
 }  // namespace
 
 Changes::Changes(World& world, ReplicatedStore& store, const DetectConfig& config,
@@ -138,8 +149,8 @@ void Changes::scan_all() {
       scan_wanted_ = false;
     }
     const auto report = store_.scan();
-    tell(report);
     note_trouble(report);
+    tell(report);
     pause = until_next(report);
   }
 }
@@ -163,11 +174,12 @@ Duration Changes::until_next(const Result<ScanReport>& report) {
 }
 
 void Changes::tell(const Result<ScanReport>& report) const {
-  if (!report || report->error) {
-    const Error& error = report ? *report->error : report.error();
-    if (error.code() == Code::cancelled || !log_->wants(LogLevel::warning)) return;
-    log_->write(LogLevel::warning, "a scan of the primary broke off",
-                {{"error", error.to_string()}});
+  if (const std::string gap = gap_of(report); !gap.empty()) {
+    const bool is_closing = !report && report.error().code() == Code::cancelled;
+    // The first one may begin before a target was compared. The next one follows soon.
+    const LogLevel level = lasts_ ? LogLevel::warning : LogLevel::debug;
+    if (is_closing || !log_->wants(level)) return;
+    log_->write(level, "a scan has not found all that others wrote", {{"error", gap}});
     return;
   }
   const bool news = report->written + report->removed + report->held > 0;
@@ -182,9 +194,7 @@ void Changes::tell(const Result<ScanReport>& report) const {
 }
 
 void Changes::note_trouble(const Result<ScanReport>& report) {
-  std::string why;
-  if (!report) why = report.error().to_string();
-  if (report && report->error) why = report->error->to_string();
+  std::string why = gap_of(report);
   const std::lock_guard lock(mutex_);
   lasts_ = !why.empty() && !trouble_.empty();
   trouble_ = std::move(why);

@@ -9,11 +9,11 @@
 namespace godwit::service {
 namespace {
 
-/// Counts the lines of each key, "looked at k", and those of none.
+/// Counts the lines of each key, "looked at k", and those of none; and the warnings.
 class CountingLog : public LogSink {
  public:
   [[nodiscard]] bool wants(LogLevel /*level*/) const override { return true; }
-  void write(LogLevel /*level*/, std::string_view message,
+  void write(LogLevel level, std::string_view message,
              std::initializer_list<LogField> fields) override {
     std::string line(message);
     for (const LogField& field : fields) {
@@ -21,6 +21,7 @@ class CountingLog : public LogSink {
     }
     const std::lock_guard lock(mutex_);
     ++counts_[line];
+    if (level == LogLevel::warning) ++counts_["warning: " + line];
   }
   [[nodiscard]] std::size_t count(const std::string& line) {
     const std::lock_guard lock(mutex_);
@@ -130,6 +131,43 @@ TEST_F(ChangesTest, that_scans_break_off_is_shown_until_they_do_not) {
             std::string::npos);
   remove("a/d");
   EXPECT_TRUE(eventually([&] { return attention().empty(); }));
+}
+
+TEST_F(ChangesTest, only_the_second_of_two_scans_that_break_off_is_a_warning) {
+  open();
+  ASSERT_TRUE(settled());
+  std::string too_deep = "a";
+  for (int i = 0; i < 600; ++i) too_deep += "/d";
+  std::filesystem::create_directories(path(too_deep));
+  const ServedGroup& served = *service_->groups().find("g").value();
+  auto changes = std::make_unique<Changes>(world_, *served.store, DetectConfig(), lines_, kTimes);
+  const std::string line = "a scan has not found all that others wrote";
+  EXPECT_TRUE(logged("warning: " + line, 1));
+  changes.reset();
+  EXPECT_EQ(lines_->count("warning: " + line), lines_->count(line) - 1);
+  remove("a/d");
+}
+
+TEST_F(ChangesTest, that_scans_of_several_primaries_break_off_is_shown_too) {
+  std::string text = base_config();
+  text.erase(text.find("[groups.g]"));
+  text +=
+      "[groups.g]\ntopology = \"multi_primary\"\ndetect_changes = \"scan\"\n"
+      "scan_interval = \"300ms\"\nreplicas = [{ store = \"a\" }, { store = \"b\" }]\n";
+  auto config = parse_config(home_, text, "t.toml");
+  ASSERT_TRUE(config) << config.error().to_string();
+  service_ = std::make_unique<Service>(world_, *config, [&] { return config; }, log_);
+  ASSERT_TRUE(test::run_task(world_, service_->open()));
+  std::string too_deep = "a";
+  for (int i = 0; i < 600; ++i) too_deep += "/d";
+  std::filesystem::create_directories(path(too_deep));
+  std::string told;
+  EXPECT_TRUE(eventually([&] {
+    told = ask("GET", "/api/v1/groups/g").json()["attention"].dump();
+    return told.find("\"kind\":\"scan\"") != std::string::npos;
+  })) << told;
+  EXPECT_NE(told.find("deeper than 512 directories"), std::string::npos) << told;
+  remove("a/d");
 }
 
 TEST_F(ChangesTest, our_own_writes_are_delivered_once) {

@@ -5,6 +5,7 @@
 #include <array>
 
 #include "base/suggest.h"
+#include "http/transport.h"
 #include "service/keys.h"
 #include "service/request.h"
 #include "store/coding/coding_spec.h"
@@ -14,7 +15,7 @@ namespace godwit::service {
 namespace {
 
 constexpr Bytes kLargestFile = kMiB;
-const std::vector<std::string> kSections = {"node", "api", "log", "stores", "groups"};
+const std::vector<std::string> kSections = {"node", "api", "log", "stores", "groups", "postgres"};
 
 template <class T>
 std::vector<std::string> names_of(const Keys<T>& keys) {
@@ -29,7 +30,12 @@ std::optional<Value> value_of(World& world, const toml::node& node) {
   if (const auto* number = node.as_integer()) return Value{world, number->get()};
   if (const auto* fraction = node.as_floating_point()) return Value{world, fraction->get()};
   if (const auto* truth = node.as_boolean()) return Value{world, truth->get()};
-  return std::nullopt;
+  const toml::array* array = node.as_array();
+  if (array == nullptr) return std::nullopt;
+  if (!array->empty() && !array->is_homogeneous<std::string>()) return std::nullopt;
+  std::vector<std::string> texts;
+  for (const auto& text : *array) texts.push_back(text.value_or(std::string()));
+  return Value{world, std::move(texts)};
 }
 
 /// What a value says, to compare it with another one.
@@ -37,6 +43,9 @@ std::string text_of(const Value& value) {
   if (const auto* text = std::get_if<std::string>(&value.any)) return *text;
   if (const auto* number = std::get_if<std::int64_t>(&value.any)) return std::to_string(*number);
   if (const auto* number = std::get_if<double>(&value.any)) return std::to_string(*number);
+  if (const auto* texts = std::get_if<std::vector<std::string>>(&value.any)) {
+    return show_value(*texts);
+  }
   return std::get<bool>(value.any) ? "true" : "false";
 }
 
@@ -59,6 +68,8 @@ class Reader {
   [[nodiscard]] Result<void> read(const toml::table& root);
   /// Needs the rest, overrides included.
   [[nodiscard]] Result<void> read_groups(const toml::table& root);
+  /// Needs the groups too: both have their names in events and metrics.
+  [[nodiscard]] Result<void> read_clusters(const toml::table& root);
 
  private:
   [[nodiscard]] std::unexpected<Error> at(const toml::node& node, const Error& error) const {
@@ -80,6 +91,7 @@ class Reader {
                             T& into);
   Result<void> read_store(const std::string& name, const toml::node& node);
   Result<void> read_group(const std::string& name, const toml::node& node);
+  Result<void> read_cluster(const std::string& name, const toml::node& node);
   Result<void> read_target(const toml::node& node, const std::string& group,
                            ReplicationConfig& into);
   Result<void> read_replica(const toml::node& node, const std::string& group,
@@ -156,6 +168,13 @@ Result<void> Reader::read_store(const std::string& name, const toml::node& node)
   }
   auto spec = parse_store_url(draft.url, working_directory_);
   if (!spec) return at(node, spec.error());
+  for (const char* option : {"client_cert", "client_key"}) {
+    const auto file = spec->options.find(option);
+    if (file == spec->options.end() || !file->second.starts_with('/')) continue;
+    std::string path;
+    auto read = read_path({world_, file->second}, path);
+    if (!read) return at(node, std::move(read).error().because_of(option));
+  }
   spec->secrets = std::move(draft.secrets);
   for (const auto& [option, value] : draft.coding) spec->options[option] = value;
   StoreSpec tried = *spec;
@@ -204,6 +223,13 @@ Result<void> Reader::read_target(const toml::node& node, const std::string& grou
                                  ReplicationConfig& into) {
   TargetDraft draft;
   GODWIT_CHECK(read_table(node, target_keys(), path_of_store(node, group, kTargets), draft));
+  if (!draft.target.node.empty() && draft.store.empty()) {
+    if (draft.target.name.empty())
+      return at(node, "a target with a 'node' needs a 'name'", "that of its store there");
+    if (draft.target.region.empty()) draft.target.region = draft.target.name;
+    into.targets.push_back(std::move(draft.target));
+    return {};
+  }
   const toml::node* named = node.as_table()->get("store");
   GODWIT_TRY(StoreSpec * spec, find_store(draft.store, named == nullptr ? node : *named, "store"));
   GODWIT_CHECK(compress(*spec, draft, node));
@@ -275,7 +301,8 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
     return read_replica(replica, name, group);
   }));
   // Of several primaries that it has one is for `validate` to say.
-  const bool has_primary = group.topology == Topology::primary_replica || !draft.primary.empty();
+  const bool has_primary = group.topology == Topology::primary_replica || !draft.primary.empty() ||
+                           !draft.primary_node.empty();
   if (has_primary) GODWIT_CHECK(read_primary(table, draft));
   if (!has_primary && (draft.detect.webhook || draft.detect.inotify)) {
     return at(*table.get("detect_changes"), "several primaries are scanned",
@@ -283,6 +310,11 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   }
   auto valid = group.validate();
   if (!valid) return blame(table, valid.error());
+  if (!draft.event_webhook.empty()) {
+    const auto url = http::parse_url(draft.event_webhook);
+    if (!url) return blame(table, Error(url.error()).because_of("event_webhook"));
+    config_.event_webhooks[name] = std::move(draft.event_webhook);
+  }
   config_.detect[name] = std::move(draft.detect);
   config_.groups.push_back(std::move(group));
   return {};
@@ -291,12 +323,25 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
 Result<void> Reader::read_primary(const toml::table& table, GroupDraft& draft) {
   const toml::node* primary = table.get("primary");
   const toml::node& node = primary == nullptr ? table : *primary;
+  ReplicationConfig& group = draft.config;
+  group.primary = {.name = draft.primary,
+                   .region = draft.primary_region.empty() ? draft.primary : draft.primary_region,
+                   .node = draft.primary_node};
+  // On the catalog a needless failover loses nothing, so it need not wait as long.
+  const bool has_nodes = !group.remote_stores().empty();
+  if ((group.on_catalog || has_nodes) && !table.contains("failover_detection_window")) {
+    group.failover.detection_window = std::chrono::milliseconds(1500);
+  }
+  group.detection.others_write = draft.detect.any();
+  if (!draft.primary_node.empty() && !draft.primary.empty()) return {};
+  if (has_nodes && !draft.primary.empty() && !config_.stores.contains(draft.primary)) {
+    return at(node, "'primary': there is no [stores." + draft.primary + "]",
+              "if another node serves it, add primary_node = \"URL\"");
+  }
   GODWIT_TRY(const StoreSpec* spec, find_store(draft.primary, node, "primary"));
-  draft.config.primary = {
-      .name = draft.primary,
-      .url = spec->to_url(),
-      .region = draft.primary_region.empty() ? draft.primary : draft.primary_region,
-      .secrets = spec->secrets};
+  group.primary.url = spec->to_url();
+  group.primary.secrets = spec->secrets;
+  if (has_nodes) return {};
   return read_detection(table, *spec, draft);
 }
 
@@ -314,7 +359,6 @@ Result<void> Reader::read_detection(const toml::table& table, const StoreSpec& p
   for (const ReplicaTarget& target : group.targets) {
     GODWIT_TRY(detect.places[target.name], parse_store_url(target.url, "/"));
   }
-  group.detection.others_write = detect.any();
   if (primary.scheme == "file") detect.settle = std::chrono::seconds(1);
   group.detection.settle = detect.settle;
   if (detect.scan_interval > Duration::zero()) {
@@ -330,6 +374,39 @@ Result<void> Reader::read_groups(const toml::table& root) {
   for (const auto& [name, group] : *groups->as_table()) {
     GODWIT_CHECK(read_group(std::string(name.str()), group));
   }
+  return {};
+}
+
+Result<void> Reader::read_clusters(const toml::table& root) {
+  const toml::node* clusters = root.get("postgres");
+  if (clusters == nullptr) return {};
+  if (!clusters->is_table()) return at(*clusters, "'postgres' must be a table", "[postgres.NAME]");
+  for (const auto& [name, cluster] : *clusters->as_table()) {
+    GODWIT_CHECK(read_cluster(std::string(name.str()), cluster));
+  }
+  return {};
+}
+
+Result<void> Reader::read_cluster(const std::string& name, const toml::node& node) {
+  patroni::ClusterConfig cluster{.name = name, .scope = name};
+  cluster.etcd.tls.ca_file = config_.node.ca_file;
+  cluster.login.tls.ca_file = config_.node.ca_file;
+  GODWIT_CHECK(read_table(node, cluster_keys(), "postgres." + name, cluster));
+  if (std::ranges::find(config_.groups, name, &ReplicationConfig::name) != config_.groups.end()) {
+    return at(node, "there is a group '" + name + "' too", "give one of them another name");
+  }
+  const toml::table& table = *node.as_table();
+  const std::string section = "[postgres." + name + "]";
+  if (cluster.servers.empty()) {
+    return at(node, section + " has no servers", "servers = [\"host=a\", \"host=b\"]");
+  }
+  if (!table.contains("etcd")) {
+    return at(node, section + " does not say where etcd is",
+              "etcd = [\"http://a:2379\"], or [] where Patroni uses another store");
+  }
+  const auto valid = patroni::check(cluster);
+  if (!valid) return blame(table, valid.error());
+  config_.postgres.push_back(std::move(cluster));
   return {};
 }
 
@@ -407,7 +484,8 @@ std::vector<SectionInfo> config_sections() {
           info_of("stores.NAME", store_keys()),
           info_of("groups.NAME", group_keys()),
           info_of("groups.NAME.targets", target_keys()),
-          info_of("groups.NAME.replicas", replica_keys())};
+          info_of("groups.NAME.replicas", replica_keys()),
+          info_of("postgres.NAME", cluster_keys())};
 }
 
 std::string variable_of(const std::string& section, const std::string& key) {
@@ -442,6 +520,7 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
     config.node.data_dir = working_directory + "/" + config.node.data_dir;
   }
   GODWIT_CHECK(reader.read_groups(root));
+  GODWIT_CHECK(reader.read_clusters(root));
   return config;
 }
 
@@ -461,6 +540,20 @@ Result<Config> load_config(World& world, const std::string& named,
   }
   if (!wanted.empty()) return fail(Code::invalid_argument, "config " + wanted + " does not exist");
   return parse_config(world, "", "", overrides, working_directory);
+}
+
+std::vector<std::string> idle_keys(const Config& config, const ReplicationConfig& group) {
+  if (group.topology == Topology::primary_replica) return {};
+  std::vector<std::string> idle;
+  const std::string path = "groups." + group.name + ".";
+  for (const char* const key :
+       {"on_insufficient_acks", "read_preference", "max_backlog", "journal_payload",
+        "journal_payload_max_body", "journal_payload_limit", "propagate_removals", "most_removals",
+        "enable_failover", "failover_check_interval", "failover_check_timeout",
+        "failover_detection_window", "failover_cooldown", "failover_most_per_day"}) {
+    if (config.settings.contains(path + key)) idle.emplace_back(key);
+  }
+  return idle;
 }
 
 }  // namespace godwit::service

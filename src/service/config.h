@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "godwit/config.h"
+#include "patroni/managed_cluster.h"
 #include "store/spec.h"
 #include "world/world.h"
 
@@ -65,8 +66,10 @@ struct Config {
   ApiConfig api;
   LogConfig log;
   std::map<std::string, StoreSpec> stores;
-  std::vector<ReplicationConfig> groups;       ///< by name; each checked
-  std::map<std::string, DetectConfig> detect;  ///< by group
+  std::vector<ReplicationConfig> groups;              ///< by name; each checked
+  std::map<std::string, DetectConfig> detect;         ///< by group
+  std::map<std::string, std::string> event_webhooks;  ///< the same; never printed
+  std::vector<patroni::ClusterConfig> postgres;       ///< by name; each checked
   /// What file, environment and flags say, by "SECTION.KEY", to tell two of them apart; of a secret
   /// that is elsewhere what it is, for it may be renewed there. Never printed.
   std::map<std::string, std::string> settings;
@@ -77,6 +80,11 @@ using Overrides = std::vector<std::pair<std::string, std::string>>;
 
 /// Failure: invalid_argument for an address that others can reach without a token.
 [[nodiscard]] Result<void> check_reach(const ApiConfig& api);
+
+/// Keys that the config has for a group without a primary, and that say something only where there
+/// is one.
+[[nodiscard]] std::vector<std::string> idle_keys(const Config& config,
+                                                 const ReplicationConfig& group);
 
 /// A key as docs/reference/config.md tells of it.
 struct KeyInfo {

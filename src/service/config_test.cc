@@ -46,6 +46,26 @@ TEST(ServiceConfig, errors_name_file_line_and_nearest_key) {
   EXPECT_TRUE(says(message("groups = 1\n"), "f.toml:1: 'groups' must be a table"));
 }
 
+TEST(ServiceConfig, a_primary_with_nodes_needs_one_store_here_and_a_port) {
+  FakeWorld world;
+  const auto message = [&world](const std::string& group) {
+    return message_of(world, kTwoStores + ("[groups.g]\n" + group));
+  };
+  const std::string listen = "nodes_listen = \"127.0.0.1:7071\"\n";
+  const std::string here = "primary = \"sgp1\"\n";
+  const std::string own = "targets = [{ store = \"nyc3\" }]\n";
+  const std::string far = "{ name = \"fra1\", node = \"http://f:7071\" }]\n";
+  EXPECT_EQ(message(listen + here + "targets = [" + far), "fine");
+  EXPECT_EQ(message(listen + own + "primary = \"fra1\"\nprimary_node = \"http://f\"\n"), "fine");
+  EXPECT_TRUE(says(message(here + "targets = [" + far), "nodes.listen is missing"));
+  EXPECT_TRUE(says(message(listen + here + "targets = [{ store = \"nyc3\" }, " + far),
+                   "this node serves 2 stores"));
+  EXPECT_TRUE(says(message(listen + "primary = \"x\"\ntargets = [" + far), "add primary_node"));
+  EXPECT_TRUE(says(message(here + "targets = [{ node = \"http://f\" }]\n"), "needs a 'name'"));
+  EXPECT_TRUE(says(message(here + own + "etcd = [\"http://e\"]\n"), "several nodes uses it"));
+  EXPECT_TRUE(says(message(listen + here + "etcd = [\"e\"]\ntargets = [" + far), "etcd: "));
+}
+
 TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_itself) {
   FakeWorld world;
   world.variables["ID"] = "from-variable";
@@ -62,6 +82,7 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
   EXPECT_EQ(config->stores.at("a").secrets,
             (std::map<std::string, std::string>{{"access_key", "from-variable"},
                                                 {"secret_key", "from-file"},
+                                                {"secret_key_file", world.path("secret")},
                                                 {"session_token", "from-text"}}));
   EXPECT_EQ(config->api.operate_token, "from-systemd");
   world.variables.erase("CREDENTIALS_DIRECTORY");
@@ -96,6 +117,28 @@ TEST(ServiceConfig, a_secret_that_others_can_read_is_refused_but_for_one_that_sy
                    "f.toml:3: 'secret_key_file': " + world.path("secret") + todo));
   world.variables["CREDENTIALS_DIRECTORY"] = world.path("");
   EXPECT_EQ(message_of(world, "[api]\nread_token_file = \"token\"\n"), "fine");
+}
+
+TEST(ServiceConfig, a_private_key_that_others_can_read_is_refused_wherever_it_is_named) {
+  FakeWorld world;
+  world.write("key.pem", "-----BEGIN PRIVATE KEY-----\n");
+  world.write("own.pem", "-----BEGIN CERTIFICATE-----\n");
+  for (const char* name : {"key.pem", "own.pem"}) {
+    std::filesystem::permissions(world.path(name), std::filesystem::perms(0644));
+  }
+  const std::string key = " = \"" + world.path("key.pem") + "\"\n";
+  const std::string refused = world.path("key.pem") + " can be read by others than its owner";
+  const std::string group =
+      "[stores.a]\nurl = \"memory:a\"\n[groups.g]\ntopology = \"multi_primary\"\n"
+      "replicas = [{ store = \"a\" }]\n";
+  for (const std::string& text :
+       {"[api]\ncertificate_file" + key, "[api]\nkey_file" + key, group + "nodes_certificate" + key,
+        group + "nodes_key" + key,
+        "[stores.a]\nurl = \"s3://b?client_cert=" + world.path("key.pem") + "\"\n"}) {
+    EXPECT_TRUE(says(message_of(world, text), refused)) << text << message_of(world, text);
+  }
+  EXPECT_EQ(message_of(world, "[api]\ncertificate_file = \"" + world.path("own.pem") + "\"\n"),
+            "fine");
 }
 
 TEST(ServiceConfig, relative_paths_begin_where_godwit_is_started) {
@@ -375,6 +418,26 @@ TEST(ServiceConfig, without_a_file_the_variables_of_the_guide_make_a_group) {
   EXPECT_TRUE(says(refused("REPLICATION_MAX_WORKERS", "0"), "$REPLICATION_MAX_WORKERS: "));
   EXPECT_TRUE(says(refused("SECONDARY_BUCKET", ""), "$SECONDARY_BUCKET is empty"));
   EXPECT_TRUE(says(refused("DO_SPACES_SECRET", ""), "$DO_SPACES_SECRET"));
+}
+
+TEST(Config, has_clusters_of_postgresql) {
+  FakeWorld world;
+  const std::string etcd = "etcd = [\"http://a:2379\"]\n";
+  const auto config = parse_config(
+      world, "[postgres.orders]\nservers = [\"a:5432\", \"host=b\"]\n" + etcd, "f.toml");
+  ASSERT_TRUE(config) << config.error().to_string();
+  const patroni::ClusterConfig& cluster = config->postgres.at(0);
+  EXPECT_EQ(cluster.scope, "orders");
+  EXPECT_EQ(patroni::addresses_of(cluster)->at(0).setting("port"), "5432");
+  EXPECT_TRUE(parse_config(world, "[postgres.orders]\nservers = \"a\"\netcd = []\n", "f.toml"));
+  for (const auto& [text, why] : std::vector<std::pair<std::string, std::string>>{
+           {etcd, "has no servers"},
+           {"servers = \"a\"\n", "where etcd is"},
+           {"servers = \"a\"\netcd = 5\n", "'etcd': must be a list of texts"},
+           {"servers = \"hots=a\"\n" + etcd, "f.toml:2: servers: "},
+           {"servers = \"a\"\netcd = \"a\"\n", "f.toml:3: etcd: "}}) {
+    EXPECT_TRUE(says(message_of(world, "[postgres.orders]\n" + text), why)) << text;
+  }
 }
 
 }  // namespace

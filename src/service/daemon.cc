@@ -18,9 +18,11 @@ Result<Config> read_config(World& world, const DaemonOptions& options) {
   GODWIT_TRY(Config config,
              load_config(world, options.config_file, options.working_directory, options.overrides));
   GODWIT_CHECK(add_group_of_environment(world, config));
-  if (!config.groups.empty()) return config;
-  return fail(Error(Code::invalid_argument, "the config has no group to run")
-                  .with_hint("add [groups.NAME], or set PRIMARY_BUCKET and SECONDARY_BUCKET"));
+  if (!config.groups.empty() || !config.postgres.empty()) return config;
+  return fail(
+      Error(Code::invalid_argument, "the config has nothing to run")
+          .with_hint(
+              "add [groups.NAME] or [postgres.NAME], or set PRIMARY_BUCKET and SECONDARY_BUCKET"));
 }
 
 DaemonEnd end_of(const Error& error) {

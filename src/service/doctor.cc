@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/duration.h"
+#include "patroni/doctor.h"
 #include "service/shapes.h"
 
 namespace godwit::service {
@@ -166,6 +167,10 @@ void check_failover(const GroupFacts& group, Sheet& sheet) {
     found.severity = Severity::advice;
     found.what = "automatic failover is off";
     found.todo = "enable_failover = true, unless you want to decide each time";
+  } else if (!group.config.remote_stores().empty() && group.config.etcd.endpoints.empty()) {
+    found.severity = Severity::advice;
+    found.what = "without etcd no failover happens by itself";
+    found.todo = "etcd = [\"http://HOST:2379\"] on all nodes";
   } else if (std::ranges::none_of(group.config.targets, can_lead)) {
     found.severity = Severity::warning;
     found.what = "no target may become primary: all are read replicas";
@@ -328,8 +333,11 @@ void check_group(const NodeFacts& node, const GroupFacts& group, std::vector<Che
   if (has_primary(group)) {
     check_failover(group, sheet);
     check_home(group, sheet);
-    check_detection(group, sheet);
-    check_comparison(node, group, sheet);
+    // What these two advise, groups on the catalog cannot do yet.
+    if (!group.config.on_catalog && group.config.remote_stores().empty()) {
+      check_detection(group, sheet);
+      check_comparison(node, group, sheet);
+    }
     check_promises(group, sheet);
     check_backlog(group, sheet);
   }
@@ -340,21 +348,32 @@ void check_group(const NodeFacts& node, const GroupFacts& group, std::vector<Che
   }
 }
 
-}  // namespace
-
-std::string_view to_string(Severity severity) {
-  switch (severity) {
-    case Severity::ok: return "ok";
-    case Severity::advice: return "advice";
-    case Severity::warning: return "warning";
-    case Severity::problem: return "problem";
+void check_cluster(const NodeFacts& node, const ClusterFacts& cluster, std::vector<Checked>& all) {
+  if (!cluster.state) {
+    return Sheet(all, cluster.name)
+        .wrong({.id = "patroni",
+                .severity = Severity::problem,
+                .what = cluster.trouble,
+                .why = "a leader that dies is replaced at Patroni's own pace",
+                .todo = "see whether its etcd answers: godwit pg status " + cluster.name});
   }
-  return "";
+  for (postgres::Finding& each : patroni::judge(*cluster.state, node.now)) {
+    all.push_back({.id = std::move(each.id),
+                   .severity = each.severity,
+                   .group = cluster.name,
+                   .about = std::move(each.about),
+                   .what = std::move(each.what),
+                   .why = std::move(each.why),
+                   .todo = std::move(each.todo)});
+  }
 }
+
+}  // namespace
 
 std::vector<Checked> examine(const Facts& facts) {
   std::vector<Checked> all;
   for (const GroupFacts& group : facts.groups) check_group(facts.node, group, all);
+  for (const ClusterFacts& cluster : facts.clusters) check_cluster(facts.node, cluster, all);
   Sheet sheet(all, "");
   check_disk(facts.node, sheet);
   check_tokens(facts.node, sheet);

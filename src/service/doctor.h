@@ -6,6 +6,8 @@
 
 #include "godwit/config.h"
 #include "godwit/status.h"
+#include "patroni/state.h"
+#include "postgres/doctor.h"
 #include "service/attention.h"
 #include "service/json.h"
 #include "world/disk.h"
@@ -14,20 +16,13 @@
 // who gathers the facts is api_doctor.cc.
 namespace godwit::service {
 
-/// From best to worst.
-enum class Severity : std::uint8_t {
-  ok,
-  advice,   ///< it could be better; nothing is wrong
-  warning,  ///< it is going to hurt one day
-  problem   ///< it hurts now
-};
-[[nodiscard]] std::string_view to_string(Severity severity);
+using postgres::Severity;
 
 /// One thing that was looked at.
 struct Checked {
   std::string id;  ///< for programs; stays as it is: "clock"
   Severity severity = Severity::ok;
-  std::string group;  ///< "": about the daemon
+  std::string group;  ///< or a cluster of PostgreSQL servers; "": about the daemon
   std::string about;  ///< the store; "": all of it
   std::string what;   ///< how it stands
   std::string why;    ///< why that matters; "" where it is well
@@ -46,6 +41,13 @@ struct GroupFacts {
   std::vector<StoreProbe> probes;  ///< empty: nobody asked the stores
 };
 
+/// What is known of a cluster of PostgreSQL servers.
+struct ClusterFacts {
+  std::string name;
+  std::optional<patroni::State> state;
+  std::string trouble;  ///< why it has no state
+};
+
 /// What is known of the daemon.
 struct NodeFacts {
   WallTime now{};
@@ -60,6 +62,7 @@ struct NodeFacts {
 struct Facts {
   NodeFacts node;
   std::vector<GroupFacts> groups;
+  std::vector<ClusterFacts> clusters;
 };
 
 /// All that can be told from the facts, the worst first; what is well too.

@@ -4,6 +4,8 @@
 
 #include <functional>
 
+#include "patroni/drills.h"
+#include "patroni/setup.h"
 #include "support/service_fixture.h"
 
 namespace godwit::service {
@@ -17,6 +19,16 @@ Json drill_of(const char* result, Duration age) {
   const auto at =
       std::chrono::duration_cast<std::chrono::milliseconds>((kNow - age).time_since_epoch());
   return {{"result", result}, {"at_ms", at.count()}};
+}
+
+/// A cluster of PostgreSQL servers, as godwit sets it up.
+patroni::State well_led() {
+  patroni::State state{.leader = "a", .synchronous_standbys = {"b"}};
+  state.synchronous = patroni::Synchronous::quorum;
+  Json settings = patroni::dynamic_settings({});
+  settings.update(Json(patroni::with_drill({}, {.when = kNow - 24h})));
+  state.settings = settings.dump();
+  return state;
 }
 
 /// Of a daemon of which nothing bad can be said.
@@ -49,6 +61,7 @@ Facts well() {
     group.probes.push_back({.store = name, .clock_offset = Duration::zero()});
   }
   facts.groups.push_back(group);
+  facts.clusters.push_back({.name = "orders", .state = well_led(), .trouble = ""});
   return facts;
 }
 
@@ -174,6 +187,17 @@ TEST(Doctor, a_comparison_is_red_when_it_is_old_or_has_found_something) {
        [](Facts& f) { f.groups[0].status.targets[0].last_comparison->differ = 202; }},
       {"extra", warning, "nyc3",
        [](Facts& f) { f.groups[0].status.targets[0].last_comparison->extra = 1; }}};
+  for (const Case& each : all) check(each);
+}
+
+TEST(Doctor, a_cluster_of_postgresql_servers_is_judged_by_how_patroni_stands) {
+  using enum Severity;
+  const std::vector<Case> all = {
+      {"leader", problem, "", [](Facts& f) { f.clusters[0].state->leader.clear(); }},
+      {"setting", warning, "", [](Facts& f) { f.clusters[0].state->settings.clear(); }},
+      {"patroni", problem, "", [](Facts& f) {
+         f.clusters[0] = {.name = "orders", .state = {}, .trouble = "etcd does not answer"};
+       }}};
   for (const Case& each : all) check(each);
 }
 

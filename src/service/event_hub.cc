@@ -2,31 +2,30 @@
 
 #include <utility>
 
-#include "service/json.h"
 #include "world/context.h"
 
 namespace godwit::service {
 
-std::string server_sent(const std::string& group, const Event& event) {
-  Json json{{"group", group}};
-  json.update(Json::parse(to_json(event)));
-  return "id: " + group + ":" + std::to_string(event.number) +
-         "\nevent: " + std::string(to_string(event.type)) + "\ndata: " + dump(json) + "\n\n";
+std::string server_sent(const std::deque<Json>& events) {
+  std::string text;
+  for (const Json& event : events) {
+    text += "id: " + event["group"].get<std::string>() + ":" + event["number"].dump() +
+            "\nevent: " + event["event"].get<std::string>() + "\ndata: " + dump(event) + "\n\n";
+  }
+  return text;
 }
 
 void Subscription::push(const std::string& group, const Event& event) {
   if (!filter_.group.empty() && filter_.group != group) return;
   if (filter_.writes == Writes::none && event.type == EventType::write_replicated) return;
-  waiting_.push_back(server_sent(group, event));
+  Json json{{"group", group}};
+  json.update(Json::parse(to_json(event)));
+  waiting_.push_back(std::move(json));
   if (waiting_.size() > kMostWaiting) waiting_.pop_front();
   if (wake_ != nullptr) wake_->cancel();
 }
 
-std::string Subscription::take() {
-  std::string text;
-  for (const std::string& each : std::exchange(waiting_, {})) text += each;
-  return text;
-}
+std::deque<Json> Subscription::take() { return std::exchange(waiting_, {}); }
 
 asio::awaitable<void> Subscription::wait(World& world, Duration most, CancelToken stop) {
   if (!waiting_.empty()) co_return;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "godwit/events.h"
+#include "service/json.h"
 #include "world/world.h"
 
 namespace godwit::service {
@@ -19,7 +20,7 @@ struct EventFilter {
   Writes writes = Writes::each;
 };
 
-/// Lines of events that one listener has not taken yet.
+/// Events that one listener has not taken yet.
 class Subscription {
  public:
   /// Beyond, the oldest are dropped.
@@ -27,19 +28,19 @@ class Subscription {
 
   explicit Subscription(EventFilter filter) : filter_(std::move(filter)) {}
   void push(const std::string& group, const Event& event);
-  /// What waits, oldest first. Never waits itself.
-  [[nodiscard]] std::string take();
+  /// What waits, oldest first; each has the name of its `group` too. Never waits itself.
+  [[nodiscard]] std::deque<Json> take();
   /// Returns when something waits, at the latest after `most`, or when `stop` is cancelled.
   [[nodiscard]] asio::awaitable<void> wait(World& world, Duration most, CancelToken stop);
 
  private:
   EventFilter filter_;
-  std::deque<std::string> waiting_;
+  std::deque<Json> waiting_;
   CancelSource* wake_ = nullptr;
 };
 
-/// An event as a server-sent one, with the group's name in its data.
-[[nodiscard]] std::string server_sent(const std::string& group, const Event& event);
+/// As server-sent ones.
+[[nodiscard]] std::string server_sent(const std::deque<Json>& events);
 
 /// Passes the events of groups on to whoever listens.
 /// Concurrency: the World's executor, but for `tell`.

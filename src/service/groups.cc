@@ -43,7 +43,11 @@ ReplicationConfig with_target(ReplicationConfig config, ReplicaTarget target) {
 
 asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
   const std::shared_ptr<const ReplicationConfig> config = group.config;
-  auto open = [config, drills = group.drills.get()] {
+  auto open = [config, drills = group.drills.get(), record = group.record] {
+    if (const auto loaded = record->load(); !loaded) {
+      config->log->write(LogLevel::warning, "events of before are not known",
+                         {{"error", loaded.error().to_string()}});
+    }
     auto made = ReplicatedStore::open(*config);
     if (const auto loaded = drills->load(); !loaded) {
       config->log->write(LogLevel::warning, "the last drill is not known",
@@ -56,15 +60,26 @@ asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
     group.failure = std::move(store).error();
     co_return;
   }
-  auto tell = [log = config->log, events = groups.events_,
-               name = config->name](const Event& event) {
+  auto tell = [log = config->log, events = groups.events_, name = config->name,
+               record = group.record](const Event& event) {
     events->tell(name, event);
+    if (const auto noted = record->note(event); !noted) {
+      log->write(LogLevel::warning, "an event will be forgotten at the next start",
+                 {{"error", noted.error().to_string()}});
+    }
     const LogLevel level = level_of(event.type);
     if (!log->wants(level)) return;
     log->write(level, to_string(event.type),
                {{"target", event.target}, {"key", event.key}, {"what", event.message}});
   };
   (void)(*store)->on_event(std::move(tell));  // fails only once it is closed
+  // What happened until then nobody has heard.
+  auto note_first = [from = store->get(), record = group.record]() -> Result<void> {
+    GODWIT_TRY(const std::vector<Event> first, from->events());
+    for (const Event& event : first) GODWIT_CHECK(record->note(event));
+    return {};
+  };
+  (void)co_await run_blocking(groups.world_, std::move(note_first));
   group.store = *std::move(store);
   if (group.detect.any()) {
     group.changes =
@@ -91,6 +106,7 @@ void Groups::prepare(const Config& config) {
       group.detect = found->second;
     }
     group.drills = std::make_unique<DrillRecord>(world_, each.data_dir);
+    group.record = std::make_shared<EventRecord>(world_, each.data_dir);
   }
 }
 
@@ -110,6 +126,12 @@ Task<void> Groups::open(const Config& config) {
   GODWIT_CO_CHECK(check_places(config.groups, config.node.data_dir));
   data_dir_ = config.node.data_dir;
   prepare(config);
+  for (const ReplicationConfig& group : config.groups) {
+    for (const std::string& key : idle_keys(config, group)) {
+      const std::array fields{LogField{"key", key}};
+      log_.line(LogLevel::warning, "says nothing where all stores take writes", group.name, fields);
+    }
+  }
   co_await close_data_dir();
   TaskGroup openings(world_.executor());
   for (auto& [name, group] : groups_) openings.spawn(open_one(*this, group));
@@ -200,6 +222,11 @@ Task<void> Groups::set_workers(ServedGroup& group, const std::string& target,
     return ReplicationManager(*store).set_workers(target, bounds);
   };
   co_return co_await calls_.quick(std::move(set));
+}
+
+Task<void> Groups::renew_nodes(ServedGroup& group, const NodeLink& nodes) {
+  auto renew = [store = group.store.get(), nodes] { return store->renew_nodes(nodes); };
+  co_return co_await calls_.quick(std::move(renew));
 }
 
 Task<void> Groups::set_alerts(ServedGroup& group, const AlertLimits& alerts) {

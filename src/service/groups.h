@@ -11,6 +11,7 @@
 #include "service/changes.h"
 #include "service/drill.h"
 #include "service/event_hub.h"
+#include "service/event_record.h"
 #include "service/history.h"
 #include "service/line_log.h"
 #include "world/signal.h"
@@ -26,6 +27,7 @@ struct ServedGroup {
   std::unique_ptr<Changes> changes;        ///< null where nobody detects any
   History history;
   std::unique_ptr<DrillRecord> drills;
+  std::shared_ptr<EventRecord> record;
 
   /// As Changes::trouble.
   [[nodiscard]] std::string scan_trouble() const {
@@ -65,6 +67,7 @@ class Groups {
   [[nodiscard]] Task<void> remove_target(ServedGroup& group, const std::string& target);
   [[nodiscard]] Task<void> set_workers(ServedGroup& group, const std::string& target,
                                        const WorkerBounds& bounds);
+  [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& nodes);
   [[nodiscard]] Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
 
   /// Failure: not_found with the nearest name; unavailable for one that is not open.

@@ -53,8 +53,8 @@ void History::note(MonoTime now, const GroupStatus& status) {
 
 History::Sample History::sample(const Series& series, const TargetStatus& target,
                                 Duration since) const {
-  Sample made{.lag_ms = milliseconds(target.lag),
-              .tasks = static_cast<float>(target.tasks),
+  Sample made{.lag_ms = target.is_known ? milliseconds(target.lag) : kNothing,
+              .tasks = target.is_known ? static_cast<float>(target.tasks) : kNothing,
               .bytes_per_second = kNothing,
               .writes_per_second = kNothing};
   if (series.seen == 0 || series.seen + 1 != last_) return made;

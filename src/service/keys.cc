@@ -129,7 +129,8 @@ Keys<NodeConfig> make_node_keys() {
   return {text("name", &T::name, "of this node, in logs"),
           text("region", &T::region, "where this node runs, for `read_preference = \"nearest\"`"),
           judged(data_dir, judge_data_dir),
-          text("ca_file", &T::ca_file, "PEM file of further authorities for stores over https"),
+          text("ca_file", &T::ca_file,
+               "PEM file of further authorities, for stores and other nodes over https"),
           key<T>(
               "drain", [](T& t) -> auto& { return t.drain; },
               "how long a stop waits until every target has everything"),
@@ -160,7 +161,8 @@ Keys<ApiConfig> make_api_keys() {
       "max_body", [](T& t) -> auto& { return t.max_body; }, "the largest object that can be put"));
   const auto connections = key<T>(
       "max_connections", [](T& t) -> auto& { return t.max_connections; },
-      "at once; further ones are turned away with 503");
+      "at once; a further one takes the place of one that waits for a request, or whose client has "
+      "shown no token; where there is none it is turned away with 503");
   keys.push_back(judged(connections, judge_connections));
   keys.push_back(key<T>(
       "request_timeout", [](T& t) -> auto& { return t.request_timeout; },
@@ -223,14 +225,25 @@ Keys<StoreDraft> make_store_keys() {
   const auto secret = [&keys](const std::string& name, const std::string& what) {
     add_secret<T>(keys, name, [name](T& t) -> auto& { return t.secrets[name]; }, what);
   };
-  secret("access_key", "the access key");
-  secret("secret_key", "the secret key");
-  secret("session_token", "the session token");
+  // The store reads the file again by itself.
+  const auto followed = [&keys, &secret](const std::string& name, const std::string& what) {
+    secret(name, what);
+    Key<T>& in_file = *std::ranges::find(keys, name + "_file", [](auto& k) { return k.info.name; });
+    in_file.info.help += "; a renewed one is taken by itself";
+    in_file.take = [take = in_file.take, name](T& into, const Value& given) -> Result<void> {
+      GODWIT_CHECK(take(into, given));
+      return read_path(given, into.secrets[name + "_file"]);
+    };
+  };
+  followed("access_key", "the access key");
+  followed("secret_key", "the secret key");
+  followed("session_token", "the session token");
+  secret("password", "the password, of `postgres:` and `redis:`");
   for (const OptionInfo& option : coding::coding_options()) keys.push_back(coding_key(option));
   return keys;
 }
 
-/// Where writes go, when they are acknowledged, and who answers reads.
+/// How many must have a write, and answer a read.
 Keys<GroupDraft> make_quorum_keys() {
   using T = GroupDraft;
   return {key<T>(
@@ -240,20 +253,40 @@ Keys<GroupDraft> make_quorum_keys() {
               "read_quorum", [](T& t) -> auto& { return t.config.read_quorum; },
               "of `leaderless`: stores that must answer a read; 0: more than half"),
           key<T>(
-              "nodes_listen", [](T& t) -> auto& { return t.config.nodes.listen; },
-              "ADDRESS:PORT, where other nodes follow the stores that this one serves"),
-          key<T>(
-              "nodes_token", [](T& t) -> auto& { return t.config.nodes.token; },
-              "that all nodes of the group share"),
-          key<T>(
-              "nodes_certificate", [](T& t) -> auto& { return t.config.nodes.certificate_file; },
-              "PEM file of a certificate chain: then other nodes connect by https"),
-          key<T>(
-              "nodes_key", [](T& t) -> auto& { return t.config.nodes.key_file; },
-              "PEM file of its key (default: in `nodes_certificate`)"),
-          key<T>(
               "allow_weak_quorum", [](T& t) -> auto& { return t.config.allow_weak_quorum; },
               "both together may be no more than there are stores: then a read may miss a write")};
+}
+
+/// How nodes follow one another.
+Keys<GroupDraft> make_node_link_keys() {
+  using T = GroupDraft;
+  Keys<T> keys = {key<T>(
+      "nodes_listen", [](T& t) -> auto& { return t.config.nodes.listen; },
+      "ADDRESS:PORT, where other nodes follow the stores that this one serves")};
+  add_secret<T>(
+      keys, "nodes_token", [](T& t) -> auto& { return t.config.nodes.token; },
+      "the token that all nodes of the group share");
+  keys.push_back(file_key<T>(
+      "nodes_certificate", [](T& t) -> auto& { return t.config.nodes.certificate_file; },
+      "PEM file of a certificate chain: then other nodes connect by https; a renewed one can be "
+      "reloaded"));
+  keys.push_back(file_key<T>(
+      "nodes_key", [](T& t) -> auto& { return t.config.nodes.key_file; },
+      "PEM file of its key (default: in `nodes_certificate`); can be reloaded"));
+  keys.push_back(key<T>(
+      "etcd", [](T& t) -> auto& { return t.config.etcd.endpoints; },
+      "of a group with a primary and several nodes: where etcd answers, as `http://a:2379` "
+      "(default: nowhere, and no failover happens by itself)"));
+  keys.push_back(key<T>(
+      "etcd_prefix", [](T& t) -> auto& { return t.config.etcd.prefix; },
+      "the group's key there is PREFIX/NAME/state"));
+  keys.push_back(key<T>(
+      "etcd_user", [](T& t) -> auto& { return t.config.etcd.user; },
+      "who may read and write below that prefix (default: etcd asks for none)"));
+  add_secret<T>(
+      keys, "etcd_password", [](T& t) -> auto& { return t.config.etcd.password; },
+      "that user's password");
+  return keys;
 }
 
 Keys<GroupDraft> make_write_keys() {
@@ -262,6 +295,9 @@ Keys<GroupDraft> make_write_keys() {
       key<T>(
           "primary", [](T& t) -> auto& { return t.primary; },
           "of `primary_replica`, required: the store of `[stores]` that takes the writes at first"),
+      key<T>(
+          "primary_node", [](T& t) -> auto& { return t.primary_node; },
+          "if another node serves that store: its URL, as `http://sgp1.example.com:7071`"),
       key<T>(
           "primary_region", [](T& t) -> auto& { return t.primary_region; },
           "the region of that store (default: the store's name)"),
@@ -402,6 +438,9 @@ void add_detection_keys(Keys<GroupDraft>& keys) {
   add_secret<T>(
       keys, "hook_secret", [](T& t) -> auto& { return t.detect.hook_secret; },
       "the secret with which senders of webhooks show who they are");
+  add_secret<T>(
+      keys, "event_webhook", [](T& t) -> auto& { return t.event_webhook; },
+      "a URL to which events are posted as they happen, those of single writes aside");
 }
 
 void add_failover_keys(Keys<GroupDraft>& keys) {
@@ -417,7 +456,8 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
       "of a look: more than two round trips to the primary"));
   keys.push_back(key<T>(
       "failover_detection_window", [](T& t) -> auto& { return t.config.failover.detection_window; },
-      "silence after which the primary is lost"));
+      "silence after which the primary is lost; with `on_catalog` or several nodes 1.5s unless it "
+      "is set"));
   keys.push_back(key<T>(
       "failover_cooldown", [](T& t) -> auto& { return t.config.failover.cooldown; },
       "between two moves that nobody asked for"));
@@ -458,8 +498,10 @@ Keys<TargetDraft> make_target_keys() {
           "name", [](T& t) -> auto& { return t.target.name; },
           "unique in the group (default: the store's name)"),
       key<T>(
-          "store", [](T& t) -> auto& { return t.store; },
-          "required; the store of `[stores]` that it is"),
+          "store", [](T& t) -> auto& { return t.store; }, "the store of `[stores]` that it is"),
+      key<T>(
+          "node", [](T& t) -> auto& { return t.target.node; },
+          "instead of `store`, with a `name`: the node that serves it"),
       key<T>(
           "region", [](T& t) -> auto& { return t.target.region; },
           "where it is (default: the store's name)"),
@@ -499,6 +541,66 @@ Keys<TargetDraft> make_target_keys() {
           "so many where a backlog moves faster by it; 0: always `workers`; can be reloaded")};
 }
 
+/// Where its etcd and its Patroni are, and who we are there.
+Keys<patroni::ClusterConfig> make_access_keys() {
+  using T = patroni::ClusterConfig;
+  Keys<T> keys = {
+      key<T>(
+          "servers", [](T& t) -> auto& { return t.servers; },
+          "required; the cluster's servers, each `HOST:PORT` or a connection string such as "
+          "`host=a user=monitor`: a role of `pg_monitor`"),
+      key<T>(
+          "etcd", [](T& t) -> auto& { return t.etcd.endpoints; },
+          "required; where Patroni's etcd answers: `http://a:2379`; `[]` where it uses another "
+          "store: then only Patroni decides when a leader is dead"),
+      key<T>(
+          "scope", [](T& t) -> auto& { return t.scope; },
+          "the cluster's name in Patroni (default: NAME)"),
+      key<T>(
+          "namespace", [](T& t) -> auto& { return t.name_space; },
+          "Patroni's setting of that name"),
+      key<T>(
+          "etcd_user", [](T& t) -> auto& { return t.etcd.user; },
+          "who may read the scope and end sessions (default: etcd asks for none)"),
+      key<T>(
+          "patroni_user", [](T& t) -> auto& { return t.login.user; },
+          "of `restapi.authentication` in Patroni's config (default: none)")};
+  add_secret<T>(
+      keys, "etcd_password", [](T& t) -> auto& { return t.etcd.password; }, "that user's password");
+  add_secret<T>(
+      keys, "patroni_password", [](T& t) -> auto& { return t.login.password; },
+      "that user's password");
+  return keys;
+}
+
+Keys<patroni::ClusterConfig> make_cluster_keys() {
+  using T = patroni::ClusterConfig;
+  Keys<T> keys = make_access_keys();
+  std::ranges::move(
+      Keys<T>{
+          key<T>(
+              "read_write", [](T& t) -> auto& { return t.proxy.read_write; },
+              "ADDRESS:PORT where clients are passed on to the leader (default: nowhere)"),
+          key<T>(
+              "read_only", [](T& t) -> auto& { return t.proxy.read_only; },
+              "the same, to the standbys in turn"),
+          key<T>(
+              "patience", [](T& t) -> auto& { return t.proxy.patience; },
+              "a new session waits so long for a leader"),
+          key<T>(
+              "max_sessions", [](T& t) -> auto& { return t.proxy.max_sessions; },
+              "of both ports together; further ones are refused"),
+          key<T>(
+              "fence_command", [](T& t) -> auto& { return t.fence_command; },
+              "run where the leader's machine is silent, with its name and host as arguments; exit "
+              "code 0 says that the machine is off (default: Patroni's lease decides)"),
+          key<T>(
+              "fence_timeout", [](T& t) -> auto& { return t.fence_timeout; },
+              "of that command; then it has proven nothing")},
+      std::back_inserter(keys));
+  return keys;
+}
+
 }  // namespace
 
 const Keys<NodeConfig>& node_keys() {
@@ -527,8 +629,12 @@ const Keys<GroupDraft>& group_keys() {
         "topology", [](GroupDraft& t) -> auto& { return t.config.topology; },
         "one store takes the writes and the others follow, or all take them; with `leaderless` "
         "several must have each write and answer each read")};
-    for (const auto make : {make_write_keys, make_quorum_keys, make_conflict_keys, make_watch_keys,
-                            make_bound_keys}) {
+    made.push_back(key<GroupDraft>(
+        "on_catalog", [](GroupDraft& t) -> auto& { return t.config.on_catalog; },
+        "of `primary_replica`, a preview: the group stands on the same core as the other "
+        "topologies; see [known limits](../known-limits.md)"));
+    for (const auto make : {make_write_keys, make_quorum_keys, make_node_link_keys,
+                            make_conflict_keys, make_watch_keys, make_bound_keys}) {
       std::ranges::move(make(), std::back_inserter(made));
     }
     add_detection_keys(made);
@@ -540,6 +646,11 @@ const Keys<GroupDraft>& group_keys() {
 
 const Keys<ReplicaDraft>& replica_keys() {
   static const Keys<ReplicaDraft> keys = make_replica_keys();
+  return keys;
+}
+
+const Keys<patroni::ClusterConfig>& cluster_keys() {
+  static const Keys<patroni::ClusterConfig> keys = make_cluster_keys();
   return keys;
 }
 

@@ -47,8 +47,10 @@ struct ReplicaDraft {
 struct GroupDraft {
   ReplicationConfig config;
   DetectConfig detect;
+  std::string event_webhook;
   std::string primary;
   std::string primary_region;
+  std::string primary_node;
 };
 
 [[nodiscard]] const Keys<NodeConfig>& node_keys();
@@ -58,6 +60,7 @@ struct GroupDraft {
 [[nodiscard]] const Keys<GroupDraft>& group_keys();
 [[nodiscard]] const Keys<TargetDraft>& target_keys();
 [[nodiscard]] const Keys<ReplicaDraft>& replica_keys();
+[[nodiscard]] const Keys<patroni::ClusterConfig>& cluster_keys();
 
 // The keys of a group that hold its stores.
 inline constexpr const char* kTargets = "targets";

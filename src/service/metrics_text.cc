@@ -1,9 +1,12 @@
 #include "service/metrics_text.h"
 
 #include <charconv>
+#include <cmath>
 #include <functional>
+#include <limits>
 
 #include "base/version.h"
+#include "service/postgres_attention.h"
 
 namespace godwit::service {
 namespace {
@@ -84,6 +87,8 @@ std::string labels_of(const GroupFigures& group, const TargetStatus& target) {
          escaped(target.region) + "\"";
 }
 
+constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
+
 struct GroupMetric {
   std::string name;
   Kind kind;
@@ -146,10 +151,12 @@ const std::vector<TargetMetric>& target_metrics() {
   using T = const TargetStatus&;
   static const std::vector<TargetMetric> metrics = {
       {"godwit_lag_seconds", Kind::gauge,
-       "Age of the oldest acknowledged write that the target lacks; 0 when there is none.",
-       [](T t) { return seconds(t.lag); }},
-      {"godwit_queue_tasks", Kind::gauge, "Writes that wait for the target, or are under way.",
-       [](T t) { return double(t.tasks); }},
+       "Age of the oldest acknowledged write that the target lacks; 0 when there is none, and no "
+       "series where nobody knows.",
+       [](T t) { return t.is_known ? seconds(t.lag) : kUnknown; }},
+      {"godwit_queue_tasks", Kind::gauge,
+       "Writes that wait for the target, or are under way; no series where nobody knows.",
+       [](T t) { return t.is_known ? double(t.tasks) : kUnknown; }},
       {"godwit_queue_bytes", Kind::gauge, "Their bytes.", [](T t) { return double(t.bytes); }},
       {"godwit_caught_up", Kind::gauge,
        "1: the target has every write that was made through godwit, for good.",
@@ -182,7 +189,10 @@ void add_target(Page& page, const Groups& groups, const TargetMetric& metric) {
   page.begin(metric.name, metric.kind, metric.help);
   for (const GroupFigures& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
-      page.value(labels_of(group, target), metric.value(target));
+      // Its own node tells what was counted there: so a sum over all nodes has each once.
+      if (target.is_remote && metric.kind == Kind::counter) continue;
+      const double value = metric.value(target);
+      if (!std::isnan(value)) page.value(labels_of(group, target), value);
     }
   }
 }
@@ -230,7 +240,7 @@ void add_histograms(Page& page, const Groups& groups) {
              "From the acknowledgement of a write to its arrival at the target.");
   for (const GroupFigures& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
-      page.value(labels_of(group, target), target.counts.replication_time);
+      if (!target.is_remote) page.value(labels_of(group, target), target.counts.replication_time);
     }
   }
 }
@@ -266,9 +276,9 @@ void add_comparisons(Page& page, const Groups& groups) {
 void add_alias(Page& page, const Groups& groups, const std::string& alias) {
   const std::vector<TargetMetric> metrics = {
       {alias + "lag_seconds", Kind::gauge, "As godwit_lag_seconds.",
-       [](const TargetStatus& t) { return seconds(t.lag); }},
+       [](const TargetStatus& t) { return t.is_known ? seconds(t.lag) : kUnknown; }},
       {alias + "queue_size", Kind::gauge, "As godwit_queue_tasks.",
-       [](const TargetStatus& t) { return double(t.tasks); }},
+       [](const TargetStatus& t) { return t.is_known ? double(t.tasks) : kUnknown; }},
       {alias + "success", Kind::counter, "As godwit_replicated_total.",
        [](const TargetStatus& t) { return double(t.counts.replicated); }},
       {alias + "total", Kind::counter, "Writes that ended one way or the other.",
@@ -276,10 +286,63 @@ void add_alias(Page& page, const Groups& groups, const std::string& alias) {
   for (const TargetMetric& metric : metrics) add_target(page, groups, metric);
 }
 
+struct ClusterMetric {
+  const char* name;
+  Kind kind;
+  const char* help;
+  double (*value)(const patroni::Status&);
+};
+
+const std::vector<ClusterMetric>& cluster_metrics() {
+  using S = const patroni::Status&;
+  static const std::vector<ClusterMetric> metrics = {
+      {"godwit_postgres_writable", Kind::gauge, "1: a server takes writes.",
+       [](S s) { return s.leader.empty() ? 0.0 : 1.0; }},
+      {"godwit_postgres_may_lose_bytes", Kind::gauge,
+       "WAL that no standby has yet; no series where nobody knows.",
+       [](S s) {
+         const auto bytes = may_lose(s);
+         return bytes ? double(*bytes) : kUnknown;
+       }},
+      {"godwit_postgres_sessions", Kind::gauge, "Of clients, through this node.",
+       [](S s) { return double(s.proxy.sessions); }},
+      {"godwit_postgres_sessions_cut_total", Kind::counter,
+       "Sessions that were ended because their server leads no more.",
+       [](S s) { return double(s.proxy.cut); }},
+      {"godwit_postgres_sessions_refused_total", Kind::counter,
+       "Sessions that found no server in time, or no room.",
+       [](S s) { return double(s.proxy.refused); }},
+      {"godwit_postgres_dead_leaders_total", Kind::counter,
+       "Leaders that this node has proven dead.", [](S s) { return double(s.sessions_ended); }}};
+  return metrics;
+}
+
+void add_clusters(Page& page, const std::vector<PostgresFigures>& clusters) {
+  const auto label = [](const std::string& name, const std::string& text) {
+    return name + "=\"" + escaped(text) + "\"";
+  };
+  for (const ClusterMetric& metric : cluster_metrics()) {
+    page.begin(metric.name, metric.kind, metric.help);
+    for (const PostgresFigures& cluster : clusters) {
+      const double value = metric.value(cluster.status);
+      if (!std::isnan(value)) page.value(label("cluster", cluster.name), value);
+    }
+  }
+  page.begin("godwit_postgres_lag_seconds", Kind::gauge,
+             "How long ago the primary stood where the standby is; no series where nobody knows.");
+  for (const PostgresFigures& cluster : clusters) {
+    for (const postgres::ServerStatus& server : cluster.status.servers.servers) {
+      if (!server.lag) continue;
+      page.value(label("cluster", cluster.name) + "," + label("server", server.name),
+                 seconds(*server.lag));
+    }
+  }
+}
+
 }  // namespace
 
-std::string metrics_text(const Groups& groups, const ProcessFigures& process,
-                         const std::string& alias) {
+std::string metrics_text(const Groups& groups, const std::vector<PostgresFigures>& clusters,
+                         const ProcessFigures& process, const std::string& alias) {
   Page page;
   page.begin("godwit_build_info", Kind::gauge, "Always 1; the version is a label.");
   page.value("version=\"" + escaped(kVersion) + "\"", 1);
@@ -316,6 +379,7 @@ std::string metrics_text(const Groups& groups, const ProcessFigures& process,
   add_states_of_targets(page, groups, kStates, [](const TargetStatus& t) { return t.state; });
   add_histograms(page, groups);
   add_drills(page, groups);
+  add_clusters(page, clusters);
   if (!alias.empty()) add_alias(page, groups, alias);
   return page.take();
 }

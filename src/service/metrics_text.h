@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "godwit/status.h"
+#include "patroni/managed_cluster.h"
 #include "service/json.h"
 #include "service/letters.h"
 
@@ -18,6 +19,12 @@ struct GroupFigures {
   Json last_drill;  ///< as DrillRecord::last
 };
 
+/// What one cluster of PostgreSQL servers tells for metrics.
+struct PostgresFigures {
+  std::string name;
+  patroni::Status status;
+};
+
 /// What the process tells of itself.
 struct ProcessFigures {
   bool ready = false;
@@ -29,6 +36,7 @@ struct ProcessFigures {
 /// target: ALIASlag_seconds, ALIASqueue_size, ALIASsuccess, ALIAStotal.
 /// Cost: linear in the number of targets.
 [[nodiscard]] std::string metrics_text(const std::vector<GroupFigures>& groups,
+                                       const std::vector<PostgresFigures>& clusters,
                                        const ProcessFigures& process, const std::string& alias);
 
 }  // namespace godwit::service

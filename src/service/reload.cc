@@ -59,9 +59,10 @@ asio::awaitable<ReloadReport> Reload::run() {
   take_api();
   take_certificate();
   take_node();
+  take_keys();
   take_new_stores();
   for (const ReplicationConfig& group : fresh_.groups) {
-    if (has_changed(path_of(group.name))) co_await take_group(group);
+    co_await take_group(group);
   }
   drop_old_stores();
   refused("", "takes a restart");
@@ -125,6 +126,19 @@ void Reload::take_node() {
   applied("node.drain");
 }
 
+/// Stores read the files of their keys again by themselves.
+void Reload::take_keys() {
+  for (const auto& [name, spec] : fresh_.stores) {
+    const auto store = parts_.config.stores.find(name);
+    if (store == parts_.config.stores.end()) continue;
+    for (const auto& [secret, file] : spec.secrets) {
+      const auto before = store->second.secrets.find(secret);
+      const bool is_same = before != store->second.secrets.end() && before->second == file;
+      if (secret.ends_with("_file") && is_same) applied("stores." + name + "." + secret);
+    }
+  }
+}
+
 /// Before the targets that need them.
 void Reload::take_new_stores() {
   for (const auto& [name, spec] : fresh_.stores) {
@@ -146,8 +160,27 @@ asio::awaitable<void> Reload::take_group(const ReplicationConfig& wanted) {
   const auto group = parts_.groups.find(wanted.name);
   // A new one takes a restart.
   if (!group) co_return;
+  take_hook_secret(**group, wanted.name);
+  co_await take_nodes(**group, wanted);
   co_await take_alerts(**group, wanted);
   co_await take_targets(**group, wanted);
+}
+
+void Reload::take_hook_secret(ServedGroup& group, const std::string& name) {
+  const auto detect = fresh_.detect.find(name);
+  if (detect == fresh_.detect.end()) return;
+  group.detect.hook_secret = detect->second.hook_secret;
+  applied(path_of(name) + "hook_secret");
+}
+
+asio::awaitable<void> Reload::take_nodes(ServedGroup& group, const ReplicationConfig& wanted) {
+  const std::string path = path_of(wanted.name);
+  const auto renewed = co_await parts_.groups.renew_nodes(group, wanted.nodes);
+  // Another one may be in the file of the same name.
+  if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");
+  for (const char* key : {"nodes_certificate", "nodes_key", "nodes_token"}) {
+    settle(path + key, renewed);
+  }
 }
 
 asio::awaitable<void> Reload::take_alerts(ServedGroup& group, const ReplicationConfig& wanted) {
@@ -188,7 +221,9 @@ asio::awaitable<void> Reload::take_target(ServedGroup& group, const ReplicaTarge
   const std::string path = path_of(group.config->name, wanted.name);
   const ReplicaTarget* served = find(*group.config, wanted.name);
   const auto same = std::ranges::find(group.config->targets, wanted.url, &ReplicaTarget::url);
-  if (served == nullptr && same != group.config->targets.end()) {
+  if (served == nullptr && !wanted.node.empty()) {
+    refused(path, "takes a restart");
+  } else if (served == nullptr && same != group.config->targets.end()) {
     refused(path, "its store is '" + same->name +
                       "' of this group already (keep that name: name = \"" + same->name + "\")");
   } else if (served == nullptr) {

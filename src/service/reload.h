@@ -51,9 +51,13 @@ class Reload {
   void take_api();
   void take_certificate();
   void take_node();
+  void take_keys();
   void take_new_stores();
   void drop_old_stores();
   [[nodiscard]] asio::awaitable<void> take_group(const ReplicationConfig& wanted);
+  void take_hook_secret(ServedGroup& group, const std::string& name);
+  [[nodiscard]] asio::awaitable<void> take_nodes(ServedGroup& group,
+                                                 const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> take_alerts(ServedGroup& group,
                                                   const ReplicationConfig& wanted);
   [[nodiscard]] asio::awaitable<void> take_targets(ServedGroup& group,

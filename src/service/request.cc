@@ -5,6 +5,7 @@
 
 #include "base/checksum.h"
 #include "base/suggest.h"
+#include "http/calls.h"
 #include "http/url.h"
 
 namespace godwit::service {
@@ -65,25 +66,46 @@ Result<Asked> parse_target(std::string_view target) {
   return asked;
 }
 
-Result<std::optional<std::map<std::string, std::string>>> match(std::string_view pattern,
-                                                                std::string_view path) {
-  std::map<std::string, std::string> found;
+namespace {
+
+/// Whether `path` fits `pattern`. Gives `take` each name and its value, as it stands in the path.
+template <class F>
+bool walk(std::string_view pattern, std::string_view path, F take) {
   while (!pattern.empty()) {
     const std::size_t brace = std::min(pattern.find('{'), pattern.size());
-    if (!path.starts_with(pattern.substr(0, brace))) return std::nullopt;
+    if (!path.starts_with(pattern.substr(0, brace))) return false;
     path.remove_prefix(brace);
     pattern.remove_prefix(brace);
     if (pattern.empty()) break;
-    std::string name(pattern.substr(1, pattern.find('}') - 1));
+    std::string_view name = pattern.substr(1, pattern.find('}') - 1);
     pattern.remove_prefix(name.size() + 2);
     const bool rest = name.ends_with("...");
     const std::string_view value = rest ? path : path.substr(0, path.find('/'));
-    if (value.empty()) return std::nullopt;
+    if (value.empty()) return false;
     path.remove_prefix(value.size());
-    if (rest) name.resize(name.size() - 3);
-    GODWIT_TRY(found[name], http::uri_decode(value));
+    if (rest) name.remove_suffix(3);
+    take(name, value);
   }
-  if (!path.empty()) return std::nullopt;
+  return path.empty();
+}
+
+}  // namespace
+
+Result<std::optional<std::map<std::string, std::string>>> match(std::string_view pattern,
+                                                                std::string_view path) {
+  // Most patterns are other ones: nothing is copied for them.
+  if (!walk(pattern, path, [](std::string_view, std::string_view) {})) return std::nullopt;
+  std::map<std::string, std::string> found;
+  Result<void> read;
+  walk(pattern, path, [&](std::string_view name, std::string_view value) {
+    auto text = http::uri_decode(value);
+    if (text) {
+      found[std::string(name)] = *std::move(text);
+    } else {
+      read = std::unexpected(std::move(text).error());
+    }
+  });
+  GODWIT_CHECK(std::move(read));
   return found;
 }
 
@@ -157,8 +179,8 @@ std::optional<Access> access_of(std::string_view authorization, const std::strin
   constexpr std::string_view kBearer = "Bearer ";
   if (!authorization.starts_with(kBearer)) return std::nullopt;
   const std::string_view given = authorization.substr(kBearer.size());
-  if (is_same_secret(given, operate_token)) return Access::operate;
-  if (is_same_secret(given, read_token)) return Access::read;
+  if (http::is_token(given, operate_token)) return Access::operate;
+  if (http::is_token(given, read_token)) return Access::read;
   return std::nullopt;
 }
 
@@ -215,8 +237,6 @@ Result<ListenAt> parse_listen(const std::string& text) {
 }
 
 bool names_loopback(std::string_view authority) {
-  const std::size_t scheme = authority.find("://");
-  if (scheme != std::string_view::npos) authority.remove_prefix(scheme + 3);
   const std::size_t bracket = authority.find(']');
   const std::size_t colon = authority.find(':', bracket == std::string_view::npos ? 0 : bracket);
   const std::string_view host = authority.substr(0, colon);

@@ -52,8 +52,7 @@ struct ListenAt {
 };
 [[nodiscard]] Result<ListenAt> parse_listen(const std::string& text);
 
-/// Whether a Host or Origin header names this machine: pages of others that a browser on it shows
-/// must not give orders here.
+/// Whether a Host header names this machine.
 [[nodiscard]] bool names_loopback(std::string_view authority);
 
 }  // namespace godwit::service

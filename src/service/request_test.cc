@@ -77,8 +77,7 @@ TEST(Request, an_address_to_listen_on_has_a_port_and_says_who_can_reach_it) {
 }
 
 TEST(Request, a_name_of_this_machine_is_told_from_one_that_only_begins_so) {
-  for (const char* own : {"localhost", "localhost:7070", "127.0.0.1:7070", "[::1]:7070",
-                          "http://localhost:7070", "https://127.0.0.1"}) {
+  for (const char* own : {"localhost", "localhost:7070", "127.0.0.1:7070", "[::1]:7070"}) {
     EXPECT_TRUE(names_loopback(own)) << own;
   }
   for (const char* other : {"evil.example", "127.0.0.1.evil.example", "localhost.evil.example:7070",

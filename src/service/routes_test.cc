@@ -16,43 +16,24 @@ struct Wrong {
 
 /// By name, wherever it stands: in a path, a query or a body. Whoever adds a name says here, or in
 /// kFree, what is wrong for it.
-const std::map<std::string, Wrong> kWrong = {{"after", {"x", 400}},
-                                             {"all", {"x", 400}},
-                                             {"at_least", {"x", 400}},
-                                             {"dry_run", {"x", 400}},
-                                             {"expected", {"x", 400}},
-                                             {"extra", {"x", 400}},
-                                             {"file", {"nothing", 404}},
-                                             {"force", {"x", 400}},
-                                             {"from", {"nobody", 400}},
-                                             {"group", {"nobody", 404}},
-                                             {"is_read_replica", {"x", 400}},
-                                             {"job", {"99", 404}},
-                                             {"keep", {"x", 400}},
-                                             {"merge", {"x", 400}},
-                                             {"key", {"nothing", 404}},
-                                             {"kind", {"x", 400}},
-                                             {"least", {"x", 400}},
-                                             {"level", {"x", 400}},
-                                             {"limit", {"x", 400}},
-                                             {"max_delete", {"x", 400}},
-                                             {"mode", {"x", 400}},
-                                             {"most", {"x", 400}},
-                                             {"patience", {"x", 400}},
-                                             {"preference", {"x", 400}},
-                                             {"priority", {"x", 400}},
-                                             {"sides", {"x", 400}},
-                                             {"store", {"x", 400}},
-                                             {"target", {"nobody", 404}},
-                                             {"timeout", {"x", 400}},
-                                             {"to", {"nobody", 404}},
-                                             {"writes", {"x", 400}}};
+const std::map<std::string, Wrong> kWrong = {
+    {"after", {"x", 400}},        {"all", {"x", 400}},         {"at_least", {"x", 400}},
+    {"cluster", {"nobody", 404}}, {"dry_run", {"x", 400}},     {"expected", {"x", 400}},
+    {"extra", {"x", 400}},        {"file", {"nothing", 404}},  {"force", {"x", 400}},
+    {"from", {"nobody", 400}},    {"group", {"nobody", 404}},  {"is_read_replica", {"x", 400}},
+    {"job", {"99", 404}},         {"keep", {"x", 400}},        {"merge", {"x", 400}},
+    {"key", {"nothing", 404}},    {"kind", {"x", 400}},        {"least", {"x", 400}},
+    {"level", {"x", 400}},        {"limit", {"x", 400}},       {"max_delete", {"x", 400}},
+    {"mode", {"x", 400}},         {"most", {"x", 400}},        {"patience", {"x", 400}},
+    {"preference", {"x", 400}},   {"priority", {"x", 400}},    {"sides", {"x", 400}},
+    {"store", {"x", 400}},        {"target", {"nobody", 404}}, {"timeout", {"x", 400}},
+    {"to", {"nobody", 404}},      {"writes", {"x", 400}}};
 /// Those that may be any text.
 const std::set<std::string> kFree = {"name", "prefix", "region", "secret", "start_after"};
 /// What the rest of a call has, so that just one thing of it is wrong.
-const Json kRight = {{"file", "index.html"}, {"group", "g"},   {"job", "1"}, {"keep", "target"},
-                     {"key", "k"},           {"kind", "sync"}, {"least", 1}, {"name", "n"},
-                     {"store", "c"},         {"target", "b"}};
+const Json kRight = {{"cluster", "p"},   {"file", "index.html"}, {"group", "g"},   {"job", "1"},
+                     {"keep", "target"}, {"key", "k"},           {"kind", "sync"}, {"least", 1},
+                     {"name", "n"},      {"store", "c"},         {"target", "b"}};
 
 const char* code_of(unsigned status) {
   switch (status) {
@@ -231,6 +212,11 @@ class AnswersTest : public ServiceTest {
     }
     return told;
   }
+  void refuse_clients(const std::string& port) {
+    EXPECT_EQ(ask("GET", "/api/v1/postgres/p/" + port).status, 503U);
+    const auto& all = routes();
+    succeeded_.insert(&*std::ranges::find(all, "/api/v1/postgres/{cluster}/" + port, &Route::path));
+  }
   void look(const std::string& below, const std::vector<std::string>& paths) {
     for (const std::string& path : paths) succeed("GET", below + path);
   }
@@ -264,6 +250,7 @@ class AnswersTest : public ServiceTest {
 
 TEST_F(AnswersTest, every_route_answers_what_the_document_says) {
   group = "detect_changes = \"webhook\"\nconflict_resolution = \"manual\"\n";
+  more = "[postgres.p]\nservers = \"127.0.0.1:1\"\netcd = \"http://127.0.0.1:1\"\n";
   open();
   look("", {"/", "/dashboard/app.js", "/healthz", "/readyz", "/metrics"});
   look("/api/v1", {"/openapi.json", "/role", "/doctor", "/groups"});
@@ -290,6 +277,12 @@ TEST_F(AnswersTest, every_route_answers_what_the_document_says) {
   succeed("POST", at + "/targets", R"({"store": "c"})");
   ASSERT_TRUE(settled());
   do_jobs();
+  look("/primary/g", {"/a"});
+  look("/api/v1/postgres", {"", "/p", "/p/events"});
+  // Nobody is there.
+  for (const std::string port : {"read-write", "read-only"}) refuse_clients(port);
+  succeed("POST", at + "/failover/pause");
+  succeed("POST", at + "/failover/resume");
   succeed("POST", at + "/failover");
   succeed("POST", at + "/switchover", R"({"to": "b", "dry_run": false})");
   succeed("POST", at + "/failback", R"({"dry_run": false})");

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "service/event_webhook.h"
 #include "service/request.h"
 #include "world/context.h"
 #include "world/signal.h"
@@ -50,6 +51,7 @@ Service::Service(World& world, Config config, Reader reader, std::ostream& log)
       events_(std::make_shared<EventHub>(world)),
       calls_(world),
       groups_(world, log_, calls_, events_),
+      postgres_(world, log_, events_),
       jobs_(world),
       rate_limit_(rate_of(config_.api)),
       wrong_tokens_(kWrongTokens),
@@ -97,10 +99,26 @@ Task<void> Service::open() {
   const std::array fields{LogField{"address", server_->endpoint().to_string()},
                           LogField{"node", config_.node.name}};
   log_.line(LogLevel::info, "listening", {}, fields);
+  start_webhooks();
   GODWIT_CO_CHECK(co_await groups_.open(config_));
+  co_await postgres_.open(config_);
   ready_ = true;
   helpers_.spawn(keep_history(*this));
   co_return Result<void>();
+}
+
+void Service::start_webhooks() {
+  if (config_.event_webhooks.empty()) return;
+  http::ClientOptions options;
+  options.tls.ca_file = config_.node.ca_file;
+  webhook_client_ = http::make_client(world_, options);
+  const Context context = Context(world_).with_cancel(closing_.token());
+  for (const auto& [group, url] : config_.event_webhooks) {
+    auto events = events_->subscribe({.group = group, .writes = Writes::none});
+    EventWebhook webhook{.group = group, .url = url};
+    helpers_.spawn(
+        post_events(context, *webhook_client_, log_, std::move(webhook), std::move(events)));
+  }
 }
 
 asio::awaitable<void> Service::keep_history(Service& service) {
@@ -121,6 +139,8 @@ asio::awaitable<void> Service::close() {
   ready_ = false;
   closing_.cancel();
   co_await helpers_.join();
+  co_await postgres_.close();
+  if (webhook_client_) (void)co_await webhook_client_->close();
   TaskGroup stopping(world_.executor());
   // Longer than the groups take, so that who waits for a store is told what became of his call.
   if (server_) stopping.spawn(stop_server(*server_, config_.node.drain + 2 * kGrace));

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "http/client.h"
 #include "service/api.h"
 #include "service/calls.h"
 #include "service/config.h"
@@ -14,6 +15,7 @@
 #include "service/groups.h"
 #include "service/jobs.h"
 #include "service/line_log.h"
+#include "service/postgres_clusters.h"
 #include "service/rate_limit.h"
 #include "service/reload.h"
 #include "world/signal.h"
@@ -49,11 +51,12 @@ class Service {
   [[nodiscard]] LineLog& log() { return log_; }
   [[nodiscard]] EventHub& events() { return *events_; }
   [[nodiscard]] Groups& groups() { return groups_; }
+  [[nodiscard]] PostgresClusters& postgres() { return postgres_; }
   [[nodiscard]] Jobs& jobs() { return jobs_; }
   [[nodiscard]] Calls& calls() { return calls_; }
-  /// Bytes of bodies that are held whole.
+  /// Memory of bodies that are held whole.
   [[nodiscard]] Budget& bodies() { return bodies_; }
-  /// Bodies that are stored while they come in.
+  /// Memory of bodies that are stored while they come in.
   [[nodiscard]] Budget& uploads() { return uploads_; }
   [[nodiscard]] bool is_ready() const { return ready_; }
   [[nodiscard]] RateLimit& rate_limit() { return rate_limit_; }
@@ -70,6 +73,7 @@ class Service {
  private:
   [[nodiscard]] Result<void> listen();
   static asio::awaitable<void> keep_history(Service& service);
+  void start_webhooks();
   static asio::awaitable<void> stop_server(http::Server& server, Duration grace);
 
   World& world_;
@@ -79,12 +83,14 @@ class Service {
   std::shared_ptr<EventHub> events_;
   Calls calls_;
   Groups groups_;
+  PostgresClusters postgres_;
   Jobs jobs_;
   Budget bodies_;
   Budget uploads_;
   RateLimit rate_limit_;
   RateLimit wrong_tokens_;
   std::unique_ptr<http::Server> server_;
+  std::unique_ptr<http::Client> webhook_client_;  ///< null where no group has one
   CancelSource closing_;
   TaskGroup helpers_;
   bool ready_ = false;

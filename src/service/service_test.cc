@@ -268,9 +268,10 @@ TEST_F(ServiceTest, a_reload_finds_secrets_that_were_renewed_where_they_are) {
   write("key", "new");
   token = "old";
   const Told told = ask("POST", "/api/v1/reload");
-  EXPECT_EQ(told.json()["applied"], Json({"api.operate_token_file"})) << told.body;
-  ASSERT_EQ(told.json()["refused"].size(), 1U) << told.body;
-  EXPECT_EQ(told.json()["refused"][0]["key"], "stores.other.secret_key_file");
+  EXPECT_EQ(told.json()["applied"],
+            Json({"api.operate_token_file", "stores.other.secret_key_file"}))
+      << told.body;
+  EXPECT_TRUE(told.json()["refused"].empty()) << told.body;
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
   token = "new";
   EXPECT_EQ(ask("GET", kGroup).status, 200U);

@@ -7,7 +7,7 @@
 #include "service/attention.h"
 
 namespace godwit::service {
-namespace {
+namespace {}  // namespace
 
 Json shape(const Attention& attention) {
   Json json{{"kind", attention.kind}, {"message", attention.message}};
@@ -16,16 +16,16 @@ Json shape(const Attention& attention) {
   return json;
 }
 
-}  // namespace
-
 Json shape(const GroupStatus& status, const ReplicationConfig& config, const Conflicts& conflicts,
            const std::string& scan_trouble) {
   Json json = Json::parse(to_json(status));
   json["configured_primary"] = config.primary.name;
+  const std::vector<PrimaryStore> remote = config.remote_stores();
+  json["primary_remote"] = std::ranges::count(remote, status.primary, &PrimaryStore::name) > 0;
   for (std::size_t i = 0; i < status.targets.size(); ++i) {
     const TargetStatus& target = status.targets[i];
     json["targets"][i]["conflicts"] = conflicts_of(target, conflicts);
-    json["targets"][i]["note"] = note_of(target, conflicts);
+    json["targets"][i]["note"] = note_of(target, conflicts, status);
     json["targets"][i]["compared"] = comparison_of(target, status.at);
   }
   json["attention"] = Json::array();

@@ -12,6 +12,7 @@ namespace godwit::service {
 /// `conflicts` for each target, and `attention` (attention.h).
 [[nodiscard]] Json shape(const GroupStatus& status, const ReplicationConfig& config,
                          const Conflicts& conflicts, const std::string& scan_trouble);
+[[nodiscard]] Json shape(const Attention& attention);
 [[nodiscard]] Json shape(const Receipt& receipt);
 [[nodiscard]] Json shape(const DeadLetter& letter);
 [[nodiscard]] Json shape(const RescuedObject& object);

@@ -13,6 +13,7 @@ namespace godwit::service {
 namespace {
 
 constexpr Bytes kLargestSecret = 64 * kKiB;
+constexpr Bytes kLargestPem = 4 * kMiB;
 
 /// Longer than this no duration of a config is; so that no arithmetic overflows.
 constexpr double kMostSeconds = 100.0 * 365 * 24 * 3600;
@@ -155,6 +156,17 @@ Result<void> read_value(const Value& value, std::string& into) {
   return {};
 }
 
+Result<void> read_value(const Value& value, std::vector<std::string>& into) {
+  if (const auto* texts = std::get_if<std::vector<std::string>>(&value.any)) {
+    into = *texts;
+    return {};
+  }
+  const auto* text = std::get_if<std::string>(&value.any);
+  if (text == nullptr) return must_be("a list of texts, such as [\"a\", \"b\"]");
+  into = {*text};
+  return {};
+}
+
 Result<void> read_value(const Value& value, bool& into) {
   if (const auto* truth = std::get_if<bool>(&value.any)) {
     into = *truth;
@@ -247,14 +259,24 @@ Result<void> read_secret(const Value& value, SecretIn where, std::string& into) 
 Result<void> read_path(const Value& value, std::string& into) {
   GODWIT_CHECK(read_value(value, into));
   if (into.empty()) return {};
+  // Its directory guards it.
+  const bool is_credential = !into.starts_with('/');
   GODWIT_TRY(into, path_of_file(value.world, into));
-  const auto there = value.world.disk().stat(into);
+  const auto text = read_file_if_there(value.world.disk(), into, kLargestPem);
+  if (text && !*text) return does_not_exist(into);
   // Who only asks the daemon may not be let into that directory.
-  if (!there && there.error().code() == Code::not_found) return does_not_exist(into);
+  const bool has_key = text && (*text)->find("PRIVATE KEY-----") != std::string::npos;
+  if (!has_key || is_credential) return {};
+  GODWIT_CHECK(read_secret_if_there(value.world.disk(), into, kLargestPem));
   return {};
 }
 
 std::string show_value(const std::string& value) { return value; }
+std::string show_value(const std::vector<std::string>& value) {
+  std::string text;
+  for (const std::string& each : value) text += (text.empty() ? "" : ", ") + each;
+  return text;
+}
 std::string show_value(bool value) { return value ? "true" : "false"; }
 std::string show_value(Duration value) {
   using std::chrono::milliseconds;
@@ -288,6 +310,7 @@ std::string show_units(Duration value, Duration unit) {
 }
 
 std::string values_of(const std::string&) { return "text"; }
+std::string values_of(const std::vector<std::string>&) { return "list of texts"; }
 std::string values_of(bool) { return "`true`, `false`"; }
 std::string values_of(Duration) { return "duration"; }
 std::string values_of(int) { return "number"; }

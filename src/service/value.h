@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "base/result.h"
 #include "godwit/types.h"
@@ -12,7 +13,7 @@ namespace godwit::service {
 
 /// A value as it was found: typed in a file, always text in the environment and in flags.
 struct Value {
-  using Any = std::variant<std::string, std::int64_t, double, bool>;
+  using Any = std::variant<std::string, std::int64_t, double, bool, std::vector<std::string>>;
   World& world;  ///< for what a value leads to: a variable, a file
   Any any;
   bool plain_text = false;  ///< not from a file: numbers are written as text
@@ -21,6 +22,8 @@ struct Value {
 // What a value says, or invalid_argument with what it should look like. `Bytes` is a std::uint64_t,
 // so sizes have names of their own.
 [[nodiscard]] Result<void> read_value(const Value& value, std::string& into);
+/// One text is a list of one.
+[[nodiscard]] Result<void> read_value(const Value& value, std::vector<std::string>& into);
 [[nodiscard]] Result<void> read_value(const Value& value, bool& into);
 [[nodiscard]] Result<void> read_value(const Value& value, Duration& into);
 [[nodiscard]] Result<void> read_value(const Value& value, int& into);
@@ -46,10 +49,12 @@ enum class SecretIn : std::uint8_t { value, variable, file };
 [[nodiscard]] Result<void> read_secret(const Value& value, SecretIn where, std::string& into);
 
 /// The path of a file that is there, or empty: none. A name is found as that of a secret's file.
+/// One that holds a private key is refused where others can read it, as a secret's.
 [[nodiscard]] Result<void> read_path(const Value& value, std::string& into);
 
 /// As a file would say it; the default of a key in the reference.
 [[nodiscard]] std::string show_value(const std::string& value);
+[[nodiscard]] std::string show_value(const std::vector<std::string>& value);
 [[nodiscard]] std::string show_value(bool value);
 [[nodiscard]] std::string show_value(Duration value);
 [[nodiscard]] std::string show_value(int value);
@@ -68,6 +73,7 @@ enum class SecretIn : std::uint8_t { value, variable, file };
 
 /// What a key takes, in words of the reference.
 [[nodiscard]] std::string values_of(const std::string& value);
+[[nodiscard]] std::string values_of(const std::vector<std::string>& value);
 [[nodiscard]] std::string values_of(bool value);
 [[nodiscard]] std::string values_of(Duration value);
 [[nodiscard]] std::string values_of(int value);

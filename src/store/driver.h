@@ -13,7 +13,7 @@ class Driver : public Store {
   template <class T>
   [[nodiscard]] Result<T> placed(Result<T> result, const char* operation,
                                  const std::string& key) const {
-    if (!result) return fail(std::move(result).error().at(place_of(*this, operation, key)));
+    if (!result) return fail(std::move(result).error().at(location_of(*this, operation, key)));
     return result;
   }
 };

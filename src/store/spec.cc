@@ -7,6 +7,7 @@
 
 #include "base/percent.h"
 #include "base/suggest.h"
+#include "store/plain_name.h"
 
 namespace godwit {
 namespace {
@@ -40,6 +41,7 @@ const std::vector<std::string> kOptionNames = {"addressing",
                                                "requester_pays",
                                                "sse",
                                                "sse_kms_key_id",
+                                               "sslmode",
                                                "storage_class",
                                                "symlinks"};
 
@@ -47,15 +49,16 @@ bool is_secret(std::string_view name) {
   return std::ranges::find(kSecretOptions, name) != kSecretOptions.end();
 }
 
-/// Whether one of the items is an option's. A misspelt one must not become a key: that would write
-/// to another place than was meant.
+/// Whether one of the items is an option's, also one without a value. A misspelt one must not
+/// become a key: that would write to another place than was meant.
 bool names_options(std::string_view query) {
   while (!query.empty()) {
     const std::string_view item = query.substr(0, query.find('&'));
     query.remove_prefix(std::min(query.size(), item.size() + 1));
     const std::string_view name = item.substr(0, item.find('='));
-    if (name.size() == item.size()) continue;
-    if (is_secret(name) || nearest(name, kOptionNames)) return true;
+    const bool has_value = name.size() < item.size();
+    if (has_value && (is_secret(name) || nearest(name, kOptionNames))) return true;
+    if (std::ranges::find(kOptionNames, name) != kOptionNames.end()) return true;
   }
   return false;
 }
@@ -88,7 +91,8 @@ std::unexpected<Error> bad_url(std::string_view text, std::string_view why) {
   return fail(Error(Code::invalid_argument,
                     "'" + printable(text) + "' is not a store URL: " + std::string(why))
                   .with_hint("write s3://BUCKET/PREFIX?endpoint=URL, file:///DIR, "
-                             "rocksdb:///DIR//PREFIX, memory:NAME, REMOTE:PREFIX or a path"));
+                             "rocksdb:///DIR//PREFIX, postgres://HOST/DATABASE, redis://HOST/0, "
+                             "memory:NAME, REMOTE:PREFIX or a path"));
 }
 
 Result<void> parse_options(std::string_view whole, std::string_view query, StoreSpec& spec) {
@@ -146,6 +150,22 @@ Result<StoreSpec> parse_rocksdb(std::string_view text, std::string_view rest, St
   return spec;
 }
 
+/// "USER@HOST:PORT/DATABASE/PREFIX".
+Result<StoreSpec> parse_database(std::string_view text, std::string_view rest, StoreSpec spec) {
+  const std::size_t server = std::min(rest.find('/'), rest.size());
+  const std::size_t at = rest.substr(0, server).rfind('@');
+  const bool has_user = at != std::string_view::npos;
+  if (has_user && rest.substr(0, at).find(':') != std::string_view::npos) {
+    return bad_url(text, "a password does not belong here: name it in godwit.toml");
+  }
+  if (server == (has_user ? at + 1 : 0)) return bad_url(text, "the server is missing");
+  const std::size_t database = std::min(rest.find('/', server + 1), rest.size());
+  if (database <= server + 1) return bad_url(text, "the database is missing");
+  spec.name = rest.substr(0, database);
+  spec.prefix = rest.substr(std::min(database + 1, rest.size()));
+  return spec;
+}
+
 Result<StoreSpec> parse_bucket(std::string_view text, std::string_view rest, StoreSpec spec) {
   const std::size_t slash = std::min(rest.find('/'), rest.size());
   spec.name = rest.substr(0, slash);
@@ -188,6 +208,15 @@ bool needs_closing(std::string_view place) {
   return last != std::string_view::npos && names_options(place.substr(last + 1));
 }
 
+Result<std::string> parse_plain_name(std::string_view text) {
+  if (!needs_closing(text)) return std::string(text);
+  if (text.ends_with('?')) return std::string(text.substr(0, text.size() - 1));
+  return fail(Error(Code::invalid_argument,
+                    "'" + printable(text) + "' takes no options, but ends as if it had some")
+                  .with_hint("only URLs have options (file:///DIR?OPTION=VALUE), and the stores of "
+                             "godwit.toml; a name that does end so is closed by one more '?'"));
+}
+
 std::string StoreSpec::to_url() const {
   std::string url = scheme + ":" + whole_name(*this);
   if (needs_closing(url)) url += '?';
@@ -204,7 +233,8 @@ Result<StoreSpec> parse_store_url(std::string_view text, std::string_view workin
   StoreSpec spec;
   if (!is_store_url(text)) {
     spec.scheme = "file";
-    spec.prefix = absolute(text, working_directory);
+    GODWIT_TRY(const std::string path, parse_plain_name(text));
+    spec.prefix = absolute(path, working_directory);
     return spec;
   }
   const std::size_t colon = text.find(':');
@@ -221,6 +251,8 @@ Result<StoreSpec> parse_store_url(std::string_view text, std::string_view workin
   if (!rest.starts_with("//")) return bad_url(text, "'//' must follow '" + spec.scheme + ":'");
   rest.remove_prefix(2);
   if (spec.scheme == "rocksdb") return parse_rocksdb(text, rest, std::move(spec));
+  const bool is_database = spec.scheme == "postgres" || spec.scheme == "redis";
+  if (is_database) return parse_database(text, rest, std::move(spec));
   if (spec.scheme != "file") return parse_bucket(text, rest, std::move(spec));
   if (!rest.starts_with('/')) return bad_url(text, "the path must be absolute");
   spec.prefix = absolute(rest, "/");

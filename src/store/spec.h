@@ -12,8 +12,10 @@ namespace godwit {
 
 /// What is needed to open a store, as data: from a URL, from a config file, from code.
 struct StoreSpec {
-  std::string scheme;  ///< "s3", "file", "memory", "rocksdb"
-  std::string name;    ///< bucket or name; empty for file; for rocksdb: the absolute directory
+  std::string scheme;  ///< "s3", "file", "memory", "rocksdb", "redis", "postgres"
+  /// Bucket or name; empty for file; for rocksdb: the absolute directory; for servers of databases:
+  /// "USER@HOST:PORT/DATABASE".
+  std::string name;
   std::string prefix;  ///< key prefix without leading '/'; for file: the absolute directory
   std::map<std::string, std::string> options;
   /// Never printed, never part of a URL.
@@ -26,7 +28,8 @@ struct StoreSpec {
 };
 
 /// Reads "s3://BUCKET/PREFIX?option=value", "file:///ABS/DIR", "memory:NAME",
-/// "rocksdb:///ABS/DIR//PREFIX", and a plain path, relative to `working_directory`.
+/// "rocksdb:///ABS/DIR//PREFIX", "postgres://USER@HOST:PORT/DATABASE/PREFIX", "redis://…", and a
+/// plain path, relative to `working_directory`.
 ///
 /// Prefixes and directories are taken as they stand: '%' begins no escape, and '?' is a letter as
 /// any other. Options begin at the last '?', and only where one of them is named behind it:

@@ -27,7 +27,7 @@ Result<void> check_parts(std::span<const PartInfo> parts) {
   return fail(Code::invalid_argument, "an upload is completed of parts, each once and in order");
 }
 
-Where place_of(const Store& store, std::string operation, std::string key) {
+Where location_of(const Store& store, std::string operation, std::string key) {
   return {.region = {},
           .store = store.identity().url,
           .operation = std::move(operation),

@@ -166,9 +166,9 @@ class Multipart {
 
 /// For stores whose URL may lead to another place from one moment to the next: a directory whose
 /// disk is not mounted, or in whose stead a copy was put.
-class Place {
+class MountPoint {
  public:
-  virtual ~Place() = default;
+  virtual ~MountPoint() = default;
   /// Names the place to which the URL leads now; another place has another name. Failure:
   /// unavailable where there is none.
   [[nodiscard]] virtual Task<std::string> name(const Context& context) = 0;
@@ -221,7 +221,7 @@ class Store {
   /// Null where the store has no multipart uploads. Lives as long as the store.
   [[nodiscard]] virtual Multipart* multipart() = 0;
   /// Null where the URL always leads to the same place. Lives as long as the store.
-  [[nodiscard]] virtual Place* place() { return nullptr; }
+  [[nodiscard]] virtual MountPoint* mount_point() { return nullptr; }
   /// Makes what was put since the last call durable, where the store was opened to do that in
   /// batches; else nothing.
   [[nodiscard]] virtual Task<void> flush(const Context& context) = 0;
@@ -238,8 +238,8 @@ inline constexpr std::size_t kLongestKey = 1024;
 [[nodiscard]] Result<void> check_key(std::string_view key);
 /// What `complete` takes: at least one part, by rising number. Failure: invalid_argument.
 [[nodiscard]] Result<void> check_parts(std::span<const PartInfo> parts);
-/// The place of an error: `fail(Error(...).at(place_of(*this, "put", key)))`.
-[[nodiscard]] Where place_of(const Store& store, std::string operation, std::string key);
+/// The place of an error: `fail(Error(...).at(location_of(*this, "put", key)))`.
+[[nodiscard]] Where location_of(const Store& store, std::string operation, std::string key);
 [[nodiscard]] std::unexpected<Error> no_such_object();
 /// The bytes that a get of an object of `size` bytes yields; reaches to its end at most.
 /// Failure: invalid_argument when the range begins behind the end.

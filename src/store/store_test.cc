@@ -29,6 +29,21 @@ TEST(StoreUrl, reads_every_form) {
   const StoreSpec rocksdb = parse_store_url("rocksdb:///a/./b//p/q", "/w").value();
   EXPECT_EQ(rocksdb.name, "/a/b");
   EXPECT_EQ(rocksdb.prefix, "p/q");
+  const StoreSpec database = parse_store_url("postgres://me@a:1,b:2/db/p/q", "/w").value();
+  EXPECT_EQ(database.name, "me@a:1,b:2/db");
+  EXPECT_EQ(database.prefix, "p/q");
+  EXPECT_EQ(database.to_url(), "postgres://me@a:1,b:2/db/p/q");
+  EXPECT_EQ(parse_store_url("redis://[::1]:6379/0", "/w")->name, "[::1]:6379/0");
+}
+
+TEST(StoreUrl, of_a_database_names_a_server_and_a_database_but_no_password) {
+  for (const char* url : {"redis://", "redis:///0", "redis://h", "redis://h/", "postgres://me@/db",
+                          "postgres://me:secret@h/db"}) {
+    const auto spec = parse_store_url(url, "/w");
+    ASSERT_FALSE(spec) << url;
+    EXPECT_EQ(spec.error().code(), Code::invalid_argument);
+    EXPECT_EQ(spec.error().to_string().find("secret@"), std::string::npos);
+  }
 }
 
 TEST(StoreUrl, takes_keys_as_they_stand) {
@@ -57,6 +72,8 @@ TEST(StoreUrl, is_closed_by_a_question_mark_where_a_key_ends_like_options) {
 TEST(StoreUrl, takes_no_misspelt_option_for_a_key) {
   EXPECT_EQ(parse_store_url("s3://b/p?endpiont=h", "/w")->prefix, "p");
   EXPECT_FALSE(parse_store_url("s3://b/p?oops&secret_key=hunter2", "/w"));
+  EXPECT_FALSE(parse_store_url("s3://b/p?encryption_key_file", "/w")) << "a value is missing";
+  EXPECT_FALSE(parse_store_url("/backup/p?encryption_key_file=/k", "/w"));
 }
 
 TEST(StoreUrl, prints_what_parses_to_the_same) {

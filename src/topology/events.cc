@@ -1,7 +1,6 @@
 #include "topology/events.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 namespace godwit {
@@ -19,6 +18,7 @@ std::string_view to_string(EventType type) {
     case EventType::conflict_detected: return "conflict_detected";
     case EventType::sync_started: return "sync_started";
     case EventType::sync_completed: return "sync_completed";
+    case EventType::removals_undone: return "removals_undone";
     case EventType::removals_held: return "removals_held";
     case EventType::primary_healthy: return "primary_healthy";
     case EventType::primary_unhealthy: return "primary_unhealthy";
@@ -30,10 +30,19 @@ std::string_view to_string(EventType type) {
   std::unreachable();
 }
 
+EventRank rank_of(const Event& event) {
+  if (event.type == EventType::write_replicated) return EventRank::arrival;
+  return event.key.empty() ? EventRank::group : EventRank::key;
+}
+
 void Events::emit(Event event) {
-  event.number = ++last_;
   event.at = world_.wall_now();
-  std::deque<Event>& kept = event.type == EventType::write_replicated ? writes_ : others_;
+  // So that they go on growing after a restart.
+  const auto since_1970 =
+      std::chrono::floor<std::chrono::microseconds>(event.at.time_since_epoch());
+  last_ = std::max(last_ + 1, static_cast<std::uint64_t>(since_1970.count()));
+  event.number = last_;
+  std::deque<Event>& kept = kept_.at(static_cast<std::size_t>(rank_of(event)));
   kept.push_back(std::move(event));
   if (kept.size() > kMost) kept.pop_front();
   if (handlers_.empty()) return;
@@ -51,7 +60,8 @@ void Events::emit(Event event) {
 
 std::vector<Event> Events::recent() const {
   std::vector<Event> all;
-  std::ranges::merge(writes_, others_, std::back_inserter(all), {}, &Event::number, &Event::number);
+  for (const auto& kept : kept_) all.insert(all.end(), kept.begin(), kept.end());
+  std::ranges::sort(all, {}, &Event::number);
   return all;
 }
 

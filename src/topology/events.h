@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -11,11 +12,19 @@
 
 namespace godwit {
 
+/// How rare events of its kind are.
+enum class EventRank : std::uint8_t {
+  arrival,  ///< one comes for each write
+  key,      ///< about a single key: a conflict, a write that failed
+  group     ///< all others: who is away, who is primary
+};
+[[nodiscard]] EventRank rank_of(const Event& event);
+
 /// What happens to a group, kept for a while and told to whoever listens.
 /// Concurrency: engine executor.
 class Events {
  public:
-  /// Kept of `write_replicated`, and of all others together: writes push out no news.
+  /// Kept of each rank: what happens to single writes pushes out no news of the group.
   static constexpr std::size_t kMost = 1000;
 
   explicit Events(World& world) : world_(world) {}
@@ -31,8 +40,7 @@ class Events {
 
  private:
   World& world_;
-  std::deque<Event> writes_;
-  std::deque<Event> others_;
+  std::array<std::deque<Event>, 3> kept_;  ///< by rank
   std::map<std::uint64_t, std::shared_ptr<EventHandler>> handlers_;
   std::uint64_t last_ = 0;
   std::uint64_t last_handler_ = 0;

@@ -8,16 +8,16 @@ namespace {
 
 /// Keys that are read of a feed at once.
 constexpr std::size_t kPage = 1000;
-/// Of them so many are brought at once.
-constexpr std::size_t kWorkers = 64;
 /// Keys that are brought at once ahead of the feed.
-constexpr std::size_t kMostBrought = 1000;
-/// Keys that are set aside; then the feed waits.
-constexpr std::size_t kMostAside = 1000;
+constexpr std::size_t kMostUrgent = 1000;
 /// After a failure.
 constexpr Duration kPause = std::chrono::seconds(1);
-/// For one key.
+/// For one key, beside what its bytes take on the slowest way. A large object that takes longer
+/// goes on in the next try; what moves no byte at all is given up by the transport, much sooner.
 constexpr Duration kPatience = std::chrono::minutes(10);
+constexpr Bytes kSlowest = 16 * kKiB;  // a second
+/// While keys are always under way, the position is made durable so often.
+constexpr Duration kSave = std::chrono::seconds(1);
 /// Doubles from one try to the next.
 constexpr Duration kFirstPause = std::chrono::milliseconds(1);
 
@@ -25,179 +25,233 @@ bool is_gone(const Result<void>& taken) {
   return !taken && taken.error().code() == Code::not_found;
 }
 
+Duration age_of(catalog::FeedPosition position, WallTime now) {
+  return std::max(now - HybridTime{position}.wall(), Duration::zero());
+}
+
 }  // namespace
 
-/// A page that several coroutines work on.
-struct Follower::Work {
-  const catalog::Page& page;
-  std::size_t next = 0;  ///< of the offers
-  std::size_t done = 0;
-  std::vector<std::size_t> failed{};
-  std::optional<Error> error{};
+Task<bool> has_news(const Member& store, const Member& other, const std::string& key) {
+  using replica::Pending;
+  GODWIT_CO_TRY(const auto there, co_await other.replica->record_of(key, Pending::left_out));
+  GODWIT_CO_TRY(const auto offer, co_await store.replica->record_of(key, Pending::included));
+  co_return is_news(offer, there);
+}
 
-  /// Where nothing gets through, it is the store that is out of reach, not a key.
-  [[nodiscard]] bool is_hopeless() const { return done == 0 && failed.size() >= kWorkers; }
-};
+Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& events,
+                   BusyTime& moving)
+    : world_(world),
+      member_(member),
+      peer_(peer),
+      events_(events),
+      moving_(moving),
+      window_(member.replica->options().part_size),
+      news_(world.executor()),
+      tasks_(world.executor()) {}
 
 asio::awaitable<void> Follower::run(Context context) {
+  tasks_.spawn(listen(context));
   while (context.check()) {
-    const bool is_paused = member_.is_paused() || peer_.self().is_paused;
-    if (is_paused || (has_all() && told_ == own_position())) {
-      co_await peer_.changed();
+    if (is_paused() || peer_.self().id == 0) {
+      co_await news_.wait();
       continue;
     }
-    const bool is_read = position() == peer_.self().last;
-    const bool waits = !aside_.empty() && (is_read || aside_.size() >= kMostAside);
-    Result<void> taken;
-    if (has_all()) {
-      taken = co_await report(context, own_position());
-    } else if (waits) {
-      taken = co_await try_again(context);
+    if (of_ != peer_.self().id) begin_feed();
+    // Each begins a key before `spawn` returns.
+    while (window_.may_begin(world_.mono_now())) tasks_.spawn(work(context));
+    Result<void> done;
+    if (has_progress()) {
+      done = co_await save(context);
+    } else if (has_news()) {
+      done = co_await read_on(context);
     } else {
-      taken = co_await take_page(context);
+      const bool is_due_later = window_.has_failures() && !std::exchange(is_reminded_, true);
+      if (is_due_later) tasks_.spawn(remind(context));
+      co_await news_.wait();
     }
-    if (!taken) (void)co_await context.sleep(kPause);
+    if (!done) (void)co_await context.sleep(kPause);
   }
+  co_await tasks_.join();
+}
+
+/// Wakes `run` when the peer has news.
+asio::awaitable<void> Follower::listen(Context context) {
+  while (context.check()) {
+    co_await peer_.changed();
+    news_.notify_all();
+  }
+}
+
+/// Wakes `run` when what has failed may be tried again.
+asio::awaitable<void> Follower::remind(Context context) {
+  (void)co_await context.sleep(kPause);
+  is_reminded_ = false;
+  news_.notify_all();
+}
+
+/// Applies one key after the other, beside others that do the same, until none may begin.
+asio::awaitable<void> Follower::work(Context context) {
+  moving_.begin(world_.mono_now());
+  while (context.check() && !is_paused()) {
+    const std::optional<Window::Turn> turn = window_.begin(world_.mono_now());
+    if (!turn) break;
+    const Result<void> applied = co_await apply(context, *turn);
+    if (applied) {
+      window_.end(*turn);
+      if (!window_.has_failures()) trouble_.reset();
+    } else {
+      note_failure(*turn, applied.error());
+    }
+    news_.notify_all();
+  }
+  moving_.end(world_.mono_now());
+}
+
+Task<void> Follower::apply(const Context& context, const Window::Turn& turn) {
+  if (!turn.has_failed) {
+    const Result<void> applied = co_await apply(context, turn.offer);
+    if (!is_gone(applied)) co_return applied;
+    // It was written again meanwhile.
+  }
+  GODWIT_CO_TRY(const catalog::Page known, co_await peer_.read_key(context, turn.offer.key));
+  co_return co_await replicate_key(context, known);
+}
+
+void Follower::note_failure(const Window::Turn& turn, const Error& error) {
+  // What is not found is written again and again: it may rest any moment.
+  const bool is_superseded = error.code() == Code::not_found;
+  window_.fail(turn, is_superseded ? Retry::later : error.retry(), world_.mono_now());
+  if (!is_superseded || turn.has_failed) trouble_ = error;
+  // Where the store is out of reach its health tells that.
+  const bool is_passing = error.retry() == Retry::later || error.code() == Code::cancelled;
+  if (turn.has_failed || is_passing || is_superseded) return;
+  events_.emit({.type = EventType::write_failed,
+                .target = member_.name(),
+                .key = turn.offer.key,
+                .message = "it is tried again: " + error.to_string()});
 }
 
 bool Follower::has_all() const {
-  const catalog::Self& self = member_.replica->catalog().self();
-  const catalog::Self& peer = peer_.self();
-  return aside_.empty() && position() == peer.last && self.clock.covers(peer.clock);
+  return window_.empty() && position() >= peer_.self().last && knows_clock();
+}
+
+bool Follower::knows_clock() const {
+  return member_.replica->self().clock.covers(peer_.self().clock);
+}
+
+/// The feed goes on, and it is time to read that.
+bool Follower::has_news() const {
+  if (read_ < peer_.self().last) return window_.wants_more(world_.mono_now());
+  return window_.empty() && !knows_clock();
+}
+
+/// More is applied than has been made durable, or told.
+bool Follower::has_progress() const {
+  const bool is_end = end_ && position() >= end_->position;
+  const Reader now{member_.replica->self().id, position()};
+  const bool is_due = window_.empty() || world_.mono_now() >= next_save_;
+  return is_end || (is_due && (now.second > saved() || now != acknowledged_position_));
 }
 
 Duration Follower::lag(WallTime now) const {
-  if (has_all()) return {};
-  catalog::Place since = peer_.self().last;
-  if (oldest_ != 0) since = std::min(since, oldest_);
-  if (!aside_.empty()) since = std::min(since, aside_.begin()->first);
-  return std::max(now - HybridTime{since}.wall(), Duration::zero());
+  if (const auto oldest = window_.oldest()) return age_of(*oldest, now);
+  const catalog::FeedPosition last = peer_.self().last;
+  return position() >= last ? Duration() : age_of(last, now);
 }
 
 std::uint64_t Follower::waiting() const {
-  const catalog::Clock& clock = member_.replica->catalog().self().clock;
-  std::uint64_t lacks = 0;
-  for (const catalog::Dot& dot : peer_.self().clock.dots()) {
-    const std::uint64_t has = clock.of(dot.replica);
-    lacks += dot.counter > has ? dot.counter - has : 0;
-  }
-  return std::max<std::uint64_t>(lacks, aside_.size());
+  const std::uint64_t lacks = member_.replica->self().clock.lacks_of(peer_.self().clock);
+  return std::max<std::uint64_t>(lacks, window_.size());
 }
 
-catalog::Place Follower::position() const {
-  const catalog::ReplicaId peer = peer_.self().id;
-  const auto& places = member_.replica->catalog().self().pulled;
-  const auto found = places.find(peer);
-  const catalog::Place kept = found == places.end() ? 0 : found->second;
-  return of_ == peer ? std::max(kept, read_) : kept;
+/// Up to where the peer's feed is applied for good.
+catalog::FeedPosition Follower::saved() const {
+  return catalog::position_of(member_.replica->self().read_from, peer_.self().id);
 }
 
-Task<void> Follower::take_page(const Context& context) {
-  const catalog::ReplicaId peer = peer_.self().id;
-  if (std::exchange(of_, peer) != peer) {  // it begins anew
-    aside_.clear();
-    read_ = 0;
-    told_ = {};
-  }
-  const catalog::Place before = position();
-  GODWIT_CO_TRY(catalog::Page page, co_await peer_.tell(context, before, kPage));
+/// Up to where it is applied now.
+catalog::FeedPosition Follower::position() const {
+  if (of_ != peer_.self().id) return saved();
+  const auto oldest = window_.oldest();
+  return oldest ? *oldest - 1 : read_;
+}
+
+/// A peer that has another id than before is read from the start.
+void Follower::begin_feed() {
+  of_ = peer_.self().id;
+  read_ = saved();
+  window_.clear();
+  end_.reset();
+  // After a restart once more: the last report may have been lost.
+  acknowledged_position_ = {};
+}
+
+Task<void> Follower::read_on(const Context& context) {
+  const catalog::ReplicaId peer = of_;
+  GODWIT_CO_TRY(catalog::Page page, co_await peer_.read_feed(context, read_, kPage));
   for (catalog::Offer& each : page.offers) each.record.context = seen(each.record, page.clock);
-  GODWIT_CO_TRY(page.offers, co_await member_.replica->sift(context, std::move(page.offers)));
-  oldest_ = page.offers.empty() ? 0 : page.offers.front().place;
-  Work work{.page = page};
-  TaskGroup workers(context.world().executor());
-  moving_.begin(context.world().mono_now());
-  for (std::size_t i = 0; i < std::min(kWorkers, page.offers.size()); ++i) {
-    workers.spawn(apply_some(context, work));
-  }
-  co_await workers.join();
-  moving_.end(context.world().mono_now());
-  GODWIT_CO_CHECK(context.check());
-  if (work.error || aside_.empty()) trouble_ = work.error ? work.error->to_string() : "";
-  // Then it is the store that is out of reach, not a key.
-  const bool is_away = work.error && work.done == 0 && work.error->retry() == Retry::later;
-  if (is_away) co_return fail(*std::move(work.error));
-  for (const std::size_t each : work.failed) {
-    const catalog::Offer& offer = page.offers[each];
-    aside_[offer.place] = offer.key;
-    events_.emit({.type = EventType::write_failed,
-                  .target = member_.name(),
-                  .key = offer.key,
-                  .message = "it is tried again: " + work.error->to_string()});
-  }
-  oldest_ = 0;
+  GODWIT_CO_TRY(page.offers,
+                co_await member_.replica->apply_metadata_only(context, std::move(page.offers)));
+  if (peer != peer_.self().id) co_return Result<void>();
+  for (catalog::Offer& each : page.offers) window_.add(std::move(each));
   read_ = page.end;
-  co_return co_await advance(context, page.is_last ? &page.clock : nullptr);
+  // An earlier end stays: where there is always news, the latest would never be reached.
+  if (page.is_last && !end_) end_ = {.position = page.end, .clock = std::move(page.clock)};
+  co_return Result<void>();
 }
 
-asio::awaitable<void> Follower::apply_some(const Context& context, Work& work) {
-  while (!work.is_hopeless() && work.next < work.page.offers.size()) {
-    const std::size_t mine = work.next++;
-    auto applied = co_await apply(context, work.page.offers[mine]);
-    if (applied) {
-      ++work.done;
-    } else {
-      work.failed.push_back(mine);
-      work.error = std::move(applied).error();
-    }
+/// How far the member is: durable there before the peer hears of it, which then may forget removed
+/// keys.
+Task<void> Follower::save(const Context& context) {
+  const catalog::ReplicaId peer = of_;
+  const Reader now{member_.replica->self().id, position()};
+  const bool is_end = end_ && now.second >= end_->position;
+  next_save_ = world_.mono_now() + kSave;
+  if (is_end || now.second > saved()) {
+    const catalog::Clock* const clock = is_end ? &end_->clock : nullptr;
+    const replica::FeedProgress progress{
+        .reader = now.first, .feed = peer, .position = now.second, .clock = clock};
+    GODWIT_CO_CHECK(co_await member_.replica->save_progress(progress));
+    if (is_end) end_.reset();
   }
+  GODWIT_CO_CHECK(co_await peer_.note_read(context, now.first, now.second));
+  acknowledged_position_ = now;
+  co_return Result<void>();
 }
 
-/// Those that are set aside, as the peer knows them now. Failure: one of them still cannot be
-/// applied.
-Task<void> Follower::try_again(const Context& context) {
-  const std::map<catalog::Place, std::string> keys = aside_;
-  Result<void> last;
-  for (const auto& [place, key] : keys) {
-    GODWIT_CO_CHECK(context.check());
-    const auto applied = co_await take_key(context, key);
-    if (applied) {
-      aside_.erase(place);
-    } else {
-      last = std::unexpected(applied.error());
-    }
-  }
-  trouble_ = last ? "" : last.error().to_string();
-  GODWIT_CO_CHECK(co_await advance(context, nullptr));
-  co_return last;
-}
-
-Task<void> Follower::take_key(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const catalog::Page told, co_await peer_.tell_of(context, key));
-  co_return co_await take_key(context, told);
-}
-
-Task<void> Follower::take_key(const Context& context, const catalog::Page& told) {
-  catalog::Offer offer = told.offers.front();
-  offer.record.context = seen(offer.record, told.clock);
+Task<void> Follower::replicate_key(const Context& context, const catalog::Page& known) {
+  catalog::Offer offer = known.offers.front();
+  offer.record.context = seen(offer.record, known.clock);
   co_return co_await apply(context, offer);
 }
 
-Task<void> Follower::bring(const Context& context, const catalog::Page& told) {
-  if (brought_ >= kMostBrought) {
+Task<void> Follower::replicate_now(const Context& context, const catalog::Page& known) {
+  if (urgent_ >= kMostUrgent) {
     co_return fail(Code::limit_exceeded, member_.name() + " takes in too many writes already");
   }
-  ++brought_;
-  auto taken = co_await take_key(context, told);
+  ++urgent_;
+  auto taken = co_await replicate_key(context, known);
   // Where it was replaced while it was copied, by a write that has seen it, that one will do.
-  catalog::Record tried = told.offers.front().record;
+  catalog::Record tried = known.offers.front().record;
   for (Duration pause = kFirstPause; !taken; pause *= 2) {
     const auto slept = co_await context.sleep(pause);
-    const auto now = co_await peer_.tell_of(context, told.offers.front().key);
+    const auto now = co_await peer_.read_key(context, known.offers.front().key);
     const bool is_other = now && now->offers.front().record != tried;
     if (!slept || !now || !(is_other || is_gone(taken))) break;
     tried = now->offers.front().record;
-    taken = co_await take_key(context, *now);
+    taken = co_await replicate_key(context, *now);
   }
-  --brought_;
+  --urgent_;
   if (!is_gone(taken)) co_return taken;
   // For a reader that would mean that there is no object.
   co_return fail(Code::unavailable, "replaced while it was copied: " + taken.error().to_string());
 }
 
 Task<void> Follower::apply(const Context& context, const catalog::Offer& offer) {
+  if (member_.is_stopping) co_return fail(Code::unavailable, member_.name() + " is stopping");
   ++member_.counts.attempts;
-  const Context patient = context.with_timeout(kPatience);
+  const auto moving = std::chrono::seconds(offer.stored.size / kSlowest);
+  const Context patient = context.with_timeout(kPatience + moving);
   const auto applied = co_await member_.replica->apply(patient, peer_, offer);
   if (!applied) co_return std::unexpected(applied.error());
   if (applied->has_lost) {
@@ -207,34 +261,19 @@ Task<void> Follower::apply(const Context& context, const catalog::Offer& offer) 
                   .key = offer.key,
                   .message = "its write has lost; `godwit rescued` has it"});
   }
+  if (!applied->refusal.empty()) {
+    ++member_.counts.failed;
+    events_.emit({.type = EventType::write_failed,
+                  .target = member_.name(),
+                  .key = offer.key,
+                  .message = "the store cannot hold it: " + applied->refusal});
+  }
   if (!applied->is_shown) co_return Result<void>();
   member_.counts.bytes += applied->bytes;
   ++member_.counts.replicated;
-  const Duration age = context.world().wall_now() - HybridTime{offer.place}.wall();
+  const Duration age = world_.wall_now() - HybridTime{offer.position}.wall();
   member_.counts.replication_time.add(std::max(age, Duration::zero()));
   events_.emit({.type = EventType::write_replicated, .target = member_.name(), .key = offer.key});
-  co_return Result<void>();
-}
-
-/// How far the member is, as far as nothing is set aside: durable there before the peer hears of
-/// it, which then may forget removed keys. `clock`: of a page that reached the feed's end.
-Task<void> Follower::advance(const Context& context, const catalog::Clock* clock) {
-  const catalog::Place reached = aside_.empty() ? read_ : aside_.begin()->first - 1;
-  const catalog::Clock* const known = aside_.empty() ? clock : nullptr;
-  const catalog::ReplicaId peer = of_;
-  const catalog::ReplicaId self = member_.replica->catalog().self().id;
-  auto step = [&](catalog::State& state, catalog::Changes& /*changes*/) -> Result<void> {
-    if (state.self().id == self) state.advance(peer, reached, known);
-    return {};
-  };
-  GODWIT_CO_CHECK(co_await member_.replica->catalog().write(step, kv::Durability::now));
-  co_return co_await report(context, {self, reached});
-}
-
-/// After a restart once more: the last report may have been lost.
-Task<void> Follower::report(const Context& context, Reader reader) {
-  GODWIT_CO_CHECK(co_await peer_.note_read(context, reader.first, reader.second));
-  told_ = reader;
   co_return Result<void>();
 }
 

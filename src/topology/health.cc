@@ -8,7 +8,12 @@ constexpr std::uint32_t kSuccessesOfHealthy = 2;
 
 }  // namespace
 
-bool HealthTracker::note(const Result<void>& answer) {
+bool goes_on(const Error& error) {
+  return error.code() != Code::invalid_argument && error.code() != Code::precondition_failed &&
+         error.code() != Code::cancelled;
+}
+
+void HealthTracker::note(const Result<void>& answer) {
   const Health before = health_;
   if (answer) {
     failures_ = 0;
@@ -21,13 +26,12 @@ bool HealthTracker::note(const Result<void>& answer) {
     successes_ = 0;
     ++failures_;
     last_error_ = answer.error().to_string();
-    if (failures_ >= kFailuresOfUnhealthy) {
+    if (failures_ >= kFailuresOfUnhealthy || before == Health::unknown) {
       health_ = Health::unhealthy;
     } else if (before != Health::unhealthy) {
       health_ = Health::degraded;
     }
   }
-  return health_ != before;
 }
 
 }  // namespace godwit::topology

@@ -8,11 +8,14 @@
 
 namespace godwit::topology {
 
+/// A failure that another store may not have.
+[[nodiscard]] bool goes_on(const Error& error);
+
 /// What is observed of a store: see `Health` for when it changes.
 class HealthTracker {
  public:
-  /// What a probe, or a call, has come to; true where the health is another one since.
-  bool note(const Result<void>& answer);
+  /// What a probe, or a call, has come to.
+  void note(const Result<void>& answer);
   [[nodiscard]] Health health() const { return health_; }
   [[nodiscard]] const std::string& last_error() const { return last_error_; }  ///< "" when healthy
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -9,6 +10,8 @@
 #include "topology/follower.h"
 #include "topology/metrics.h"
 #include "topology/replica_group.h"
+#include "topology/status_watch.h"
+#include "topology/write_turns.h"
 
 namespace godwit::topology {
 
@@ -19,12 +22,21 @@ struct ReplicaStore {
   std::unique_ptr<Store> store;
 };
 
+/// What a store is to a group with a primary while it is a target.
+struct TargetRole {
+  int priority = 1;               ///< in a failover: lower first
+  std::uint32_t read_weight = 1;  ///< of reads by turns; 0: none
+  bool is_read_replica = false;   ///< never primary, and does not count for Mode::semi_sync
+  Duration sync_timeout{};        ///< that a write waits for its ack; 0: as long as the call may
+};
+
 struct MultiPrimaryOptions {
   std::string group;
   std::string region;    ///< of this node; "": that of the first store
   std::string data_dir;  ///< catalogs are kept there
   Topology topology = Topology::multi_primary;
-  Mode mode = Mode::async;            ///< of writes that name none
+  Mode mode = Mode::async;  ///< of writes that name none
+  OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   std::size_t min_sync_replicas = 1;  ///< stores beside the first one that semi_sync waits for
   std::size_t read_quorum = 1;        ///< stores that must answer a read
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
@@ -33,7 +45,12 @@ struct MultiPrimaryOptions {
   Duration max_clock_drift = std::chrono::minutes(1);
   Duration health_check_interval = std::chrono::seconds(30);
   Duration health_check_timeout = std::chrono::seconds(5);
-  std::vector<replica::RemoteReplica*> remote = {};  ///< they outlive the group
+  Bytes part_size = 16 * kMiB;  ///< see replica::ReplicaOptions
+  AlertLimits alerts = {};
+  Duration max_replication_lag = std::chrono::seconds(5);  ///< where `alerts` has no other limit
+  Duration archive_retention = std::chrono::days(30);      ///< of lost conflicts; 0: for ever
+  std::vector<replica::RemoteReplica*> remote = {};        ///< they outlive the group
+  std::map<std::string, TargetRole> roles = {};            ///< by store
 };
 
 /// Stores that all take writes, served by one process: each has a replica (replica/replica.h), and
@@ -45,6 +62,10 @@ struct MultiPrimaryOptions {
 ///
 /// `leaderless` is the same with two numbers that make each read see all that was acknowledged
 /// before. There any store may take any write.
+///
+/// A write that has a condition is checked against the newest that all stores know, and no other
+/// write of its key begins meanwhile: so one of several wins. Other nodes would not wait: where
+/// there are some it is refused.
 class MultiPrimary final : public ReplicaGroup {
  public:
   /// `engine` outlives the group. Failure: the catalogs'.
@@ -72,10 +93,51 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) override;
   [[nodiscard]] Task<void> close() override;
 
+  // For a topology that says itself which stores take a write, or answer a read: those of `order`,
+  // the best first; the others only where these do not answer.
+
+  /// `replaced`: what earlier tries may have left; after a failure those of this one too.
+  [[nodiscard]] Task<Receipt> put_to(const Context& context, const std::vector<Member*>& order,
+                                     const std::string& key, transfer::BegunBody& body,
+                                     const WriteOptions& options, catalog::Clock& replaced);
+  [[nodiscard]] Task<Receipt> remove_from(const Context& context, const std::vector<Member*>& order,
+                                          const std::string& key, const WriteOptions& options,
+                                          const catalog::Clock& replaced);
+  [[nodiscard]] Task<Answer> get_from(const Context& context, const std::vector<Member*>& order,
+                                      const std::string& key, const ReadOptions& options);
+  [[nodiscard]] Task<Head> head_from(const Context& context, const std::vector<Member*>& order,
+                                     const std::string& key, const ReadOptions& options);
+  /// Of the first that answers. Fails as `order` does.
+  [[nodiscard]] static std::unique_ptr<Listing> list_of(Result<std::vector<Member*>> order,
+                                                        const ListOptions& range);
+  /// Failure: not_found, with the nearest name.
+  [[nodiscard]] Result<Member*> find(const std::string& store) const;
+  /// Who brings `member` what `peer` has.
+  [[nodiscard]] Follower& follower(const Member& member, const replica::Peer& peer) const;
+  /// All replicas of the group, this node's first.
+  [[nodiscard]] std::vector<replica::Peer*> peers() const;
+  [[nodiscard]] TargetRole role_of(const std::string& store) const;
+  [[nodiscard]] const MultiPrimaryOptions& options() const { return options_; }
+  /// Failure: unavailable where the others take another process for this node, or where half of the
+  /// group has other settings: what it takes or shows is of no use then.
+  [[nodiscard]] Result<void> check_membership() const;
+
   /// From now on, also after the next opening, the store takes writes and exchanges nothing with
   /// the others; or it does again. Failure: not_found.
   [[nodiscard]] Task<void> set_paused(const std::string& store, bool is_paused);
 
+  /// Before `close`: begins no further copy, and waits a moment for those under way. One that is
+  /// cut
+  /// off would leave its key in doubt after the restart.
+  [[nodiscard]] asio::awaitable<void> finish_copies(const Context& context);
+
+  /// Objects that a store cannot hold under their keys, behind `start_after`. Only the node of a
+  /// store knows them: others tell none. Failure: not_found.
+  [[nodiscard]] Task<std::vector<DeadLetter>> dead_letters(const std::string& store,
+                                                           const std::string& start_after,
+                                                           std::size_t most) const;
+  /// Has the store try one of them again, and does not wait for that. Failure: not_found.
+  [[nodiscard]] Result<void> redrive(const std::string& store, const std::string& key);
   /// Compares each store with its catalog: what others have written there is taken in. A store that
   /// cannot be compared is in `skipped`.
   [[nodiscard]] asio::awaitable<ScanReport> scan(const Context& context);
@@ -92,10 +154,15 @@ class MultiPrimary final : public ReplicaGroup {
                                                            const std::string& store,
                                                            const std::string& start_after,
                                                            std::size_t most);
+  /// `writer`: the store that takes it as a new write.
   [[nodiscard]] Task<Receipt> restore_conflict(const Context& context, const std::string& store,
-                                               const std::string& name);
+                                               const std::string& name, const std::string& writer);
   [[nodiscard]] Task<void> drop_conflict(const Context& context, const std::string& store,
                                          const std::string& name);
+
+  /// How a store of this node is doing, for those of others.
+  [[nodiscard]] replica::SelfReport report_of(const std::string& store) const;
+  void set_alerts(const AlertLimits& alerts) { options_.alerts = alerts; }
 
   /// In the order of the stores.
   [[nodiscard]] const std::vector<std::unique_ptr<Member>>& members() const { return members_; }
@@ -106,44 +173,63 @@ class MultiPrimary final : public ReplicaGroup {
   MultiPrimary(World& world, MultiPrimaryOptions options);
   [[nodiscard]] std::optional<std::set<catalog::ReplicaId>> ids() const;
   [[nodiscard]] Task<void> forget_others();
+  [[nodiscard]] bool was_away(const Member& member) const;
   void start();
-  [[nodiscard]] asio::awaitable<void> meet_all(Context context);
+  [[nodiscard]] asio::awaitable<void> verify_catalogs(Context context);
   [[nodiscard]] static asio::awaitable<void> ask(const Context& context, Member& member,
                                                  bool& is_outdated);
-  [[nodiscard]] asio::awaitable<void> renew_all(const Member* renewed);
+  [[nodiscard]] asio::awaitable<void> renew_all(const Member* renewed, replica::Outdated outdated);
   [[nodiscard]] asio::awaitable<void> drop_copies(const Context& context, const std::string& name);
-  [[nodiscard]] Result<Member*> find(const std::string& store) const;
   [[nodiscard]] std::vector<Member*> nearest(const std::string& region) const;
   [[nodiscard]] Result<std::vector<Member*>> writers(const WriteOptions& options) const;
   [[nodiscard]] Result<std::vector<Member*>> readers(const ReadOptions& options) const;
   [[nodiscard]] Receipt receipt_of(const Member& member, replica::Written written) const;
+  [[nodiscard]] Task<WriteTurns::Turn> take_turn(const Context& context, const std::string& key,
+                                                 const std::optional<Expected>& expected);
+  [[nodiscard]] Task<replica::Written> put_at(const Context& context, const Member& to,
+                                              const std::string& key,
+                                              const replica::PutRequest& request);
+  [[nodiscard]] Task<replica::Written> remove_at(const Context& context, const Member& to,
+                                                 const std::string& key,
+                                                 const std::optional<Expected>& expected,
+                                                 const catalog::Clock& replaced);
+  [[nodiscard]] Task<void> prepare(const Context& context, const Member& to, const std::string& key,
+                                   const std::optional<Expected>& expected);
+  [[nodiscard]] Task<void> replicate_from(const Context& context, const Member& from,
+                                          const Member& to, const std::string& key);
   [[nodiscard]] Task<catalog::Clock> known_of(const Context& context, const std::string& key) const;
   [[nodiscard]] std::size_t stores_of(Mode mode) const;
+  [[nodiscard]] bool reads_see_all() const;
   [[nodiscard]] Task<Receipt> acknowledge(const Context& context, const Member& writer,
                                           const std::string& key, replica::Written written,
                                           const WriteOptions& options);
   [[nodiscard]] Task<std::vector<quorum::Acks::Ask>> others_of(const Context& context,
                                                                const Member& writer,
-                                                               const std::string& key);
+                                                               const std::string& key, Mode mode);
   [[nodiscard]] std::vector<replica::Peer*> remote_peers() const;
-  [[nodiscard]] Task<void> bring_newest(const Context& context, const std::string& key,
-                                        const quorum::Newest& newest, const Member& to) const;
+  [[nodiscard]] Task<void> replicate_newest(const Context& context, const std::string& key,
+                                            const quorum::Newest& newest, const Member& to) const;
   [[nodiscard]] Task<std::vector<Member*>> holders(const Context& context, const std::string& key,
                                                    const ReadOptions& options) const;
   [[nodiscard]] asio::awaitable<void> look_after(Context context, Member& member);
+  [[nodiscard]] asio::awaitable<void> retry_refused(replica::Replica& replica, std::string key);
   [[nodiscard]] Task<void> tidy(const Context& context, Member& member);
   [[nodiscard]] static asio::awaitable<void> scan(const Context& context, Member& member,
                                                   ScanReport& report);
-  void note(Member& member, const Result<void>& answer);
-  [[nodiscard]] TargetStatus status_of(const Member& member) const;
-  [[nodiscard]] TargetStatus status_of(const replica::Peer& remote) const;
+  [[nodiscard]] asio::awaitable<void> drop_old_conflicts(Context context);
+  [[nodiscard]] asio::awaitable<void> watch(Context context);
+  void tell_changes();
+  [[nodiscard]] TargetStatus status_of(const Member& member, WallTime now) const;
+  [[nodiscard]] TargetStatus status_of(const replica::RemoteReplica& remote, WallTime now) const;
 
   World& world_;
   MultiPrimaryOptions options_;
   Events events_;
+  StatusWatch watch_;
   std::unique_ptr<LastMarkers> markers_;
   std::vector<std::unique_ptr<Member>> members_;
   std::vector<std::unique_ptr<Follower>> followers_;
+  WriteTurns turns_;
   GroupCounts counts_;
   WallTime opened_;
   bool has_forgotten_ = false;  ///< those who have left the group

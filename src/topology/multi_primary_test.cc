@@ -13,7 +13,7 @@ namespace {
 
 const std::vector<std::string> kRegions = {"sgp1", "nyc3", "fra1"};
 
-/// Takes no object "locked" while it is `locked`, and takes its time to hand out "hot".
+/// Takes no object "locked" while it is `locked`. Its marker and "hot" are slow to read.
 class LockedStore final : public ForwardingStore {
  public:
   LockedStore(std::unique_ptr<Store> inner, const bool& locked)
@@ -25,7 +25,8 @@ class LockedStore final : public ForwardingStore {
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    if (key == "hot") GODWIT_CO_CHECK(co_await context.sleep(std::chrono::milliseconds(20)));
+    const bool is_slow = key == "hot" || key == ".godwit/group";
+    if (is_slow) GODWIT_CO_CHECK(co_await context.sleep(std::chrono::milliseconds(20)));
     co_return co_await inner().get(context, key, options);
   }
 
@@ -43,7 +44,11 @@ class MultiPrimaryTest : public testing::Test {
       if (region == "fra1") store = std::make_unique<LockedStore>(std::move(store), locked_);
       stores.push_back({region, region, std::move(store)});
     }
-    MultiPrimaryOptions options{.group = "g", .region = "sgp1", .data_dir = "/data"};
+    MultiPrimaryOptions options{.group = "g",
+                                .region = "sgp1",
+                                .data_dir = "/data",
+                                .alerts = {.lag = {}, .queue = 10},
+                                .archive_retention = std::chrono::minutes(30)};
     group_ = test::run_task(world_, MultiPrimary::open(context_, engine_, std::move(options),
                                                        std::move(stores)))
                  .value();
@@ -59,6 +64,11 @@ class MultiPrimaryTest : public testing::Test {
     if (!got) co_return std::string(to_string(got.error().code()));
     co_return co_await read_all(*got->object.body, kMiB);
   }
+  std::size_t count(EventType type, const std::string& store) {
+    const std::vector<Event> events = group_->events().recent();
+    return static_cast<std::size_t>(std::ranges::count_if(
+        events, [&](const Event& event) { return event.type == type && event.target == store; }));
+  }
   /// What each region shows of a key: "1|1|not_found".
   std::string shown(const std::string& key) {
     std::string all;
@@ -70,6 +80,7 @@ class MultiPrimaryTest : public testing::Test {
     return all;
   }
 
+  Task<ScanReport> scan() { co_return co_await group_->scan(context_); }
   asio::awaitable<void> write_soon(std::string key) {
     (void)co_await context_.sleep(std::chrono::milliseconds(10));
     MemoryBody bytes("of others");
@@ -108,6 +119,14 @@ TEST_F(MultiPrimaryTest, each_region_takes_writes_and_all_get_them) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
+TEST_F(MultiPrimaryTest, a_store_is_not_said_to_have_everything_before_it_was_looked_at) {
+  open();
+  EXPECT_FALSE(group_->status().targets.back().caught_up);
+  wait(std::chrono::seconds(1));
+  EXPECT_TRUE(group_->status().targets.back().caught_up);
+  EXPECT_TRUE(test::run_task(world_, group_->close()));
+}
+
 TEST_F(MultiPrimaryTest, a_key_that_a_store_refuses_is_set_aside_and_holds_up_no_other) {
   open();
   locked_ = true;
@@ -143,12 +162,9 @@ TEST_F(MultiPrimaryTest, a_key_that_is_set_aside_is_not_lost_when_its_peer_gets_
   (void)put("sgp1", "locked", "1");
   (void)put("sgp1", "free", "1");
   wait(std::chrono::seconds(5));
-  auto renew = [](catalog::State& state, catalog::Changes& /*changes*/) -> Result<void> {
-    state.renew(1);
-    return {};
-  };
-  catalog::Catalog& renewed = group_->members().front()->replica->catalog();
-  EXPECT_TRUE(test::run_task(world_, renewed.write(renew, kv::Durability::now)));
+  replica::Replica& renewed = *group_->members().front()->replica;
+  EXPECT_TRUE(test::run_task(world_, renewed.renew(replica::Outdated::maybe)));
+  renewed.suspect();
   wait(std::chrono::seconds(5));
   locked_ = false;
   wait(std::chrono::seconds(5));
@@ -232,6 +248,48 @@ TEST_F(MultiPrimaryTest, a_pause_lasts_until_it_is_ended) {
   EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
   wait(std::chrono::seconds(5));
   EXPECT_EQ(shown("a"), "1|1|1");
+  EXPECT_TRUE(test::run_task(world_, group_->close()));
+}
+
+TEST_F(MultiPrimaryTest, events_tell_of_a_store_that_lags_and_of_one_that_many_writes_wait_for) {
+  open();
+  locked_ = true;
+  (void)put("sgp1", "locked", "1");
+  wait(std::chrono::seconds(20));
+  EXPECT_EQ(count(EventType::lag_exceeded, "fra1"), 1U);
+  EXPECT_EQ(count(EventType::lag_exceeded, "nyc3"), 0U);
+  for (int i = 0; i < 12; ++i) (void)put("sgp1", "k" + std::to_string(i), "1");
+  wait(std::chrono::seconds(5));
+  EXPECT_EQ(count(EventType::queue_exceeded, "fra1"), 1U);
+  EXPECT_TRUE(test::run_task(world_, group_->close()));
+}
+
+TEST_F(MultiPrimaryTest, what_has_lost_a_conflict_is_kept_for_a_while) {
+  open();
+  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
+  (void)put("sgp1", "a", "1");
+  (void)put("fra1", "a", "2");
+  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
+  const auto kept = [this] {
+    return test::run_task(world_, group_->conflicts(context_, "sgp1", "", 10)).value().size();
+  };
+  wait(std::chrono::seconds(5));
+  EXPECT_EQ(kept(), 1U);
+  wait(std::chrono::hours(2));
+  EXPECT_EQ(kept(), 0U);
+  EXPECT_TRUE(test::run_task(world_, group_->close()));
+}
+
+TEST_F(MultiPrimaryTest, an_event_tells_that_what_an_expiry_rule_removes_is_put_back) {
+  open();
+  (void)put("sgp1", "a", "1");
+  wait(std::chrono::seconds(1));
+  EXPECT_TRUE(test::run_task(
+      world_, remove_one(context_, group_->members().back()->replica->store(), "a")));
+  (void)test::run_task(world_, scan());
+  wait(std::chrono::seconds(5));
+  EXPECT_EQ(shown("a"), "1|1|1");
+  EXPECT_EQ(count(EventType::removals_undone, "fra1"), 1U);
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 

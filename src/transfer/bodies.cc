@@ -6,6 +6,11 @@
 #include "store/etag.h"
 
 namespace godwit::transfer {
+namespace {
+
+constexpr std::size_t kReadBuffer = 128 * kKiB;
+
+}  // namespace
 
 Task<std::size_t> MeteredBody::read(MutableByteSpan into) {
   GODWIT_CO_TRY(const std::size_t count, co_await inner_.read(into));
@@ -32,6 +37,16 @@ Task<std::size_t> HashingBody::read(MutableByteSpan into) {
                        .with(Retry::later));
   }
   co_return std::size_t{0};
+}
+
+Task<void> read_through(Body& body, Bytes& bytes_read) {
+  std::string buffer(kReadBuffer, '\0');
+  const MutableByteSpan space = std::as_writable_bytes(std::span(buffer));
+  for (;;) {
+    GODWIT_CO_TRY(const std::size_t count, co_await body.read(space));
+    bytes_read += count;
+    if (count == 0) co_return Result<void>();
+  }
 }
 
 void HashingBody::update(ByteSpan bytes) {

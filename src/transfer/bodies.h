@@ -50,4 +50,7 @@ class HashingBody final : public Body {
   std::string etag_;
 };
 
+/// Reads all of `body` and keeps none of it. `bytes_read` grows by what came.
+[[nodiscard]] Task<void> read_through(Body& body, Bytes& bytes_read);
+
 }  // namespace godwit::transfer

@@ -12,6 +12,15 @@ namespace {
 constexpr Duration kTimePrecision = std::chrono::milliseconds(1);
 /// Clocks of machines that keep time agree to this.
 constexpr Duration kClocksDiffer = std::chrono::seconds(2);
+/// What FAT and exFAT leave of a time: full seconds, two of them, or hundredths of one.
+constexpr Duration kCoarsest = std::chrono::seconds(2);
+constexpr Duration kFinest = std::chrono::milliseconds(10);
+
+/// Whether a disk may have made the time of the target of that of the source.
+bool may_be_rounded(WallTime source, WallTime target) {
+  return target < source && source - target < kCoarsest &&
+         target.time_since_epoch() % kFinest == Duration::zero();
+}
 
 }  // namespace
 
@@ -43,7 +52,10 @@ Verdict Comparison::content(const ListEntry& source, const ListEntry& target) co
 
 Decision Comparison::by_time(const ListEntry& source, const ListEntry& target) const {
   if (source_keeps_times_ && target_keeps_times_) {
-    if (!is_one_time(source.modified, target.modified)) return Decision::copy;
+    if (!is_one_time(source.modified, target.modified)) {
+      const bool rounded = may_be_rounded(source.modified, target.modified);
+      return rounded ? Decision::ask_content : Decision::copy;
+    }
     const bool touched = target.changed != WallTime{} && source.changed > target.changed;
     return touched ? Decision::ask_permissions : Decision::leave;
   }

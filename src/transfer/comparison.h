@@ -30,8 +30,8 @@ class Comparison {
   [[nodiscard]] Verdict content(const ListEntry& source, const ListEntry& target) const;
   /// What `mode` makes of it. A target in doubt is copied again under each. `unproven` pairs are
   /// decided by time:
-  /// - two directories must agree on it; where the source was touched later than the target, it may
-  ///   have become private;
+  /// - two directories must agree on it, or their contents, where a disk may have rounded it; where
+  ///   the source was touched later than the target, it may have become private;
   /// - of two buckets the target must not be older: each tells when it was put;
   /// - a file and an object of a bucket agree when the file was not touched since the object was
   ///   put, by the clock of its file system, or when the object was put with the file's time, for

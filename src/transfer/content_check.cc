@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "store/byte_metadata.h"
 #include "store/etag.h"
 #include "store/permissions.h"
 #include "transfer/bodies.h"
@@ -17,16 +18,7 @@
 namespace godwit::transfer {
 namespace {
 
-constexpr std::size_t kReadBuffer = 128 * kKiB;
-
-Task<void> read_through(Body& body, std::string& buffer, Bytes& bytes_read) {
-  const MutableByteSpan space = std::as_writable_bytes(std::span(buffer));
-  for (;;) {
-    GODWIT_CO_TRY(const std::size_t count, co_await body.read(space));
-    bytes_read += count;
-    if (count == 0) co_return Result<void>();
-  }
-}
+constexpr std::size_t kCompareBuffer = 128 * kKiB;
 
 /// The token that the bytes would have in a store that tells MD5s, cut as `like` was.
 Task<std::string> hash_like(const Context& context, Store& store, const std::string& key,
@@ -34,8 +26,7 @@ Task<std::string> hash_like(const Context& context, Store& store, const std::str
   const GetOptions options;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
   HashingBody hashing(*got.body, part_size, {});
-  std::string buffer(kReadBuffer, '\0');
-  GODWIT_CO_CHECK(co_await read_through(hashing, buffer, bytes_read));
+  GODWIT_CO_CHECK(co_await read_through(hashing, bytes_read));
   co_return hashing.etag();
 }
 
@@ -44,7 +35,7 @@ Task<Xxh128Digest> fingerprint(const Context& context, Store& store, const std::
   const GetOptions options;
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
   Xxh128 hash;
-  std::string buffer(kReadBuffer, '\0');
+  std::string buffer(kCompareBuffer, '\0');
   const MutableByteSpan space = std::as_writable_bytes(std::span(buffer));
   for (;;) {
     GODWIT_CO_TRY(const std::size_t count, co_await got.body->read(space));
@@ -82,6 +73,7 @@ std::optional<Recipe> recipe_of(const Store& store, const std::string& etag, Byt
   const auto token = store.capabilities().etag_is_md5 ? ContentEtag::parse(etag) : std::nullopt;
   if (!token) return std::nullopt;
   if (token->parts == 0) return Recipe{etag, std::nullopt};
+  if (part_size == Bytes{0}) return std::nullopt;
   if (part_size) return Recipe{etag, part_size};
   const std::vector<Bytes> sizes = guess_part_sizes(size, token->parts);
   // With several guesses a mismatch would prove nothing.
@@ -123,19 +115,23 @@ asio::awaitable<void> head_into(const Context& context, Store& store, const std:
 bool same_metadata(const Capabilities& source, const Capabilities& target, const Metadata& a,
                    const Metadata& b) {
   if (!source.user_metadata || !target.user_metadata) return true;
+  // A store that was told no type names its own default.
+  const bool types_differ =
+      !a.content_type.empty() && !b.content_type.empty() && a.content_type != b.content_type;
+  if (types_differ) return false;
   const auto fields = [](const Metadata& m) {
     return std::tie(m.cache_control, m.content_disposition, m.content_encoding, m.content_language,
                     m.expires);
   };
   const auto user = [](const Metadata& m) {
     std::map<std::string, std::string> kept = m.user;
-    kept.erase(kModifiedMetadata);
+    for (const char* name : kMetadataOfBytes) kept.erase(name);
     return kept;
   };
-  // A store that was told no type names its own default.
-  const bool types_differ =
-      !a.content_type.empty() && !b.content_type.empty() && a.content_type != b.content_type;
-  return fields(a) == fields(b) && user(a) == user(b) && !types_differ;
+  // A plain file says nothing of what its uploader has told the bucket.
+  static const Metadata kNone;
+  const bool is_plain_file = source.keeps_modified && fields(a) == fields(kNone) && user(a).empty();
+  return is_plain_file || (fields(a) == fields(b) && user(a) == user(b));
 }
 
 Task<bool> same_content(const Context& context, const StorePair& stores, const ListEntry& source,
@@ -185,7 +181,8 @@ Task<PairClass> check_objects(const Context& context, const StorePair& stores,
   if (level == VerifyLevel::content) {
     GODWIT_CO_TRY(same, co_await same_bytes(context, stores, key, bytes_read));
   } else {
-    const bool comparable = from.etag_is_md5 && to.etag_is_md5;
+    const bool cut_unevenly = ours->part_size == Bytes{0} || theirs->part_size == Bytes{0};
+    const bool comparable = from.etag_is_md5 && to.etag_is_md5 && !cut_unevenly;
     const Verdict verdict =
         comparable ? compare_tokens(ours->etag, theirs->etag, ours->size) : Verdict::unproven;
     same = verdict == Verdict::same;

@@ -24,8 +24,8 @@ enum class PairClass : std::uint8_t { same, different, metadata_only };
 [[nodiscard]] Task<bool> same_permissions(const Context& context, const StorePair& stores,
                                           const std::string& key);
 
-/// Whether metadata say the same of one object at two stores; what a store does not keep is no
-/// difference.
+/// Whether metadata say the same of one object at two stores; what a store does not keep, and
+/// a plain file does not say, is no difference.
 [[nodiscard]] bool same_metadata(const Capabilities& source, const Capabilities& target,
                                  const Metadata& a, const Metadata& b);
 

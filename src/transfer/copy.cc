@@ -25,6 +25,11 @@ Error not_proven(const std::string& wanted, const std::string& got) {
           "URL");
 }
 
+Error not_wanted(const Store& source, const std::string& key) {
+  return Error(Code::precondition_failed, "the source is not what was to be copied")
+      .at(location_of(source, "get", key));
+}
+
 /// How the bytes of one streamed object are proven on their way. Whether the target has got what
 /// was sent is the target's to prove, where it can (`put_tells_md5`).
 struct Proof {
@@ -42,7 +47,7 @@ Proof proof_for(const StorePair& stores, const ObjectInfo& info) {
   }
   // Bytes that were cut at a place which we only guess prove nothing, and must not be refused.
   const std::optional<Bytes> part_size = token->parts == 1 ? info.size : info.part_size;
-  if (!part_size) return {};
+  if (part_size.value_or(0) == 0) return {};
   return {.hash = true, .part_size = part_size, .expected = info.etag};
 }
 
@@ -91,7 +96,7 @@ struct Copier::Impl {
     auto done = co_await stores.target.copy(context, target_key, from, put);
     if (!done && done.error().code() == Code::precondition_failed && !from.if_match.empty()) {
       co_return fail(Error(Code::unavailable, "the source changed while it was copied")
-                         .at(place_of(stores.source, "copy", entry.key)));
+                         .at(location_of(stores.source, "copy", entry.key)));
     }
     GODWIT_CO_TRY(const PutResult copied, std::move(done));
     const auto wanted = token_of(stores.source, entry.etag);
@@ -110,10 +115,7 @@ struct Copier::Impl {
     const GetOptions get;
     GODWIT_CO_TRY(const ObjectInfo layout, co_await layout_of(context, entry));
     GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, entry.key, get));
-    if (guard.fits && !guard.fits(got.info)) {
-      co_return fail(Error(Code::precondition_failed, "the source is not what was to be copied")
-                         .at(place_of(stores.source, "get", entry.key)));
-    }
+    if (guard.fits && !guard.fits(got.info)) co_return fail(not_wanted(stores.source, entry.key));
     if (got.info.etag == layout.etag && layout.part_size) got.info.part_size = layout.part_size;
     const Proof proof = proof_for(stores, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
@@ -181,7 +183,19 @@ bool Copier::goes_in_one_put(const ListEntry& entry) const {
 
 Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
                              const std::string& target_key, const CopyGuard& guard) {
-  co_return co_await impl_->stream(context, entry, target_key, guard);
+  const bool is_large = entry.size > impl_->options.multipart_threshold;
+  if (!is_large || !impl_->wants_parts(entry)) {
+    co_return co_await impl_->stream(context, entry, target_key, guard);
+  }
+  Store& source = impl_->stores.source;
+  GODWIT_CO_TRY(ObjectInfo info, co_await source.head(context, entry.key));
+  if (guard.fits && !guard.fits(info)) co_return fail(not_wanted(source, entry.key));
+  const PartsCopyNeeds needs{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
+                             nullptr,       guard.target,   info.etag};
+  GODWIT_CO_CHECK(co_await copy_in_parts(context, needs, entry.key, target_key));
+  auto there = co_await impl_->stores.target.head(context, target_key);
+  if (!there) co_return fail(std::move(there).error().with(Outcome::applied));
+  co_return Copied{.source = std::move(info), .etag = std::move(there->etag)};
 }
 
 Task<Bytes> Copier::go_on(const Context& context, const std::string& source_key,

@@ -7,7 +7,7 @@ Task<GcSummary> gc(const Context& context, Store& store, const std::string& pref
   Multipart* multipart = store.multipart();
   if (multipart == nullptr) {
     co_return fail(Error(Code::unsupported, "this store has no multipart uploads")
-                       .at(place_of(store, "gc", prefix)));
+                       .at(location_of(store, "gc", prefix)));
   }
   GODWIT_CO_TRY(const std::vector<UploadId> uploads, co_await multipart->list(context, prefix));
   const WallTime before = context.world().wall_now() - older_than;

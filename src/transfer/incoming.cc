@@ -10,7 +10,7 @@
 namespace godwit::transfer {
 namespace {
 
-/// For one try of a part.
+/// For one try of a part of the usual size.
 constexpr Duration kPatience = std::chrono::minutes(2);
 
 std::unexpected<Error> wrong_size(const Incoming& incoming) {
@@ -20,26 +20,10 @@ std::unexpected<Error> wrong_size(const Incoming& incoming) {
                   .with(Outcome::not_applied));
 }
 
-/// What was read of a body, and then the rest of it.
-class ChainedBody final : public Body {
- public:
-  explicit ChainedBody(BegunBody& body) : begun_(as_bytes(body.begun)), rest_(*body.rest.body) {}
-  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override {
-    GODWIT_CO_TRY(const std::size_t first, co_await begun_.read(into));
-    if (first > 0) co_return first;
-    co_return co_await rest_.read(into);
-  }
-
- private:
-  ViewBody begun_;
-  Body& rest_;
-};
-
-/// Known sizes fit the store's number of parts; of an unknown one nothing is known but that most
-/// are small.
-Result<Bytes> part_size(const Incoming& incoming, const Capabilities& store) {
-  constexpr Bytes kUnknown = 2 * kHeldBody;
-  if (!incoming.size) return std::clamp(kUnknown, store.min_part_size, store.max_part_size);
+/// Of the first part. Known sizes fit the store's number of parts; of an unknown one nothing is
+/// known but that most are small.
+Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
+  if (!incoming.size) return std::clamp(kUsualPart, store.min_part_size, store.max_part_size);
   const auto layout = choose_layout(*incoming.size, kHeldBody, store);
   if (layout) return layout->part_size;
   return fail(Error(Code::limit_exceeded,
@@ -48,10 +32,11 @@ Result<Bytes> part_size(const Incoming& incoming, const Capabilities& store) {
 }
 
 /// Gives the body to `upload`, part after part, at the store's pace.
-Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& body,
-                      Bytes part_size) {
+Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& body, Bytes first,
+                      const Capabilities& store) {
   Bytes size = 0;
   for (std::uint32_t number = 1;; ++number) {
+    const Bytes part_size = body.rest.size ? first : part_of_unknown_body(first, number, store);
     GODWIT_CO_TRY(std::string bytes,
                   co_await read_up_to(*body.rest.body, std::move(body.begun), part_size));
     body.begun.clear();
@@ -60,7 +45,9 @@ Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& bod
     const PartPlace place{.number = number, .offset = size};
     size += bytes.size();
     upload.add({.place = place, .bytes = std::make_shared<const std::string>(std::move(bytes))});
-    GODWIT_CO_CHECK(co_await upload.until_behind(context, PartUpload::kStreams));
+    // Parts that have grown are held one by one.
+    const std::size_t held = part_size > first ? 0 : PartUpload::kStreams;
+    GODWIT_CO_CHECK(co_await upload.until_behind(context, held));
     if (is_last) break;
   }
   if (body.rest.size && size != *body.rest.size) co_return wrong_size(body.rest);
@@ -70,11 +57,11 @@ Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& bod
 
 Task<PutResult> put_parts(const Context& context, Store& store, const std::string& key,
                           BegunBody& body, const PutOptions& options) {
-  GODWIT_CO_TRY(const Bytes size, part_size(body.rest, store.capabilities()));
+  GODWIT_CO_TRY(const Bytes first, first_part(body.rest, store.capabilities()));
   PartUpload upload(context, store, key, options, kPatience);
   TaskGroup sending(context.world().executor());
   sending.spawn(upload.run());
-  auto given = co_await give_parts(context, upload, body, size);
+  auto given = co_await give_parts(context, upload, body, first, store.capabilities());
   if (!given) {
     co_await upload.abandon();
     co_await sending.join();

@@ -20,6 +20,21 @@ struct BegunBody {
   bool is_whole = false;
 };
 
+/// What was read of a body, and then the rest of it.
+class ChainedBody final : public Body {
+ public:
+  explicit ChainedBody(BegunBody& body) : begun_(as_bytes(body.begun)), rest_(*body.rest.body) {}
+  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override {
+    GODWIT_CO_TRY(const std::size_t first, co_await begun_.read(into));
+    if (first > 0) co_return first;
+    co_return co_await rest_.read(into);
+  }
+
+ private:
+  ViewBody begun_;
+  Body& rest_;
+};
+
 /// Bodies up to this size are held in memory.
 inline constexpr Bytes kHeldBody = 8 * kMiB;
 
@@ -28,9 +43,9 @@ inline constexpr Bytes kHeldBody = 8 * kMiB;
 [[nodiscard]] Task<BegunBody> begin_body(const Incoming& incoming);
 
 /// Puts all of a body: in one put where it is held, else in parts as it comes in. Memory: a few
-/// parts. `body` can be put again where it is whole. Failure: as Store::put, and of the body;
-/// invalid_argument for another size than announced; limit_exceeded for one of unknown length where
-/// the store has no multipart uploads.
+/// parts, which may grow (`part_of_unknown_body`). `body` can be put again where it is whole.
+/// Failure: as Store::put, and of the body; invalid_argument for another size than announced;
+/// limit_exceeded for one of unknown length where the store has no multipart uploads.
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                                        BegunBody& body, const PutOptions& options);
 

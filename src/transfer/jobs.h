@@ -16,6 +16,7 @@ struct Job {
   ListEntry source;
   /// The target's row, where the two must be compared first.
   std::unique_ptr<ListEntry> target;
+  bool replaces = false;     ///< the target has an object of this key
   std::uint64_t number = 0;  ///< of arrival
   std::size_t tries = 0;
 };

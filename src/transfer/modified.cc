@@ -3,10 +3,12 @@
 #include <charconv>
 #include <string>
 
+#include "world/wall_time.h"
+
 namespace godwit::transfer {
 
 std::optional<WallTime> parse_modified(std::string_view text) {
-  constexpr std::int64_t kMostSeconds = 9'000'000'000;  // what WallTime can hold, in the year 2255
+  constexpr std::int64_t kMostSeconds = 17'000'000'000;  // file systems end before, in 2486
   std::int64_t seconds = 0;
   const char* end = text.data() + text.size();
   const auto [rest, error] = std::from_chars(text.data(), end, seconds);
@@ -18,7 +20,7 @@ std::optional<WallTime> parse_modified(std::string_view text) {
     digits.resize(9, '0');
     std::from_chars(digits.data(), digits.data() + digits.size(), nanoseconds);
   }
-  return WallTime(std::chrono::seconds(seconds) + std::chrono::nanoseconds(nanoseconds));
+  return wall_time(std::chrono::seconds(seconds), std::chrono::nanoseconds(nanoseconds));
 }
 
 WallTime modified_of(const ObjectInfo& info) {

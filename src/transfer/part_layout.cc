@@ -51,6 +51,16 @@ std::optional<PartLayout> choose_layout(Bytes size, Bytes wanted, const Capabili
   return layout;
 }
 
+Bytes part_of_unknown_body(Bytes first, std::uint32_t number, const Capabilities& target) {
+  const std::uint32_t even = target.max_parts / 2;
+  const std::uint32_t step = std::max(1U, target.max_parts / 20);
+  Bytes size = first;
+  for (std::uint32_t grown = even; grown < number && size < target.max_part_size; grown += step) {
+    size *= 2;
+  }
+  return std::min(size, target.max_part_size);
+}
+
 bool fits(const PartLayout& layout, const Capabilities& target) {
   const std::uint32_t count = layout.count();
   return count <= target.max_parts && layout.part_size <= target.max_part_size &&

@@ -29,6 +29,16 @@ inline constexpr std::size_t kMostGuesses = 6;
 [[nodiscard]] std::optional<PartLayout> choose_layout(Bytes size, Bytes wanted,
                                                       const Capabilities& target);
 
+/// The size of most parts of bodies that come in.
+inline constexpr Bytes kUsualPart = 16 * kMiB;
+
+/// The size of part `number` of a body that comes in, and whose length nobody knows. The first half
+/// of the parts that a store takes have `first` bytes; then the size doubles with each further
+/// twentieth. So 10,000 parts that begin with 16 MiB hold 78 GiB before they grow, and 8 TiB in
+/// all.
+[[nodiscard]] Bytes part_of_unknown_body(Bytes first, std::uint32_t number,
+                                         const Capabilities& target);
+
 /// Whether a store takes an upload of this layout.
 [[nodiscard]] bool fits(const PartLayout& layout, const Capabilities& target);
 

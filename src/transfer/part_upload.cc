@@ -1,8 +1,10 @@
 #include "transfer/part_upload.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
+#include "transfer/part_layout.h"
 #include "transfer/part_tries.h"
 
 namespace godwit::transfer {
@@ -75,7 +77,9 @@ Task<PartInfo> PartUpload::send(const BodyPart& part) {
 Task<PartInfo> PartUpload::send_once(const BodyPart& part) {
   ViewBody body(as_bytes(*part.bytes));
   const Upload upload{.body = &body, .size = part.bytes->size()};
-  const Context patient = context_.with_timeout(patience_);
+  const Bytes usual_parts = std::max<Bytes>(1, upload.size / kUsualPart);
+  const Context patient =
+      context_.with_timeout(patience_ * static_cast<Duration::rep>(usual_parts));
   GODWIT_CO_TRY(PartInfo sent, co_await multipart_.put_part(patient, upload_, part.place, upload));
   const bool proven = !tells_md5_ || part.md5.empty() || sent.etag == part.md5;
   if (!proven) co_return fail(other_part(sent, part.md5));

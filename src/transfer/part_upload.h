@@ -32,7 +32,7 @@ class PartUpload {
  public:
   static constexpr std::size_t kStreams = 4;
 
-  /// `context` bounds all that is sent, `patience` each try of a part.
+  /// `context` bounds all that is sent, `patience` each try of a part of 16 MiB or less.
   PartUpload(const Context& context, Store& store, std::string key, PutOptions options,
              Duration patience);
   PartUpload(PartUpload&&) = delete;

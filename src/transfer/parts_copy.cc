@@ -15,6 +15,8 @@ using namespace std::chrono_literals;
 
 /// A first byte that comes sooner than this means that one stream fills the way already.
 constexpr Duration kNearby = 10ms;
+/// So much of a file is read before its parts: see `prove_source`.
+constexpr Bytes kBeginning = 4 * kKiB;
 
 /// How the parts of one attempt are cut and proven.
 struct Plan {
@@ -50,6 +52,8 @@ class PartsCopy {
       const bool freed = co_await was_freed(done.error());
       if (freed) done = fail(std::move(done).error().with(Retry::later));
     }
+    // Nothing is visible before the parts are put together.
+    if (!done && !completes_) done = fail(std::move(done).error().with(Outcome::not_applied));
     const bool keep =
         !done && (done.error().retry() == Retry::later || done.error().code() == Code::cancelled);
     const bool resumable = !needs_.options.state_directory.empty();
@@ -61,6 +65,9 @@ class PartsCopy {
 
  private:
   Task<bool> upload_all() {
+    if (may_be_appended_to()) {
+      GODWIT_CO_TRY(beginning_, co_await read_beginning(source_.etag));
+    }
     GODWIT_CO_CHECK(co_await open());
     GODWIT_CO_CHECK(co_await send_missing());
     std::vector<PartInfo> parts;
@@ -71,13 +78,59 @@ class PartsCopy {
       parts.push_back(std::move(part));
     }
     if (plan_.must_match_source && compose_etag(md5s) != source_.etag) co_return false;
+    GODWIT_CO_CHECK(co_await prove_source(md5s));
     PutOptions options = put_options_;
     options.condition = needs_.replaced.condition;
     options.etag = needs_.replaced.etag;
+    completes_ = true;
     GODWIT_CO_CHECK(co_await multipart_.complete(context_, upload_, parts, options));
     // The object is there; a checkpoint that cannot be removed is found stale later.
     (void)co_await checkpoint_.remove();
     co_return true;
+  }
+
+  /// A file may have been appended to, as logs are. What was sent is what it had at first if all of
+  /// that is still there: its parts were read at different moments. One that was written anew has
+  /// another beginning.
+  Task<void> prove_source(const std::vector<std::string>& md5s) {
+    if (!may_be_appended_to()) co_return Result<void>();
+    Store& source = needs_.stores.source;
+    GODWIT_CO_TRY(const ObjectInfo now, co_await source.head(context_, source_.key));
+    if (now.etag == source_.etag) co_return Result<void>();
+    const std::string sent = compose_etag(md5s).value_or("");
+    if (now.size < source_.size || sent.empty()) co_return replaced();
+    const GetOptions first{.range = ByteRange{0, source_.size}, .if_match = {}};
+    GODWIT_CO_TRY(GetResult got, co_await get(first));
+    HashingBody hashing(*got.body, plan_.layout.part_size, {});
+    Bytes bytes = 0;
+    GODWIT_CO_CHECK(co_await read_through(hashing, bytes));
+    GODWIT_CO_TRY(const std::string beginning, co_await read_beginning({}));
+    if (hashing.etag() != sent || beginning != beginning_) co_return replaced();
+    co_return Result<void>();
+  }
+
+  Task<std::string> read_beginning(std::string if_match) {
+    const ByteRange range{0, std::min(kBeginning, source_.size)};
+    const GetOptions options{.range = range, .if_match = std::move(if_match)};
+    auto got = co_await get(options);
+    if (!got) co_return fail(std::move(got).error().with(Retry::later));
+    co_return co_await read_all(*got->body, kBeginning);
+  }
+
+  /// From the source. Where it lacks a range that it had, it became shorter meanwhile.
+  Task<GetResult> get(const GetOptions& options) {
+    auto got = co_await needs_.stores.source.get(context_, source_.key, options);
+    const bool is_shorter = !got && got.error().code() == Code::invalid_argument;
+    if (is_shorter) co_return replaced();
+    co_return got;
+  }
+
+  [[nodiscard]] bool may_be_appended_to() const {
+    return needs_.stores.source.capabilities().keeps_modified && !in_service_ && source_.size > 0;
+  }
+
+  static std::unexpected<Error> replaced() {
+    return fail(Code::precondition_failed, "the source was replaced during the copy");
   }
 
   /// Finds the upload that an earlier run left, or begins a new one.
@@ -89,8 +142,12 @@ class PartsCopy {
       left = co_await checkpoint_.load();
     }
     if (left && is_of_source(*left)) {
-      const bool resumed = co_await resume(*left);
+      GODWIT_CO_TRY(const bool resumed, co_await resume(*left));
       if (resumed) co_return co_await checkpoint_.begin(state_);
+    } else if (left && needs_.begun == nullptr) {
+      // Its note is overwritten: nobody would find it.
+      const UploadId outdated{.key = target_key_, .id = left->upload_id};
+      (void)co_await multipart_.abort(context_, outdated);
     }
     GODWIT_CO_TRY(upload_, co_await multipart_.create(context_, target_key_, put_options_));
     state_ = {.source_etag = source_.etag,
@@ -108,10 +165,12 @@ class PartsCopy {
            left.part_size == plan_.layout.part_size;
   }
 
-  asio::awaitable<bool> resume(const UploadState& left) {
+  /// False: the upload is gone.
+  Task<bool> resume(const UploadState& left) {
     context_.world().mark("a copy goes on from what an upload holds");
     upload_ = {.key = target_key_, .id = left.upload_id, .started = {}, .notes = left.notes};
     Result<std::vector<PartInfo>> arrived = co_await multipart_.parts(context_, upload_);
+    if (!arrived && arrived.error().retry() == Retry::later) co_return fail(Error(arrived.error()));
     if (!arrived) co_return false;
     state_ = left;
     Bytes bytes = 0;
@@ -202,14 +261,13 @@ class PartsCopy {
 
   Task<PartInfo> send(std::uint32_t number) {
     const Bytes size = plan_.layout.part(number);
-    GetOptions get;
-    if (plan_.layout.count() > 1) get.range = ByteRange{plan_.layout.offset(number), size};
-    get.if_match = source_.etag;
+    GetOptions options;
+    if (plan_.layout.count() > 1) options.range = ByteRange{plan_.layout.offset(number), size};
+    if (!may_be_appended_to()) options.if_match = source_.etag;
     const MonoTime asked = needs_.resources.world.mono_now();
-    GODWIT_CO_TRY(GetResult got, co_await needs_.stores.source.get(context_, source_.key, get));
-    if (got.info.etag != source_.etag) {
-      co_return fail(Code::precondition_failed, "the source was replaced during the copy");
-    }
+    GODWIT_CO_TRY(GetResult got, co_await get(options));
+    const bool appended = may_be_appended_to() && got.info.size > source_.size;
+    if (got.info.etag != source_.etag && !appended) co_return replaced();
     widen(needs_.resources.world.mono_now() - asked);
     Bytes sent = 0;
     MeteredBody metered(*got.body, context_, needs_.bandwidth, sent);
@@ -266,9 +324,11 @@ class PartsCopy {
   PutOptions put_options_;
   UploadId upload_;
   UploadState state_;
+  std::string beginning_;                    // of a file
   std::map<std::uint32_t, PartInfo> parts_;  // arrived
   std::uint32_t next_ = 1;
   bool widened_ = false;
+  bool completes_ = false;
   Bytes moved_ = 0;
   std::optional<Error> error_;
   TaskGroup streams_;
@@ -285,7 +345,8 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
     const bool comparable = token && token->parts == layout.count() && to.put_tells_md5;
     plans.push_back({.layout = layout, .must_match_source = comparable});
   }
-  if (token && token->parts > 0) {
+  const bool cut_evenly = info.part_size != Bytes{0};
+  if (token && token->parts > 0 && cut_evenly) {
     const std::vector<Bytes> sizes = info.part_size ? std::vector<Bytes>{*info.part_size}
                                                     : guess_part_sizes(info.size, token->parts);
     for (const Bytes part_size : sizes) {
@@ -309,6 +370,10 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
 Task<Bytes> copy_in_parts(const Context& context, const PartsCopyNeeds& needs,
                           const std::string& source_key, const std::string& target_key) {
   GODWIT_CO_TRY(const ObjectInfo info, co_await needs.stores.source.head(context, source_key));
+  if (!needs.version.empty() && info.etag != needs.version) {
+    co_return fail(Error(Code::precondition_failed, "the source was replaced")
+                       .at(location_of(needs.stores.source, "get", source_key)));
+  }
   GODWIT_CO_TRY(const std::vector<Plan> plans, plans_for(needs, info));
   Bytes moved = 0;
   for (const Plan& plan : plans) {

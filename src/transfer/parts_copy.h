@@ -21,6 +21,8 @@ struct PartsCopyNeeds {
   /// An upload to go on from, whose parts need no proof; null: perhaps there is a checkpoint.
   const UploadState* begun;
   const Precondition& replaced;
+  /// The source's token: another version is refused. "": whatever it has when the copy begins.
+  std::string version = {};
 };
 
 /// The metadata, time and content token that a copy of `info` is put with.
@@ -33,7 +35,7 @@ struct PartsCopyNeeds {
 /// Goes on from a checkpoint of the same source version. A transient failure leaves the upload
 /// and its checkpoint for the next try or the next run; any other aborts it.
 /// An upload that somebody freed meanwhile is such a failure: the next try begins a new one.
-/// Failure and effect: as Copier::copy.
+/// Failure and effect: as Copier::copy; precondition_failed where the source has another `version`.
 [[nodiscard]] Task<Bytes> copy_in_parts(const Context& context, const PartsCopyNeeds& needs,
                                         const std::string& source_key,
                                         const std::string& target_key);

@@ -3,6 +3,7 @@
 #include "store/etag.h"
 #include "transfer/bandwidth.h"
 #include "transfer/comparison.h"
+#include "transfer/content_type.h"
 #include "transfer/filter.h"
 #include "transfer/key_range.h"
 #include "transfer/part_layout.h"
@@ -196,6 +197,34 @@ TEST(PartLayout, grows_parts_to_fit_and_says_when_nothing_fits) {
 const std::string kMd5A(32, 'a');
 const std::string kMd5B(32, 'b');
 
+TEST(PartLayout, parts_of_a_body_of_unknown_length_grow_late_and_reach_the_largest_object) {
+  Capabilities s3;
+  s3.max_parts = 10'000;
+  s3.max_part_size = 5 * kGiB;
+  Bytes sum = 0;
+  for (std::uint32_t number = 1; number <= s3.max_parts; ++number) {
+    const Bytes size = part_of_unknown_body(16 * kMiB, number, s3);
+    if (number <= 5000) {
+      ASSERT_EQ(size, 16 * kMiB);
+    }
+    ASSERT_LE(size, s3.max_part_size);
+    sum += size;
+    if (sum < 158 * kGiB) {
+      ASSERT_LE(size, 128 * kMiB) << "memory";
+    }
+  }
+  EXPECT_GE(sum, 5 * kTiB);
+  EXPECT_EQ(part_of_unknown_body(kMiB, 1'000'000, Capabilities{}), kMiB) << "any number will do";
+}
+
+TEST(ContentType, is_that_of_the_extension) {
+  EXPECT_EQ(content_type_of("site.d/Index.HTML"), "text/html");
+  EXPECT_EQ(content_type_of("a.tar.gz"), "application/gzip");
+  for (const char* name : {"", "html", "a.html/b", "a.", "a.unknown"}) {
+    EXPECT_EQ(content_type_of(name), "") << name;
+  }
+}
+
 TEST(Comparison, tokens_prove_what_they_can) {
   EXPECT_EQ(compare_tokens(kMd5A, kMd5A, 9), Verdict::same);
   EXPECT_EQ(compare_tokens(kMd5A, kMd5B, 9), Verdict::different);
@@ -251,6 +280,24 @@ TEST(Comparison, stores_that_keep_times_must_agree_on_them) {
   EXPECT_EQ(comparison.decide(source, target, Compare::automatic), Decision::leave);
   target.modified = WallTime(101s);
   EXPECT_EQ(comparison.decide(source, target, Compare::automatic), Decision::copy);
+}
+
+TEST(Comparison, contents_decide_where_a_disk_may_have_rounded_the_time) {
+  Capabilities keeps;
+  keeps.keeps_modified = true;
+  const Comparison comparison(keeps, keeps);
+  ListEntry source;
+  source.size = 5;
+  source.modified = WallTime(101'123'456'789ns);
+  ListEntry target = source;
+  for (const Duration rounded : {Duration(100s), Duration(101s), Duration(101'120ms)}) {
+    target.modified = WallTime(rounded);
+    EXPECT_EQ(comparison.decide(source, target, Compare::automatic), Decision::ask_content);
+  }
+  for (const Duration other : {Duration(99s), Duration(102s), Duration(101'000'000'001ns)}) {
+    target.modified = WallTime(other);
+    EXPECT_EQ(comparison.decide(source, target, Compare::automatic), Decision::copy);
+  }
 }
 
 TEST(Comparison, a_file_and_an_object_of_one_size_are_asked_unless_the_clock_knows) {

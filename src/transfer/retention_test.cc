@@ -73,5 +73,11 @@ TEST(Modified, is_read_with_its_fraction_and_what_no_clock_can_tell_is_none) {
   }
 }
 
+TEST(Modified, of_another_age_is_the_last_second_that_there_is) {
+  const WallTime year_2400 = parse_modified("13569465600.5").value();
+  EXPECT_EQ(year_2400, parse_modified("16000000000").value());
+  EXPECT_GT(year_2400, parse_modified("9000000000").value());
+}
+
 }  // namespace
 }  // namespace godwit::transfer

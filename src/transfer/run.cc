@@ -10,7 +10,9 @@ namespace {
 
 Result<std::shared_ptr<void>> lock_file(Disk& disk, const std::string& directory,
                                         const std::string& path) {
-  GODWIT_CHECK(disk.make_directory(directory, Access::owner_only));
+  const Result<void> made = disk.make_directory(directory, Access::owner_only);
+  // Another code: what stands in its way is no other run.
+  if (!made) return fail(Code::unavailable, made.error().message());
   return disk.lock(path);
 }
 
@@ -39,6 +41,10 @@ Task<std::shared_ptr<void>> lock_pair(const Context& context, const StorePair& s
                                                         stores.target.identity().url + ")")
                        .with_hint("wait for it, or end it; a lock of a dead process does not "
                                   "count"));
+  }
+  if (!held) {
+    co_return fail(std::move(held).error().with_hint(
+        "--state-dir names another directory for checkpoints and locks"));
   }
   co_return held;
 }

@@ -4,7 +4,9 @@
 
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
+#include "transfer/content_type.h"
 #include "transfer/copy.h"
+#include "transfer/excuse.h"
 #include "transfer/extras.h"
 #include "transfer/jobs.h"
 #include "transfer/list_diff.h"
@@ -25,7 +27,8 @@ class Sync final : public DiffSink, public Work {
         began_(context.world().wall_now()),
         comparison_(stores.source.capabilities(), stores.target.capabilities()),
         slots_(context.world(), options.transfer.transfers),
-        resources_{context.world(), slots_, summary_.progress, observer},
+        types_(stores),
+        resources_{context.world(), slots_, summary_.progress, observer, types_.annotate()},
         copier_(stores, options.transfer, resources_),
         jobs_(context, options.transfer, slots_, *this),
         gate_(stores.target, jobs_, resources_),
@@ -64,6 +67,7 @@ class Sync final : public DiffSink, public Work {
     ++summary_.progress.total;
     if (gate_.takes(*source, target)) return;
     Job job;
+    job.replaces = target != nullptr;
     if (target != nullptr) {
       const Decision decision = comparison_.decide(*source, *target, options_.compare);
       if (decision == Decision::leave) {
@@ -102,11 +106,17 @@ class Sync final : public DiffSink, public Work {
       ++summary_.progress.replicated;
       co_return Bytes{0};
     }
-    Result<Bytes> moved = co_await copier_.copy(context_, job.source, job.source.key);
+    const std::string& key = job.source.key;
+    if (job.replaces) co_await types_.keep(context_, key, key);
+    Result<Bytes> moved = co_await copier_.copy(context_, job.source, key);
+    types_.forget(key);
     if (!moved) {
-      const bool gone = co_await source_has_gone(job, moved.error());
-      if (gone) co_return Bytes{0};
-      co_return fail(std::move(moved).error());
+      const std::string excuse =
+          co_await excuse_for(context_, stores_.source, job.source.key, moved.error());
+      if (excuse.empty()) co_return fail(std::move(moved).error());
+      ++summary_.progress.skipped;
+      tell(EventKind::note, job, &moved.error(), excuse);
+      co_return Bytes{0};
     }
     ++summary_.progress.replicated;
     tell(EventKind::copied, job, nullptr);
@@ -139,28 +149,12 @@ class Sync final : public DiffSink, public Work {
     std::unreachable();
   }
 
-  /// Whether an object was deleted after it was listed: then there is nothing to replicate any
-  /// more. Asked, not guessed: not_found may also speak of the target.
-  asio::awaitable<bool> source_has_gone(const Job& job, const Error& error) {
-    if (error.code() != Code::not_found) co_return false;
-    const Result<ObjectInfo> there = co_await stores_.source.head(context_, job.source.key);
-    if (there || there.error().code() != Code::not_found) co_return false;
-    ++summary_.progress.skipped;
-    const Event event{.kind = EventKind::note,
-                      .key = job.source.key,
-                      .bytes = 0,
-                      .error = &error,
-                      .message = "the source was deleted during the run"};
-    observer_.on_event(event);
-    co_return true;
-  }
-
-  void tell(EventKind kind, const Job& job, const Error* error) {
+  void tell(EventKind kind, const Job& job, const Error* error, std::string_view message = {}) {
     const Event event{.kind = kind,
                       .key = job.source.key,
                       .bytes = job.source.size,
                       .error = error,
-                      .message = {}};
+                      .message = message};
     observer_.on_event(event);
   }
 
@@ -179,6 +173,7 @@ class Sync final : public DiffSink, public Work {
   Comparison comparison_;
   SyncSummary summary_;
   Slots slots_;
+  ContentTypes types_;
   CopyResources resources_;
   Copier copier_;
   Jobs jobs_;

@@ -11,6 +11,7 @@
 #include "support/cut_uploads.h"
 #include "support/run_task.h"
 #include "transfer/gc.h"
+#include "transfer/incoming.h"
 #include "transfer/list_diff.h"
 #include "transfer/sync.h"
 #include "transfer/verify.h"
@@ -609,6 +610,32 @@ TEST_F(SyncTest, a_source_that_goes_while_its_parts_are_sent_begins_no_new_uploa
   EXPECT_EQ(summary.progress.skipped, 1);
   EXPECT_EQ(uploads.created, 1);
   EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
+}
+
+TEST_F(SyncTest, a_stream_of_unknown_length_has_no_more_parts_than_the_store_takes) {
+  class FewParts final : public ForwardingStore {
+   public:
+    explicit FewParts(std::unique_ptr<Store> inner)
+        : ForwardingStore(std::move(inner)), few_(ForwardingStore::capabilities()) {
+      few_.max_parts = 2;
+    }
+    const Capabilities& capabilities() const override { return few_; }
+    Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+                            Upload part) override {
+      if (place.number > few_.max_parts) co_return fail(Code::invalid_argument, "too many parts");
+      co_return co_await ForwardingStore::put_part(context, upload, place, part);
+    }
+
+   private:
+    Capabilities few_;
+  };
+  FewParts store(std::move(target));
+  const std::string key = "stream";
+  MemoryBody bytes(std::string(40 * kMiB, 'x'));
+  BegunBody body = run(begin_body({.body = &bytes, .size = {}})).value();
+  const auto stored = run(put_body(context, store, key, body, {}));
+  ASSERT_TRUE(stored) << stored.error().to_string();
+  EXPECT_EQ(run(store.head(context, key))->size, 40 * kMiB);
 }
 
 TEST_F(SyncTest, gc_frees_only_uploads_that_are_old_enough) {

@@ -5,7 +5,9 @@
 #include "store/etag.h"
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
+#include "transfer/content_type.h"
 #include "transfer/copy.h"
+#include "transfer/excuse.h"
 #include "transfer/extras.h"
 #include "transfer/jobs.h"
 #include "transfer/list_diff.h"
@@ -27,7 +29,8 @@ class Verification final : public DiffSink, public Work {
         began_(context.world().wall_now()),
         comparison_(stores.source.capabilities(), stores.target.capabilities()),
         slots_(context.world(), options.verify.transfer.transfers),
-        resources_{context.world(), slots_, repair_.progress, observer},
+        types_(stores),
+        resources_{context.world(), slots_, repair_.progress, observer, types_.annotate()},
         copier_(stores, options.verify.transfer, resources_),
         jobs_(context, options.verify.transfer, slots_, *this),
         gate_(stores.target, jobs_, resources_),
@@ -95,6 +98,12 @@ class Verification final : public DiffSink, public Work {
       repair_.found.bytes_read += read;
       if (!found && found.error().retry() == Retry::later && job.tries < kTriesToRead) {
         co_return fail(Error(found.error()));
+      }
+      bool excused = false;
+      if (!found) excused = co_await is_excused(job, found.error());
+      if (excused) {
+        ++repair_.found.unproven;
+        co_return read;
       }
       const bool bad = !count(job, found);
       // A job of its own: trying again to copy is not to find it bad again.
@@ -174,12 +183,17 @@ class Verification final : public DiffSink, public Work {
                                      : found.different);
     tell(kind, source, nullptr);
     if (!mends_ || (kind == EventKind::missing && gate_.takes(source, nullptr))) return;
-    push_copy(std::move(source));
+    Job job;
+    job.source = std::move(source);
+    job.replaces = kind != EventKind::missing;
+    jobs_.push(std::move(job));
   }
 
+  /// Of a key that both have.
   void push_copy(ListEntry source) {
     Job job;
     job.source = std::move(source);
+    job.replaces = true;
     jobs_.push(std::move(job));
   }
 
@@ -193,11 +207,29 @@ class Verification final : public DiffSink, public Work {
     const bool dry = options_.run == Run::dry;
     Bytes moved = 0;
     if (!dry) {
-      GODWIT_CO_TRY(moved, co_await copier_.copy(context_, job.source, job.source.key));
+      const std::string& key = job.source.key;
+      if (job.replaces) co_await types_.keep(context_, key, key);
+      Result<Bytes> copied = co_await copier_.copy(context_, job.source, key);
+      types_.forget(key);
+      if (!copied) {
+        const bool excused = co_await is_excused(job, copied.error());
+        if (excused) co_return Bytes{0};
+        co_return copied;
+      }
+      moved = *copied;
     }
     ++repair_.progress.replicated;
     tell(dry ? EventKind::would_copy : EventKind::copied, job.source, nullptr);
     co_return moved;
+  }
+
+  /// Tells of it, and skips it.
+  asio::awaitable<bool> is_excused(const Job& job, const Error& error) {
+    const std::string excuse = co_await excuse_for(context_, stores_.source, job.source.key, error);
+    if (excuse.empty()) co_return false;
+    ++repair_.progress.skipped;
+    tell(EventKind::note, job.source, &error, excuse);
+    co_return true;
   }
 
   /// What was mended before an interruption is kept too.
@@ -207,9 +239,10 @@ class Verification final : public DiffSink, public Work {
     co_return co_await stores_.target.flush(last);
   }
 
-  void tell(EventKind kind, const ListEntry& entry, const Error* error) {
+  void tell(EventKind kind, const ListEntry& entry, const Error* error,
+            std::string_view message = {}) {
     const Event event{
-        .kind = kind, .key = entry.key, .bytes = entry.size, .error = error, .message = {}};
+        .kind = kind, .key = entry.key, .bytes = entry.size, .error = error, .message = message};
     observer_.on_event(event);
   }
 
@@ -221,6 +254,7 @@ class Verification final : public DiffSink, public Work {
   Comparison comparison_;
   RepairSummary repair_;
   Slots slots_;
+  ContentTypes types_;
   CopyResources resources_;
   Copier copier_;
   Jobs jobs_;

@@ -1,5 +1,5 @@
 godwit_add_library(world
-  SOURCES body.cc cancel.cc context.cc disk.cc key_locks.cc signal.cc real/anchor.cc real/blocking_pool.cc real/directory_watch.cc real/event_loop.cc real/no_links.cc
+  SOURCES body.cc cancel.cc context.cc disk.cc key_locks.cc signal.cc socket_watch.cc real/anchor.cc real/blocking_pool.cc real/directory_watch.cc real/event_loop.cc real/no_links.cc
           real/real_disk.cc real/real_world.cc real/service_manager.cc
           sim/sim_disk.cc sim/sim_file.cc sim/sim_storage.cc sim/sim_world.cc
   DEPS base

@@ -1,7 +1,6 @@
 #include "world/body.h"
 
 #include <algorithm>
-#include <cstring>
 
 namespace godwit {
 namespace {
@@ -12,7 +11,7 @@ constexpr std::size_t kReadAllStep = 64 * kKiB;
 
 std::size_t take(ByteSpan from, std::size_t& position, MutableByteSpan into) {
   const std::size_t count = std::min(into.size(), from.size() - position);
-  std::memcpy(into.data(), from.data() + position, count);
+  std::ranges::copy(from.subspan(position, count), into.begin());
   position += count;
   return count;
 }

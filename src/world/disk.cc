@@ -52,7 +52,9 @@ Result<std::optional<std::string>> read_secret_if_there(Disk& disk, const std::s
   GODWIT_TRY(auto text, read_file_if_there(disk, path, most));
   if (!text) return text;
   GODWIT_TRY(const FileStat stat, disk.stat(path));
-  if (!is_open_to_others(stat.permissions.mode)) return text;
+  // A service may read, by its group, what belongs to root.
+  constexpr std::uint32_t kNobodyElse = 037U;
+  if ((stat.permissions.mode & kNobodyElse) == 0) return text;
   return fail(Error(Code::invalid_argument, path + " can be read by others than its owner")
                   .with_hint("chmod 600 " + path));
 }

@@ -198,6 +198,16 @@ TEST_P(DiskContract, copies_from_another_file_or_says_that_it_ended) {
   EXPECT_EQ(code(to->copy_from(*from, 0, 80'000)), Code::precondition_failed);
 }
 
+TEST_P(DiskContract, holes_are_copied_as_what_they_read_as) {
+  const auto from = write("a", "begin");
+  ASSERT_TRUE(from->write_at(40'000, as_bytes("middle")));
+  ASSERT_TRUE(from->truncate(90'001));
+  const auto to = write("b", "");
+  ASSERT_TRUE(to->copy_from(*from, 0, 60'000));
+  ASSERT_TRUE(to->copy_from(*from, 60'000, 30'001));
+  EXPECT_EQ(read("b"), read("a"));
+}
+
 TEST_P(DiskContract, links_lead_where_they_should_unless_they_are_looked_at) {
   ASSERT_TRUE(disk_.make_directory(path("d"), Access::shared));
   write("d/a", "1");

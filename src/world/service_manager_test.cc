@@ -9,10 +9,7 @@
 #include <cstring>
 
 #include "support/fake_world.h"
-#include "support/run_task.h"
-#include "world/callback.h"
 #include "world/context.h"
-#include "world/real/real_thread.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
 
@@ -62,25 +59,6 @@ TEST(RealWorldSignals, each_hangup_is_told) {
   world.on_hangup([&hangups] { ++hangups; });
   world.run(raise_and_wait(world, hangups));
   EXPECT_EQ(hangups, 2);
-}
-
-TEST(AwaitCallback, yields_what_the_callback_is_told_on_whatever_thread) {
-  RealWorld world;
-  RealThread thread;
-  auto told = await_callback<int>(world, [&thread](auto callback) {
-    thread = RealThread([callback = std::move(callback)]() mutable { callback(7); });
-    return Result<void>();
-  });
-  EXPECT_EQ(test::run_task(world, std::move(told)), 7);
-}
-
-TEST(AwaitCallback, yields_why_it_was_not_started) {
-  RealWorld world;
-  auto refused = await_callback<int>(
-      world, [](auto) -> Result<void> { return fail(Code::limit_exceeded, "full"); });
-  const auto result = test::run_task(world, std::move(refused));
-  ASSERT_FALSE(result);
-  EXPECT_EQ(result.error().code(), Code::limit_exceeded);
 }
 
 }  // namespace

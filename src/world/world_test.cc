@@ -245,7 +245,9 @@ TEST_F(RealDiskTest, a_secret_that_others_can_read_is_refused) {
   ASSERT_TRUE(replace_file(disk_, path("token"), as_bytes("t"), Access::owner_only));
   EXPECT_EQ(read_secret_if_there(disk_, path("token"), 10).value(), "t");
   EXPECT_EQ(read_secret_if_there(disk_, path("none"), 10).value(), std::nullopt);
-  for (const mode_t mode : {0640U, 0604U}) {
+  ASSERT_EQ(::chmod(path("token").c_str(), 0640), 0);
+  EXPECT_EQ(read_secret_if_there(disk_, path("token"), 10).value(), "t") << "root's, by its group";
+  for (const mode_t mode : {0644U, 0660U, 0604U}) {
     ASSERT_EQ(::chmod(path("token").c_str(), mode), 0);
     const auto read = read_secret_if_there(disk_, path("token"), 10);
     ASSERT_FALSE(read);

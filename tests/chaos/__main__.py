@@ -15,6 +15,9 @@ examples:
   python3 tests/chaos build/release/godwit --stores s3 --seed 7   the same on S3 services, other chances
   python3 tests/chaos build/release/godwit --topology multi_primary
                                                   a directory, a RocksDB and a bucket take writes
+  python3 tests/chaos build/release/godwit --topology multi_primary --nodes
+                                                  the same, and each has a daemon of its own
+  python3 tests/chaos build/release/godwit --nodes                a primary, three daemons and etcd
   python3 tests/chaos build/release/godwit --plan 3:kill:1,5:target_gone:4
                                                   at 3 s kill -9; at 5 s a target is away for 4 s
   python3 tests/chaos build/release/godwit --suite                the fixed plans of scripts/test
@@ -33,7 +36,7 @@ import traceback
 
 from cluster import KINDS, Cluster
 from faults import FAULTS
-from primaries import LeaderlessRound, PrimariesRound
+from primaries import CatalogRound, LeaderlessRound, PrimariesRound
 from rounds import Round
 
 # What --suite runs. Each of these has once been the end of acknowledged writes.
@@ -48,8 +51,13 @@ SUITE = [
     "--plan 0.5:primary_s3_late:7.5 --load 9 --rounds 2 --stores s3",
     "--topology multi_primary --plan 1:part:3,2:kill:1",
     "--topology multi_primary --plan 1:store_set_back:2",
+    "--topology multi_primary --plan 1:large_object:6,3:kill:1",
     "--topology multi_primary --plan 1:store_s3_late:4,3:data_restored:1",
+    "--topology multi_primary --plan 1:restored:2 --stores file",
+    "--topology multi_primary --nodes --plan 1:cloned:4,2:kill:1",
     "--topology leaderless --plan 1:store_s3_hang:4,3:kill:1",
+    "--on-catalog --plan 1:primary_gone:3",
+    "--nodes --plan 1:cut_off:5",
 ]
 SHORT = "--rounds 1 --load 6 --window 6 --reads 40"
 
@@ -79,9 +87,10 @@ def run_cluster(options, seeds):
     """Takes one seed after the other, until a round is violated. Whether none was."""
     options.home = tempfile.mkdtemp(prefix="godwit-chaos.", dir=options.dir)
     cluster, values, keep = Cluster(options), {}, True
-    kind = {"primary_replica": Round, "multi_primary": PrimariesRound, "leaderless": LeaderlessRound}
+    kind = {"primary_replica": CatalogRound if options.on_catalog or options.nodes else Round,
+            "multi_primary": PrimariesRound, "leaderless": LeaderlessRound}
     try:
-        if not cluster.daemon.start(patience=30):
+        if not cluster.start(patience=90):
             raise RuntimeError("the daemon does not start")
         while seeds and not cluster.violations:
             seed, begin = seeds.pop(0), cluster.now()
@@ -93,7 +102,7 @@ def run_cluster(options, seeds):
     finally:
         cluster.close()
         if keep:
-            print(f"The stores, the data_dir and daemon.log are in {options.home}", flush=True)
+            print(f"The stores, each data_dir and each daemon.log are in {options.home}", flush=True)
         else:
             shutil.rmtree(options.home)
     return not cluster.violations
@@ -115,6 +124,8 @@ def report(this, seconds):
              "--load", options.load, "--window", options.window]
     again += ["--group", options.group] if options.group else []
     again += ["--small-disks"] if options.small_disks else []
+    again += ["--nodes"] if options.nodes else []
+    again += ["--on-catalog"] if options.on_catalog else []
     print("Once more:", shlex.join(map(str, again)), "\n", flush=True)
 
 
@@ -148,6 +159,8 @@ def parse_options(arguments):
     add("--rounds", type=int, default=10, metavar="N")
     add("--seed", type=int, default=1, metavar="N", help="of the first round; the next has the next one")
     add("--topology", choices=["primary_replica", "multi_primary", "leaderless"], default="primary_replica")
+    add("--nodes", action="store_true", help="a daemon for each store; with a primary also etcd")
+    add("--on-catalog", action="store_true", help="on_catalog of a group with a primary")
     add("--stores", choices=KINDS, help="else file; without a primary one of each")
     add("--plan", type=parse_plan, default=[], metavar="START:FAULT:SECONDS,...",
         help="what happens in each round, instead of chance")
@@ -160,7 +173,7 @@ def parse_options(arguments):
     add("--group", default="", metavar="LINES", help="more of [groups.g], as 'journal_payload = \"inline\"'")
     add("--small-disks", action="store_true", help="stores on tmpfs, which can be full; needs root")
     add("--dir", metavar="DIR", help="where a directory for each run is made")
-    add("--port", type=int, help="of the daemon; else one that is free")
+    add("--port", type=int, help="of the first daemon; else one that is free")
     add("--keep", action="store_true", help="keep that directory also where all is well")
     add("-v", "--verbose", action="store_true", help="tell what happens as it happens")
     options = parser.parse_args(arguments)

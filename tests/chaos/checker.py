@@ -66,6 +66,7 @@ def check(history, lost=()):
     `lost` may have
       "primary"  it was away for a while, and with it, until it is back, what no target had
       "journal"  the data_dir: a removal that a target had not heard of is undone (known-limits.md)
+      "node"     the primary's: a put that no target had outlives a removal at the next one (the same)
     """
     return _Judge(history, lost).judge()
 
@@ -99,6 +100,8 @@ class _Judge:
         for read in self.reads:
             violation = self.judge_value(read) if read.value is not None else self.judge_nothing(read)
             if violation and violation.is_missing and self.is_excused(violation.other, read):
+                excused += 1
+            elif violation and violation.is_missing and self.is_removal_undone(read):
                 excused += 1
             elif violation:
                 violations.append(violation)
@@ -144,6 +147,19 @@ class _Judge:
     def since(self, standing, read):
         # What is lost and found again may show a value, another one, and the first one again.
         return standing.seen if read.strict and not self.lost else standing.change.begin
+
+    def is_removal_undone(self, read):
+        """The last change was a removal, and the read shows what a store had that knew nothing of it."""
+        shown = self.puts.get(read.value)
+        for removal in self.removals if shown else ():
+            end = removal.end if removal.outcome == "done" else math.inf
+            is_last = (shown.begin < end and removal.begin < read.end
+                       and not self.newer(read, shown, end, kind="put"))
+            was_unheard = ("journal" in self.lost and removal.copies < TARGETS
+                           or "node" in self.lost and shown.copies == 0)
+            if is_last and was_unheard:
+                return True
+        return False
 
     def is_excused(self, missing, read):
         if "journal" in self.lost and missing.kind == "remove" and missing.copies < TARGETS:

@@ -89,6 +89,12 @@ class Checker(unittest.TestCase):
         self.expect([alone, read(None, 4, 5)], lost={"primary"}, excused=1)
         self.expect([put("x", 0, 1), alone, read(None, 4, 5)], "lost", lost={"primary"})
 
+    def test_a_put_that_only_a_lost_node_had_outlives_a_removal_and_no_put(self):
+        alone, back = put("x", 0, 1, copies=0), read("x", 8, 9, final=True)
+        self.expect([alone, put("y", 2, 3), remove(4, 5), back], lost={"node"}, excused=1)
+        self.expect([alone, remove(2, 3), put("y", 4, 5), back], "stale", lost={"node"})
+        self.expect([put("x", 0, 1, copies=1), remove(2, 3), back], "stale", lost={"node"})
+
     def test_a_lost_journal_undoes_removals_that_a_target_had_not_heard_of(self):
         def history(copies):
             return [put("x", 0, 1), remove(2, 3, copies=copies), read("x", 4, 5, final=True)]

@@ -1,4 +1,5 @@
-"""A group of three stores, the daemon that serves it, and the log of what happened to them."""
+"""A group of three stores, the daemon that serves it or one for each, and the log of what happened to them."""
+import contextlib
 import glob
 import http.client
 import json
@@ -8,7 +9,10 @@ import socket
 import subprocess
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
+from etcd_server import Etcd
+from links import Link, free_port
 from stores import BucketStore, DirectoryStore
 
 NAMES = ("a", "b", "c")
@@ -35,7 +39,11 @@ failover_most_per_day = 100000
 PRIMARY = """primary = "{primary}"
 targets = [{targets}]"""
 PRIMARIES = """topology = "{topology}"
-replicas = [{{ store = "a" }}, {{ store = "b" }}, {{ store = "c" }}]"""
+replicas = [{replicas}]"""
+NODES = """
+nodes_listen = "127.0.0.1:{link}"
+nodes_token = "secret"
+"""
 STORE = """[stores.{name}]
 url = "{url}"
 """
@@ -49,28 +57,59 @@ class Cluster:
 
     def __init__(self, options):
         self.options, self.home, self.began = options, options.home, time.monotonic()
-        self.port = options.port or free_port()
         self.events, self.violations = [], []
         self.volumes = {name: self.make_volume(name) for name in (*NAMES, "data")}
-        self.data_dir = os.path.join(self.volumes["data"], "data")
         self.stores = {name: self.make_store(name, kind)
                        for name, kind in zip(NAMES, KINDS[options.stores])}
         self.primary = "a"
-        self.write_config()
-        self.clock = Clock(self.home) if self.needs_clock() else None
-        self.daemon = Daemon(self)
+        self.etcd = Etcd(self.home) if options.nodes and options.topology == "primary_replica" else None
+        self.links = {}  # by who asks, and the port that answers
+        shares = [[store] for store in self.stores.values()] if options.nodes else [[*self.stores.values()]]
+        self.daemons = [self.make_daemon(share) for share in shares]
+        if options.port:
+            self.daemons[0].port = options.port
+        for daemon in self.daemons:
+            daemon.write_config()
 
     def close(self):
-        self.daemon.terminate()
+        for daemon in self.daemons:
+            daemon.terminate()
+        if self.etcd:
+            self.etcd.kill()
+        for link in self.links.values():
+            link.refuse()
         for store in self.stores.values():
             store.close()
         if self.options.small_disks:
             for volume in self.volumes.values():
                 subprocess.run(["umount", "-l", volume], check=False)
 
-    def needs_clock(self):
+    def start(self, patience):
+        """Whether all run. None is ready before the others answer it."""
+        with ThreadPoolExecutor(len(self.daemons)) as pool:
+            return all(pool.map(lambda daemon: daemon.start(patience), self.daemons))
+
+    def daemon_of(self, store):
+        """The one that serves the store of that name."""
+        return next(daemon for daemon in self.daemons if store in daemon.names)
+
+    def may_happen(self, fault):
         planned = [name for _, name, _ in self.options.plan]
-        return "clock" in (planned or self.options.faults)
+        return fault in (planned or self.options.faults)
+
+    def url(self, daemon, other=None):
+        """By which a daemon reaches another one; None: etcd."""
+        port = other.link if other else self.etcd.port
+        if self.may_happen("cut_off"):
+            def is_cut():
+                return "nodes" in daemon.cut_from | other.cut_from if other else "etcd" in daemon.cut_from
+            if (daemon, port) not in self.links:
+                self.links[daemon, port] = Link(port, is_cut)
+            port = self.links[daemon, port].port
+        return f"http://127.0.0.1:{port}"
+
+    def links_to(self, daemon):
+        return [link for link in list(self.links.values()) if link.to == daemon.link]
 
     def make_volume(self, name):
         volume = os.path.join(self.home, name)
@@ -84,18 +123,10 @@ class Cluster:
             return BucketStore(name, f"{self.options.seed} {name}", latest=self.options.window / 2)
         return DirectoryStore(kind, name, self.volumes[name])
 
-    def write_config(self):
-        """With the primary of today: where the data_dir is new the daemon insists on that."""
-        members = PRIMARIES.format(topology=self.options.topology)
-        if self.options.topology == "primary_replica":
-            targets = ", ".join(f'{{ store = "{name}", sync_timeout_seconds = 5 }}'
-                                for name in self.stores if name != self.primary)
-            members = PRIMARY.format(primary=self.primary, targets=targets)
-        stores = "".join(STORE.format(name=store.name, url=store.url)
-                         + (KEYS if store.kind == "s3" else "") for store in self.stores.values())
-        with open(os.path.join(self.home, "godwit.toml"), "w", encoding="utf-8") as file:
-            file.write(CONFIG.format(data=self.data_dir, port=self.port, stores=stores, members=members,
-                                     window=self.options.window, group=self.options.group))
+    def make_daemon(self, stores):
+        name = "".join(store.name for store in stores)
+        return Daemon(self, stores, os.path.join(self.home, f"daemon-{name}"),
+                      os.path.join(self.volumes["data"], f"data-{name}"))
 
     # What happened.
 
@@ -110,7 +141,76 @@ class Cluster:
     def violation(self, what, history=()):
         self.violations.append((what, history))
 
-    # What the daemon says.
+    # What is there.
+
+    def status(self, patience=10):
+        """The group's, or None where a daemon does not serve it or knows another primary.
+        `targets` has what each daemon says."""
+        told = [daemon.status(patience) for daemon in self.daemons]
+        if None in told:
+            return None
+        self.primary = max(told, key=lambda each: each["epoch"])["primary"]
+        if any(each["primary"] != self.primary for each in told):
+            return None
+        return {**told[0], "unsettled": sum(each["unsettled"] for each in told),
+                "targets": [target for each in told for target in each["targets"]]}
+
+    def read_store(self, name, key):
+        """What a store holds: looked up beside the daemon, but where only that can read it."""
+        if self.stores[name].kind != "rocksdb":
+            return self.stores[name].read(key)
+        code, _, body = self.daemon_of(name).ask("GET", f"{GROUP}/objects/{key}?from={name}")
+        if code not in (200, 404):
+            raise OSError(f"{name} does not show {key}: {body}")
+        return body if code == 200 else None
+
+
+class Daemon:
+    """`godwit run`. Whoever ends it on purpose holds `lock` until it runs again."""
+
+    def __init__(self, cluster, stores, home, data_dir):
+        """`stores`: those that it serves. `home`: a new directory for its config and log."""
+        self.cluster, self.stores, self.names = cluster, stores, [store.name for store in stores]
+        self.home, self.data_dir = home, data_dir
+        os.makedirs(home)
+        self.port, self.link = free_port(), free_port()
+        self.clock = Clock(self.home) if cluster.may_happen("clock") else None
+        self.process, self.lock = None, threading.Lock()
+        self.ended = []  # when, on purpose
+        self.cut_from = set()  # "nodes", "etcd"
+
+    def __str__(self):
+        return f"the daemon of {', '.join(self.names)}"
+
+    def write_config(self):
+        """With the primary of today: where the data_dir is new the daemon insists on that."""
+        options = self.cluster.options
+        primary = NAMES[0] if options.nodes else self.cluster.primary
+        if options.topology == "primary_replica":
+            targets = ", ".join(f"{{ {self.replica(name)}, sync_timeout_seconds = 5 }}"
+                                for name in NAMES if name != primary)
+            members = PRIMARY.format(primary=primary, targets=targets)
+            members += "\non_catalog = true" * options.on_catalog
+            if primary not in self.names:
+                members += f'\nprimary_node = "{self.cluster.url(self, self.cluster.daemon_of(primary))}"'
+            if self.cluster.etcd:
+                members += f'\netcd = ["{self.cluster.url(self)}"]'
+        else:
+            replicas = ", ".join(f"{{ {self.replica(name)} }}" for name in NAMES)
+            members = PRIMARIES.format(topology=options.topology, replicas=replicas)
+        members += NODES.format(link=self.link) if options.nodes else ""
+        stores = "".join(STORE.format(name=store.name, url=store.url)
+                         + (KEYS if store.kind == "s3" else "") for store in self.stores)
+        with open(os.path.join(self.home, "godwit.toml"), "w", encoding="utf-8") as file:
+            file.write(CONFIG.format(data=self.data_dir, port=self.port, stores=stores, members=members,
+                                     window=options.window, group=options.group))
+
+    def replica(self, name):
+        if name in self.names:
+            return f'store = "{name}"'
+        return f'name = "{name}", node = "{self.cluster.url(self, self.cluster.daemon_of(name))}"'
+
+    # What it says.
 
     def ask(self, method, path, body=None, patience=40, connection=None):
         """Status, headers in lower case, and body; OSError or HTTPException without an answer."""
@@ -129,75 +229,66 @@ class Cluster:
         connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return connection
 
-    def status(self, patience=10):
-        """The group's, or None where the daemon does not serve it."""
+    def status(self, patience):
         try:
             code, _, body = self.ask("GET", GROUP, patience=patience)
         except (OSError, http.client.HTTPException):
             return None
         status = json.loads(body) if code == 200 else {}
-        if not status.get("open"):
-            return None
-        self.primary = status["primary"]
-        return status
+        return status if status.get("open") else None
 
-    def read_store(self, name, key):
-        """What a store holds: looked up beside the daemon, but where only that can read it."""
-        if self.stores[name].kind != "rocksdb":
-            return self.stores[name].read(key)
-        code, _, body = self.ask("GET", f"{GROUP}/objects/{key}?from={name}")
-        if code not in (200, 404):
-            raise OSError(f"{name} does not show {key}: {body}")
-        return body if code == 200 else None
+    def is_ready(self):
+        try:
+            return self.ask("GET", "/readyz", patience=2)[0] == 200
+        except (OSError, http.client.HTTPException):
+            return False
 
-
-class Daemon:
-    """`godwit run`. Whoever ends it on purpose holds `lock` until it runs again."""
-
-    def __init__(self, cluster):
-        self.cluster, self.process, self.lock = cluster, None, threading.Lock()
-        self.ended = []  # when, on purpose
+    # Its process.
 
     def start(self, patience=90):
         """Until it is ready. One that ends instead is started again; False if that does not help."""
         deadline = time.monotonic() + patience
         while time.monotonic() < deadline:
-            self.launch()
+            if not self.is_running():
+                self.launch()
             while self.is_running() and time.monotonic() < deadline:
                 if self.is_ready():
                     return True
                 time.sleep(0.05)
             if not self.is_running():
-                self.cluster.log(f"it did not start: exit code {self.process.returncode}")
+                self.cluster.log(f"{self} did not start: exit code {self.process.returncode}")
                 time.sleep(0.5)
         return False
 
     def launch(self):
-        home = self.cluster.home
-        environment = {**os.environ, "HOME": home}
-        if self.cluster.clock:
-            environment.update(self.cluster.clock.environment)
-        with open(os.path.join(home, "daemon.log"), "ab") as log:
+        for link in self.cluster.links_to(self):
+            link.listen()
+        environment = {**os.environ, "HOME": self.home}
+        if self.clock:
+            environment.update(self.clock.environment)
+        with open(os.path.join(self.home, "daemon.log"), "ab") as log:
             self.process = subprocess.Popen(
-                [self.cluster.options.godwit, "run", "-c", os.path.join(home, "godwit.toml")],
-                stdout=log, stderr=log, cwd=home, env=environment)
+                [self.cluster.options.godwit, "run", "-c", os.path.join(self.home, "godwit.toml")],
+                stdout=log, stderr=log, cwd=self.home, env=environment)
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
 
-    def is_ready(self):
-        try:
-            return self.cluster.ask("GET", "/readyz", patience=2)[0] == 200
-        except (OSError, http.client.HTTPException):
-            return False
-
     def signal(self, number):
         self.process.send_signal(number)
+
+    @contextlib.contextmanager
+    def stopped(self):
+        self.signal(signal.SIGSTOP)
+        yield
+        self.signal(signal.SIGCONT)
 
     def kill(self):
         self.ended.append(self.cluster.now())
         self.signal(signal.SIGKILL)
         self.process.wait()
+        for link in self.cluster.links_to(self):
+            link.refuse()
 
     def terminate(self, patience=60):
         """Its exit code."""
@@ -232,10 +323,3 @@ class Clock:
         with open(self.path + ".new", "w", encoding="utf-8") as file:
             file.write(f"{seconds:+d}\n")
         os.rename(self.path + ".new", self.path)
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
-

@@ -9,7 +9,7 @@ from faults import FAULTS, filled
 
 
 def possible(**options):
-    options = SimpleNamespace(**{"small_disks": False, "stores": "each", "topology": "multi_primary", **options})
+    options = SimpleNamespace(**{"small_disks": False, "nodes": False, "stores": "each", "topology": "multi_primary", **options})
     return {name for name, fault in FAULTS.items() if fault.fits(options)}
 
 
@@ -31,6 +31,11 @@ class Faults(unittest.TestCase):
         self.assertEqual(found, set())
         self.assertIn("store_s3_late", possible())
         self.assertNotIn("store_s3_late", possible(stores="file"))
+
+    def test_only_a_machine_with_a_store_of_its_own_is_cloned(self):
+        self.assertNotIn("cloned", possible())
+        self.assertIn("cloned", possible(nodes=True))
+        self.assertNotIn("cloned", possible(nodes=True, stores="s3"))
 
 
 if __name__ == "__main__":

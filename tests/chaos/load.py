@@ -9,7 +9,7 @@ import zlib
 from concurrent.futures import ThreadPoolExecutor
 
 from checker import TARGETS, Operation
-from cluster import GROUP
+from cluster import GROUP, NAMES
 
 CLIENTS = 6
 # Few keys are hot. Most are written once or so in a round: no later write makes good what is lost.
@@ -96,19 +96,20 @@ class Load:
 
 
 class Client:
-    """One connection, which sends one request at a time."""
+    """Sends one request at a time, on one connection to each daemon."""
 
     def __init__(self, load, name):
         self.load, self.cluster, self.name = load, load.cluster, name
-        self.chance, self.connection, self.puts = random.Random(name), None, 0
+        self.chance, self.connections, self.puts = random.Random(name), {}, 0
+        self.clone = None  # asks this daemon alone
 
     def act(self):
-        if self.connection is None:
-            try:
-                self.connection = self.cluster.connect()
-            except OSError:
-                time.sleep(0.05)
-                return
+        try:
+            self.choose()
+        except ConnectionRefusedError:
+            time.sleep(0.05)
+
+    def choose(self):
         key = self.chance.choice(COLD if self.chance.random() < 0.2 else HOT)
         if self.chance.randrange(100) < self.load.reads:
             self.read(key)
@@ -117,15 +118,19 @@ class Client:
         else:
             self.put(key)
 
-    def ask(self, method, key, query, body=None):
-        """(begin, end, answer); answer is None where there was none."""
+    def ask(self, method, key, query, body=None, store=NAMES[0]):
+        """(begin, end, answer); answer is None where there was none. `store`: its daemon is asked.
+        ConnectionRefusedError: nothing was sent."""
+        daemon = self.clone or self.cluster.daemon_of(store)
+        if daemon not in self.connections:
+            self.connections[daemon] = daemon.connect()
         begin = self.cluster.now()
         try:
-            answer = self.cluster.ask(method, f"{GROUP}/objects/{key}?{query}", body,
-                                      connection=self.connection)
+            answer = daemon.ask(method, f"{GROUP}/objects/{key}?{query}", body,
+                                connection=self.connections[daemon])
         except (OSError, http.client.HTTPException):
-            self.connection.close()
-            self.connection = answer = None
+            self.connections.pop(daemon).close()
+            answer = None
         return begin, self.cluster.now(), answer
 
     def found(self, answer):

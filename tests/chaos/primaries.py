@@ -1,4 +1,4 @@
-"""Rounds of groups without a primary: all stores take writes."""
+"""Rounds of groups on the catalog: all stores take writes, or one does."""
 import contextlib
 import json
 import math
@@ -28,24 +28,29 @@ class RegionClient(Client):
 
     def read(self, key):
         value, version = self.written.get(key, (None, None))
+        place = self.chance.choice(NAMES)
         if version and self.chance.random() < 0.5:
             query = f"at_least={urllib.parse.quote(version)}"
         else:
-            value, query = None, f"from={self.chance.choice(NAMES)}"
-        begin, end, answer = self.ask("GET", key, f"{query}&timeout=5s")
+            value, query = None, f"from={place}"
+        begin, end, answer = self.ask("GET", key, f"{query}&timeout=5s", store=place)
         found = self.found(answer)
         if found is None:
             return
         headers, body = found
-        store = headers.get("x-godwit-from", query.partition("from=")[2])
+        store = headers.get("x-godwit-from", place if value is None else "")
         self.load.record(key, Operation("read", name_of(body), begin, end, store=store, at_least=value,
                                         note={"from": store, "at_least": value}))
 
     def change(self, key, method, name, body, if_absent):
         store = self.chance.choice(writers(key))
         query = f"region={store}&timeout={self.chance.choice(['3s', '10s', '15s'])}"
-        begin, end, answer = self.ask(method, key, query + "&expected=absent" * if_absent, body)
+        if self.clone:  # What a clone alone has, is gone with it.
+            query += "&mode=sync"
+        begin, end, answer = self.ask(method, key, query + "&expected=absent" * if_absent, body, store)
         outcome, _, note = judge(answer)
+        if self.clone and outcome == "done" and answer[0] >= 300:
+            outcome = "unknown"  # too few others had it
         self.load.counts[f"writes {outcome}"] += 1
         self.load.record(key, Operation("put" if name else "remove", name, begin, end, outcome,
                                         store=store, note={"at": store, **note}))
@@ -111,7 +116,7 @@ class PrimariesRound(Round):
         after = ""
         while True:
             path = f"{GROUP}/targets/{name}/rescued?limit=500&start_after={urllib.parse.quote(after)}"
-            status, _, body = self.cluster.ask("GET", path)
+            status, _, body = self.cluster.daemon_of(name).ask("GET", path)
             if status != 200:
                 raise OSError(f"{name} does not tell what it has rescued: {body}")
             page = json.loads(body)["rescued"]
@@ -122,19 +127,22 @@ class PrimariesRound(Round):
 
 
 class QuorumClient(Client):
-    """Expects that a read shows what was acknowledged before it, wherever that was written."""
+    """Expects that a read shows what was acknowledged before it, wherever that was written. Of a write
+    that is still under way nothing is promised (docs/leaderless.md)."""
 
     def read(self, key):
-        begin, end, answer = self.ask("GET", key, f"region={self.chance.choice(NAMES)}&timeout=5s")
+        place = self.chance.choice(NAMES)
+        begin, end, answer = self.ask("GET", key, f"region={place}&timeout=5s", store=place)
         found = self.found(answer)
         if found is not None:
             headers, body = found
-            self.load.record(key, Operation("read", name_of(body), begin, end,
+            self.load.record(key, Operation("read", name_of(body), begin, end, strict=False,
                                             note={"from": headers.get("x-godwit-from")}))
 
     def change(self, key, method, name, body, if_absent):
-        query = f"region={self.chance.choice(NAMES)}&timeout={self.chance.choice(['3s', '10s', '15s'])}"
-        begin, end, answer = self.ask(method, key, query, body)
+        place = self.chance.choice(NAMES)
+        query = f"region={place}&timeout={self.chance.choice(['3s', '10s', '15s'])}"
+        begin, end, answer = self.ask(method, key, query, body, place)
         outcome, targets, note = judge(answer)
         copies = sum(target["ack"] == "acknowledged" for target in targets)
         self.load.counts[f"writes {outcome}"] += 1
@@ -150,4 +158,29 @@ class LeaderlessRound(PrimariesRound):
 
     def check_history(self):
         self.lost = {"journal"} if self.restored > -math.inf else set()
+        Round.check_history(self)
+
+
+class RoamingClient(Client):
+    """Asks any daemon of a group with a primary."""
+
+    def ask(self, method, key, query, body=None, store=None):
+        return super().ask(method, key, query, body, self.chance.choice(NAMES))
+
+
+class CatalogRound(PrimariesRound):
+    """A group with a primary, on the catalog."""
+    client, claim = RoamingClient, Round.claim
+
+    def run(self):
+        self.epoch = self.cluster.status()["epoch"]
+        return super().run()
+
+    def check_history(self):
+        status = self.cluster.status()
+        self.load.counts["moves"] = status["epoch"] - self.epoch if status else 0
+        if self.restored > -math.inf:
+            self.lost.add("journal")
+        if self.options.nodes and self.load.counts["moves"]:
+            self.lost |= {"primary", "node"}
         Round.check_history(self)

@@ -51,14 +51,14 @@ class Round:
             faults = [pool.submit(self.inflict, number, *each) for number, each in enumerate(self.plan)]
             while self.cluster.now() < end or not all(fault.done() for fault in faults):
                 time.sleep(self.chance.uniform(0.7, 1.7))
-                self.check_daemon_lives()
+                self.check_daemons_live()
                 self.check_claims()
                 if self.cluster.now() > last_write:
                     self.load.stop()
         for fault in faults:
             fault.result()  # raises what went wrong with the test itself
         for name in self.paused:
-            order(self.cluster, f"targets/{name}/resume")
+            order(self.cluster.daemon_of(name), f"targets/{name}/resume")
         self.wait_healed()
         values = self.check_stores()
         self.check_history()
@@ -85,16 +85,16 @@ class Round:
         """A block in which a store may lose what it alone has."""
         return contextlib.nullcontext()
 
-    def check_daemon_lives(self):
-        daemon = self.cluster.daemon
-        if not daemon.lock.acquire(blocking=False):
-            return  # a fault has ended it
-        try:
-            if not daemon.is_running():
-                self.cluster.violation(f"the daemon died, exit code {daemon.process.returncode}")
-                daemon.start()
-        finally:
-            daemon.lock.release()
+    def check_daemons_live(self):
+        for daemon in self.cluster.daemons:
+            if not daemon.lock.acquire(blocking=False):
+                continue  # a fault has ended it
+            try:
+                if not daemon.is_running():
+                    self.cluster.violation(f"{daemon} died, exit code {daemon.process.returncode}")
+                    daemon.start()
+            finally:
+                daemon.lock.release()
 
     def check_claims(self):
         """Has a target that is said to be caught up all that was acknowledged? Clients are held."""
@@ -103,16 +103,20 @@ class Round:
             status = self.cluster.status(patience=3)
             for name in self.caught_up(status) if status else ():
                 store = self.cluster.stores[name]
-                if store.kind != "rocksdb" and name not in self.replaced:
-                    for key in HOT + COLD:
-                        self.load.record(key, Operation(
-                            "read", name_of(store.read(key)), begin, self.cluster.now(),
-                            **self.claim, store=name, note={"in": name, "claimed": "caught up"}))
+                there = {} if store.kind == "rocksdb" else {key: store.read(key) for key in HOT + COLD}
+                if name in self.replaced:  # perhaps while it was read
+                    continue
+                for key, body in there.items():
+                    self.load.record(key, Operation(
+                        "read", name_of(body), begin, self.cluster.now(),
+                        **self.claim, store=name, note={"in": name, "claimed": "caught up"}))
         self.load.go_on()
 
     def caught_up(self, status):
-        return [target["name"] for target in status["targets"]
-                if target["caught_up"] and not target["lag_ms"] and not target["tasks"]]
+        targets = status["targets"]
+        behind = {target["name"] for target in targets
+                  if not target["caught_up"] or target["lag_ms"] or target["tasks"]}
+        return sorted({target["name"] for target in targets} - behind)
 
     def wait_healed(self):
         """By itself, but for dead letters, which an operator would redrive."""
@@ -120,7 +124,7 @@ class Round:
             time.sleep(max(0, self.last_replaced + LOOKS - self.cluster.now()))
         begin, redriven = self.cluster.now(), False
         while self.cluster.now() < begin + self.options.heal:
-            self.check_daemon_lives()
+            self.check_daemons_live()
             status = self.cluster.status()
             if status and is_healed(status):
                 self.cluster.log(f"healed after {self.cluster.now() - begin:.1f} s")
@@ -131,19 +135,20 @@ class Round:
         self.cluster.violation(f"not healed in {self.options.heal} s: {json.dumps(status)}")
 
     def redrive(self, status):
-        letters = {each["name"]: each["dead_letters"] for each in status["targets"]}
-        for name, count in letters.items():
-            if count:
-                self.cluster.log(f"dead letters of {name}: {count}")
-                self.cluster.ask("POST", f"{GROUP}/targets/{name}/dead-letters/redrive", {"all": True})
-        return any(letters.values())
+        having = [each for each in status["targets"] if each["dead_letters"]]
+        for name, count in {each["name"]: each["dead_letters"] for each in having}.items():
+            self.cluster.log(f"dead letters of {name}: {count}")
+            path = f"{GROUP}/targets/{name}/dead-letters/redrive"
+            self.cluster.daemon_of(name).ask("POST", path, {"all": True})
+        return bool(having)
 
     def check_stores(self):
-        """All are the same, and what the daemon reads. Returns that."""
+        """All are the same, and what a daemon reads. Returns that."""
         values, different = {}, []
-        for key in HOT + COLD:
+        for number, key in enumerate(HOT + COLD):
             begin = self.cluster.now()
-            status, _, body = self.cluster.ask("GET", f"{GROUP}/objects/{key}")
+            daemon = self.cluster.daemons[number % len(self.cluster.daemons)]
+            status, _, body = daemon.ask("GET", f"{GROUP}/objects/{key}")
             value = name_of(body) if status == 200 else None if status == 404 else f"error {body}"
             values[key] = value
             self.load.record(key, Operation("read", value, begin, self.cluster.now(), final=True,
@@ -183,7 +188,7 @@ class Round:
 
 
 def is_healed(status):
-    stores = len(status["targets"]) + bool(status["primary"])
-    return not status["unsettled"] and stores == len(NAMES) and all(
+    stores = {target["name"] for target in status["targets"]} | {status["primary"]} - {"", None}
+    return not status["unsettled"] and len(stores) == len(NAMES) and all(
         target["caught_up"] and not target["lag_ms"] and target["state"] == "active"
         for target in status["targets"])

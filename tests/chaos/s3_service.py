@@ -5,11 +5,13 @@
   lost   half of the changes are carried out, and the connection is cut instead of an answer
   late   half of the changes are carried out seconds after the connection was cut
   error  most requests get SlowDown, which has no effect, or InternalError, which may have had one
+  slow   each connection moves SLOW bytes a second
 It speaks what godwit asks of a group's store; anything else is answered with NotImplemented.
 """
 import email.utils
 import hashlib
 import http.server
+import itertools
 import random
 import re
 import sys
@@ -20,22 +22,33 @@ from dataclasses import dataclass
 from xml.sax.saxutils import escape, unescape
 
 
+SLOW = 1_000_000
+PIECE = 50_000
+
+
 @dataclass
 class Object:
     body: bytes
     headers: dict
     time: float
+    etag: str = ""
 
-    @property
-    def etag(self):
-        return hashlib.md5(self.body).hexdigest()
+    def __post_init__(self):
+        self.etag = self.etag or hashlib.md5(self.body).hexdigest()
+
+
+@dataclass
+class Upload:
+    headers: dict
+    parts: dict  # by number: Object
 
 
 class S3Service:
     def __init__(self, seed, latest):
         """`latest`: after how many seconds at most a late change is carried out."""
         self.latest = latest
-        self.objects, self.lock, self.fault = {}, threading.RLock(), None
+        self.objects, self.uploads, self.lock, self.fault = {}, {}, threading.RLock(), None
+        self.names = itertools.count()  # of uploads
         self.chance = random.Random(seed)
         self.server = Server(("127.0.0.1", 0), handler(self))
         self.endpoint = f"http://127.0.0.1:{self.server.server_port}"
@@ -78,6 +91,8 @@ class S3Service:
         with self.lock:
             if not request.key:
                 return self.bucket(request)
+            if "uploads" in request.query or "uploadId" in request.query:
+                return self.multipart(request)
             if request.query:
                 return error(501, "NotImplemented")
             method = {"PUT": self.put, "DELETE": self.delete, "GET": self.get, "HEAD": self.get}
@@ -97,15 +112,49 @@ class S3Service:
             return xml("<DeleteResult></DeleteResult>")
         return error(501, "NotImplemented")
 
-    def put(self, request):
+    def may_put(self, request):
         there = self.objects.get(request.key)
-        if request.headers.get("if-none-match") == "*" and there:
-            return error(412, "PreconditionFailed")
         wanted = request.headers.get("if-match")
-        if wanted and (there is None or wanted.strip('"') != there.etag):
+        if wanted:
+            return there is not None and wanted.strip('"') == there.etag
+        return request.headers.get("if-none-match") != "*" or not there
+
+    def multipart(self, request):
+        if request.method == "POST" and "uploads" in request.query:
+            name = f"u{next(self.names)}"
+            self.uploads[name] = Upload(kept_of(request), {})
+            return xml(f"<InitiateMultipartUploadResult><UploadId>{name}</UploadId>"
+                       "</InitiateMultipartUploadResult>")
+        upload = self.uploads.get(request.query["uploadId"])
+        if upload is None:
+            return error(404, "NoSuchUpload")
+        if request.method == "PUT":
+            part = upload.parts[int(request.query["partNumber"])] = Object(request.body, {}, time.time())
+            return 200, {"ETag": f'"{part.etag}"'}, b""
+        if request.method == "GET":
+            rows = "".join(f"<Part><PartNumber>{number}</PartNumber><ETag>&quot;{part.etag}&quot;</ETag>"
+                           f"<Size>{len(part.body)}</Size></Part>"
+                           for number, part in sorted(upload.parts.items()))
+            return xml(f"<ListPartsResult><IsTruncated>false</IsTruncated>{rows}</ListPartsResult>")
+        if request.method == "POST" and not self.may_put(request):
             return error(412, "PreconditionFailed")
-        kept = {name: value for name, value in request.headers.items()
-                if name.startswith("x-amz-meta-") or name == "content-type"}
+        del self.uploads[request.query["uploadId"]]
+        return self.complete(request, upload) if request.method == "POST" else (204, {}, b"")
+
+    def complete(self, request, upload):
+        numbers = re.findall("<PartNumber>([0-9]+)</PartNumber>", request.body.decode())
+        parts = [upload.parts[int(number)] for number in numbers]
+        digests = b"".join(bytes.fromhex(part.etag) for part in parts)
+        etag = f"{hashlib.md5(digests).hexdigest()}-{len(parts)}"
+        body = b"".join(part.body for part in parts)
+        self.objects[request.key] = Object(body, upload.headers, time.time(), etag)
+        return xml(f"<CompleteMultipartUploadResult><ETag>&quot;{etag}&quot;</ETag>"
+                   "</CompleteMultipartUploadResult>")
+
+    def put(self, request):
+        if not self.may_put(request):
+            return error(412, "PreconditionFailed")
+        kept = kept_of(request)
         source = request.headers.get("x-amz-copy-source")
         if source is None:
             made = self.objects[request.key] = Object(request.body, kept, time.time())
@@ -166,6 +215,11 @@ class S3Service:
                    "</ListBucketResult>")
 
 
+def kept_of(request):
+    return {name: value for name, value in request.headers.items()
+            if name.startswith("x-amz-meta-") or name == "content-type"}
+
+
 def row(name, found):
     name = urllib.parse.quote(name, safe="/")
     if found is None:
@@ -216,7 +270,8 @@ def handler(service):
             url = urllib.parse.urlsplit(self.path)
             _, _, key = url.path.lstrip("/").partition("/")
             headers = {name.lower(): value for name, value in self.headers.items()}
-            body = self.rfile.read(int(headers.get("content-length", 0)))
+            body = b"".join(self.rfile.read(len(piece))
+                            for piece in self.paced(range(int(headers.get("content-length", 0)))))
             answer = service.answer(Request(
                 self.command, urllib.parse.unquote(key),
                 dict(urllib.parse.parse_qsl(url.query, keep_blank_values=True)), headers, body))
@@ -231,7 +286,16 @@ def handler(service):
                 self.send_header("Content-Length", str(len(body)))
             self.end_headers()
             if self.command != "HEAD" and status != 204:
-                self.wfile.write(body)
+                for piece in self.paced(body):
+                    self.wfile.write(piece)
+
+        @staticmethod
+        def paced(what):
+            """Piece by piece, as fast as the way is."""
+            for begin in range(0, len(what), PIECE):
+                yield what[begin:begin + PIECE]
+                if service.fault == "slow":
+                    time.sleep(PIECE / SLOW)
 
         do_GET = do_HEAD = do_PUT = do_DELETE = do_POST = handle_one
 

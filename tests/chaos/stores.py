@@ -5,7 +5,10 @@ import shutil
 import subprocess
 import time
 
-from s3_service import S3Service
+from s3_service import Object, S3Service
+
+
+MARKER = ".godwit/group"
 
 
 class DirectoryStore:
@@ -23,11 +26,7 @@ class DirectoryStore:
         pass
 
     def read(self, key):
-        try:
-            with open(os.path.join(self.data, key), "rb") as file:
-                return file.read()
-        except (FileNotFoundError, NotADirectoryError):
-            return None
+        return read_file(os.path.join(self.data, key))
 
     def take_away(self):
         """Nothing is there."""
@@ -63,6 +62,17 @@ class DirectoryStore:
     def copy(self):
         subprocess.run(["cp", "-a", self.path, self.aside], check=False)  # files come and go meanwhile
 
+    def has_new_marker(self):
+        """Since the copy was made."""
+        return read_file(os.path.join(self.aside, MARKER)) != self.read(MARKER)
+
+    def strip_copy(self):
+        """It loses what godwit keeps beside the bytes: extended attributes."""
+        for folder, _, names in os.walk(self.aside):
+            for path in (os.path.join(folder, name) for name in names):
+                for attribute in os.listxattr(path):
+                    os.removexattr(path, attribute)
+
     def set_back(self):
         """The copy takes its place."""
         self.bring_back()
@@ -95,8 +105,26 @@ class BucketStore:
     def copy(self):
         self.copied = dict(self.service.objects)
 
+    def has_new_marker(self):
+        old = self.copied.get(MARKER)
+        return (old and old.body) != self.read(MARKER)
+
+    def strip_copy(self):
+        """As it comes back from a disk: only the bytes are the same."""
+        self.copied = {key: Object(found.body, {}, time.time(), found.etag)
+                       for key, found in self.copied.items()}
+
     def set_back(self):
         self.service.objects = self.copied
+
+
+def read_file(path):
+    """None: there is none."""
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except (FileNotFoundError, NotADirectoryError):
+        return None
 
 
 def exchange(one, other):

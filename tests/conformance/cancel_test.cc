@@ -31,7 +31,9 @@ TEST_P(Cancel, calls_that_were_cancelled_before_do_nothing) {
   EXPECT_TRUE(is_cancelled(run(put_object(cancelled, store(), key, "new", options))));
   EXPECT_TRUE(is_cancelled(run(store().copy(cancelled, key, source(key), options))));
   EXPECT_TRUE(is_cancelled(run(first_page(cancelled, store()))));
-  EXPECT_TRUE(is_cancelled(run(store().multipart()->create(cancelled, key, options))));
+  if (can().multipart) {
+    EXPECT_TRUE(is_cancelled(run(store().multipart()->create(cancelled, key, options))));
+  }
   const auto removed = run(store().remove(cancelled, batch));
   EXPECT_TRUE(is_cancelled(removed) || (removed && is_cancelled(removed->at(0))));
   EXPECT_EQ(get(key).value(), "old");

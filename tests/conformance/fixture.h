@@ -113,4 +113,5 @@ class Conformance : public testing::TestWithParam<Kind> {
                       Kind::sealed_layers),                                                      \
       name_of);                                                                                  \
   INSTANTIATE_TEST_SUITE_P(Rgw, theme, testing::Values(Kind::s3_a, Kind::s3_b, Kind::s3_signed), \
-                           name_of)
+                           name_of);                                                             \
+  INSTANTIATE_TEST_SUITE_P(Databases, theme, testing::Values(Kind::postgres, Kind::redis), name_of)

@@ -10,7 +10,10 @@ using PartList = std::vector<PartInfo>;
 
 class Parts : public Conformance {
  protected:
-  void SetUp() override { ASSERT_TRUE(can().multipart); }
+  void SetUp() override {
+    ASSERT_EQ(store().multipart() != nullptr, can().multipart);
+    if (!can().multipart) GTEST_SKIP() << "it takes no uploads in parts";
+  }
 
   [[nodiscard]] Multipart& parts() { return *store().multipart(); }
   [[nodiscard]] Bytes part_size() const { return std::max<Bytes>(can().min_part_size, 1000); }

@@ -119,6 +119,7 @@ TEST_P(Names, too_long_and_empty_ones_are_refused) {
     for (const Code code : {get(key).error().code(), head(key).error().code()}) {
       EXPECT_TRUE(code == Code::invalid_argument || code == Code::not_found) << key.size();
     }
+    if (!can().multipart) continue;
     EXPECT_EQ(
         insist([&] { return store().multipart()->create(context(), key, none); }).error().code(),
         Code::invalid_argument)
@@ -139,6 +140,7 @@ TEST_P(Names, what_is_no_utf8_or_has_a_nul_is_refused) {
 }
 
 TEST_P(Names, uploads_in_parts_take_odd_names_too) {
+  if (!can().multipart) GTEST_SKIP() << "it takes no uploads in parts";
   const PutOptions none;
   const std::string everything;
   for (const std::string& key : {std::string("a b+c%20d"), std::string("n\nl"),

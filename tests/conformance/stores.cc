@@ -10,6 +10,8 @@
 #include "store/file/file_store.h"
 #include "store/layers/layers.h"
 #include "store/memory/memory_store.h"
+#include "store/postgres/postgres_store.h"
+#include "store/redis/redis_store.h"
 #include "store/rocksdb/rocks_store.h"
 #include "store/s3/s3_store.h"
 #include "support/make_bucket.h"
@@ -101,6 +103,20 @@ Task<Opened> open_s3(Context context, http::Transport& transport, Kind kind) {
   co_return opened;
 }
 
+Result<Opened> open_database(World& world, const char* variable) {
+  const char* const server = std::getenv(variable);
+  if (server == nullptr) {
+    return fail(Code::invalid_argument, "run this by tests/databases/with_databases.sh");
+  }
+  Opened opened;
+  const std::string url = std::string(server) + "/" + std::to_string(world.random()) + "/";
+  GODWIT_TRY(const StoreSpec spec, parse_store_url(url, "/"));
+  const SchemeInfo scheme =
+      spec.scheme == "redis" ? table::redis::redis_scheme() : table::postgres::postgres_scheme();
+  GODWIT_TRY(opened.store, scheme.open(world, spec));
+  return opened;
+}
+
 }  // namespace
 
 std::string to_string(Kind kind) {
@@ -117,6 +133,8 @@ std::string to_string(Kind kind) {
     case Kind::s3_a: return "s3_a";
     case Kind::s3_b: return "s3_b";
     case Kind::s3_signed: return "s3_signed";
+    case Kind::postgres: return "postgres";
+    case Kind::redis: return "redis";
   }
   return "none";
 }
@@ -147,6 +165,8 @@ Task<Opened> open_store(Context context, http::Transport& transport, Kind kind) 
     case Kind::s3_a:
     case Kind::s3_b:
     case Kind::s3_signed: co_return co_await open_s3(context, transport, kind);
+    case Kind::postgres: co_return open_database(context.world(), "GODWIT_TEST_POSTGRES");
+    case Kind::redis: co_return open_database(context.world(), "GODWIT_TEST_REDIS");
   }
   co_return opened;
 }

@@ -25,7 +25,9 @@ enum class Kind {
   sealed_layers,  ///< a key, over all layers with chaos
   s3_a,           ///< the services whose endpoints are in GODWIT_TEST_S3_A and _B (tests/rgw)
   s3_b,
-  s3_signed  ///< s3_a with payload=signed: bodies in chunks, each signed
+  s3_signed,  ///< s3_a with payload=signed: bodies in chunks, each signed
+  postgres,   ///< the servers of GODWIT_TEST_POSTGRES and GODWIT_TEST_REDIS (tests/databases)
+  redis
 };
 
 [[nodiscard]] std::string to_string(Kind kind);

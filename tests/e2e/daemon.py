@@ -20,6 +20,7 @@ import unittest
 
 GODWIT = os.path.abspath(sys.argv.pop(1))
 GROUP = "/api/v1/groups/g"
+ON_CATALOG = "GODWIT_ON_CATALOG" in os.environ
 
 
 def free_port():
@@ -83,6 +84,9 @@ class Daemon:
 
 class EndToEnd(unittest.TestCase):
     def setUp(self):
+        with open(os.path.join(os.path.dirname(__file__), "..", "not_on_catalog.txt"), encoding="utf-8") as waiting:
+            if ON_CATALOG and self._testMethodName in waiting.read().split():
+                self.skipTest("see tests/not_on_catalog.txt")
         self.home = tempfile.mkdtemp(prefix="godwit-daemon.")
         self.addCleanup(shutil.rmtree, self.home, ignore_errors=True)
         self.port = free_port()
@@ -106,6 +110,7 @@ class EndToEnd(unittest.TestCase):
             text += f'[stores.{name}]\nurl = "file://{self.path(name)}"\n'
         text += f'[groups.g]\nprimary = "a"\n{group}'
         text += 'targets = [{ store = "b" }, { store = "c" }]\n'
+        text += "on_catalog = true\n" * ON_CATALOG
         with open(self.path("godwit.toml"), "w", encoding="utf-8") as file:
             file.write(text)
 
@@ -588,6 +593,23 @@ class Commands(EndToEnd):
         daemon.stop(signal.SIGKILL)
         self.start().wait_ready()
         wait_for("All is well.")
+
+    def test_a_file_is_put_into_a_group_and_fetched_from_it(self):
+        self.config()
+        self.start().wait_ready()
+        for name, text in (("report.txt", b"small"), ("large", os.urandom(5_000_000))):
+            with open(self.path(name), "wb") as file:
+                file.write(text)
+            self.godwit("put", "--content-type", "text/x", "--metadata", "colour=red", name, "g:in/")
+            self.assertEqual(self.read("a", "in", name), text)
+            self.godwit("get", f"g:in/{name}", "back")
+            self.assertEqual(self.read("back"), text)
+            with open(self.path(name), "rb") as file:
+                subprocess.run([GODWIT, "put", "-", "g:piped"], stdin=file, cwd=self.home, check=True)
+            self.assertEqual(self.read("a", "piped"), text)
+        self.assertEqual(self.godwit("get", "g:in/report.txt", "-").stdout, "small")
+        missing = self.godwit("get", "g:nothing", expect=4)
+        self.assertIn("No such file", missing.stderr)
 
     def test_the_daemon_of_the_config_is_asked(self):
         self.config()

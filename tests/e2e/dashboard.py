@@ -11,6 +11,7 @@ import pty
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -30,7 +31,10 @@ if "--shots" in sys.argv:
     SHOTS = os.path.abspath(sys.argv[at + 1])
     del sys.argv[at:at + 2]
 
-from daemon import GODWIT, GROUP, EndToEnd  # noqa: E402  (it takes the binary's path from sys.argv)
+from daemon import GODWIT, GROUP, EndToEnd, free_port  # noqa: E402  (it takes the binary's path from sys.argv)
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../postgres"))
+from servers import Servers  # noqa: E402
 
 MOST_BYTES = 300 * 1024
 # The goal is a second; but this is no timed test, and other work may share the machine.
@@ -596,6 +600,23 @@ class Acted(Browsed):
         self.assertIn("1 different", self.text("#jobs"))
         self.check_console()
 
+    def test_a_node_offers_no_action_on_another_region(self):
+        self.config()
+        group = self.start().wait_ready().get(GROUP)
+        self.visit()
+        group["primary"] = None
+        group["targets"][1]["remote"] = True
+
+        def panel(name):
+            return self.module(f"{name}.js", f"""
+                const state = {{role: 'operate', detail: {{}}, jobs: []}};
+                return m.{name}Panel({json.dumps(group)}, state).map((e) => e?.textContent).join()""")
+
+        self.assertIn("Pause b", panel("targets"))
+        self.assertNotIn("Pause c", panel("targets"))
+        self.assertIn("ask the daemon of c", panel("targets"))
+        self.assertNotIn("Begin", panel("jobs"))
+
 
 class Connected(Browsed):
     def test_a_daemon_that_dies_is_missed_at_once_and_the_page_heals(self):
@@ -656,6 +677,32 @@ class Connected(Browsed):
         kept = self.run_script("return [localStorage.length, document.cookie, location.href]")
         self.assertEqual(kept, [0, "", f"http://127.0.0.1:{self.port}/"])
         self.check_console(allowed=["401 (Unauthorized)"])
+
+
+class Databases(Browsed):
+    def test_servers_of_postgresql_are_shown_as_they_are(self):
+        self.addCleanup(Servers.forget)
+        servers = self.enterContext(Servers("ab"))
+        port = free_port()
+        self.config()
+        with open(self.path("godwit.toml"), "a", encoding="utf-8") as file:
+            file.write(f'[postgres.orders]\nservers = {json.dumps(servers.urls)}\netcd = []\n'
+                       f'read_write = "127.0.0.1:{port}"\n')
+        self.start().wait_ready()
+        self.visit()
+        primary, standby = (f"#postgres li[data-key='127.0.0.1:{servers[name].port}']" for name in "ab")
+        self.wait_text("primary\nhealthy", primary)
+        self.wait_text("standby\nhealthy\nLag\n0", standby)
+        self.wait_text("orders: no server takes writes", "#attention")  # there is no Patroni to say so
+        with socket.create_connection(("127.0.0.1", port)):
+            self.wait_text("Sessions\n1", "#postgres li[data-key=clients]")
+        self.wait_text("Sessions\n0", "#postgres li[data-key=clients]")
+        servers["b"].kill()
+        self.wait_text("unknown\nunhealthy", standby)
+        self.assertNotIn("Lag", self.text(standby))
+        self.wait_text(f"orders: 127.0.0.1:{servers['b'].port} connection to server", "#attention")
+        self.shot("postgres")
+        self.check_console()
 
 
 class Pictures(Browsed):

@@ -119,7 +119,7 @@ class Sync(EndToEnd):
         self.assertLessEqual(done["requests"], 2 * 200 + 4)
         self.assertEqual(self.contents(self.a), self.contents(self.b))
         again = self.summary("sync", self.src, self.dst)
-        self.assertEqual((again["skipped"], again["requests"]), (200, 2))
+        self.assertEqual((again["skipped"], again["requests"]), (200, 4))
 
     def test_metadata_travel(self):
         self.a.put_object(Bucket=self.bucket, Key="k", Body=b"x", ContentType="text/x-y",
@@ -548,7 +548,7 @@ class Faults(EndToEnd):
         proxy = self.proxy(A, rule, date_offset=3600)
         done = self.summary("sync", self.url(proxy.endpoint), self.dst)
         self.assertEqual((done["replicated"], done["failed"]), (3, 0))
-        self.assertEqual(len(proxy.requests), 3 + 3)
+        self.assertEqual(len(proxy.requests), 3 + 4)
 
 
 class Interruptions(EndToEnd):
@@ -715,7 +715,8 @@ class Objects(EndToEnd):
                         "head", "rm", "bench-store", "completions"):
             self.assertIn("Examples:", self.godwit(command, "--help").stdout)
         for shell in ("bash", "zsh", "fish"):
-            self.assertIn("max-delete", self.godwit("completions", shell).stdout)
+            self.assertIn("godwit complete", self.godwit("completions", shell).stdout)
+        self.assertIn("--max-delete", self.godwit("complete", "--", "sync", "--max").stdout)
 
 
 class Coding(EndToEnd):

@@ -32,7 +32,7 @@ class Faults(EndToEnd):
         load.join()
         self.wait_settled(daemon)
         self.check_all_acknowledged(load)
-        self.assertFalse(any(load.maybe.values()), "a call failed by it")
+        self.assertFalse(any(load.maybe.values()), f"a call failed by it: {load.refused}")
         status = daemon.get(GROUP)
         self.assertEqual((status["primary"], status["epoch"]), ("a", 1), "it failed over")
 
@@ -49,7 +49,7 @@ class Faults(EndToEnd):
 
 class Stopped(Faults):
     def test_a_minute_in_which_it_was_stopped_is_nobodys_failure(self):
-        self.config()
+        self.config(api='request_timeout = "2m"\n')  # else calls under way rightly time out
         daemon = self.start().wait_ready()
         load = Load(daemon, patience=90)
         time.sleep(0.5)

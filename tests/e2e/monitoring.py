@@ -62,7 +62,8 @@ class Monitoring(EndToEnd):
         self.assertEqual((status, told), (0, ""))
 
     def test_rules_and_dashboard_ask_for_series_that_there_are(self):
-        names = set(re.findall(r"^(\w+)[{ ]", self.page(), re.MULTILINE))
+        # A daemon without PostgreSQL names its figures, and has none.
+        names = set(re.findall(r"^(?:# TYPE )?(\w+)[{ ]", self.page(), re.MULTILINE))
         for path in (RULES, DASHBOARD):
             with open(path, encoding="utf-8") as file:
                 asked = set(re.findall(r"\bgodwit_\w+", file.read()))

@@ -7,7 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-#include "catalog/state.h"
+#include "catalog/tables.h"
 #include "kv/sim_engine.h"
 
 namespace godwit::catalog {
@@ -60,11 +60,11 @@ class Node {
     if (what == "pull") return pull(nodes.at(arguments[0]), arguments[1]);
     Changes changes(*database_);
     if (what == "forget") {
-      state_->forget(id_of(arguments[0]));
+      tables_->forget(id_of(arguments[0]));
     } else if (what == "collect") {
       std::vector<ReplicaId> peers;
       for (const std::string name : arguments[0]) peers.push_back(id_of(name));
-      must(state_->collect(changes, peers));
+      must(tables_->collect(changes, peers));
     } else {
       change(changes, what, arguments);
     }
@@ -72,7 +72,7 @@ class Node {
     if (what == "begin") sync();
   }
 
-  [[nodiscard]] Json shown() const {
+  [[nodiscard]] Json stored() const {
     Json all = Json::object();
     const auto rows = must(database_->scan({.first = record_key(""), .end = "s", .most = 1000}));
     for (const kv::Row& row : rows) {
@@ -89,7 +89,7 @@ class Node {
  private:
   void open() {
     database_ = must(engine_->open("catalog", {}));
-    state_ = must(State::load(*database_, id_));
+    tables_ = must(CatalogTables::load(*database_, id_));
   }
   void crash() {
     engine_->crash(Crash::power);
@@ -97,7 +97,7 @@ class Node {
     open();
   }
   void write(Changes& changes) {
-    state_->save(changes);
+    tables_->save(changes);
     must(database_->write(changes.take_batch(), kv::Durability::later));
   }
   void sync() { must(database_->write({}, kv::Durability::now)); }
@@ -109,14 +109,15 @@ class Node {
       const bool has_context = arguments.size() > 2 && !arguments[2].is_null();
       const auto time = value.is_null() ? std::nullopt : std::optional(time_of(value));
       const auto context = has_context ? std::optional(clock_of(arguments[2])) : std::nullopt;
-      (void)must(state_->begin(changes, key, time, context));
+      (void)must(tables_->begin(changes, key, time, context));
     } else if (what == "finish") {
       const bool is_applied = arguments.size() < 2 || arguments[1].get<bool>();
-      must(state_->finish(changes, key, is_applied ? std::optional<Shown>(Shown()) : std::nullopt));
+      must(tables_->finish(
+          changes, key, is_applied ? std::optional<StoredObject>(StoredObject()) : std::nullopt));
     } else if (what == "take") {
-      must(state_->take(changes, key, record_of(arguments[1], arguments[2])));
+      must(tables_->take(changes, key, record_of(arguments[1], arguments[2])));
     } else if (what == "keep") {
-      must(state_->keep(changes, key, record_of(arguments[1], arguments[2])));
+      must(tables_->keep(changes, key, record_of(arguments[1], arguments[2])));
     } else {
       throw std::runtime_error("an unknown call: " + what);
     }
@@ -125,24 +126,24 @@ class Node {
   /// A page of the peer's feed, up to the first key with which the own store is busy.
   void pull(Node& peer, std::size_t most) {
     peer.sync();
-    const auto before = state_->self().pulled.find(peer.id_);
-    Place at = before == state_->self().pulled.end() ? 0 : before->second;
-    const Page page = must(peer.state_->page(at, most));
+    const auto before = tables_->self().read_from.find(peer.id_);
+    FeedPosition at = before == tables_->self().read_from.end() ? 0 : before->second;
+    const Page page = must(peer.tables_->page(at, most));
     Changes changes(*database_);
     bool is_whole = true;
     for (const Offer& offer : page.offers) {
-      is_whole = !state_->intents().contains(offer.key);
+      is_whole = !tables_->intents().contains(offer.key);
       if (!is_whole) break;
-      const Record told{.versions = offer.record.versions,
-                        .context = seen(offer.record, page.clock)};
-      must(state_->take(changes, offer.key, told));
-      at = offer.place;
+      const Record pending{.versions = offer.record.versions,
+                           .context = seen(offer.record, page.clock)};
+      must(tables_->take(changes, offer.key, pending));
+      at = offer.position;
     }
     const bool is_end = is_whole && page.is_last;
-    state_->advance(peer.id_, is_end ? page.end : at, is_end ? &page.clock : nullptr);
+    tables_->advance(peer.id_, is_end ? page.end : at, is_end ? &page.clock : nullptr);
     write(changes);
     sync();
-    peer.state_->note_given(id_, is_end ? page.end : at);
+    must(peer.tables_->note_read_by(id_, is_end ? page.end : at));
     Changes noted(*peer.database_);
     peer.write(noted);
   }
@@ -151,7 +152,7 @@ class Node {
   std::unique_ptr<kv::SimEngine> engine_ =
       std::make_unique<kv::SimEngine>([] { return std::uint64_t{0}; });  // a crash keeps the least
   std::unique_ptr<kv::Database> database_;
-  std::optional<State> state_;
+  std::optional<CatalogTables> tables_;
 };
 
 int replay(std::istream& lines) {
@@ -167,9 +168,9 @@ int replay(std::istream& lines) {
     }
     ++histories;
     for (const auto& [name, held] : step.at("end").items()) {
-      const Json shown = nodes.at(name).shown();
-      if (shown == held) continue;
-      std::cerr << "history " << histories << ": " << name << " holds " << shown
+      const Json stored = nodes.at(name).stored();
+      if (stored == held) continue;
+      std::cerr << "history " << histories << ": " << name << " holds " << stored
                 << ", and the model " << held << "\n";
       return 1;
     }

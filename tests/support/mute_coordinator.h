@@ -25,6 +25,18 @@ class MuteCoordinator final : public Coordinator {
     is_away_ = true;
     co_return fail(Error(Code::timed_out, "no answer").with(Outcome::unknown));
   }
+  Task<LeaseId> grant_lease(const Context& context, std::chrono::seconds ttl) override {
+    return inner_.grant_lease(context, ttl);
+  }
+  Task<void> renew_lease(const Context& context, LeaseId lease) override {
+    return inner_.renew_lease(context, lease);
+  }
+  Task<void> check_lease(const Context& context, LeaseId lease) override {
+    return inner_.check_lease(context, lease);
+  }
+  Task<void> revoke_lease(const Context& context, LeaseId lease) override {
+    return inner_.revoke_lease(context, lease);
+  }
   Task<void> close() override { return inner_.close(); }
 
   void lose_the_next_answer() { loses_the_next_ = true; }

@@ -1,5 +1,5 @@
 // relay --to IPV4:PORT [--listen PORT] [--rtt-ms N] [--rate-mbit N] [--window-kib N]: a WAN on
-// loopback. Prints its port; ends with its standard input.
+// loopback. Prints its port; ends with its standard input, and prints how many bytes it has moved.
 #include <arpa/inet.h>
 #include <unistd.h>
 
@@ -76,6 +76,7 @@ int main(int argc, char** argv) try {
   wait_for_end_of_input();
   relay.stop();
   loop.join();
+  std::printf("%llu\n", static_cast<unsigned long long>(relay.delivered_bytes()));
   return 0;
 } catch (const std::exception& error) {
   std::fprintf(stderr, "relay: %s\n%s", error.what(), kUsage);

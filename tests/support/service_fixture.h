@@ -40,7 +40,7 @@ class ServiceTest : public testing::Test {
     for (const std::string& name : stores) {
       text += "[stores." + name + "]\nurl = \"file://" + path(name) + "\"\n";
     }
-    return text + "[groups.g]\nprimary = \"a\"\n" + group + "targets = [" + targets + "]\n";
+    return text + "[groups.g]\nprimary = \"a\"\n" + group + "targets = [" + targets + "]\n" + more;
   }
   [[nodiscard]] std::string path(const std::string& name) const { return home_.path(name); }
   [[nodiscard]] Result<Config> read_config() {
@@ -132,6 +132,7 @@ class ServiceTest : public testing::Test {
 
   std::string api;    ///< further keys of [api]
   std::string group;  ///< of the group
+  std::string more;   ///< tables of the config
   std::vector<std::string> stores{"a", "b", "c"};
   std::string targets = R"({ store = "b" }, { store = "c" })";
   std::string slow = "10s";

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <stdexcept>
@@ -49,6 +50,8 @@ class StoreTest : public testing::Test {
     config_.targets = {{.name = "a", .url = "rocksdb://" + path("a"), .region = "there"},
                        {.name = "b", .url = "file://" + path("b"), .region = "far"}};
     config_.log = log_;
+    // The same tests for both cores.
+    config_.on_catalog = std::getenv("GODWIT_ON_CATALOG") != nullptr;
   }
   ~StoreTest() override {
     store_.reset();

@@ -7,6 +7,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <functional>
 
 #include "store/file/file_store.h"
 #include "store/layers/forwarding.h"
@@ -109,6 +110,15 @@ class Directories : public testing::Test {
   }
   /// From directory "s" to directory "t".
   SyncSummary sync_now() { return sync_between(*open("s"), *open("t")); }
+  void put(Store& store, const std::string& key, const std::string& text, Metadata metadata = {}) {
+    ViewBody body(as_bytes(text));
+    const Upload upload{&body, text.size()};
+    const PutOptions how{.metadata = std::move(metadata)};
+    ASSERT_TRUE(run(store.put(context, key, upload, how)));
+  }
+  std::string type_of(Store& store, const std::string& key) {
+    return run(store.head(context, key))->metadata.content_type;
+  }
   std::string get(Store& store, const std::string& key) {
     const GetOptions all;
     GetResult got = run(store.get(context, key, all)).value();
@@ -276,6 +286,165 @@ TEST_F(Directories, owners_are_kept_by_who_may) {
   EXPECT_EQ(stat("t/d/f").st_uid, other) << "a later sync leaves it";
 }
 
+// What a file does not tell.
+
+TEST_F(Directories, files_become_objects_of_the_type_that_their_names_say) {
+  Bucket bucket(make_memory_store(world, "b"));
+  write("s/site/index.html", "1");
+  write("s/pic.JPG", "1");
+  write("s/other", "1");
+  sync_between(*open("s"), bucket);
+  EXPECT_EQ(type_of(bucket, "site/index.html"), "text/html");
+  EXPECT_EQ(type_of(bucket, "pic.JPG"), "image/jpeg");
+  EXPECT_EQ(type_of(bucket, "other"), "");
+}
+
+TEST_F(Directories, an_object_keeps_the_type_that_somebody_has_set) {
+  Bucket bucket(make_memory_store(world, "b"));
+  const std::map<std::string, std::string> types = {{"about", "text/html"},
+                                                    {"a.txt", "text/plain; charset=utf-8"}};
+  for (const auto& [key, type] : types) {
+    put(bucket, key, "old", {.content_type = type});
+    write("s/" + key, "changed");
+  }
+  put(bucket, "b.txt", "old", {.content_type = "binary/octet-stream"});
+  write("s/b.txt", "changed");
+  EXPECT_EQ(sync_between(*open("s"), bucket).progress.replicated, 3);
+  for (const auto& [key, type] : types) {
+    EXPECT_EQ(type_of(bucket, key), type) << key;
+    write("s/" + key, "changed again");
+  }
+  EXPECT_EQ(type_of(bucket, "b.txt"), "text/plain");
+  EXPECT_EQ(run(repair(context, *open("s"), bucket, {}, lines))->progress.replicated, 2);
+  for (const auto& [key, type] : types) EXPECT_EQ(type_of(bucket, key), type) << key;
+}
+
+TEST_F(Directories, what_another_tool_has_uploaded_in_parts_is_the_same) {
+  Bucket bucket(make_memory_store(world, "b"));
+  const std::string key = "video.mp4";
+  const std::vector<std::string> pieces = {std::string(5 * kMiB, 'a'), std::string(6 * kMiB, 'b'),
+                                           "c"};
+  write("s/" + key, pieces[0] + pieces[1] + pieces[2]);
+  PutOptions as_rclone;
+  as_rclone.metadata = {.content_type = "video/mp4",
+                        .user = {{"mtime", "1.5"}, {"md5chksum", "hZ3vw5L1cXs5+xqQ7J1sZw=="}}};
+  const UploadId upload = run(bucket.multipart()->create(context, key, as_rclone)).value();
+  std::vector<PartInfo> parts;
+  Bytes offset = 0;
+  for (const std::string& piece : pieces) {
+    ViewBody body(as_bytes(piece));
+    const PartPlace place{static_cast<std::uint32_t>(parts.size() + 1), offset};
+    const Upload part{&body, piece.size()};
+    parts.push_back(run(bucket.multipart()->put_part(context, upload, place, part)).value());
+    offset += piece.size();
+  }
+  ASSERT_TRUE(run(bucket.multipart()->complete(context, upload, parts, as_rclone)));
+  for (const VerifyLevel level : {VerifyLevel::checksum, VerifyLevel::content}) {
+    const VerifyOptions wanted{.level = level};
+    EXPECT_EQ(run(verify(context, *open("s"), bucket, wanted, lines))->same, 1);
+  }
+}
+
+// Files that change, and times.
+
+/// A directory with a log to which somebody writes whenever it is read.
+class BusyLog final : public ForwardingStore {
+ public:
+  BusyLog(std::unique_ptr<Store> inner, std::string path)
+      : ForwardingStore(std::move(inner)), path_(std::move(path)) {}
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    GODWIT_CO_TRY(GetResult got, co_await inner().get(context, key, options));
+    std::ofstream(path_, std::ios::app) << "one more line\n";
+    co_return got;
+  }
+
+ private:
+  std::string path_;
+};
+
+TEST_F(Directories, a_log_that_grows_meanwhile_is_uploaded_as_it_was_at_first) {
+  options.transfer.multipart_threshold = kMiB;
+  options.transfer.part_size = kMiB;
+  options.extra = Extra::remove;
+  const std::string small(100'000, 's');
+  const std::string large(12 * kMiB, 'l');
+  for (const std::string& text : {small, large}) {
+    Bucket bucket(make_memory_store(world, "b"));
+    put(bucket, "gone", "1");
+    write("s/log", text);
+    BusyLog source(open("s"), path("s/log"));
+    const SyncSummary summary = sync_between(source, bucket);
+    EXPECT_EQ(summary.progress.retries, 0);
+    EXPECT_EQ(summary.progress.deleted, 1);
+    EXPECT_TRUE(get(bucket, "log").starts_with(text));
+    EXPECT_LE(get(bucket, "log").size(), text.size() + 20);
+  }
+}
+
+/// A directory in which somebody does something while the second part of a file is read.
+class Disturbed final : public ForwardingStore {
+ public:
+  Disturbed(std::unique_ptr<Store> inner, std::function<void()> disturb)
+      : ForwardingStore(std::move(inner)), disturb_(std::move(disturb)) {}
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    if (++gets_ == 3) disturb_();
+    co_return co_await inner().get(context, key, options);
+  }
+
+ private:
+  std::function<void()> disturb_;
+  int gets_ = 0;
+};
+
+TEST_F(Directories, a_large_file_that_changes_otherwise_fails_and_holds_up_deletions) {
+  options.transfer.multipart_threshold = options.transfer.part_size = kMiB;
+  options.transfer.part_streams = options.transfer.attempts = 1;
+  options.extra = Extra::remove;
+  const std::string log = path("s/log");
+  const std::vector<std::function<void()>> disturbances = {[&log] { fs::resize_file(log, 10); },
+                                                           [&log] {
+                                                             std::fstream(log) << "other";
+                                                             std::ofstream(log, std::ios::app)
+                                                                 << "more";
+                                                           }};
+  for (const auto& disturb : disturbances) {
+    write("s/log", std::string(12 * kMiB, 'l'));
+    Bucket bucket(make_memory_store(world, "b"));
+    put(bucket, "extra", "1");
+    Disturbed source(open("s"), disturb);
+    const SyncSummary summary = sync_between(source, bucket);
+    EXPECT_EQ(summary.progress.failed, 1);
+    EXPECT_EQ(summary.progress.deleted, 0);
+  }
+}
+
+TEST_F(Directories, a_file_of_another_age_is_copied_once) {
+  constexpr time_t kYear2400 = 13'569'465'600;
+  write("s/f", "1");
+  set_time("s/f", kYear2400);
+  Bucket bucket(make_memory_store(world, "b"));
+  EXPECT_EQ(sync_now().progress.replicated, 1);
+  EXPECT_EQ(sync_now().progress.replicated, 0);
+  EXPECT_GT(stat("t/f").st_mtime, 9'000'000'000) << "as late as can be said";
+  // As rclone says it.
+  put(bucket, "f", "1", {.user = {{"mtime", std::to_string(kYear2400) + ".000000000"}}});
+  EXPECT_EQ(sync_between(*open("s"), bucket).progress.replicated, 0);
+}
+
+TEST_F(Directories, a_sparse_file_stays_sparse) {
+  write("s/image", "begin");
+  fs::resize_file(path("s/image"), 20 * kMiB);
+  std::fstream(path("s/image")).seekp(10 * kMiB) << "middle";
+  EXPECT_EQ(sync_now().progress.replicated, 1);
+  EXPECT_EQ(stat("t/image").st_size, 20 * kMiB);
+  EXPECT_LE(stat("t/image").st_blocks, stat("s/image").st_blocks + 16);
+  EXPECT_EQ(
+      run(verify(context, *open("s"), *open("t"), {.level = VerifyLevel::content}, lines))->same,
+      1);
+}
+
 // What stands in the way.
 
 TEST_F(Directories, a_file_takes_the_place_of_a_directory_that_would_be_deleted_anyway) {
@@ -372,6 +541,38 @@ TEST_F(Directories, a_pipe_in_the_place_of_a_file_is_told_and_the_copy_stays) {
   EXPECT_EQ(sync_now().progress.deleted, 0);
   EXPECT_EQ(read("t/f"), "1");
   EXPECT_EQ(lines.count("note f: "), 1);
+}
+
+/// A bucket in which one object is archived, and another may not be read.
+class Archive final : public ForwardingStore {
+ public:
+  using ForwardingStore::ForwardingStore;
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    if (key == "2019") co_return fail(Code::unsupported, "it is archived");
+    if (key == "secret") co_return fail(Code::permission_denied, "not for you");
+    co_return co_await inner().get(context, key, options);
+  }
+};
+
+TEST_F(Directories, what_is_archived_is_told_and_holds_up_no_deletion) {
+  Archive bucket(make_memory_store(world, "b"));
+  put(bucket, "2019", "1");
+  put(bucket, "2026", "1");
+  write("t/stray", "1");
+  options.extra = Extra::remove;
+  const SyncSummary summary = sync_between(bucket, *open("t"));
+  EXPECT_EQ(summary.progress.failed, 0);
+  EXPECT_EQ(summary.progress.replicated, 1);
+  EXPECT_EQ(lines.count("note 2019: left out: it is archived"), 1);
+  EXPECT_FALSE(exists("t/stray"));
+  write("t/2019", "2");
+  const VerifyOptions read_all{.level = VerifyLevel::content};
+  const VerifySummary found = run(verify(context, bucket, *open("t"), read_all, lines)).value();
+  EXPECT_EQ(found.unproven, 1);
+  EXPECT_EQ(found.unreadable, 0);
+  put(bucket, "secret", "1");
+  EXPECT_EQ(sync_between(bucket, *open("t")).progress.failed, 1) << "that is a failure";
 }
 
 // Rules.

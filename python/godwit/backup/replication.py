@@ -122,8 +122,9 @@ class ReplicationManager:
         """Compares both regions by checksums, for `timeout` seconds at most.
 
         It takes up to 10 seconds to see that a region does not answer.
-        Where not all could be compared `error` says why. Then `is_consistent` is False if the
-        regions are known to differ, and else None; so are the counts of what is in the regions.
+        Where not all could be compared `error` says why, and what nobody can know is None: the counts
+        of what is in the regions; `is_consistent`, unless they are known to differ; `missing_count`,
+        unless some are known to be missing.
         """
         found, findings = await self._ask(partial(_compare, timeout=timeout))
         keys: dict[str, list[str]] = {"missing": [], "extra": [], "different": []}
@@ -134,7 +135,7 @@ class ReplicationManager:
             "primary_count": found.get("primary_count"),
             "secondary_count": found.get("target_count"),
             "in_flight_count": found.get("in_flight"),
-            "missing_count": len(keys["missing"]),
+            "missing_count": len(keys["missing"]) or (None if "error" in found else 0),
             "missing_backups": keys["missing"],
             "extra_backups": keys["extra"],
             "different_backups": keys["different"],

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, BinaryIO
 
 from .._engine import Lazy
 from .._native import Store
@@ -25,6 +25,14 @@ Progress = Callable[[int], object]
 
 _HEADS_AT_ONCE = 16
 _SHA256_DIGITS = 64
+_PIECE = 1 << 20  # bytes of a file
+
+
+def _sha256_of(file: BinaryIO) -> str:
+    digest = hashlib.sha256()
+    while piece := file.read(_PIECE):
+        digest.update(piece)
+    return digest.hexdigest()
 
 
 class S3Client:
@@ -79,7 +87,7 @@ class S3Client:
                 self._store().put(key, source, {**(metadata or {}), "checksum": checksum})
             else:
                 with open(source, "rb") as file:
-                    checksum = hashlib.file_digest(file, "sha256").hexdigest()
+                    checksum = _sha256_of(file)
                     size = file.tell()
                 noted = {**(metadata or {}), "checksum": checksum}
                 self._store().upload(os.fspath(source), key, noted, progress)
@@ -98,7 +106,7 @@ class S3Client:
                 whole = Path(beside, "whole")
                 self._store().download(key, str(whole), progress)
                 with open(whole, "rb") as file:
-                    self._check(key, checksum, hashlib.file_digest(file, "sha256").hexdigest())
+                    self._check(key, checksum, _sha256_of(file))
                 whole.replace(os.fspath(path))
 
         await asyncio.to_thread(run)

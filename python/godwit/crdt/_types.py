@@ -6,10 +6,13 @@ import json
 import time
 import uuid
 from collections.abc import Mapping
-from typing import Any, ClassVar, Self
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from ..errors import InvalidArgumentError
 from ._join import join
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 
 class State:

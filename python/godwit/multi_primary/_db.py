@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from numbers import Real
-from typing import TYPE_CHECKING, Any, Self, TypedDict, TypeVar
+from typing import TYPE_CHECKING, Any, TypedDict, TypeVar
 
 from .._engine import Lazy, interruptible
 from .._words import unknown
@@ -24,6 +24,8 @@ from ._nodes import named
 from ._values import pack, unpack
 
 if TYPE_CHECKING:
+    from typing_extensions import Self
+
     from .._native import Receipt, ReplicatedStore
 
 S = TypeVar("S", bound=State)

@@ -9,20 +9,13 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import ExitStack
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .. import _native, errors
-from .._engine import state_dir
+from .._names import group_name, note_urls, own_data_dir, url_of
 from ..errors import GodwitError, NotFoundError
 from ..stores._items import all_keys
-from ..stores.replication._group import (
-    CALL_SECONDS,
-    DRAIN_SECONDS,
-    name_by,
-    own_data_dir,
-    url_of,
-)
+from ..stores.replication._group import CALL_SECONDS, DRAIN_SECONDS
 from ._nodes import node_spec
 
 if TYPE_CHECKING:
@@ -214,7 +207,7 @@ def open_engine(
         replicas.append({"name": each, "region": each})  # so that a write can name its node
         replicas[-1].update(node_spec(node))
     urls = [url_of(replica) for replica in replicas]
-    name = name or _name_of_group(urls, data_dir)
+    name = name or group_name("nodes", urls, urls, data_dir)
     spec: GroupSpec = {
         "name": name,
         "data_dir": data_dir or own_data_dir(name, urls, closing),
@@ -227,13 +220,5 @@ def open_engine(
     spec.update(how)
     engine = _native.ReplicatedStore(spec)
     closing.callback(engine.close, DRAIN_SECONDS)
+    note_urls(spec["data_dir"], urls)
     return engine
-
-
-def _name_of_group(urls: list[str], data_dir: str) -> str:
-    """By the node that was the first when the group began, wherever it stands now: nodes come and go."""
-    names = [name_by("nodes", url) for url in urls]
-    for name in names:
-        if any(Path(data_dir or state_dir(name)).glob(f"catalog-{name}-*")):
-            return name
-    return names[0]

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from numbers import Real
 from typing import TYPE_CHECKING, Any
 
+from .._names import url_of
 from ..errors import InvalidArgumentError
 from ..stores._store import settled, spec_of
 from ._values import pack, unpack
@@ -89,10 +90,6 @@ def _content_of(found: Any) -> tuple[Any, float]:
             raise TypeError(f"get() of a node returns what put() was given, and not {found!r}")
         found = found.value
     return found.value, found.timestamp
-
-
-def url_of(spec: PrimarySpec) -> str:
-    return spec.get("url") or spec["store"].url
 
 
 @dataclass(frozen=True)

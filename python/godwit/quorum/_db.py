@@ -6,7 +6,7 @@ import os
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._engine import Lazy, interruptible
 from ..crdt import State
@@ -21,6 +21,8 @@ from ..stores.replication._group import DRAIN_SECONDS
 
 if TYPE_CHECKING:
     from contextlib import ExitStack
+
+    from typing_extensions import Self
 
     from .._native import GroupSpec, ReplicatedStore
 

@@ -7,12 +7,14 @@ import os
 import weakref
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
-from typing import TYPE_CHECKING, Any, Generic, NoReturn, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, Protocol, TypeVar
 
 from .._engine import Lazy, interruptible
 from ..errors import InvalidArgumentError, NotFoundError
 
 if TYPE_CHECKING:
+    from typing_extensions import Self
+
     from .._native import ObjectInfo
 
 OWN_IDS = ".godwit/"  # what godwit itself keeps in a store

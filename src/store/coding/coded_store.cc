@@ -85,7 +85,7 @@ class CodedStore final : public ForwardingStore {
  private:
   [[nodiscard]] std::unexpected<Error> placed(Error error, const char* operation,
                                               const std::string& key) const {
-    return fail(std::move(error).at(place_of(*this, operation, key)));
+    return fail(std::move(error).at(location_of(*this, operation, key)));
   }
 
   std::optional<KeyRing> keys_;

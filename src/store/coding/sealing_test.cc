@@ -134,7 +134,7 @@ TEST(KeyFile, that_others_may_read_is_refused) {
   test::FakeWorld world;
   world.write("keys", new_key_line(world, "k"));
   const std::string path = world.path("keys");
-  std::filesystem::permissions(path, std::filesystem::perms(0640));
+  std::filesystem::permissions(path, std::filesystem::perms(0644));
   const auto open = load_keys(world, path);
   ASSERT_FALSE(open);
   EXPECT_EQ(open.error().message(), path + " can be read by others than its owner");

@@ -1,17 +1,27 @@
 #include "store/file/file_copy.h"
 
 #include <algorithm>
+#include <array>
 
 namespace godwit::file {
 
 namespace {
+
 constexpr Bytes kStep = 64 * kMiB;
+constexpr std::size_t kBuffer = 256 * kKiB;
+
+std::unexpected<Error> changed() {
+  return fail(Error(Code::precondition_failed, "the source changed while it was copied")
+                  .with(Retry::later));
+}
+
 }  // namespace
 
 Result<void> FileCopy::begin() {
   GODWIT_TRY(OpenedFile opened, ends_.source->open(from_.key));
   source_ = std::move(opened.file);
   before_ = opened.stat;
+  GODWIT_TRY(beginning_, beginning_of(*source_, before_, kBeginning));
   if (!from_.if_match.empty() && from_.if_match != opened.etag()) {
     return fail(Code::precondition_failed, "the source is another version");
   }
@@ -28,19 +38,47 @@ Result<void> FileCopy::begin() {
 }
 
 Result<bool> FileCopy::step() {
+  if (to_compare_ > 0) {
+    const Bytes count = std::min(kStep, to_compare_);
+    GODWIT_CHECK(compare(before_.size - to_compare_, count));
+    to_compare_ -= count;
+    return to_compare_ == 0;
+  }
   const Bytes count = std::min(kStep, before_.size - done_);
   if (count > 0) GODWIT_CHECK(draft_.file->copy_from(*source_, done_, count));
   done_ += count;
-  return done_ == before_.size;
+  if (done_ < before_.size) return false;
+  GODWIT_TRY(const bool appended, was_appended_to());
+  if (appended) to_compare_ = before_.size;
+  return to_compare_ == 0;
 }
 
-Result<PutResult> FileCopy::commit() {
-  GODWIT_TRY(const FileStat after, source_->stat());
-  if (after.size != before_.size || after.modified != before_.modified) {
-    return fail(Error(Code::precondition_failed, "the source changed while it was copied")
-                    .with(Retry::later));
-  }
-  return ends_.target->commit(draft_, ends_.key, options_);
+Result<bool> FileCopy::was_appended_to() const {
+  GODWIT_TRY(const FileStat now, source_->stat());
+  if (now.size == before_.size && now.modified == before_.modified) return false;
+  std::string copied(beginning_.size(), '\0');
+  GODWIT_CHECK(draft_.file->read_at(0, std::as_writable_bytes(std::span(copied))));
+  if (now.size > before_.size && copied == beginning_) return true;
+  return changed();
 }
+
+/// Whether the source still begins with what was copied: then the copy is what it was at first.
+Result<void> FileCopy::compare(Bytes offset, Bytes count) const {
+  std::array<std::string, 2> buffers = {std::string(kBuffer, '\0'), std::string(kBuffer, '\0')};
+  for (const Bytes end = offset + count; offset < end;) {
+    const std::size_t want = std::min<Bytes>(kBuffer, end - offset);
+    std::array<std::size_t, 2> got = {};
+    const std::array<File*, 2> files = {source_.get(), draft_.file.get()};
+    for (std::size_t i = 0; i < files.size(); ++i) {
+      const MutableByteSpan space = std::as_writable_bytes(std::span(buffers[i])).first(want);
+      GODWIT_TRY(got[i], files[i]->read_at(offset, space));
+    }
+    if (got[0] != want || got[1] != want || buffers[0] != buffers[1]) return changed();
+    offset += want;
+  }
+  return {};
+}
+
+Result<PutResult> FileCopy::commit() { return ends_.target->commit(draft_, ends_.key, options_); }
 
 }  // namespace godwit::file

@@ -25,20 +25,27 @@ class FileCopy {
 
   /// Failure: not_found; precondition_failed when the source is another version; no_space.
   [[nodiscard]] Result<void> begin();
-  /// Copies up to 64 MiB; true when nothing is left.
+  /// Copies up to 64 MiB, or compares them where the source was appended to meanwhile; true when
+  /// nothing is left. Failure: precondition_failed when the source changed otherwise since `begin`.
   [[nodiscard]] Result<bool> step();
-  /// Failure: precondition_failed when the source changed since `begin`; of Tree::commit.
+  /// Failure: of Tree::commit.
   [[nodiscard]] Result<PutResult> commit();
 
  private:
+  /// Failure: precondition_failed when the source changed otherwise.
+  [[nodiscard]] Result<bool> was_appended_to() const;
+  [[nodiscard]] Result<void> compare(Bytes offset, Bytes count) const;
+
   Ends ends_;
   CopySource from_;
   PutOptions options_;
   std::uint64_t random_;
   std::unique_ptr<File> source_;
   FileStat before_;
+  std::string beginning_;
   Draft draft_;
   Bytes done_ = 0;
+  Bytes to_compare_ = 0;  ///< the last of the bytes that were copied
 };
 
 }  // namespace godwit::file

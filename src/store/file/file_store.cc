@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/checksum.h"
 #include "store/driver.h"
 #include "store/file/file_copy.h"
 #include "store/file/file_key.h"
@@ -16,13 +17,15 @@ namespace {
 
 /// Up to here a file is read, or written, in one visit to the blocking pool.
 constexpr Bytes kOneVisit = 256 * kKiB;
+/// Each store of a group has it.
+const std::string kMarkerKey = ".godwit/group";
 
 /// An object that is being read.
 struct Reading {
   ObjectInfo info;
   FileStat stat;
   std::shared_ptr<File> file;
-  std::string head;  // all of a small file
+  std::string head;  // all of a small file, the beginning of a larger one
 };
 
 Result<std::unique_ptr<Reading>> open_file(const Tree& tree, const std::string& key) {
@@ -31,18 +34,25 @@ Result<std::unique_ptr<Reading>> open_file(const Tree& tree, const std::string& 
   reading->info = opened.info(key);
   reading->stat = opened.stat;
   reading->file = std::move(opened.file);
-  std::string& head = reading->head;
-  if (reading->stat.size > 0 && reading->stat.size <= kOneVisit) {
-    head.resize(reading->stat.size);
-    GODWIT_TRY(const std::size_t count,
-               reading->file->read_at(0, std::as_writable_bytes(std::span(head))));
-    head.resize(count);
+  const Bytes size = reading->stat.size;
+  if (size > 0) {
+    const Bytes most = size <= kOneVisit ? size : kBeginning;
+    GODWIT_TRY(reading->head, beginning_of(*reading->file, reading->stat, most));
   }
   return reading;
 }
 
+/// Of the directory that is there now. One that took the place of the store's without a marker is
+/// no place: it may lie beneath a disk that is not mounted, and nobody is to bind the store to it.
+Result<std::string> name_of_store(Disk& disk, const Tree& tree, const std::string& bound) {
+  GODWIT_TRY(std::string name, tree.root().name());
+  if (bound.empty() || name == bound || disk.stat(tree.path_of(kMarkerKey))) return name;
+  return fail(Code::not_found, "another directory is in its place");
+}
+
 /// A file's bytes; fails when the file is changed while it is read, since a mix of two versions
-/// is neither.
+/// is neither. One that is only appended to, as a log is, yields what it had when it was opened: a
+/// second look shows that these bytes are still the same.
 class FileBody final : public Body {
  public:
   FileBody(World& world, std::unique_ptr<const Reading> reading, ByteRange range, Where place)
@@ -61,14 +71,10 @@ class FileBody final : public Body {
       std::copy_n(as_bytes(reading_->head).begin() + static_cast<std::ptrdiff_t>(at), count,
                   into.begin());
     } else {
-      auto work = [file = reading_->file, at, into, want] {
-        return file->read_at(at, into.first(want));
-      };
-      Result<std::size_t> got = co_await run_blocking(world_, std::move(work));
-      if (!got) co_return fail(std::move(got).error().at(place_));
-      count = *got;
+      GODWIT_CO_TRY(count, co_await read_file_at(at, into.first(want)));
     }
     if (count == 0) co_return changed();
+    seen_.update(into.first(count));
     done_ += count;
     co_return count;
   }
@@ -76,10 +82,18 @@ class FileBody final : public Body {
   Result<void> rewind() override {
     done_ = 0;
     checked_ = false;
+    seen_ = Xxh128();
     return {};
   }
 
  private:
+  Task<std::size_t> read_file_at(Bytes at, MutableByteSpan into) {
+    auto work = [file = reading_->file, at, into] { return file->read_at(at, into); };
+    Result<std::size_t> got = co_await run_blocking(world_, std::move(work));
+    if (!got) co_return fail(std::move(got).error().at(place_));
+    co_return got;
+  }
+
   Task<void> check_unchanged() {
     checked_ = true;
     auto work = [file = reading_->file] { return file->stat(); };
@@ -88,7 +102,25 @@ class FileBody final : public Body {
     if (now->size == reading_->stat.size && now->modified == reading_->stat.modified) {
       co_return Result<void>();
     }
-    co_return changed();
+    if (now->size <= reading_->stat.size) co_return changed();
+    GODWIT_CO_TRY(const Xxh128Digest again, co_await hash_again());
+    if (again != seen_.finish()) co_return changed();
+    co_return Result<void>();
+  }
+
+  Task<Xxh128Digest> hash_again() {
+    Xxh128 hash;
+    std::string buffer(std::min(kOneVisit, range_.size), '\0');
+    const MutableByteSpan space = std::as_writable_bytes(std::span(buffer));
+    for (Bytes done = 0; done < range_.size;) {
+      const auto want = static_cast<std::size_t>(std::min<Bytes>(space.size(), range_.size - done));
+      GODWIT_CO_TRY(const std::size_t count,
+                    co_await read_file_at(range_.offset + done, space.first(want)));
+      if (count == 0) co_return changed();
+      hash.update(space.first(count));
+      done += count;
+    }
+    co_return hash.finish();
   }
 
   [[nodiscard]] std::unexpected<Error> changed() const {
@@ -103,9 +135,10 @@ class FileBody final : public Body {
   Where place_;
   Bytes done_ = 0;
   bool checked_ = false;
+  Xxh128 seen_;  // of all that was read
 };
 
-class FileStore final : public Driver, public Place {
+class FileStore final : public Driver, public MountPoint {
  public:
   /// `url` is what the user wrote; the tree's root may be elsewhere, behind links.
   FileStore(World& world, const TreeOptions& options, const std::string& url)
@@ -131,20 +164,25 @@ class FileStore final : public Driver, public Place {
   const StoreIdentity& identity() const override { return identity_; }
   const Capabilities& capabilities() const override { return capabilities_; }
   Multipart* multipart() override { return &multipart_; }
-  Place* place() override { return this; }
+  MountPoint* mount_point() override { return this; }
 
   Task<std::string> name(const Context& context) override {
     GODWIT_CO_CHECK(placed(context.check(), "look at", {}));
-    auto work = [tree = tree_] { return tree->root().name(); };
+    auto work = [&disk = world_.disk(), tree = tree_, bound = bound_] {
+      return name_of_store(disk, *tree, bound);
+    };
     auto name = co_await run_blocking(world_, std::move(work));
     if (!name && name.error().code() == Code::not_found) {
       co_return fail(Error(Code::unavailable, name.error().message())
                          .with_hint("mount its disk, or put back what was there")
-                         .at(place_of(*this, "look at", {})));
+                         .at(location_of(*this, "look at", {})));
     }
     co_return placed(std::move(name), "look at", {});
   }
-  void bind(std::string name) override { tree_->root().bind(std::move(name)); }
+  void bind(std::string name) override {
+    bound_ = name;
+    tree_->root().bind(std::move(name));
+  }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     GODWIT_CO_CHECK(begin(context, "head", key));
@@ -160,14 +198,14 @@ class FileStore final : public Driver, public Place {
                   placed(co_await run_blocking(world_, std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != reading->info.etag) {
       co_return fail(Error(Code::precondition_failed, "the object is another version")
-                         .at(place_of(*this, "get", key)));
+                         .at(location_of(*this, "get", key)));
     }
     GODWIT_CO_TRY(const ByteRange range,
                   placed(resolve_range(options, reading->info.size), "get", key));
     GetResult result;
     result.info = reading->info;
-    result.body =
-        std::make_unique<FileBody>(world_, std::move(reading), range, place_of(*this, "get", key));
+    result.body = std::make_unique<FileBody>(world_, std::move(reading), range,
+                                             location_of(*this, "get", key));
     co_return result;
   }
 
@@ -186,7 +224,7 @@ class FileStore final : public Driver, public Place {
     const auto* from = dynamic_cast<FileStore*>(&source.store->driver());
     if (from == nullptr) {
       co_return fail(Error(Code::unsupported, "the source is no file: store")
-                         .at(place_of(*this, "copy", key)));
+                         .at(location_of(*this, "copy", key)));
     }
     GODWIT_CO_CHECK(placed(check_key(source.key), "copy", source.key));
     auto job = std::make_shared<FileCopy>(FileCopy::Ends{from->tree_, tree_, key}, source, options,
@@ -198,7 +236,7 @@ class FileStore final : public Driver, public Place {
                                          const RemoveOptions& options) override {
     if (!options.if_match.empty()) {
       co_return fail(Error(Code::unsupported, "a file system removes whatever is there")
-                         .at(place_of(*this, "remove", keys.front())));
+                         .at(location_of(*this, "remove", keys.front())));
     }
     std::vector<Result<void>> outcome;
     for (const std::string& key : keys) {
@@ -213,7 +251,7 @@ class FileStore final : public Driver, public Place {
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    return list_tree(world_, tree_, options, place_of(*this, "list", options.prefix));
+    return list_tree(world_, tree_, options, location_of(*this, "list", options.prefix));
   }
 
   Task<void> flush(const Context&) override {
@@ -278,6 +316,7 @@ class FileStore final : public Driver, public Place {
 
   World& world_;
   std::shared_ptr<const Tree> tree_;
+  std::string bound_;  ///< the place that calls reach; "": any
   StoreIdentity identity_;
   FileMultipart multipart_;
   Capabilities capabilities_;

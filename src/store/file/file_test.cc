@@ -291,6 +291,15 @@ TEST_F(FileStoreTest, a_file_that_changes_while_it_is_read_fails_the_read) {
   EXPECT_EQ(run(read_all(*got.body, kGiB)).error().code(), Code::precondition_failed);
 }
 
+TEST_F(FileStoreTest, a_log_that_grows_while_it_is_read_is_what_it_was_at_first) {
+  const std::string key = "log";
+  write(key, std::string(kMiB, 'x'));
+  const auto store = open();
+  GetResult got = run(store->get(context_, key, {})).value();
+  std::ofstream(root_ + "/log", std::ios::app) << "one more line";
+  EXPECT_EQ(run(read_all(*got.body, kGiB)).value(), std::string(kMiB, 'x'));
+}
+
 TEST_F(FileStoreTest, removing_the_last_file_removes_its_directories) {
   const auto store = open();
   ASSERT_TRUE(put(*store, "a/b/c", "1"));
@@ -391,6 +400,23 @@ TEST_F(FileStoreTest, a_link_to_the_root_is_the_same_place) {
   EXPECT_TRUE(put(*alias, "a", "1"));
   EXPECT_EQ(list(*store)->size(), 1);
   fs::remove(root_ + "-alias");
+}
+
+TEST_F(FileStoreTest, what_lies_beneath_a_disk_that_is_not_mounted_is_no_place) {
+  const auto store = open();
+  MountPoint& place = *store->mount_point();
+  ASSERT_TRUE(put(*store, ".godwit/group", "of its group"));
+  place.bind(run(place.name(context_)).value());
+  const std::string disk = root_ + ".disk";
+  fs::rename(root_, disk);
+  fs::create_directory(root_);
+  const auto beneath = run(place.name(context_));
+  ASSERT_FALSE(beneath) << "a store that is bound to it would write there";
+  EXPECT_EQ(beneath.error().code(), Code::unavailable);
+  fs::remove(root_);
+  fs::copy(disk, root_, fs::copy_options::recursive);
+  EXPECT_TRUE(run(place.name(context_))) << "a copy may take its place";
+  fs::remove_all(disk);
 }
 
 TEST_F(FileStoreTest, a_file_system_mounted_below_the_root_is_refused_with_what_to_do) {
@@ -627,6 +653,37 @@ TEST_F(FileTree, a_copy_is_at_no_moment_open_to_more_than_its_source) {
   EXPECT_GT(looks, 3);
 }
 
+/// A copy of a log that grows meanwhile.
+class CopyOfLog : public FileTree {
+ protected:
+  CopyOfLog() {
+    Draft draft = tree.draft("log", ++random).value();
+    EXPECT_TRUE(draft.file->write_at(0, as_bytes("old lines")));
+    EXPECT_TRUE(tree.commit(draft, "log", {}));
+    EXPECT_TRUE(copy.begin());
+    write(9, ", new lines");
+    EXPECT_FALSE(copy.step().value()) << "the bytes must be looked at again";
+  }
+  void write(Bytes at, const std::string& text) {
+    const auto log = world.disk().open("/root/log", OpenMode::write_existing).value();
+    EXPECT_TRUE(log->write_at(at, as_bytes(text)));
+  }
+
+  const std::shared_ptr<const Tree> shared = std::make_shared<const Tree>(world.disk(), options);
+  FileCopy copy{{shared, shared, "copy"}, {.key = "log"}, {}, 1'000};
+};
+
+TEST_F(CopyOfLog, has_what_was_there_at_first) {
+  ASSERT_TRUE(copy.step().value());
+  ASSERT_TRUE(copy.commit());
+  EXPECT_EQ(read_file(world.disk(), "/root/copy", kMiB).value(), "old lines");
+}
+
+TEST_F(CopyOfLog, is_none_where_the_lines_changed_too) {
+  write(4, "LINES");
+  EXPECT_EQ(copy.step().error().code(), Code::precondition_failed);
+}
+
 TEST_F(FileTree, a_key_that_folds_onto_another_is_refused) {
   world.disk().fold_case();
   ASSERT_TRUE(put("Dir/a"));
@@ -634,10 +691,19 @@ TEST_F(FileTree, a_key_that_folds_onto_another_is_refused) {
   EXPECT_TRUE(put("Dir/b"));
   EXPECT_EQ(put("Dir/A").error().code(), Code::invalid_argument);
   EXPECT_EQ(put("dir/c").error().code(), Code::invalid_argument);
-  const Tree other(world.disk(), options);
-  EXPECT_EQ(other.remove("Dir/A").error().code(), Code::invalid_argument);
-  EXPECT_TRUE(other.stat("Dir/a"));
-  EXPECT_TRUE(other.remove("Dir/a"));
+}
+
+TEST_F(FileTree, what_has_a_name_in_another_case_is_not_there_and_removes_nothing) {
+  world.disk().fold_case();
+  ASSERT_TRUE(put("Dir/a"));
+  for (const char* key : {"Dir/A", "dir/a"}) {
+    const Tree other(world.disk(), options);
+    EXPECT_EQ(other.info(key).error().code(), Code::not_found) << key;
+    EXPECT_TRUE(other.remove(key)) << key;
+    EXPECT_TRUE(other.info("Dir/a")) << key;
+  }
+  EXPECT_TRUE(tree.remove("Dir/a"));
+  EXPECT_FALSE(tree.stat("Dir/a"));
 }
 
 }  // namespace

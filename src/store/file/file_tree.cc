@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <cstdio>
 #include <utility>
 
+#include "store/byte_metadata.h"
 #include "store/file/file_key.h"
 #include "store/permissions.h"
 
@@ -30,6 +32,13 @@ std::string with_other_case(std::string path) {
     if (letter) path[i] = static_cast<char>(path[i] ^ 0x20);
   }
   return path;
+}
+
+/// Whether two names may be one where case is folded. Of letters beyond ASCII nothing is known.
+bool may_fold(std::string_view a, std::string_view b) {
+  return std::ranges::equal(a, b, [](unsigned char x, unsigned char y) {
+    return std::tolower(x) == std::tolower(y) || (x >= 0x80 && y >= 0x80);
+  });
 }
 
 constexpr const char* kMakeRoom =
@@ -80,7 +89,8 @@ Metadata OpenedFile::metadata() const {
   if (!record) return {};
   Metadata said = record->metadata;
   const bool changed = record->size != stat.size || record->modified != stat.modified;
-  if (changed) said.user.erase(kModifiedMetadata);
+  if (!changed) return said;
+  for (const char* name : kMetadataOfBytes) said.user.erase(name);
   return said;
 }
 
@@ -93,6 +103,15 @@ ObjectInfo OpenedFile::info(const std::string& key) const {
   info.permissions = stat.permissions;
   info.metadata = metadata();
   return info;
+}
+
+Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes most) {
+  std::string bytes(std::min(most, stat.size), '\0');
+  GODWIT_TRY(const std::size_t count, file.read_at(0, std::as_writable_bytes(std::span(bytes))));
+  GODWIT_TRY(const FileStat now, file.stat());
+  if (count == bytes.size() && now.size == stat.size && now.modified == stat.modified) return bytes;
+  return fail(
+      Error(Code::precondition_failed, "the file changed while it was opened").with(Retry::later));
 }
 
 Tree::Tree(Disk& disk, const TreeOptions& options)
@@ -138,6 +157,8 @@ Result<ObjectInfo> Tree::look(const std::string& key) const {
   GODWIT_TRY(Inspection found, disk_.inspect(parent_of(path), name, kAttribute));
   GODWIT_TRY(const FileFacts facts, std::move(found.entries.front()));
   if (facts.stat.type != FileType::regular) return no_file();
+  GODWIT_TRY(const bool exact, has_exactly(key));
+  if (!exact) return fail(Code::not_found, "what is there differs from '" + key + "' by case");
   OpenedFile file;
   file.stat = facts.stat;
   GODWIT_TRY(file.record, records_.read(key, facts.stat, facts.attribute));
@@ -243,28 +264,47 @@ Result<void> Tree::make_drafts_directory() const {
   return {};
 }
 
+Result<Tree::Name> Tree::look_up(const std::string& path) const {
+  const Result<std::vector<DirectoryEntry>> entries = disk_.list(parent_of(path));
+  if (!entries && entries.error().code() == Code::not_found) return Name::free;
+  if (!entries) return fail(Error(entries.error()));
+  const std::string name = path.substr(path.find_last_of('/') + 1);
+  Name found = Name::free;
+  for (const DirectoryEntry& entry : *entries) {
+    if (entry.name == name) return Name::taken;
+    if (may_fold(entry.name, name)) found = Name::taken_in_another_case;
+  }
+  return found;
+}
+
+// Inode numbers do not tell: FUSE gives one to each name that was looked up.
 void Tree::learn_case(const std::string& path) const {
   if (case_ != Case::not_looked) return;
   const std::string other = with_other_case(path);
   if (path.compare(other) == 0) return;  // no letters, so no answer
-  const Result<FileStat> here = disk_.stat(path);
-  if (!here) return;
-  const Result<FileStat> there = disk_.stat(other);
-  case_ = there && there->inode == here->inode ? Case::folded : Case::kept;
+  if (!disk_.stat(path)) return;
+  if (!disk_.stat(other)) {
+    case_ = Case::kept;
+    return;
+  }
+  const Result<Name> found = look_up(other);
+  if (found) case_ = *found == Name::taken ? Case::kept : Case::folded;
 }
 
-Result<void> Tree::check_exact(const std::string& key) const {
-  if (case_ != Case::folded) return {};
+Result<bool> Tree::has_exactly(const std::string& key) const {
   for (std::size_t end = key.find('/');; end = key.find('/', end + 1)) {
     const std::string path = path_of(key.substr(0, end));
-    if (!disk_.stat(path)) return {};
-    GODWIT_TRY(const std::vector<DirectoryEntry> entries, disk_.list(parent_of(path)));
-    const std::string name = path.substr(path.find_last_of('/') + 1);
-    if (std::ranges::find(entries, name, &DirectoryEntry::name) == entries.end()) {
-      return fail(Code::invalid_argument,
-                  "this file system folds case: '" + key + "' has the place of another key");
+    learn_case(path);
+    if (case_ == Case::kept) return true;
+    if (case_ == Case::folded) {
+      GODWIT_TRY(const Name found, look_up(path));
+      if (found == Name::taken_in_another_case && disk_.stat(path)) return false;
+      // What has just been removed by its other name may still be found by this one: the kernel
+      // remembers it for a second, unless it hears that it is gone.
+      if (found != Name::taken && disk_.stat(path)) (void)disk_.remove_directory(path);
+      if (found != Name::taken) return true;
     }
-    if (end == std::string::npos) return {};
+    if (end == std::string::npos) return true;
   }
 }
 
@@ -388,9 +428,12 @@ Result<void> Tree::check_free(const std::string& key) const {
 
 Result<void> Tree::place(Draft& draft, const std::string& key, OnExisting on_existing) const {
   const std::string to = path_of(key);
-  learn_case(to);
-  if (key.find('/') != std::string::npos) learn_case(parent_of(to));
-  GODWIT_CHECK(check_exact(key));
+  GODWIT_TRY(const bool exact, has_exactly(key));
+  if (!exact) {
+    return fail(Error(Code::invalid_argument,
+                      "this file system folds case: '" + key + "' has the place of another key")
+                    .with_hint(kMakeRoom));
+  }
   Result<void> moved = move_into_place(draft, key, on_existing);
   if (!moved) {
     const Code code = moved.error().code();
@@ -498,9 +541,10 @@ Result<void> Tree::remove(const std::string& key) const {
     return sync_removal(parent_of(path_of(key)));
   }
   if (!there) return fail(Error(there.error()));
+  GODWIT_TRY(const bool exact, has_exactly(key));
+  // What is there has another name: this one is gone already.
+  if (!exact) return {};
   const std::string path = path_of(key);
-  learn_case(path);
-  GODWIT_CHECK(check_exact(key));
   const Result<void> removed = disk_.remove_file(path);
   if (!removed && removed.error().code() != Code::not_found) return removed;
   std::string directory = parent_of(path);

@@ -70,10 +70,16 @@ struct OpenedFile {
   [[nodiscard]] std::string etag() const {
     return etag_of(stat, record ? &*record : nullptr, trust);
   }
-  /// What was said of the file, but for the time of bytes that it does not have any more.
+  /// What was said of the file, but for what speaks of bytes that it does not have any more.
   [[nodiscard]] Metadata metadata() const;
   [[nodiscard]] ObjectInfo info(const std::string& key) const;
 };
+
+/// So much of a file tells one that was written anew from one that was appended to.
+inline constexpr Bytes kBeginning = 4 * kKiB;
+/// Up to `most` bytes from the beginning of a file, as it was when it had this stat.
+/// Failure: precondition_failed, to be tried again, when it has changed since.
+[[nodiscard]] Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes most);
 
 /// The blocking work of the file store: paths, drafts, records. Called on the blocking pool.
 /// Nothing outside the root is reached unless links are followed. Thread-safe.
@@ -133,11 +139,14 @@ class Tree {
   template <class T>
   [[nodiscard]] Result<T> unless_lost(Result<T> result) const;
   [[nodiscard]] Result<ObjectInfo> look(const std::string& key) const;
+  enum class Name : std::uint8_t { free, taken, taken_in_another_case };
+  /// What the listing of the directory that holds `path` says of its name.
+  [[nodiscard]] Result<Name> look_up(const std::string& path) const;
   /// Finds out, once, whether names here fold case, by the other case of a path that is there.
   void learn_case(const std::string& path) const;
-  /// Failure: invalid_argument when case is folded and a file or directory on the way to `key` has
-  /// another name.
-  [[nodiscard]] Result<void> check_exact(const std::string& key) const;
+  /// False when case is folded, and a file or directory on the way to `key` has another name.
+  /// Cost: where case is folded, a listing of each directory on the way.
+  [[nodiscard]] Result<bool> has_exactly(const std::string& key) const;
   /// Failure: invalid_argument when `key` is a directory, or something above it is none.
   [[nodiscard]] Result<void> check_free(const std::string& key) const;
   [[nodiscard]] Result<void> place(Draft& draft, const std::string& key,

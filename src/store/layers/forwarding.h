@@ -26,7 +26,7 @@ class ForwardingStore : public Store, public Multipart {
   using Store::remove;
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& options) override;
   [[nodiscard]] Multipart* multipart() override;
-  [[nodiscard]] Place* place() override { return inner_->place(); }
+  [[nodiscard]] MountPoint* mount_point() override { return inner_->mount_point(); }
   [[nodiscard]] Task<void> flush(const Context& context) override;
   [[nodiscard]] Task<void> close() override;
   [[nodiscard]] Store& driver() override { return inner_->driver(); }

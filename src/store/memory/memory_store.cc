@@ -152,17 +152,17 @@ class MemoryStore final : public Store, public Multipart {
     GODWIT_CO_TRY(const MemoryObject* object, find("get", key));
     if (!options.if_match.empty() && options.if_match != object->info.etag) {
       co_return fail(Error(Code::precondition_failed, "the object is another version")
-                         .at(place_of(*this, "get", key)));
+                         .at(location_of(*this, "get", key)));
     }
     const Result<ByteRange> range = resolve_range(options, object->info.size);
-    if (!range) co_return fail(Error(range.error()).at(place_of(*this, "get", key)));
+    if (!range) co_return fail(Error(range.error()).at(location_of(*this, "get", key)));
     co_return GetResult{object->info, std::make_unique<SharedBody>(object->bytes, *range)};
   }
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     Result<PutResult> stored = co_await put_here(context, key, upload, options);
-    if (!stored) co_return fail(std::move(stored).error().at(place_of(*this, "put", key)));
+    if (!stored) co_return fail(std::move(stored).error().at(location_of(*this, "put", key)));
     co_return stored;
   }
 
@@ -175,7 +175,7 @@ class MemoryStore final : public Store, public Multipart {
     GODWIT_CO_TRY(const MemoryObject* object, from->find("copy", source.key));
     if (!source.if_match.empty() && source.if_match != object->info.etag) {
       co_return fail(Error(Code::precondition_failed, "the object is another version")
-                         .at(place_of(*from, "copy", source.key)));
+                         .at(location_of(*from, "copy", source.key)));
     }
     PutOptions kept = options;
     if (source.metadata == MetadataFrom::source) kept.metadata = object->info.metadata;
@@ -192,7 +192,7 @@ class MemoryStore final : public Store, public Multipart {
       const bool is_there = found != bucket_->objects.end();
       if (is_there && !options.if_match.empty() && found->second.info.etag != options.if_match) {
         outcome.push_back(fail(Error(Code::precondition_failed, "the object is another version")
-                                   .at(place_of(*this, "remove", key))));
+                                   .at(location_of(*this, "remove", key))));
         continue;
       }
       if (is_there) bucket_->objects.erase(found);
@@ -247,7 +247,7 @@ class MemoryStore final : public Store, public Multipart {
     GODWIT_CO_TRY(const MemoryUpload* open, find_upload(upload));
     Result<void> checked = check_parts(parts);
     if (!checked) {
-      co_return fail(std::move(checked).error().at(place_of(*this, "complete", upload.key)));
+      co_return fail(std::move(checked).error().at(location_of(*this, "complete", upload.key)));
     }
     auto bytes = std::make_shared<std::string>();
     std::vector<std::string> md5s;
@@ -256,7 +256,7 @@ class MemoryStore final : public Store, public Multipart {
       if (found == open->parts.end() || to_hex(md5(as_bytes(found->second))) != part.etag) {
         co_return fail(Error(Code::invalid_argument,
                              "part " + std::to_string(part.number) + " is not the one that arrived")
-                           .at(place_of(*this, "complete", upload.key)));
+                           .at(location_of(*this, "complete", upload.key)));
       }
       *bytes += found->second;
       md5s.push_back(part.etag);
@@ -284,21 +284,21 @@ class MemoryStore final : public Store, public Multipart {
  private:
   Result<void> check(const std::string& key, const char* operation) const {
     Result<void> checked = check_key(key);
-    if (!checked) return fail(std::move(checked).error().at(place_of(*this, operation, key)));
+    if (!checked) return fail(std::move(checked).error().at(location_of(*this, operation, key)));
     return checked;
   }
 
   Result<const MemoryObject*> find(const char* operation, const std::string& key) const {
     const auto found = bucket_->objects.find(key);
     if (found != bucket_->objects.end()) return &found->second;
-    return fail(std::move(no_such_object().error()).at(place_of(*this, operation, key)));
+    return fail(std::move(no_such_object().error()).at(location_of(*this, operation, key)));
   }
 
   Result<MemoryUpload*> find_upload(const UploadId& upload) {
     const auto found = bucket_->uploads.find(upload.id);
     if (found != bucket_->uploads.end()) return &found->second;
     return fail(Error(Code::not_found, "there is no such upload")
-                    .at(place_of(*this, "upload", upload.key)));
+                    .at(location_of(*this, "upload", upload.key)));
   }
 
   Task<PutResult> put_here(const Context& context, const std::string& key, Upload upload,
@@ -326,7 +326,7 @@ class MemoryStore final : public Store, public Multipart {
     if (refused) {
       return fail(Error(Code::precondition_failed,
                         there ? "the object is another version" : "the object is not there")
-                      .at(place_of(*this, "put", key)));
+                      .at(location_of(*this, "put", key)));
     }
     MemoryObject& object = bucket_->objects[key];
     object.info.key = key;

@@ -3,6 +3,12 @@
 #include <utility>
 
 namespace godwit::rocks {
+namespace {
+
+/// Each database has it.
+const std::string kDatabaseFile = "/CURRENT";
+
+}  // namespace
 
 Result<std::shared_ptr<Tables>> Place::tables() {
   const std::lock_guard lock(opening_);
@@ -16,6 +22,15 @@ Result<std::string> Place::name() const {
   auto name = root_->name();
   if (!name && name.error().code() == Code::not_found) return std::string();
   return name;
+}
+
+Result<std::string> Place::name_of_store() {
+  GODWIT_TRY(std::string there, name());
+  const std::lock_guard lock(opening_);
+  const bool is_other = !bound_.empty() && there != bound_;
+  if (!is_other || disk_.stat(options_.directory + kDatabaseFile)) return there;
+  return fail(Error(Code::unavailable, "another directory, or none, is in its place")
+                  .with_hint("mount its disk, or put back what was there"));
 }
 
 void Place::bind(std::string name) {

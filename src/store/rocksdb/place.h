@@ -47,6 +47,9 @@ class Place {
   [[nodiscard]] Result<std::shared_ptr<Tables>> tables();
   /// Of the directory that is there now: see Root. Blocks. "": there is none.
   [[nodiscard]] Result<std::string> name() const;
+  /// The same, of a store. Failure: unavailable where another directory without a database is in
+  /// its place: that may lie beneath a disk that is not mounted.
+  [[nodiscard]] Result<std::string> name_of_store();
   /// From now on no other directory is opened. One that is open and another one is closed, when
   /// nobody uses it any more.
   void bind(std::string name);

@@ -28,7 +28,7 @@ auto RocksMultipart::run(const char* operation, const std::string& key, F work) 
   auto job = [work = std::move(work)](const std::shared_ptr<Tables>& tables) {
     return work(tables->uploads);
   };
-  return placed(calls_.run(std::move(job)), place_of(store_, operation, key));
+  return placed(calls_.run(std::move(job)), location_of(store_, operation, key));
 }
 
 Task<UploadId> RocksMultipart::create(const Context& context, const std::string& key,
@@ -53,7 +53,7 @@ Task<PartInfo> RocksMultipart::put_part(const Context& context, const UploadId& 
                                         PartPlace place, Upload part) {
   GODWIT_CO_CHECK(context.check());
   co_return co_await placed(receive_part(context, whole(upload), place, part),
-                            place_of(store_, "put part", upload.key));
+                            location_of(store_, "put part", upload.key));
 }
 
 Task<PartInfo> RocksMultipart::receive_part(const Context& context, const UploadId& upload,

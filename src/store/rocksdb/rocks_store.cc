@@ -24,7 +24,7 @@ ObjectInfo info_of(const std::string& key, const Header& header) {
   return info;
 }
 
-class RocksStore final : public Driver, public godwit::Place {
+class RocksStore final : public Driver, public MountPoint {
  public:
   RocksStore(World& world, std::shared_ptr<rocks::Place> place, const StoreSpec& spec)
       : calls_(world, std::move(place)),
@@ -52,11 +52,11 @@ class RocksStore final : public Driver, public godwit::Place {
   const StoreIdentity& identity() const override { return identity_; }
   const Capabilities& capabilities() const override { return capabilities_; }
   Multipart* multipart() override { return &multipart_; }
-  godwit::Place* place() override { return this; }
+  MountPoint* mount_point() override { return this; }
 
   Task<std::string> name(const Context& context) override {
     GODWIT_CO_CHECK(placed(context.check(), "look at", {}));
-    auto work = [place = calls_.place()] { return place->name(); };
+    auto work = [place = calls_.place()] { return place->name_of_store(); };
     co_return placed(co_await run_blocking(calls_.world(), std::move(work)), "look at", {});
   }
   void bind(std::string name) override { calls_.place()->bind(std::move(name)); }
@@ -79,13 +79,13 @@ class RocksStore final : public Driver, public godwit::Place {
     GODWIT_CO_TRY(const Reading reading, placed(co_await calls_.run(std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != reading.header.etag) {
       co_return fail(Error(Code::precondition_failed, "the object is another version")
-                         .at(place_of(*this, "get", key)));
+                         .at(location_of(*this, "get", key)));
     }
     GODWIT_CO_TRY(const ByteRange range,
                   placed(resolve_range(options, reading.header.size), "get", key));
     GetResult result;
     result.info = info_of(key, reading.header);
-    result.body = make_body(calls_, reading, range, place_of(*this, "get", key));
+    result.body = make_body(calls_, reading, range, location_of(*this, "get", key));
     co_return result;
   }
 
@@ -101,7 +101,7 @@ class RocksStore final : public Driver, public godwit::Place {
     auto* from = dynamic_cast<RocksStore*>(&source.store->driver());
     if (from == nullptr) {
       co_return fail(Error(Code::unsupported, "the source is no rocksdb: store")
-                         .at(place_of(*this, "copy", key)));
+                         .at(location_of(*this, "copy", key)));
     }
     GetOptions wanted;
     wanted.if_match = source.if_match;
@@ -141,7 +141,7 @@ class RocksStore final : public Driver, public godwit::Place {
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    return list_objects(calls_, root_, options, place_of(*this, "list", options.prefix));
+    return list_objects(calls_, root_, options, location_of(*this, "list", options.prefix));
   }
 
   Task<void> flush(const Context&) override {

@@ -1,11 +1,15 @@
 #include <gtest/gtest.h>
+#include <unistd.h>
 
+#include <filesystem>
+#include <fstream>
 #include <map>
 
 #include "kv/sim_engine.h"
 #include "store/rocksdb/place.h"
 #include "store/rocksdb/rocks_store.h"
 #include "support/run_task.h"
+#include "world/real/real_world.h"
 #include "world/signal.h"
 #include "world/sim/sim_world.h"
 
@@ -133,6 +137,25 @@ class RocksdbStore : public testing::Test {
   SchemeInfo scheme_ = rocksdb_scheme(engine_);
   std::unique_ptr<Store> store_;
 };
+
+TEST(RocksdbPlace, what_lies_beneath_a_disk_that_is_not_mounted_is_no_place) {
+  namespace fs = std::filesystem;
+  RealWorld world;
+  kv::SimEngine engine([] { return std::uint64_t{1}; });
+  const fs::path home = fs::temp_directory_path() / ("godwit-place." + std::to_string(::getpid()));
+  const fs::path store = home / "store";
+  fs::create_directories(store);
+  Place place(engine, world.disk(), {.directory = store});
+  place.bind(place.name_of_store().value());
+  fs::rename(store, home / "disk");
+  fs::create_directory(store);
+  const auto beneath = place.name_of_store();
+  ASSERT_FALSE(beneath) << "a store that is bound to it would make a database there";
+  EXPECT_EQ(beneath.error().code(), Code::unavailable);
+  std::ofstream(store / "CURRENT") << "as in each database";
+  EXPECT_TRUE(place.name_of_store()) << "a copy may take its place";
+  fs::remove_all(home);
+}
 
 constexpr std::size_t kThreeChunks = 2 * kChunk + 1000;
 

@@ -1,5 +1,5 @@
 godwit_add_library(store_s3
-  SOURCES s3_chunked_body.cc s3_client.cc s3_config.cc s3_credentials.cc s3_errors.cc s3_headers.cc
+  SOURCES s3_chunked_body.cc s3_client.cc s3_config.cc s3_credentials.cc s3_errors.cc s3_headers.cc s3_listing.cc
           s3_metadata_service.cc s3_multipart.cc s3_profile.cc s3_route.cc s3_settle.cc
           s3_store.cc s3_xml.cc
           s3_xml_reader.cc

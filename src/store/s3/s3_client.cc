@@ -1,5 +1,7 @@
 #include "store/s3/s3_client.h"
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 #include "http/url.h"
@@ -53,6 +55,15 @@ Refusal refusal_of(unsigned status, const std::string& body) {
 bool misses_its_match(const Call& call, const Refusal& refusal) {
   const bool writes = call.body != nullptr && call.headers.find("if-match").has_value();
   return writes && refusal.status == 404 && (refusal.code == "NoSuchKey" || refusal.code.empty());
+}
+
+/// Whether other keys may help. Services have many names for it, and some say no more than "no".
+bool refuses_keys(const Refusal& refusal) {
+  constexpr std::array<std::string_view, 3> kOfExpired{"ExpiredToken", "TokenRefreshRequired",
+                                                       "InvalidToken"};
+  if (refusal.status == 401 || refusal.status == 403) return true;
+  return refusal.status == 400 &&
+         (refusal.code.empty() || std::ranges::find(kOfExpired, refusal.code) != kOfExpired.end());
 }
 
 bool is_redirect(unsigned status) { return status == 301 || status == 307 || status == 308; }
@@ -237,9 +248,6 @@ Client::Again Client::learn(Attempt& attempt, const Call& call, const http::Resp
   const bool mute = body.empty();
   if (code == "RequestTimeTooSkewed") return learn_time(attempt, response, kLeastToldSkew);
   if (mute && response.status == 403) return learn_time(attempt, response, kLeastSkew);
-  if (code == "ExpiredToken" || code == "TokenRefreshRequired") {
-    return credentials_.expire(attempt.keys) ? Again::yes : Again::no;
-  }
   const bool elsewhere = is_redirect(response.status);
   const bool malformed = code == "AuthorizationHeaderMalformed" || (mute && response.status == 400);
   if (!elsewhere && !malformed) return Again::no;
@@ -263,10 +271,12 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
     if (!response) co_return fail(failed(call, std::move(response).error()));
     if (response->status < 300) co_return response;
     const std::string said = (co_await error_body(*response)).value_or("");
-    const bool again = tries < kMostTries && learn(attempt, call, *response, said) == Again::yes &&
-                       body.rewind().has_value();
-    if (again) continue;
     Refusal refusal = refusal_of(response->status, said);
+    bool better = learn(attempt, call, *response, said) == Again::yes;
+    if (!better && refuses_keys(refusal)) {
+      better = co_await credentials_.renew(context, attempt.keys);
+    }
+    if (better && tries < kMostTries && body.rewind()) continue;
     if (misses_its_match(call, refusal)) refusal.code = "PreconditionFailed";
     co_return fail(failed(call, to_error(refusal, response->headers)));
   }

@@ -51,6 +51,9 @@ class Client {
                                           std::chrono::seconds lifetime);
 
   [[nodiscard]] const Config& config() const { return config_; }
+  /// What listings have learned of the service.
+  [[nodiscard]] ListOrder list_order() const { return list_order_; }
+  void set_list_order(ListOrder order) { list_order_ = order; }
   [[nodiscard]] Where place(const Call& call) const;
   /// Failure: invalid_argument where the service cannot hold the key with its prefix.
   [[nodiscard]] Result<void> check_key(const Call& call) const;
@@ -96,6 +99,7 @@ class Client {
   http::Signer signer_;
   Route route_;
   Duration clock_offset_{};  // the server's clock minus ours
+  ListOrder list_order_ = ListOrder::unknown;
 };
 
 /// The hex SHA-256 of a body in memory.

@@ -212,6 +212,37 @@ TEST_F(ClientTest, asks_for_new_keys_when_the_service_calls_them_expired) {
   EXPECT_EQ(given, 2);
 }
 
+TEST_F(ClientTest, takes_rotated_keys_at_the_first_refusal_whatever_its_name) {
+  const auto write_keys = [this](const std::string& name) {
+    world.write(".aws/credentials",
+                "[default]\naws_access_key_id=" + name + "\naws_secret_access_key=s\n");
+  };
+  world.variables.clear();
+  world.variables["HOME"] = world.path("");
+  for (const Said& refused :
+       {refusal(403, "InvalidAccessKeyId"), refusal(403, "SignatureDoesNotMatch"),
+        refusal(403, "AccessDenied"), refusal(401, "Unauthorized"), refusal(400, "InvalidToken")}) {
+    write_keys("OLD");
+    bool rotated = false;
+    open(kUrl, [&](const Asked& asked) -> Result<Said> {
+      const bool old = asked.header("authorization").find("Credential=OLD/") != std::string::npos;
+      if (old != rotated) return object();
+      Said said = refused;
+      if (asked.method == "HEAD") said.body.clear();
+      return said;
+    });
+    EXPECT_TRUE(put("x"));
+    rotated = true;
+    write_keys("NEW");
+    EXPECT_TRUE(head()) << refused.body;
+    EXPECT_TRUE(put("x")) << refused.body;
+    EXPECT_EQ(requests(), 4) << "one refusal";
+    rotated = false;
+    EXPECT_FALSE(put("x")) << refused.body;
+    EXPECT_EQ(requests(), 5) << "there are no others";
+  }
+}
+
 TEST_F(ClientTest, says_what_the_options_ask_for) {
   const auto always = [](const Asked&) -> Result<Said> { return object(); };
   open(kUrl + "&requester_pays=yes", always);
@@ -364,6 +395,24 @@ TEST_F(ClientTest, a_write_over_an_object_that_is_gone_finds_its_condition_broke
   EXPECT_EQ(run(store->get(Context(world), key, read)).error().code(), Code::not_found);
   code = "NoSuchBucket";
   EXPECT_EQ(put("bytes", match).error().code(), Code::not_found);
+}
+
+// Ceph RGW 16, where the bucket keeps versions.
+TEST_F(ClientTest, a_service_that_refuses_conditions_that_hold_is_written_to_without) {
+  std::string there = "e1";
+  open(kUrl, [&there](const Asked& asked) -> Result<Said> {
+    if (asked.headers.find("if-match")) return refusal(412, "PreconditionFailed");
+    return Said{.headers = {{"ETag", '"' + there + '"'}, {"Content-Length", "5"}}, .body = ""};
+  });
+  const PutOptions match{.condition = Condition::matches, .etag = "e1"};
+  there = "e2";
+  EXPECT_EQ(put("bytes", match).error().code(), Code::precondition_failed) << "others have written";
+  EXPECT_TRUE(store->capabilities().put_if_match);
+  there = "e1";
+  (void)put("bytes", match);
+  EXPECT_EQ(transport.asked.back().method, "PUT");
+  EXPECT_FALSE(transport.asked.back().headers.find("if-match"));
+  EXPECT_FALSE(store->capabilities().put_if_match) << "who wants to be sure has to look first";
 }
 
 TEST_F(ClientTest, removals_are_told_apart_by_key) {

@@ -19,6 +19,8 @@ enum class Payload : std::uint8_t { unsigned_bytes, signed_bytes };
 enum class ChecksumKind : std::uint8_t { none, crc32c, crc64nvme };
 /// ListObjects, for services that know no other, or ListObjectsV2.
 enum class ListVersion : std::uint8_t { v1, v2 };
+/// How a service lists a bucket: by the bytes of the keys, or folder by folder.
+enum class ListOrder : std::uint8_t { unknown, keys, folders };
 /// Who named the profile: the URL's option, AWS_PROFILE, or nobody.
 enum class ProfileFrom : std::uint8_t { fallback, environment, option };
 

@@ -14,8 +14,12 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kRefreshBefore = 5min;
-/// Files are written anew when keys are rotated, and do not say until when theirs are good.
-constexpr Duration kProfileHolds = 15min;
+/// Files are written anew when keys are rotated, and do not say until when theirs are good. So they
+/// are read again each minute.
+constexpr Duration kFilesHold = kRefreshBefore + 1min;
+/// Between two looks for keys that the service has refused: it may refuse one object after another
+/// for reasons of its own.
+constexpr Duration kRenewPause = 1s;
 /// After a refresh that failed, and for keys that are (nearly) expired when they come: a clock
 /// that is off must not make every call fetch anew.
 constexpr Duration kRefreshPause = 30s;
@@ -52,6 +56,7 @@ CredentialsProvider::CredentialsProvider(World& world, http::Transport& transpor
     return value == nullptr ? std::string() : *value;
   };
   given_ = {secret("access_key"), secret("secret_key"), secret("session_token")};
+  files_ = {secret("access_key_file"), secret("secret_key_file"), secret("session_token_file")};
 }
 
 CredentialsProvider::~CredentialsProvider() { assert(!fetch_); }
@@ -62,15 +67,22 @@ const http::Credentials* CredentialsProvider::ready() const {
   return valid() && world_.wall_now() < refresh_at_ ? &*current_ : nullptr;
 }
 
-bool CredentialsProvider::expire(const http::Credentials& keys) {
-  if (!current_ || expires_ == WallTime::max()) return false;
-  const bool same = current_->session_token == keys.session_token;
-  if (same) expires_ = WallTime::min();
-  return true;
+asio::awaitable<bool> CredentialsProvider::renew(const Context& context,
+                                                 const http::Credentials& refused) {
+  if (current_ && *current_ != refused) co_return true;
+  const MonoTime now = world_.mono_now();
+  if (!fetch_ && now < renew_at_) co_return false;
+  renew_at_ = now + kRenewPause;
+  const Result<http::Credentials> found = co_await look(context);
+  co_return found && *found != refused;
 }
 
 Task<http::Credentials> CredentialsProvider::get(const Context& context) {
   if (const http::Credentials* keys = ready()) co_return *keys;
+  co_return co_await look(context);
+}
+
+Task<http::Credentials> CredentialsProvider::look(const Context& context) {
   GODWIT_CO_CHECK(context.check());
   const bool first = !fetch_;
   if (first) fetch_ = std::make_shared<Fetch>(world_);
@@ -139,11 +151,14 @@ void CredentialsProvider::take(const TemporaryKeys& found) {
 
 Task<TemporaryKeys> CredentialsProvider::find(const Context& context) {
   if (signing_ == Signing::anonymous) co_return TemporaryKeys{};
-  if (!given_.anonymous()) co_return TemporaryKeys{given_};
+  if (!given_.anonymous()) {
+    auto read = [this] { return from_spec(); };
+    co_return co_await run_blocking(world_, std::move(read));
+  }
   GODWIT_CO_TRY(std::optional<http::Credentials> keys, from_environment());
   if (keys) co_return TemporaryKeys{*std::move(keys)};
   GODWIT_CO_TRY(keys, co_await from_profile());
-  if (keys) co_return TemporaryKeys{*std::move(keys), world_.wall_now() + kProfileHolds};
+  if (keys) co_return TemporaryKeys{*std::move(keys), world_.wall_now() + kFilesHold};
   GODWIT_CO_TRY(std::optional<TemporaryKeys> fetched,
                 co_await keys_of_container(context, transport_));
   if (fetched) co_return *std::move(fetched);
@@ -154,6 +169,20 @@ Task<TemporaryKeys> CredentialsProvider::find(const Context& context) {
           .with_hint("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write "
                      "~/.aws/credentials, or name keys in godwit.toml; a program may also give "
                      "access_key and secret_key with the store"));
+}
+
+/// What a file says now; what was given where it says nothing.
+TemporaryKeys CredentialsProvider::from_spec() const {
+  const auto read = [this](const std::string& file, const std::string& given) {
+    if (file.empty()) return given;
+    const auto text = read_file_if_there(world_.disk(), file, kLargestFile);
+    const std::string secret(text && *text ? trim(**text) : "");
+    return secret.empty() ? given : secret;
+  };
+  if (files_ == http::Credentials()) return {given_};
+  return {{read(files_.access_key, given_.access_key), read(files_.secret_key, given_.secret_key),
+           read(files_.session_token, given_.session_token)},
+          world_.wall_now() + kFilesHold};
 }
 
 Result<std::optional<http::Credentials>> CredentialsProvider::from_environment() const {

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include <filesystem>
 #include <map>
 
 #include "store/s3/s3_credentials.h"
@@ -295,15 +296,59 @@ TEST(CredentialsFetch, that_fails_does_no_harm_while_the_old_keys_are_valid) {
   EXPECT_FALSE(get(chain, provider)) << "keys outlived their end";
 }
 
-TEST(CredentialsFetch, of_keys_that_the_service_calls_expired_is_made_at_once) {
+asio::awaitable<void> renew_into(World& world, CredentialsProvider& provider,
+                                 http::Credentials refused, bool& renewed) {
+  const Context context(world);
+  renewed = co_await provider.renew(context, refused);
+}
+
+/// Whether there are others than those that the service has refused.
+bool renew(Chain& chain, CredentialsProvider& provider, const Keys& refused) {
+  bool renewed = false;
+  EXPECT_TRUE(chain.world.run(renew_into(chain.world, provider, *refused, renewed)));
+  return renewed;
+}
+
+TEST(CredentialsFetch, of_keys_that_the_service_refuses_is_made_at_once) {
   Chain chain;
   serve_container(chain, keys_json("OLD", "2026-01-01T01:00:00Z"));
   CredentialsProvider provider = chain.provider();
   const Keys old = get(chain, provider);
   serve_container(chain, keys_json("NEW", ""));
-  EXPECT_TRUE(provider.expire(*old));
-  EXPECT_EQ(access_key(get(chain, provider)), "NEW");
-  EXPECT_FALSE(provider.expire(*old)) << "keys without an end cannot be renewed";
+  EXPECT_TRUE(renew(chain, provider, old));
+  const Keys fresh = get(chain, provider);
+  EXPECT_EQ(access_key(fresh), "NEW");
+  EXPECT_TRUE(renew(chain, provider, old)) << "another call has learned it";
+  EXPECT_EQ(chain.transport.asked.size(), 2);
+  EXPECT_FALSE(renew(chain, provider, fresh)) << "there are no others";
+  EXPECT_EQ(chain.transport.asked.size(), 3);
+}
+
+TEST(CredentialsFetch, of_refused_keys_that_fails_loses_nothing) {
+  Chain chain;
+  serve_container(chain, keys_json("KNOWN", ""));
+  CredentialsProvider provider = chain.provider();
+  const Keys known = get(chain, provider);
+  chain.transport.answers.clear();
+  EXPECT_FALSE(renew(chain, provider, known));
+  EXPECT_EQ(access_key(get(chain, provider)), "KNOWN") << "one object may be forbidden, not all";
+}
+
+TEST(CredentialsFetch, of_keys_that_the_config_has_from_files_reads_those_again) {
+  Chain chain;
+  chain.world.write("secret", "old\n");
+  chain.spec.secrets = {
+      {"access_key", "A"}, {"secret_key", "old"}, {"secret_key_file", chain.world.path("secret")}};
+  CredentialsProvider provider = chain.provider();
+  const Keys old = get(chain, provider);
+  EXPECT_EQ(old->secret_key, "old");
+  EXPECT_FALSE(renew(chain, provider, old));
+  chain.world.write("secret", "new\n");
+  chain.world.turned = 2min;
+  EXPECT_EQ(get(chain, provider)->secret_key, "new");
+  std::filesystem::remove(chain.world.path("secret"));
+  chain.world.turned = 4min;
+  EXPECT_EQ(get(chain, provider)->secret_key, "old") << "what it was opened with";
 }
 
 TEST(CredentialsFetch, of_a_profile_is_made_anew_since_its_keys_may_be_rotated) {
@@ -313,12 +358,12 @@ TEST(CredentialsFetch, of_a_profile_is_made_anew_since_its_keys_may_be_rotated) 
   const Keys old = get(chain, provider);
   chain.world.write(".aws/credentials",
                     "[default]\naws_access_key_id=ROTATED\naws_secret_access_key=s\n");
-  chain.world.turned = 9min;
+  chain.world.turned = 50s;
   EXPECT_EQ(access_key(get(chain, provider)), "FILE");
-  chain.world.turned = 11min;
+  chain.world.turned = 70s;
   EXPECT_EQ(access_key(get(chain, provider)), "ROTATED");
   chain.world.write(".aws/credentials", kFile);
-  EXPECT_TRUE(provider.expire(*get(chain, provider))) << "the service knows it first";
+  EXPECT_TRUE(renew(chain, provider, get(chain, provider))) << "the service knows it first";
   EXPECT_EQ(access_key(get(chain, provider)), "FILE");
 }
 

@@ -17,7 +17,7 @@ struct Row {
   std::string_view hint;
 };
 
-constexpr std::array<Row, 37> kCodes = {{
+constexpr std::array<Row, 38> kCodes = {{
     {"NoSuchKey", Code::not_found, ""},
     {"NoSuchBucket", Code::not_found, "make the bucket first, or check its name and endpoint"},
     {"NoSuchUpload", Code::not_found, ""},
@@ -27,6 +27,7 @@ constexpr std::array<Row, 37> kCodes = {{
     {"InvalidAccessKeyId", Code::permission_denied, "check the access key and the endpoint"},
     {"ExpiredToken", Code::permission_denied, "the session has expired: renew the credentials"},
     {"InvalidToken", Code::permission_denied, "renew the credentials"},
+    {"InvalidObjectState", Code::unsupported, "it is archived: restore it first"},
     {"RequestTimeTooSkewed", Code::permission_denied, "set this machine's clock"},
     {"AuthorizationHeaderMalformed", Code::permission_denied, "check the region"},
     {"PermanentRedirect", Code::invalid_argument,

@@ -1,6 +1,10 @@
 // A walk through pages, against a server that is a function: what is broken is never the end.
 #include <gtest/gtest.h>
 
+#include <map>
+#include <sstream>
+
+#include "http/url.h"
 #include "support/s3_fixture.h"
 
 namespace godwit::s3 {
@@ -30,7 +34,7 @@ class ListingTest : public test::S3Fixture {
   static Task<std::string> walk(Context context, Store& from, ListOptions options) {
     const std::unique_ptr<Listing> listing = from.list(options);
     std::string all;
-    for (int pages = 0; pages < 10; ++pages) {
+    for (int pages = 0; pages < 100; ++pages) {
       GODWIT_CO_TRY(const std::vector<ListEntry> entries, co_await listing->next(context));
       if (entries.empty()) co_return all;
       for (const ListEntry& entry : entries) all += entry.key + " ";
@@ -59,9 +63,9 @@ TEST_F(ListingTest, goes_on_with_the_token_or_behind_the_last_key) {
 }
 
 TEST_F(ListingTest, names_the_keys_that_come_in_the_wrong_order) {
-  for (const auto& pages : {std::vector<std::string>{page(row("p/b") + row("p/a"))},
-                            {page(row("p/b"), token("t")), page(row("p/a"))},
-                            {page(row("p/a") + row("p/b") + row("p/b"))}}) {
+  for (const auto& pages :
+       {std::vector<std::string>{page(row("p/b"), token("t")), page(row("p/a"))},
+        {page(row("p/a") + row("p/b") + row("p/b"))}}) {
     const std::string said = list(pages);
     EXPECT_TRUE(said.starts_with("corrupted")) << said;
     EXPECT_NE(said.find("came after 'b'"), std::string::npos) << said;
@@ -74,7 +78,94 @@ TEST_F(ListingTest, that_is_out_of_order_is_an_error_also_beyond_its_end) {
   options.start_after = "a";
   options.end_before = "m";
   EXPECT_EQ(list({page(row("p/b") + row("p/z"))}, options), "b ");
-  EXPECT_TRUE(list({page(row("p/c") + row("p/b") + row("p/z"))}, options).starts_with("corrupted"));
+  EXPECT_EQ(list({page(row("p/c") + row("p/b") + row("p/z"))}, options), "b c ");
+  const std::vector<std::string> late{page(row("p/c"), token("t")), page(row("p/b") + row("p/z"))};
+  EXPECT_TRUE(list(late, options).starts_with("corrupted"));
+}
+
+/// A service that lists folder by folder, as SeaweedFS does.
+class FolderService {
+ public:
+  explicit FolderService(const std::vector<std::string>& keys) {
+    for (const std::string& key : keys) keys_[path_of(key)] = key;
+  }
+
+  [[nodiscard]] Said answer(const Asked& asked) const {
+    const std::string prefix = argument(asked, "prefix");
+    const std::string token_given = argument(asked, "continuation-token");
+    const std::string after = token_given.empty() ? argument(asked, "start-after") : token_given;
+    const std::size_t most = std::stoul(argument(asked, "max-keys"));
+    const bool by_level = !argument(asked, "delimiter").empty();
+    std::string rows;
+    std::string last;
+    std::size_t count = 0;
+    for (const auto& [path, key] : keys_) {
+      const std::size_t slash = by_level ? key.find('/', prefix.size()) : std::string::npos;
+      const std::string name = key.substr(0, slash == std::string::npos ? slash : slash + 1);
+      const bool is_old =
+          path <= path_of(after) || (by_level && after.ends_with('/') && name == after);
+      if (!key.starts_with(prefix) || is_old || name == last) continue;
+      if (count++ == most) return {.body = page(rows, token(last))};
+      last = name;
+      rows += slash == std::string::npos
+                  ? row(key)
+                  : "<CommonPrefixes><Prefix>" + name + "</Prefix></CommonPrefixes>";
+    }
+    return {.body = page(rows)};
+  }
+
+ private:
+  static std::vector<std::string> path_of(const std::string& key) {
+    std::vector<std::string> path;
+    std::istringstream names(key);
+    for (std::string name; std::getline(names, name, '/');) path.push_back(name);
+    return path;
+  }
+  static std::string argument(const Asked& asked, const std::string& name) {
+    const std::size_t at = asked.target.find("&" + name + "=");
+    if (at == std::string::npos) return "";
+    const std::size_t begin = at + name.size() + 2;
+    return http::uri_decode(asked.target.substr(begin, asked.target.find('&', begin) - begin))
+        .value();
+  }
+
+  std::map<std::vector<std::string>, std::string> keys_;
+};
+
+TEST_F(ListingTest, has_the_order_of_keys_where_the_service_lists_folder_by_folder) {
+  const std::vector<std::string> sorted = {"a", "a-b",   "a/b-c", "a/b/c", "a/b/d", "a/b0",    "a0",
+                                           "b", "c.d/e", "c/d",   "c/e/f", "d.zip", "photos/x"};
+  const FolderService service(sorted);
+  const auto walk_all = [&](const ListOptions& options) {
+    open("s3://buck/?endpoint=http://h:1",
+         [&](const Asked& asked) -> Result<Said> { return service.answer(asked); });
+    const Result<std::string> walked = run(walk(Context(world), *store, options));
+    return walked ? *walked : walked.error().to_string();
+  };
+  for (const std::size_t page_size : {1U, 2U, 1000U}) {
+    for (const std::string& start : {std::string(), std::string("a/b/c"), std::string("c.")}) {
+      for (const std::string& prefix : {std::string(), std::string("a"), std::string("a/b")}) {
+        std::string expected;
+        for (const std::string& each : sorted) {
+          if (each > start && each < "d" && each.starts_with(prefix)) expected += each + " ";
+        }
+        const ListOptions options{
+            .prefix = prefix, .start_after = start, .end_before = "d", .page_size = page_size};
+        EXPECT_EQ(walk_all(options), expected) << page_size << " " << start << " " << prefix;
+      }
+    }
+  }
+  EXPECT_EQ(walk_all({.prefix = "a/", .depth = Depth::level}), "a/b-c a/b/ a/b0 ");
+}
+
+TEST_F(ListingTest, asks_once_whether_a_service_lists_by_keys) {
+  open("s3://buck/?endpoint=http://h:1",
+       [&](const Asked&) -> Result<Said> { return Said{.body = page(row("a/b") + row("c"))}; });
+  for (int i = 0; i < 3; ++i) {
+    const ListOptions all;
+    EXPECT_EQ(run(walk(Context(world), *store, all)).value(), "a/b c ");
+  }
+  EXPECT_EQ(transport.asked.size(), 4U);
 }
 
 TEST_F(ListingTest, a_row_without_size_or_time_is_an_error_and_not_zero) {
@@ -145,9 +236,10 @@ TEST_F(ListingTest, of_the_first_version_goes_on_by_markers) {
   ListOptions level;
   level.depth = Depth::level;
   const std::string prefix = "<CommonPrefixes><Prefix>d%2F</Prefix></CommonPrefixes>";
-  EXPECT_EQ(list({page(prefix, "<NextMarker>d%2F~</NextMarker>"), page(row("e"))}, level, url),
-            "d/ e ");
-  EXPECT_NE(transport.asked[1].target.find("marker=d%2F~"), std::string::npos);
+  const std::string order = page(row("d/x"));
+  const std::string first = page(prefix, "<NextMarker>d%2F~</NextMarker>");
+  EXPECT_EQ(list({first, order, page(row("e"))}, level, url), "d/ e ");
+  EXPECT_NE(transport.asked[2].target.find("marker=d%2F~"), std::string::npos);
 }
 
 }  // namespace

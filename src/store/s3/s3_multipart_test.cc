@@ -180,5 +180,19 @@ TEST_F(MultipartTest, an_upload_that_is_gone_is_aborted) {
   EXPECT_EQ(run(uploads().abort(context, upload)).error().code(), Code::permission_denied);
 }
 
+TEST_F(MultipartTest, the_size_of_parts_is_told_only_where_all_have_it) {
+  Bytes first = 5 * kMiB;
+  open(kUrl, [&first](const Asked& asked) -> Result<Said> {
+    const bool part = asked.target.contains("partNumber=1");
+    return Said{.headers = {{"Content-Length", std::to_string(part ? first : 11 * kMiB)},
+                            {"ETag", "\"" + std::string(32, 'a') + "-3\""},
+                            {"Last-Modified", "Thu, 01 Jan 2026 12:00:00 GMT"}},
+                .body = ""};
+  });
+  EXPECT_EQ(run(store->head(Context(world), key))->part_size, 5 * kMiB);
+  first = 8 * kMiB;
+  EXPECT_EQ(run(store->head(Context(world), key))->part_size, 0) << "8 MiB and the rest are two";
+}
+
 }  // namespace
 }  // namespace godwit::s3

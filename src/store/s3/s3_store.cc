@@ -8,6 +8,7 @@
 #include "store/s3/s3_client.h"
 #include "store/s3/s3_errors.h"
 #include "store/s3/s3_headers.h"
+#include "store/s3/s3_listing.h"
 #include "store/s3/s3_multipart.h"
 #include "store/s3/s3_settle.h"
 #include "store/s3/s3_xml.h"
@@ -16,18 +17,13 @@ namespace godwit::s3 {
 namespace {
 
 constexpr std::size_t kKeysPerRemove = 1000;
-constexpr std::size_t kLargestPage = 1000;
-constexpr int kMostEmptyPages = 1000;
-constexpr std::string_view kReserved = ".godwit/";
 constexpr const char* kWhereKeysAre =
     "Keys are looked for in: `godwit.toml`; `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, "
     "`AWS_SESSION_TOKEN`;\n`~/.aws/credentials` and `~/.aws/config`; the container's and the "
     "instance's metadata service. A profile that gets\nits keys by a role, single sign-on or a "
     "process is refused: `eval \"$(aws configure export-credentials --profile NAME\n--format "
-    "env)\"` turns it into keys. Files are read again every ten minutes, so that keys can be "
-    "rotated\nwithout a restart.";
-
-std::string encode(std::string_view text) { return http::uri_encode(text, http::Slash::encode); }
+    "env)\"` turns it into keys. Files are read again each minute, and at once when the service "
+    "refuses the keys:\nso they can be rotated without a restart.";
 
 /// No object is larger: a range that reaches further is one to the end, and its last byte is a
 /// number that every service can read.
@@ -76,102 +72,6 @@ class PlacedBody final : public Body {
   Where place_;
 };
 
-class S3Listing final : public Listing {
- public:
-  S3Listing(Client& client, ListOptions options)
-      : client_(client), options_(std::move(options)), after_(options_.start_after) {}
-
-  Task<std::vector<ListEntry>> next(const Context& context) override {
-    const std::string& own = client_.config().prefix;
-    while (!ended_) {
-      Call call = make_call(own);
-      GODWIT_CO_TRY(std::string answer, co_await client_.send_for_text(context, call));
-      Result<ListPage> page = parse_list_page(answer);
-      if (!page) co_return fail(std::move(page).error().at(client_.place(call)));
-      GODWIT_CO_TRY(std::vector<ListEntry> entries, take(*std::move(page), own));
-      // A page may hold nothing but our own objects.
-      if (!entries.empty()) co_return entries;
-    }
-    co_return std::vector<ListEntry>();
-  }
-
- private:
-  [[nodiscard]] Call make_call(const std::string& own) const {
-    Call call;
-    call.operation = "list";
-    const bool v1 = client_.config().list_version == ListVersion::v1;
-    call.query = v1 ? "encoding-type=url" : "list-type=2&encoding-type=url";
-    call.query += "&max-keys=" + std::to_string(std::min(options_.page_size, kLargestPage)) +
-                  "&prefix=" + encode(own + options_.prefix);
-    if (!token_.empty()) {
-      call.query += (v1 ? "&marker=" : "&continuation-token=") + encode(token_);
-    } else if (began_ || !after_.empty()) {
-      call.query += (v1 ? "&marker=" : "&start-after=") + encode(own + after_);
-    }
-    if (options_.depth == Depth::level) call.query += "&delimiter=%2F";
-    return call;
-  }
-
-  /// The order is checked here, and not only by who compares listings: what is beyond
-  /// `end_before` is cut off here, so a key that came too early would hide those behind it.
-  [[nodiscard]] Result<std::vector<ListEntry>> take(ListPage page, const std::string& own) {
-    std::vector<ListEntry> entries;
-    entries.reserve(page.entries.size());
-    std::string last = after_;
-    bool moved = began_;
-    const std::string within = own + options_.prefix;
-    for (ListEntry& entry : page.entries) {
-      if (!entry.key.starts_with(within)) {
-        return broken("'" + entry.key + "' is outside of the prefix '" + within + "'");
-      }
-      if (!own.empty()) entry.key.erase(0, own.size());
-      // Of a level, the service tells a prefix as long as there are keys below it behind the start.
-      if (entry.is_prefix && entry.key <= options_.start_after) continue;
-      // An object that is named as the store's own prefix comes first, and has no name in it.
-      const bool nameless = entry.key.empty() && last.empty() && !moved;
-      if (entry.key <= last && !nameless) {
-        return broken("it is not in key order: '" + entry.key + "' came after '" + last + "'");
-      }
-      moved = true;
-      if (!options_.end_before.empty() && entry.key >= options_.end_before) {
-        page.truncated = false;
-        break;
-      }
-      last = entry.key;
-      const bool hidden = entry.key.starts_with(kReserved) && options_.prefix.empty();
-      if (!hidden && !nameless) entries.push_back(std::move(entry));
-    }
-    const bool v1 = client_.config().list_version == ListVersion::v1;
-    const bool goes_on = !page.next_token.empty() || !page.entries.empty();
-    if (page.truncated && !goes_on) return broken("it has more, and does not say where");
-    // Empty pages are legal, and without end they are none.
-    empty_pages_ = page.entries.empty() ? empty_pages_ + 1 : 0;
-    if (empty_pages_ > kMostEmptyPages) return broken("page after page is empty");
-    ended_ = !page.truncated;
-    token_ = v1 ? std::move(page.next_marker) : std::move(page.next_token);
-    after_ = std::move(last);
-    began_ = moved;
-    return entries;
-  }
-
-  [[nodiscard]] std::unexpected<Error> broken(const std::string& why) const {
-    return fail(Error(Code::corrupted, "the service's listing is broken: " + why)
-                    .with(Retry::later)
-                    .at({.region = client_.config().region,
-                         .store = client_.config().url,
-                         .operation = "list",
-                         .key = {}}));
-  }
-
-  Client& client_;
-  ListOptions options_;
-  std::string after_;
-  std::string token_;
-  bool began_ = false;  // some key was seen, be it the one without a name
-  bool ended_ = false;
-  int empty_pages_ = 0;
-};
-
 Capabilities capabilities_of(const Config& config) {
   Capabilities can;
   can.put_if_absent = can.put_if_match = can.remove_if_match =
@@ -216,7 +116,7 @@ class S3Store final : public Store {
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     GODWIT_CO_TRY(http::Response response, co_await ask_head(context, key, ""));
     Result<ObjectInfo> read = read_info(key, response.headers);
-    if (!read) co_return fail(std::move(read).error().at(place_of(*this, "head", key)));
+    if (!read) co_return fail(std::move(read).error().at(location_of(*this, "head", key)));
     ObjectInfo info = *std::move(read);
     GODWIT_CO_CHECK(co_await add_tags(context, tag_count(response.headers), info));
     const auto token = ContentEtag::parse(info.etag);
@@ -259,21 +159,19 @@ class S3Store final : public Store {
 
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
-    Call call = make_call("put", "PUT", key);
-    GODWIT_CO_CHECK(client_.check_key(call));
-    if (upload.size > capabilities_.max_put_size) {
-      co_return fail(Error(Code::invalid_argument, "larger than one put takes (5 GiB)")
-                         .at(client_.place(call)));
-    }
-    call.body = upload.body;
-    call.body_size = upload.size;
-    add_metadata(call.headers, options, client_.config());
-    add_condition(call.headers, options);
-    const auto promised = ContentEtag::parse(options.content_etag);
-    const bool known = promised && promised->parts == 0;
-    if (known) call.headers.add("content-md5", md5_header(promised->md5_hex));
-    const std::string token = known ? std::string(promised->md5_hex) : std::string();
-    co_return co_await put_and_prove(context, call, token, options.condition);
+    auto stored = co_await put_once(context, key, upload, options);
+    const bool is_refused = !stored && options.condition == Condition::matches &&
+                            stored.error().code() == Code::precondition_failed;
+    if (!is_refused) co_return stored;
+    // Ceph RGW 16 refuses each If-Match where the bucket keeps versions, and ignores If-None-Match.
+    const auto there = co_await ask_head(context, key, "");
+    const bool holds = there && unquote(there->headers.find("ETag").value_or("")) == options.etag;
+    if (!holds || !upload.body->rewind()) co_return stored;
+    capabilities_.put_if_absent = capabilities_.put_if_match = capabilities_.remove_if_match =
+        false;
+    PutOptions unconditional = options;
+    unconditional.condition = Condition::none;
+    co_return co_await put_once(context, key, upload, unconditional);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
@@ -324,7 +222,7 @@ class S3Store final : public Store {
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
-    return std::make_unique<S3Listing>(client_, options);
+    return make_listing(client_, options);
   }
 
   Task<void> flush(const Context&) override { co_return Result<void>(); }
@@ -337,6 +235,25 @@ class S3Store final : public Store {
     call.method = method;
     call.key = &key;
     return call;
+  }
+
+  Task<PutResult> put_once(const Context& context, const std::string& key, Upload upload,
+                           const PutOptions& options) {
+    Call call = make_call("put", "PUT", key);
+    GODWIT_CO_CHECK(client_.check_key(call));
+    if (upload.size > capabilities_.max_put_size) {
+      co_return fail(Error(Code::invalid_argument, "larger than one put takes (5 GiB)")
+                         .at(client_.place(call)));
+    }
+    call.body = upload.body;
+    call.body_size = upload.size;
+    add_metadata(call.headers, options, client_.config());
+    add_condition(call.headers, options);
+    const auto promised = ContentEtag::parse(options.content_etag);
+    const bool known = promised && promised->parts == 0;
+    if (known) call.headers.add("content-md5", md5_header(promised->md5_hex));
+    const std::string token = known ? std::string(promised->md5_hex) : std::string();
+    co_return co_await put_and_prove(context, call, token, options.condition);
   }
 
   Task<void> remove_one(const Context& context, const std::string& key,
@@ -373,7 +290,7 @@ class S3Store final : public Store {
       for (const std::size_t i : batch) {
         if (own + keys[i] != refused.key || refused.code == "NoSuchKey") continue;
         Error error = to_error({500, refused.code, refused.message}, http::Headers());
-        outcome[i] = fail(std::move(error).at(place_of(*this, "remove", keys[i])));
+        outcome[i] = fail(std::move(error).at(location_of(*this, "remove", keys[i])));
       }
     }
     co_return Result<void>();
@@ -443,7 +360,9 @@ class S3Store final : public Store {
     const auto length = response->headers.find("Content-Length");
     if (!first || !length) co_return;
     const Bytes size = to_size(*length).value_or(0);
-    if (size > 0 && size < info.size) info.part_size = size;
+    if (size == 0 || size >= info.size) co_return;
+    const Bytes count = (info.size + size - 1) / size;
+    info.part_size = count == *info.parts ? size : 0;
   }
 
   Client client_;
@@ -469,7 +388,7 @@ Task<std::string> link_to(const Context& context, Store& store, const std::strin
   if (client == nullptr) {
     co_return fail(Error(Code::unsupported, "this store has no links")
                        .with_hint("S3 has them, for objects that are stored as they are")
-                       .at(place_of(store, "link", key)));
+                       .at(location_of(store, "link", key)));
   }
   // It may not be there; and the answer teaches the client the region and the service's time.
   GODWIT_CO_CHECK(co_await store.head(context, key));

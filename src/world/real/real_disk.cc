@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "world/real/no_links.h"
+#include "world/wall_time.h"
 
 namespace godwit {
 namespace {
@@ -88,7 +89,7 @@ auto uninterrupted(F call) {
 }
 
 WallTime to_wall(const timespec& time) {
-  return WallTime(std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec));
+  return wall_time(std::chrono::seconds(time.tv_sec), std::chrono::nanoseconds(time.tv_nsec));
 }
 
 timespec to_timespec(WallTime time) {
@@ -203,18 +204,12 @@ class RealFile final : public File {
 
   Result<void> copy_from(File& source, Bytes offset, Bytes count) override {
     auto& from = dynamic_cast<RealFile&>(source);
-    auto read_offset = static_cast<off_t>(offset);
-    auto write_offset = static_cast<off_t>(offset);
-    while (count > 0) {
-      const ssize_t copied = uninterrupted([&] {
-        return ::copy_file_range(from.fd(), &read_offset, fd(), &write_offset, count, 0);
-      });
-      if (copied < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP)) {
-        return copy_through_memory(from, static_cast<Bytes>(read_offset), count);
-      }
-      if (copied < 0) return failed("copy to", path_);
-      if (copied == 0) return ended_early(from.path_);
-      count -= static_cast<Bytes>(copied);
+    const Bytes end = offset + count;
+    while (offset < end) {
+      const ByteRange data = from.data_at(offset, end);
+      if (data.size == 0) return end_with_hole(from, end);
+      GODWIT_CHECK(copy_data(from, data.offset, data.size));
+      offset = data.offset + data.size;
     }
     return {};
   }
@@ -268,6 +263,41 @@ class RealFile final : public File {
 
   static std::unexpected<Error> ended_early(const std::string& path) {
     return fail(Code::precondition_failed, "read " + path + ": the file became shorter meanwhile");
+  }
+
+  /// The next bytes from `offset` on that are no hole, up to `end`; none at `end` where there are
+  /// no more. All of them where the file system does not tell.
+  [[nodiscard]] ByteRange data_at(Bytes offset, Bytes end) const {
+    const off_t data = ::lseek(fd(), static_cast<off_t>(offset), SEEK_DATA);
+    if (data < 0) return errno == ENXIO ? ByteRange{end, 0} : ByteRange{offset, end - offset};
+    const Bytes begin = std::min(static_cast<Bytes>(data), end);
+    const off_t hole = ::lseek(fd(), data, SEEK_HOLE);
+    const Bytes stop = hole < 0 ? end : std::min(static_cast<Bytes>(hole), end);
+    return {begin, stop - begin};
+  }
+
+  /// A file that became shorter looks like one that ends with a hole.
+  Result<void> end_with_hole(RealFile& from, Bytes end) {
+    GODWIT_TRY(const FileStat there, from.stat());
+    if (there.size < end) return ended_early(from.path_);
+    return truncate(end);
+  }
+
+  Result<void> copy_data(RealFile& from, Bytes offset, Bytes count) {
+    auto read_offset = static_cast<off_t>(offset);
+    auto write_offset = static_cast<off_t>(offset);
+    while (count > 0) {
+      const ssize_t copied = uninterrupted([&] {
+        return ::copy_file_range(from.fd(), &read_offset, fd(), &write_offset, count, 0);
+      });
+      if (copied < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP)) {
+        return copy_through_memory(from, static_cast<Bytes>(read_offset), count);
+      }
+      if (copied < 0) return failed("copy to", path_);
+      if (copied == 0) return ended_early(from.path_);
+      count -= static_cast<Bytes>(copied);
+    }
+    return {};
   }
 
   Result<void> copy_through_memory(RealFile& from, Bytes offset, Bytes count) {

@@ -14,6 +14,7 @@
 
 #include "world/real/blocking_pool.h"
 #include "world/real/event_loop.h"
+#include "world/real/real_clock.h"
 #include "world/real/real_disk.h"
 
 namespace godwit {
@@ -89,9 +90,7 @@ WallTime RealWorld::wall_now() {
   return std::chrono::time_point_cast<Duration>(std::chrono::system_clock::now());
 }
 
-MonoTime RealWorld::mono_now() {
-  return MonoTime(std::chrono::steady_clock::now().time_since_epoch());
-}
+MonoTime RealWorld::mono_now() { return real_mono_now(); }
 
 std::uint64_t RealWorld::random() { return impl_->generator(); }
 

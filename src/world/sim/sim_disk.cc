@@ -49,6 +49,8 @@ auto find_folded(Entries& entries, const std::string& name) {
   });
 }
 
+constexpr std::uint64_t kOtherName = std::uint64_t{1} << 32U;
+
 Bytes bytes_in(const Inode& inode) {
   Bytes sum = inode.live.bytes.size();
   for (const auto& [name, entry] : inode.entries) sum += bytes_in(*entry);
@@ -321,8 +323,13 @@ Result<void> SimDisk::link(File& file, const std::string& path) {
 Result<FileStat> SimDisk::stat(const std::string& path) {
   GODWIT_CHECK(begin(path));
   const Last last = links_ == Links::follow ? Last::leads_on : Last::stays;
-  GODWIT_TRY(const InodePtr inode, existing(path, last));
-  return stat_of(*inode);
+  GODWIT_TRY(const Place place, find(path, last));
+  if (!place.inode) return not_there(path);
+  FileStat found = stat_of(*place.inode);
+  // FUSE gives each name that leads to a file an inode number of its own.
+  const std::string asked = path.substr(0, path.find_last_not_of('/') + 1);
+  if (folds_case_ && !asked.ends_with(place.name)) found.inode += kOtherName;
+  return found;
 }
 
 Result<std::vector<DirectoryEntry>> SimDisk::list(const std::string& directory) {

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import hashlib
-import shutil
-import tempfile
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Any
 
 from ... import _native
-from ..._engine import state_dir
+from ..._names import group_name, note_urls, own_data_dir, url_of
 from ...errors import InvalidArgumentError
 from .._store import spec_of
 from ._config import (
@@ -40,9 +37,10 @@ def open_group(
 ) -> _native.ReplicatedStore:
     spec = group_spec(primary, config)
     urls = [url_of(store) for store in (spec["primary"], *spec["targets"])]
-    spec["name"] = name or name_by("items", urls[0])  # by the primary alone: targets come and go
+    spec["name"] = name or group_name("items", urls[:1], urls, data_dir)  # targets come and go
     spec["data_dir"] = data_dir or own_data_dir(spec["name"], urls, closing)
     engine = _native.ReplicatedStore(spec)
+    note_urls(spec["data_dir"], urls)
     announcer = Announcer(handlers)
     closing.callback(announcer.close)
     closing.callback(engine.close, DRAIN_SECONDS)
@@ -51,25 +49,6 @@ def open_group(
             engine.pause(target.name)
     engine.on_event(announcer.add)
     return engine
-
-
-def url_of(store: PrimarySpec) -> str:
-    return store.get("url") or store["store"].url
-
-
-def name_by(kind: str, url: str) -> str:
-    """The name of a group that nobody has named. What is in memory may be kept somewhere all the same."""
-    place = "memory" if url.startswith("memory:") else hashlib.sha256(url.encode()).hexdigest()[:12]
-    return f"{kind}-{place}"
-
-
-def own_data_dir(name: str, urls: list[str], closing: ExitStack) -> str:
-    """Where a group keeps its journal if nobody says where: for as long as its stores last."""
-    if not any(url.startswith("memory:") for url in urls):
-        return state_dir(name)
-    data_dir = tempfile.mkdtemp(prefix="godwit-")
-    closing.callback(shutil.rmtree, data_dir, ignore_errors=True)
-    return data_dir
 
 
 def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:

@@ -95,6 +95,6 @@ class ReplicationMetrics:
             return {
                 **{name: self._counts[name] for name in _COUNTS},
                 "current_lag_ms": dict(self._lag_ms),
-                "average_replication_time_ms": self._time_ms / max(1, arrived.total()),
+                "average_replication_time_ms": self._time_ms / max(1, sum(arrived.values())),
                 "replica_success_rates": {name: 100.0 * arrived[name] / ended[name] for name in ended},
             }

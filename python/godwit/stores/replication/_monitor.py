@@ -35,6 +35,7 @@ class ReplicationEventType(Word):
     SYNC_STARTED = "sync_started"
     SYNC_COMPLETED = "sync_completed"
     REMOVALS_HELD = "removals_held"
+    REMOVALS_UNDONE = "removals_undone"
     PRIMARY_HEALTHY = "primary_healthy"
     PRIMARY_UNHEALTHY = "primary_unhealthy"
     FAILOVER_TRIGGERED = "failover_triggered"

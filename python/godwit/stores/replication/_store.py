@@ -8,7 +8,7 @@ import os
 import time
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Literal, Self, TypedDict, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeVar
 
 from ... import _native
 from ..._engine import answered, interruptible
@@ -20,6 +20,9 @@ from ._group import DRAIN_SECONDS, group_spec, open_group, target_spec
 from ._metrics import ReplicationMetrics
 from ._monitor import Handler, ReplicationMonitor
 from ._target import ReplicaTarget
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 _T = TypeVar("_T")
 

@@ -155,5 +155,5 @@ class ReplicaTarget:
             "health": ReplicaHealth.DEGRADED if is_late else ReplicaHealth(seen["health"]),
             "state": ReplicaState(seen["state"]),
             "replication_lag_ms": seen["lag_ms"],
-            "last_sync_time": datetime.fromisoformat(last_sync) if last_sync else None,
+            "last_sync_time": datetime.fromisoformat(last_sync.replace("Z", "+00:00")) if last_sync else None,
         }

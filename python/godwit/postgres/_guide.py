@@ -1,0 +1,105 @@
+"""The names that the replication guide gives its readers, on a `Cluster`."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Iterable, Sequence
+from importlib import import_module
+from typing import Any
+
+from ..errors import GodwitError
+from ._cluster import Cluster, Written, connection_string
+from ._sql import Parameters
+
+
+class PrimaryDatabase:
+    """Where writes go. `connection_string`: of the primary, or of all servers, whichever is primary then; or a
+    connection of psycopg2."""
+
+    def __init__(self, connection_string: Any, **options: Any) -> None:
+        self.cluster = Cluster(connection_string, **options)
+        self._given = None if isinstance(connection_string, str) else connection_string
+
+    @property
+    def conn(self) -> Any:
+        """A connection of psycopg2, for what needs one. It is yours: nothing else here uses it."""
+        if self._given is None:
+            self._given = import_module("psycopg2").connect(self.cluster._servers[0])
+        return self._given
+
+    def write(self, query: str, params: Parameters = None) -> Written:
+        """Runs a statement and commits it. Reads of this thread through a `ReplicaPool` see it from then on."""
+        return self.cluster.write(query, params)
+
+    def get_replication_lag(self) -> datetime.timedelta | None:
+        """Of the standby that lags most. 0 for those that have everything; None where nobody knows."""
+        lag = self.cluster.lag()
+        return None if lag is None else datetime.timedelta(seconds=lag)
+
+
+class ReplicaPool:
+    """Reads in turn from the standbys that answer and are fresh. `replica_hosts`: connection strings. Name the
+    primary among them too: then it answers what no standby has yet."""
+
+    def __init__(self, replica_hosts: Iterable[Any], **options: Any) -> None:
+        self.hosts = list(replica_hosts)
+        self.cluster = Cluster(*self.hosts, **options)
+
+    def read(self, query: str, params: Parameters = None, **options: Any) -> list[tuple[Any, ...]]:
+        """The rows. They have all that this thread has written before. `options`: as of `Cluster.read`."""
+        return self.cluster.read(query, params, **options)
+
+    def is_replica_synchronized(self, max_lag: float = 1) -> bool:
+        """Whether all standbys answer, and lag no more than that many seconds."""
+        return self.cluster.is_synchronized(max_lag)
+
+
+def check_replication_health(conn: Any, replica_conns: Sequence[Any]) -> dict[str, Any]:
+    """How a primary and its replicas are: connections of psycopg2, or connection strings.
+
+    `lag_seconds` is None where nobody knows it. A replica that was promoted is not healthy, and says so.
+    """
+    health: dict[str, Any] = {"primary": {"healthy": False}, "replicas": []}
+    strings: list[str | None] = []
+    for each in (conn, *replica_conns):
+        try:
+            strings.append(connection_string(each))
+        except Exception as error:  # of a connection that is closed
+            strings.append(None)
+            problem = {"healthy": False, "error": str(error)}
+            _put(health, len(strings) - 1, problem)
+            continue
+        _put(health, len(strings) - 1, {"healthy": False, "error": "it was not asked"})
+    known = [(place, text) for place, text in enumerate(strings) if text is not None]
+    if not known:
+        return health
+    try:
+        with Cluster(*(text for _, text in known)) as cluster:
+            servers = cluster.health()["servers"]
+    except GodwitError as error:
+        for place, _ in known:
+            _put(health, place, {"healthy": False, "error": str(error)})
+        return health
+    for (place, _), server in zip(known, servers):
+        _put(health, place, _told(server, "standby" if place else "primary"))
+    return health
+
+
+def _put(health: dict[str, Any], place: int, told: dict[str, Any]) -> None:
+    if place == 0:
+        health["primary"] = told
+    elif place > len(health["replicas"]):
+        health["replicas"].append(told)
+    else:
+        health["replicas"][place - 1] = told
+
+
+def _told(server: dict[str, Any], role: str) -> dict[str, Any]:
+    told = {"name": server["name"], "healthy": server["health"] == "healthy" and server["role"] == role}
+    if role == "standby":
+        told["lag_seconds"] = None if server["lag_ms"] is None else server["lag_ms"] / 1000
+    if server["why"]:
+        told["error"] = server["why"]
+    elif not told["healthy"]:
+        told["error"] = f"it is a {server['role']}, and should be a {role}"
+    return told

@@ -1,0 +1,203 @@
+"""Python's values in SQL, and PostgreSQL's in Python. Placeholders are those of psycopg2: `%s`, `%(name)s`."""
+
+from __future__ import annotations
+
+import datetime
+import json
+import math
+import re
+import uuid
+from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
+from typing import Any, Union
+
+from ..errors import InvalidArgumentError
+
+Parameters = Union[Sequence[Any], Mapping[str, Any], None]  # Python 3.9 has no | between types
+_PLACEHOLDER = re.compile(r"%(?:(?P<percent>%)|\((?P<name>[^)]*)\)s|(?P<next>s)|(?P<odd>.?))", re.DOTALL)
+
+
+def render(query: str, parameters: Parameters) -> str:
+    """The query with its parameters as literals. Without any it stays as it is, `%` too."""
+    if not parameters:
+        return query
+    by_name = parameters if isinstance(parameters, Mapping) else None
+    in_turn = iter(() if by_name is not None else parameters)
+    missing = object()
+
+    def literal_of(found: re.Match[str]) -> str:
+        if found["percent"]:
+            return "%"
+        if found["odd"] is not None:
+            raise InvalidArgumentError(f"'%{found['odd']}' in a query with parameters: a plain % is written %%")
+        if found["name"] is not None:
+            value = (by_name or {}).get(found["name"], missing)
+        else:
+            value = next(in_turn, missing)
+        if value is missing:
+            raise InvalidArgumentError(f"there is no parameter for '{found[0]}' of the query")
+        return literal(value)
+
+    text = _PLACEHOLDER.sub(literal_of, query)
+    if next(in_turn, missing) is not missing:
+        raise InvalidArgumentError("there are more parameters than places for them in the query")
+    return text
+
+
+def literal(value: Any) -> str:
+    """One value as PostgreSQL reads it, quoted."""
+    if value is None:
+        return "NULL"
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    for kind, write in _LITERALS:
+        if isinstance(value, kind):
+            return write(value)
+    raise InvalidArgumentError(f"a parameter must not be of the type {type(value).__name__}")
+
+
+def _quoted(text: str) -> str:
+    if "\0" in text:
+        raise InvalidArgumentError("PostgreSQL keeps no texts with the character 0")
+    text = text.replace("'", "''")
+    # So that it does not depend on standard_conforming_strings.
+    return " E'" + text.replace("\\", "\\\\") + "'" if "\\" in text else f"'{text}'"
+
+
+def _number(value: float | Decimal) -> str:
+    # Of the plain type: a subclass may print itself as it likes.
+    if isinstance(value, int):
+        text = str(int(value))
+    elif isinstance(value, float):
+        text = repr(float(value))
+        if not math.isfinite(value):
+            return f"'{text}'::float8"
+    else:
+        text = str(Decimal(value))
+        if not value.is_finite():
+            return f"'{text.replace('sN', 'N')}'::numeric"
+    return f" {text}" if text.startswith("-") else text  # "--" would begin a comment
+
+
+def _interval(value: datetime.timedelta) -> str:
+    return f"'{value.days} days {value.seconds}.{value.microseconds:06} seconds'::interval"
+
+
+def _array(values: list[Any]) -> str:
+    return "ARRAY[" + ", ".join(map(literal, values)) + "]" if values else "'{}'"
+
+
+# The first that fits; a datetime is also a date.
+_LITERALS: list[tuple[type | tuple[type, ...], Callable[[Any], str]]] = [
+    ((int, float, Decimal), _number),
+    (str, _quoted),
+    ((bytes, bytearray, memoryview), lambda value: f" E'\\\\x{bytes(value).hex()}'::bytea"),
+    (
+        datetime.datetime,
+        lambda value: f"'{value.isoformat()}'::timestamp" + ("tz" if value.tzinfo else ""),
+    ),
+    (datetime.date, lambda value: f"'{value.isoformat()}'::date"),
+    (datetime.time, lambda value: f"'{value.isoformat()}'::time" + ("tz" if value.tzinfo else "")),
+    (datetime.timedelta, _interval),
+    (uuid.UUID, lambda value: f"'{value}'::uuid"),
+    (tuple, lambda value: "(" + ", ".join(map(literal, value)) + ")" if value else "(NULL)"),
+    (list, _array),
+    (dict, lambda value: _quoted(json.dumps(value))),
+]
+
+_PERIOD = re.compile(
+    r"P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(-?\d+)M)?(?:(-?[\d.]+)S)?)?"
+)
+_DAYS_OF_YEAR, _DAYS_OF_MONTH = 365, 30
+
+
+def _read_interval(text: str) -> datetime.timedelta:
+    """As psycopg2 counts them: months of 30 days, years of 365."""
+    found = _PERIOD.fullmatch(text)
+    years, months, days, hours, minutes, seconds = (float(part or 0) for part in found.groups()) if found else [0.0] * 6
+    return datetime.timedelta(
+        days=years * _DAYS_OF_YEAR + months * _DAYS_OF_MONTH + days,
+        hours=hours,
+        minutes=minutes,
+        seconds=seconds,
+    )
+
+
+def _in_full(moment: str) -> str:
+    """Python before 3.11 does not read `.5` nor `+00`."""
+    moment = re.sub(r"\.(\d+)", lambda part: f".{part[1]:0<6}", moment)
+    return re.sub(r"(:.*[+-]\d\d)$", r"\1:00", moment)
+
+
+def _read_moment(kind: Any) -> Callable[[str], Any]:
+    def read(text: str) -> Any:
+        try:
+            return kind.fromisoformat(_in_full(text))
+        except ValueError:  # infinity, and years that Python does not have
+            return text
+
+    return read
+
+
+# By the OID of the type. What is not here stays a text.
+_READERS: dict[int, Callable[[str], Any]] = {
+    17: lambda text: bytes.fromhex(text[2:]),
+    114: json.loads,
+    1082: _read_moment(datetime.date),
+    1083: _read_moment(datetime.time),
+    1114: _read_moment(datetime.datetime),
+    1184: _read_moment(datetime.datetime),
+    1186: _read_interval,
+    1266: _read_moment(datetime.time),
+    1700: Decimal,
+    3802: json.loads,
+}
+# Arrays, by the OID of their type: that of their elements.
+_ARRAYS = {1000: 16, 1005: 21, 1007: 23, 1016: 20, 1009: 25, 1015: 25, 1021: 700, 1022: 701, 1231: 1700}
+_ELEMENTS: dict[int, Callable[[str], Any]] = {
+    16: lambda text: text == "t",
+    20: int,
+    21: int,
+    23: int,
+    25: str,
+    700: float,
+    701: float,
+    1700: Decimal,
+}
+_ELEMENT = re.compile(r'"((?:[^"\\]|\\.)*)"|([^,{}"]+)|([{}])', re.DOTALL)
+
+
+def _read_array(text: str, read: Callable[[str], Any]) -> Any:
+    lists: list[list[Any]] = [[]]
+    for quoted, plain, brace in _ELEMENT.findall(text[text.find("{") :]):
+        if brace == "{":
+            lists.append([])
+        elif brace == "}":
+            done = lists.pop()
+            lists[-1].append(done)
+        elif plain:
+            lists[-1].append(None if plain == "NULL" else read(plain))
+        else:
+            lists[-1].append(read(re.sub(r"\\(.)", r"\1", quoted, flags=re.DOTALL)))
+    return lists[0][0]
+
+
+def _reader(oid: int) -> Callable[[str], Any] | None:
+    if oid in _ARRAYS:
+        element = _ELEMENTS[_ARRAYS[oid]]
+        return lambda text: _read_array(text, element)
+    return _READERS.get(oid)
+
+
+def read_rows(rows: list[tuple[Any, ...]], columns: list[tuple[str, int]]) -> list[tuple[Any, ...]]:
+    """The rows with Python's values."""
+    readers = [_reader(oid) for _, oid in columns]
+    if not any(readers):
+        return rows
+    return [
+        tuple(
+            read(value) if read and value is not None else value
+            for read, value in zip(readers, row)
+        )
+        for row in rows
+    ]

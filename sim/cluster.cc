@@ -1,0 +1,223 @@
+#include "sim/cluster.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/region.h"
+#include "store/memory/memory_store.h"
+
+namespace godwit::sim {
+
+using namespace std::chrono_literals;
+
+/// Each way takes a while; requests and answers get lost.
+class Cluster::WayToEtcd final : public Coordinator {
+ public:
+  WayToEtcd(Cluster& cluster, const Node& node) : cluster_(cluster), node_(node) {}
+
+  Task<GroupSnapshot> read(const Context& context, const std::string& group) override {
+    return ask(context, etcd().read(context, group));
+  }
+  Task<std::uint64_t> compare_and_swap(const Context& context, const std::string& group,
+                                       const GroupSnapshot& next) override {
+    return ask(context, etcd().compare_and_swap(context, group, next));
+  }
+  Task<LeaseId> grant_lease(const Context& context, std::chrono::seconds ttl) override {
+    return ask(context, etcd().grant_lease(context, ttl));
+  }
+  Task<void> renew_lease(const Context& context, LeaseId lease) override {
+    return ask(context, etcd().renew_lease(context, lease));
+  }
+  Task<void> check_lease(const Context& context, LeaseId lease) override {
+    return ask(context, etcd().check_lease(context, lease));
+  }
+  Task<void> revoke_lease(const Context& context, LeaseId lease) override {
+    return ask(context, etcd().revoke_lease(context, lease));
+  }
+  Task<void> close() override { co_return Result<void>(); }
+
+ private:
+  Coordinator& etcd() { return *cluster_.etcd_.back(); }
+
+  Task<void> travel(const Context& context) {
+    GODWIT_CO_CHECK(co_await context.sleep(up_to(cluster_.world_, 20ms)));
+    if (node_.reaches_etcd && !happens(cluster_.world_, cluster_.lost_)) co_return Result<void>();
+    (void)co_await context.sleep(up_to(cluster_.world_, 1s));
+    co_return fail(Code::unavailable, "no answer");
+  }
+
+  template <class T>
+  Task<T> ask(const Context& context, Task<T> call) {
+    GODWIT_CO_CHECK(co_await travel(context));
+    Result<T> answer = co_await std::move(call);
+    auto back = co_await travel(context);
+    if (!back) co_return fail(std::move(back).error().with(godwit::Outcome::unknown));
+    co_return answer;
+  }
+
+  Cluster& cluster_;
+  const Node& node_;
+};
+
+Cluster::Cluster(SimWorld& world, Options options)
+    : world_(world),
+      context_(world),
+      options_(options),
+      network_(world),
+      landings_(world.executor()) {
+  registry_.add(memory_scheme());
+  for (const std::string& name : kStores) {
+    stores_[name] = registry_.open(world, {.scheme = "memory", .name = name}).value();
+    if (!options.nodes && !nodes_.empty()) continue;
+    nodes_.push_back({.name = name, .engine = kv::SimEngine([&world] { return world.random(); })});
+  }
+}
+
+Cluster::Node& Cluster::node_of(const std::string& store) {
+  return options_.nodes ? *std::ranges::find(nodes_, store, &Node::name) : nodes_.front();
+}
+
+void Cluster::lose(double share) {
+  lost_ = share;
+  network_.lose(share);
+}
+
+std::string Cluster::primary() const {
+  std::pair<std::uint32_t, std::string> latest{0, kStores.front()};
+  for (const Node& node : nodes_) {
+    if (node.is_up) latest = std::max(latest, {node.group->status().epoch, node.group->primary()});
+  }
+  return latest.second;
+}
+
+std::size_t Cluster::serving() {
+  const auto serves = [](Node& node) { return node.is_up && node.group->receive({}).is_serving; };
+  return static_cast<std::size_t>(std::ranges::count_if(nodes_, serves));
+}
+
+asio::awaitable<void> Cluster::empty_etcd() {
+  const std::string directory = "/etcd-" + std::to_string(etcd_.size());
+  auto opened = co_await LocalCoordinator::open(context_, directory);
+  etcd_.push_back(std::move(opened).value());
+}
+
+asio::awaitable<void> Cluster::open() {
+  co_await empty_etcd();
+  for (Node& node : nodes_) co_await start(node);
+}
+
+asio::awaitable<void> Cluster::close() {
+  for (Node& node : nodes_) {
+    if (node.is_up) co_await end(node);
+  }
+  co_await landings_.join();
+}
+
+std::unique_ptr<Store> Cluster::reach(const std::string& store) {
+  const auto lateness = [this]() -> std::optional<Duration> {
+    if (!happens(world_, options_.late)) return std::nullopt;
+    return up_to(world_, kLateWrites / 2);
+  };
+  Border border{.away = &away_[store],
+                .on_call = [](const std::string&) {},
+                .on_new = [](const std::string&, const Metadata&) {},
+                .on_put = [](const std::string&, const Metadata&, Arrival) {},
+                .lateness = lateness,
+                .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
+                .region = stores_.at(store).get()};
+  return with_border(registry_.open(world_, {.scheme = "memory", .name = store}).value(),
+                     std::move(border));
+}
+
+asio::awaitable<void> Cluster::start(Node& node) {
+  node.engine.restart();
+  node.reaches_etcd = true;
+  node.ended = CancelSource();
+  std::vector<topology::ReplicaStore> own;
+  std::vector<peers::RemoteOptions> remote;
+  for (const std::string& name : kStores) {
+    if (&node_of(name) == &node) {
+      away_[name] = false;
+      own.push_back({name, name, reach(name)});
+    } else {
+      remote.push_back(
+          {.node = {.endpoint = {.host = name}}, .group = "g", .name = name, .region = name});
+    }
+  }
+  const std::string directory = "/data-" + node.name;
+  const bool has_etcd = options_.nodes && options_.etcd;
+  node.coordinator = std::make_unique<WayToEtcd>(*this, node);
+  if (!has_etcd) {
+    auto local = co_await LocalCoordinator::open(context_, directory);
+    node.coordinator = std::move(local).value();
+  }
+  const auto answer = [&node](http::Exchange& exchange) {
+    return node.server ? node.server->answer(exchange) : http::refuse_call(exchange, 404);
+  };
+  network_.connect(node.name, answer);
+  network_.refuse(node.name, false);
+  const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
+  node.links = std::make_unique<peers::Links>(world_, ways, peers::NodeInfo{.store = node.name},
+                                              std::move(remote));
+  topology::MultiPrimaryOptions all{.group = "g",
+                                    .region = node.name,
+                                    .data_dir = directory,
+                                    .topology = Topology::primary_replica,
+                                    .mode = options_.mode,
+                                    .late_write_window = kLateWrites,
+                                    .health_check_interval = 2s,
+                                    .remote = node.links->peers()};
+  auto stores =
+      co_await topology::MultiPrimary::open(context_, node.engine, std::move(all), std::move(own));
+  topology::PrimaryReplicaOptions roles{
+      .first = kStores.front(),
+      .failover = {.detection_window = 1500ms, .cooldown = 0s, .most_per_day = 1000},
+      .nodes = node.links->nodes(),
+      .has_etcd = has_etcd};
+  auto group = co_await topology::PrimaryReplica::open(context_, *node.coordinator,
+                                                       std::move(roles), std::move(stores).value());
+  node.group = std::move(group).value();
+  node.group->events().subscribe([this](const Event& event) {
+    if (event.type == EventType::primary_moved) moves_.emplace(world_.mono_now(), event.message);
+  });
+  const peers::PeerServerOptions serving{.known = node.links->known_nodes()};
+  const peers::Served served{node.group->stores(), node.group.get()};
+  node.server = std::make_unique<peers::PeerServer>(world_, serving, served);
+  node.is_up = true;
+}
+
+asio::awaitable<void> Cluster::stop(Node& node) {
+  co_await node.group->hand_over(context_);
+  co_await node.server->drain(context_);
+  // A socket delivers what was sent before it was closed.
+  (void)co_await context_.sleep(50ms);
+  network_.refuse(node.name, true);
+  co_await end(node);
+}
+
+asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
+  node.engine.crash(how);
+  node.reaches_etcd = false;
+  network_.refuse(node.name, how == Crash::process);
+  for (const std::string& name : kStores) away_[name] = away_[name] || &node_of(name) == &node;
+  // Who is dead writes nothing.
+  const std::string path = "/data-" + node.name + "/markers-g";
+  const auto markers = read_file(world_.disk(), path, kMiB);
+  co_await end(node);
+  if (markers) (void)replace_file(world_.disk(), path, as_bytes(*markers));
+}
+
+asio::awaitable<void> Cluster::end(Node& node) {
+  node.is_up = false;
+  node.ended.cancel();
+  co_await network_.disconnect(node.name);
+  while (node.calls > 0) (void)co_await context_.sleep(10ms);
+  (void)co_await node.group->close();
+  co_await node.links->stop();
+  (void)co_await node.coordinator->close();
+  node.server.reset();
+  node.group.reset();
+  node.links.reset();
+}
+
+}  // namespace godwit::sim

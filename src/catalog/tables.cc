@@ -1,0 +1,293 @@
+#include "catalog/tables.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::catalog {
+namespace {
+
+/// Rows that are read at once where all of a kind are wanted.
+constexpr std::size_t kRows = 1000;
+/// Of the feed: more than a place and the longest key.
+constexpr Bytes kLongestRow = 2 * kKiB;
+
+/// The first key behind all that begin with `kind`.
+std::string end_of(char kind) { return {static_cast<char>(kind + 1)}; }
+
+Result<std::vector<Intent>> read_intents(kv::Database& database) {
+  std::vector<Intent> intents;
+  kv::Range range{.first = intent_key(0), .end = end_of('i'), .most = kRows};
+  while (true) {
+    GODWIT_TRY(const auto rows, database.scan(range));
+    if (rows.empty()) return intents;
+    for (const kv::Row& row : rows) {
+      GODWIT_TRY(Intent intent, decode_intent(row.value));
+      intents.push_back(std::move(intent));
+    }
+    range.first = rows.back().key + '\0';
+  }
+}
+
+Result<std::uint64_t> count_refused(kv::Database& database) {
+  std::uint64_t count = 0;
+  kv::Range range{.first = refused_key(""), .end = end_of('x'), .most = kRows};
+  while (true) {
+    GODWIT_TRY(const auto rows, database.scan(range));
+    if (rows.empty()) return count;
+    count += rows.size();
+    range.first = rows.back().key + '\0';
+  }
+}
+
+PendingWrite pending_of(const Intent& intent) {
+  PendingWrite pending{.key = intent.key, .shows = intent.shows, .change = intent.change};
+  if (intent.own) pending.change.context.raise(*intent.own);
+  return pending;
+}
+
+}  // namespace
+
+Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fresh_id) {
+  GODWIT_TRY(const auto row, database.get(kSelfKey));
+  ReplicaState self{.id = fresh_id};
+  if (row) {
+    GODWIT_TRY(self, decode_self(*row));
+  }
+  CatalogTables tables(database, std::move(self));
+  GODWIT_TRY(std::vector<Intent> intents, read_intents(database));
+  for (Intent& intent : intents) {
+    const bool is_own = intent.own && intent.own->replica == tables.self_.id;
+    if (is_own) tables.under_way_.insert(intent.own->counter);
+    tables.last_intent_ = intent.number;
+    tables.pending_.push_back(pending_of(intent));
+    tables.intents_[intent.key] = std::move(intent);
+  }
+  GODWIT_TRY(tables.self_.refused, count_refused(database));
+  const std::map<ReplicaId, FeedPosition> read_by = tables.self_.read_by;
+  for (const auto& [peer, position] : read_by) GODWIT_CHECK(tables.find_missing(peer));
+  return tables;
+}
+
+Result<Intent> CatalogTables::begin(Changes& changes, const std::string& key,
+                                    std::optional<HybridTime> time, std::optional<Clock> context) {
+  GODWIT_TRY(Entry old, find(changes, key));
+  if (!context) context = seen(old.record, self_.clock);
+  const Dot dot{.replica = self_.id, .counter = ++self_.counter};
+  Intent intent{.own = dot, .change = {.context = *std::move(context)}, .entry = std::move(old)};
+  if (time) {
+    intent.change.versions.push_back({.dot = dot, .time = *time});
+    intent.shows = dot;
+  }
+  under_way_.insert(dot.counter);
+  return open(changes, key, std::move(intent));
+}
+
+void CatalogTables::begin_copy(Changes& changes, const std::string& key, Record offer,
+                               const Dot& shows) {
+  Intent intent{.own = {}, .change = std::move(offer), .shows = shows};
+  (void)open(changes, key, std::move(intent));
+}
+
+const Intent& CatalogTables::open(Changes& changes, const std::string& key, Intent intent) {
+  intent.key = key;
+  intent.number = ++last_intent_;
+  changes.put(intent_key(intent.number), encode(intent));
+  pending_.push_back(pending_of(intent));
+  return intents_[key] = std::move(intent);
+}
+
+Result<void> CatalogTables::finish(Changes& changes, const std::string& key,
+                                   const std::optional<StoredObject>& stored) {
+  auto ended = intents_.extract(key);
+  if (ended.empty()) return {};
+  const Intent& intent = ended.mapped();
+  changes.erase_once(intent_key(intent.number));
+  pending_.push_back({key, std::nullopt});
+  if (!intent.own) {
+    if (!stored) return {};
+    GODWIT_CHECK(take(changes, key, intent.change));
+    return note_stored(changes, key, *stored);
+  }
+  if (intent.own->replica == self_.id) under_way_.erase(intent.own->counter);
+  // One that the store has not taken was told to nobody: its dot names nothing.
+  know(*intent.own);
+  if (!stored) return {};
+  return finish_applied(changes, intent, *stored);
+}
+
+Result<void> CatalogTables::finish_applied(Changes& changes, const Intent& intent,
+                                           const StoredObject& stored) {
+  Entry old;
+  if (intent.entry) {
+    old = *intent.entry;
+  } else {
+    GODWIT_TRY(old, find(changes, intent.key));
+  }
+  const auto& versions = intent.change.versions;
+  const auto time = versions.empty() ? std::nullopt : std::optional(versions.front().time);
+  Record next = after_write(old.record, *intent.own, time, intent.change.context);
+  replace(changes, intent.key, old, std::move(next), stored);
+  return {};
+}
+
+Result<void> CatalogTables::note_stored(Changes& changes, const std::string& key,
+                                        const StoredObject& stored) {
+  GODWIT_TRY(Entry entry, find(changes, key));
+  if (entry.position == 0 || entry.stored == stored) return {};
+  note_refusal(changes, key, entry.stored, stored);
+  entry.stored = stored;
+  changes.put(record_key(key), encode(entry));
+  return {};
+}
+
+Result<void> CatalogTables::take(Changes& changes, const std::string& key, const Record& offer) {
+  GODWIT_TRY(const Entry old, find(changes, key));
+  Merged merged = merge(old.record, seen(old.record, self_.clock), offer);
+  for (const Version& each : offer.versions) know(each.dot);
+  const bool is_news = merged.versions != old.record.versions || merged.is_stale ||
+                       !seen(old.record, self_.clock).covers(offer.context);
+  if (!is_news) return {};
+  Record next{.versions = std::move(merged.versions), .context = old.record.context};
+  next.context.join(offer.context);
+  replace(changes, key, old, std::move(next), old.stored);
+  return {};
+}
+
+void CatalogTables::advance(ReplicaId peer, FeedPosition position, const Clock* clock) {
+  self_.read_from[peer] = position;
+  if (clock != nullptr) self_.clock.join(*clock);
+}
+
+Result<void> CatalogTables::note_read_by(ReplicaId peer, FeedPosition position) {
+  self_.read_by[peer] = position;
+  return find_missing(peer);
+}
+
+/// The first row of the feed that a peer has not read. From then on until it reads further, a key
+/// that is written again has been missing there since that row all the same.
+Result<void> CatalogTables::find_missing(ReplicaId peer) {
+  self_.missing.erase(peer);
+  const FeedPosition read_by = self_.read_by[peer];
+  if (read_by >= self_.last) return {};
+  const kv::Range next{.first = feed_key(read_by + 1), .end = end_of('f'), .most = 1};
+  GODWIT_TRY(const auto rows, database_->scan(next));
+  // A row that is not written yet is of this moment.
+  self_.missing[peer] = rows.empty() ? self_.last : number_of(rows.front().key);
+  return {};
+}
+
+void CatalogTables::renew(ReplicaId id) {
+  self_.id = id;
+  self_.counter = 0;
+  under_way_.clear();
+}
+
+void CatalogTables::forget(ReplicaId peer) {
+  self_.read_from.erase(peer);
+  self_.read_by.erase(peer);
+  self_.missing.erase(peer);
+}
+
+Result<void> CatalogTables::collect(Changes& changes, const std::vector<ReplicaId>& peers) {
+  FeedPosition passed = self_.last;
+  for (const ReplicaId peer : peers) {
+    const auto read_by = self_.read_by.find(peer);
+    passed = std::min(passed, read_by == self_.read_by.end() ? 0 : read_by->second);
+  }
+  kv::Range range{.first = removed_key(0), .end = removed_key(passed + 1), .most = kRows};
+  while (true) {
+    GODWIT_TRY(const auto rows, database_->scan(range));
+    if (rows.empty()) return {};
+    for (const kv::Row& row : rows) {
+      const std::string& key = row.value;
+      GODWIT_TRY(const Entry entry, find(changes, key));
+      const bool is_there = entry.position == number_of(row.key) && entry.record.versions.empty();
+      const bool is_idle = !intents_.contains(key);
+      if (!is_there || !is_idle || !self_.clock.covers(entry.record.context)) continue;
+      note_refusal(changes, key, entry.stored, {});
+      changes.erase(record_key(key));
+      changes.erase_once(feed_key(entry.position));
+      changes.erase_once(row.key);
+    }
+    range.first = rows.back().key + '\0';
+  }
+}
+
+Result<Page> CatalogTables::page(FeedPosition after, std::size_t most) const {
+  Page page{.end = after, .clock = self_.clock};
+  const kv::Range range{.first = feed_key(after + 1),
+                        .end = end_of('f'),
+                        .most = most,
+                        .most_bytes = most * kLongestRow};
+  GODWIT_TRY(const auto rows, database_->scan(range));
+  const Changes none(*database_);
+  for (const kv::Row& row : rows) {
+    GODWIT_TRY(Entry entry, find(none, row.value));
+    page.end = number_of(row.key);
+    page.offers.push_back({row.value, std::move(entry.record), page.end, std::move(entry.stored)});
+  }
+  page.is_last = rows.size() < most;
+  if (page.is_last) page.end = self_.last;
+  return page;
+}
+
+Result<Entry> CatalogTables::find(const Changes& changes, const std::string& key) {
+  GODWIT_TRY(const auto row, changes.get(record_key(key)));
+  return row ? decode_entry(*row) : Entry{};
+}
+
+/// Own dots are known below the oldest write that is under way; those of others one after the
+/// other, or by their clock.
+void CatalogTables::know(const Dot& dot) {
+  if (dot.replica != self_.id) {
+    if (dot.counter == self_.clock.of(dot.replica) + 1) self_.clock.raise(dot);
+    return;
+  }
+  const std::uint64_t oldest = under_way_.empty() ? self_.counter + 1 : *under_way_.begin();
+  if (oldest > 1) self_.clock.raise({.replica = self_.id, .counter = oldest - 1});
+}
+
+Result<void> CatalogTables::keep(Changes& changes, const std::string& key, Record record) {
+  GODWIT_TRY(const Entry old, find(changes, key));
+  replace(changes, key, old, std::move(record), old.stored);
+  return {};
+}
+
+/// Keeps the rows of refused objects, and their number.
+void CatalogTables::note_refusal(Changes& changes, const std::string& key,
+                                 const StoredObject& before, const StoredObject& now) {
+  if (before.refusal.empty() == now.refusal.empty()) return;
+  if (now.refusal.empty()) {
+    --self_.refused;
+    changes.erase(refused_key(key));
+  } else {
+    ++self_.refused;
+    changes.put(refused_key(key), "");
+  }
+}
+
+void CatalogTables::replace(Changes& changes, const std::string& key, const Entry& old,
+                            Record record, const StoredObject& stored) {
+  if (old.position != 0) {
+    changes.erase_once(feed_key(old.position));
+    if (old.record.versions.empty()) changes.erase_once(removed_key(old.position));
+  }
+  note_refusal(changes, key, old.stored, stored);
+  self_.seen_in_records.join(record.context);
+  // What the clock says anyway need not be said again.
+  Clock beyond;
+  for (const Dot& dot : record.context.dots()) {
+    if (!self_.clock.covers(dot)) beyond.raise(dot);
+  }
+  self_.last = std::max(self_.last + 1, now_.value);
+  for (const auto& [peer, read_by] : self_.read_by) self_.missing.try_emplace(peer, self_.last);
+  if (record.versions.empty()) changes.put(removed_key(self_.last), key);
+  changes.put(feed_key(self_.last), key);
+  const Entry entry{
+      .record = {.versions = std::move(record.versions), .context = std::move(beyond)},
+      .position = self_.last,
+      .stored = stored};
+  changes.put(record_key(key), encode(entry));
+}
+
+}  // namespace godwit::catalog

@@ -1,0 +1,84 @@
+#include "cli/patroni_cluster.h"
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+
+#include "service/config.h"
+
+namespace godwit::cli {
+namespace {
+
+std::string listed(const std::vector<patroni::ClusterConfig>& clusters) {
+  std::string names;
+  for (const patroni::ClusterConfig& each : clusters) {
+    names += (names.empty() ? "" : ", ") + each.name;
+  }
+  return names;
+}
+
+/// Where nobody has named the servers, those that etcd knows.
+void add_servers(PatroniCluster& cluster) {
+  if (!cluster.config.servers.empty()) return;
+  for (const patroni::Member& member : cluster.state.members) {
+    cluster.config.servers.push_back("host=" + member.host +
+                                     " port=" + std::to_string(member.port) + " dbname=postgres");
+  }
+}
+
+}  // namespace
+
+void add_cluster_options(CLI::App& command, ClusterChoice& choice) {
+  command.add_option("CLUSTER", choice.name,
+                     "NAME of [postgres.NAME] in godwit.toml (default: the only one)");
+  command
+      .add_option("--etcd", choice.etcd, "in place of godwit.toml: where its etcd is, URL,URL,...")
+      ->delimiter(',')
+      ->expected(1);
+  command.add_option("--scope", choice.scope,
+                     "with --etcd: its name in Patroni (default: CLUSTER)");
+  command
+      .add_option("--namespace", choice.name_space, "with --etcd: Patroni's setting of that name")
+      ->capture_default_str();
+}
+
+Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session) {
+  GODWIT_TRY(service::Config read, service::load_config(session.world(), session.config().file,
+                                                        session.streams().working_directory));
+  return std::move(read.postgres);
+}
+
+Result<patroni::ClusterConfig> find_cluster(Session& session, const ClusterChoice& choice) {
+  if (!choice.etcd.empty()) {
+    patroni::ClusterConfig config{.name = choice.name,
+                                  .scope = choice.scope.empty() ? choice.name : choice.scope,
+                                  .name_space = choice.name_space};
+    config.etcd.endpoints = choice.etcd;
+    if (!config.scope.empty()) return config;
+    return fail(Error(Code::invalid_argument, "which cluster?").with_hint("--scope NAME"));
+  }
+  GODWIT_TRY(std::vector<patroni::ClusterConfig> clusters, known_clusters(session));
+  if (clusters.empty()) {
+    return fail(Error(Code::invalid_argument, "godwit.toml has no [postgres.NAME]")
+                    .with_hint("name the cluster by --etcd http://HOST:2379 --scope NAME"));
+  }
+  if (choice.name.empty() && clusters.size() == 1) return std::move(clusters.front());
+  const auto found = std::ranges::find(clusters, choice.name, &patroni::ClusterConfig::name);
+  if (found != clusters.end()) return std::move(*found);
+  return fail(Error(Code::invalid_argument, choice.name.empty()
+                                                ? std::string("which cluster?")
+                                                : "there is no cluster '" + choice.name + "'")
+                  .with_hint("there are: " + listed(clusters)));
+}
+
+Task<PatroniCluster> look_at_cluster(Session& session, ClusterChoice choice) {
+  PatroniCluster cluster;
+  GODWIT_CO_TRY(cluster.config, find_cluster(session, choice));
+  GODWIT_CO_TRY(cluster.etcd, etcd::Client::make(session.client(), cluster.config.etcd));
+  const patroni::ClusterConfig& config = cluster.config;
+  GODWIT_CO_TRY(cluster.state, co_await patroni::read_state(session.context(), *cluster.etcd,
+                                                            config.name_space, config.scope));
+  add_servers(cluster);
+  co_return cluster;
+}
+
+}  // namespace godwit::cli

@@ -1,0 +1,193 @@
+#include <CLI/CLI.hpp>
+#include <memory>
+
+#include "cli/patroni_cluster.h"
+#include "cli/patroni_view.h"
+#include "cli/pg_commands.h"
+#include "cli/service_command.h"
+#include "patroni/setup.h"
+#include "world/disk.h"
+
+namespace godwit::cli {
+namespace {
+
+struct PatroniArguments {
+  ClusterChoice choice;
+  std::string to;
+  std::string user;
+  bool yes = false;
+  bool dry_run = false;
+};
+using SharedPatroni = std::shared_ptr<PatroniArguments>;
+
+/// Shows who could take over, and refuses where `to` could not ("": nobody could).
+Task<void> show_plan(Session& session, const patroni::MemberApi& api, const PatroniCluster& cluster,
+                     std::string to) {
+  GODWIT_CO_TRY(const std::vector<patroni::Candidate> candidates,
+                co_await patroni::ask_candidates(session.context(), api, cluster.state));
+  GODWIT_CO_CHECK(patroni::check_candidates(cluster.state, candidates, to));
+  print(session, wants_json(session) ? plan_json(cluster.state, candidates).dump() + "\n"
+                                     : plan_view(cluster.state, candidates));
+  co_return Result<void>();
+}
+
+/// Whether more than the plan is wanted; else says so.
+bool is_wanted(Session& session, const PatroniArguments& a) {
+  if (a.yes && !a.dry_run) return true;
+  print(session, wants_json(session) ? "" : "Nothing has changed; --yes does it.\n");
+  return false;
+}
+
+Task<int> run_switchover(Session& session, SharedPatroni a) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, a->choice));
+  const patroni::MemberApi api(session.client(), cluster.config.login);
+  GODWIT_CO_CHECK(co_await show_plan(session, api, cluster, a->to));
+  if (!is_wanted(session, *a)) co_return kDone;
+  GODWIT_CO_CHECK(co_await api.switch_over(session.context(), cluster.state, a->to));
+  const patroni::ClusterConfig& config = cluster.config;
+  GODWIT_CO_TRY(const patroni::State now,
+                co_await patroni::read_state(session.context(), *cluster.etcd, config.name_space,
+                                             config.scope));
+  const ServiceJson moved{{"before", cluster.state.leader}, {"after", now.leader}};
+  print(session, wants_json(session)
+                     ? moved.dump() + "\n"
+                     : (now.leader.empty() ? "nobody" : now.leader) + " leads now.\n");
+  co_return now.leader.empty() || now.leader == cluster.state.leader ? kFatal : kDone;
+}
+
+/// How to log in as a superuser. Machines that `setup` has made know his password.
+Result<std::vector<std::string>> superuser_logins(Session& session,
+                                                  const patroni::ClusterConfig& config,
+                                                  const std::string& user) {
+  const std::string file = patroni::passwords_path(config.scope);
+  const bool has_file = session.world().disk().open(file, OpenMode::read).has_value();
+  if (!has_file && user.empty()) return patroni::connection_strings(config);
+  GODWIT_TRY(std::vector<postgres::Address> servers, patroni::addresses_of(config));
+  std::vector<std::string> logins;
+  for (postgres::Address& server : servers) {
+    server.set("user", user.empty() ? patroni::kSuperuser : user);
+    if (has_file) server.set("passfile", file);
+    logins.push_back(server.connection_string());
+  }
+  return logins;
+}
+
+Task<int> run_drill(Session& session, SharedPatroni a) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, a->choice));
+  const patroni::MemberApi api(session.client(), cluster.config.login);
+  GODWIT_CO_CHECK(co_await show_plan(session, api, cluster, ""));
+  if (!is_wanted(session, *a)) co_return kDone;
+  postgres::DrillOptions options;
+  GODWIT_CO_TRY(options.servers, superuser_logins(session, cluster.config, a->user));
+  const auto work = [options] { return postgres::drill(options); };
+  auto done = co_await run_blocking(session.world(), work);
+  if (!done && done.error().code() == Code::permission_denied && a->user.empty()) {
+    co_return fail(std::move(done).error().with_hint(
+        "sudo, on a machine that godwit pg setup has made; else name a superuser by --user"));
+  }
+  GODWIT_CO_TRY(const postgres::DrillReport report, std::move(done));
+  print(session, wants_json(session) ? drill_json(report).dump() + "\n" : drill_view(report));
+  const patroni::Drill drill{.when = session.world().wall_now(),
+                             .timeline = report.timeline,
+                             .silence = report.silence,
+                             .lost = report.lost};
+  const nlohmann::json changes = patroni::with_drill(patroni::settings_of(cluster.state), drill);
+  auto kept = co_await api.configure(session.context(), cluster.state, changes);
+  if (!kept) session.output().error(std::move(kept).error().because_of("doctor will not know"));
+  co_return exit_code_of(report);
+}
+
+Task<int> set_pause(Session& session, SharedPatroni a, nlohmann::json value, const char* done) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, a->choice));
+  const patroni::MemberApi api(session.client(), cluster.config.login);
+  const nlohmann::json changes{{"pause", std::move(value)}};
+  GODWIT_CO_CHECK(co_await api.configure(session.context(), cluster.state, changes));
+  if (!wants_json(session)) print(session, done);
+  co_return kDone;
+}
+
+Task<int> run_pause(Session& session, SharedPatroni a) {
+  return set_pause(session, std::move(a), true,
+                   "Patroni is paused: nobody takes over until godwit pg resume.\n");
+}
+
+Task<int> run_resume(Session& session, SharedPatroni a) {
+  return set_pause(session, std::move(a), nullptr, "Patroni takes care of the cluster again.\n");
+}
+
+Task<int> run_history(Session& session, SharedPatroni a) {
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, a->choice));
+  const std::vector<patroni::Drill> drills =
+      patroni::drills_of(patroni::settings_of(cluster.state));
+  const ServiceJson history = history_json(cluster.state, drills);
+  if (!wants_json(session)) print(session, history_view(history));
+  for (const ServiceJson& each : history) {
+    if (wants_json(session)) print(session, each.dump() + "\n");
+  }
+  co_return kDone;
+}
+
+CLI::App& add_command(CLI::App& pg, Chosen& chosen, const SharedPatroni& a, const char* name,
+                      const char* help, Task<int> (*runner)(Session&, SharedPatroni)) {
+  CLI::App& command = *pg.add_subcommand(name, help);
+  add_cluster_options(command, a->choice);
+  command.callback([&chosen, a, runner] {
+    chosen = [a, runner](Session& session) { return runner(session, a); };
+  });
+  return command;
+}
+
+void add_consent(CLI::App& command, const SharedPatroni& a) {
+  command.add_flag("--yes", a->yes, "do it; without, only the plan is shown");
+  command.add_flag("-n,--dry-run", a->dry_run, "show the plan, whatever else is said");
+}
+
+void add_drill(CLI::App& pg, Chosen& chosen, const SharedPatroni& a) {
+  CLI::App& drill =
+      add_command(pg, chosen, a, "drill", "crash the leader's PostgreSQL, and measure the failover",
+                  &run_drill);
+  drill.add_option("--user", a->user,
+                   "a superuser, whose password libpq finds (default: the one that setup has made, "
+                   "else as godwit.toml says)");
+  add_consent(drill, a);
+  drill.footer(
+      "\nFor real: sessions with the leader break, and clients wait for the next one. Meanwhile it "
+      "writes\ninto a table godwit_drill of its own, to see how long nobody could, and whether an\n"
+      "acknowledged commit is lost. Patroni brings the crashed server back as a standby. Refused "
+      "where no\nstandby could take over. Do it each month: godwit pg doctor reminds you.\n\n"
+      "Exit codes: 0 another server has taken over and nothing is lost, 1 commits are lost, 3 the\n"
+      "crashed server came back itself, 4 it could not be done, or nobody took a commit in "
+      "time.\n\n"
+      "Examples:\n  godwit pg drill\n  sudo godwit pg drill orders --yes\n"
+      "  PGPASSWORD=... godwit pg drill --etcd http://a:2379 --scope orders --user postgres --yes");
+}
+
+}  // namespace
+
+void add_patroni_commands(CLI::App& pg, Chosen& chosen) {
+  const auto a = std::make_shared<PatroniArguments>();
+  CLI::App& switchover =
+      add_command(pg, chosen, a, "switchover", "let a standby take over from a leader that is well",
+                  &run_switchover);
+  switchover.add_option("--to", a->to, "which member (default: Patroni chooses)");
+  add_consent(switchover, a);
+  switchover.footer(
+      "\nNothing is lost. Refused where no standby is fresh enough, with the lag of each.\n\n"
+      "Examples:\n  godwit pg switchover\n  godwit pg switchover orders --to orders-2 --yes");
+
+  add_drill(pg, chosen, a);
+
+  add_command(pg, chosen, a, "pause", "let Patroni change nothing, such as during an upgrade",
+              &run_pause)
+      .footer(
+          "\nNobody takes over from a leader that dies meanwhile.\n\n"
+          "Examples:\n  godwit pg pause orders");
+  add_command(pg, chosen, a, "resume", "end the pause", &run_resume)
+      .footer("\nExamples:\n  godwit pg resume orders");
+  add_command(pg, chosen, a, "history", "who has led since when, and why", &run_history)
+      .footer(
+          "\nSECONDS without a commit are known of drills.\n\n"
+          "Examples:\n  godwit pg history\n  godwit pg history orders --json");
+}
+
+}  // namespace godwit::cli

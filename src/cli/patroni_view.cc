@@ -1,0 +1,102 @@
+#include "cli/patroni_view.h"
+
+#include <algorithm>
+
+#include "base/bytes.h"
+#include "base/duration.h"
+#include "cli/exit_code.h"
+#include "cli/json_fields.h"
+#include "patroni/doctor.h"
+
+namespace godwit::cli {
+namespace {
+
+using patroni::Candidate;
+
+/// What PostgreSQL writes of each ordinary promotion.
+constexpr const char* kOrdinary = "no recovery target specified";
+
+double seconds_of(Duration duration) {
+  return std::chrono::duration<double>(std::chrono::round<std::chrono::milliseconds>(duration))
+      .count();
+}
+
+std::string shown_seconds(const ServiceJson& seconds) {
+  return seconds.is_null() ? "-" : seconds.dump();
+}
+
+}  // namespace
+
+ServiceJson plan_json(const patroni::State& state, const std::vector<Candidate>& candidates) {
+  ServiceJson standbys = ServiceJson::array();
+  for (const Candidate& each : candidates) {
+    ServiceJson lag;
+    if (each.lag) lag = *each.lag;
+    standbys.push_back(
+        {{"name", each.name}, {"lag_bytes", std::move(lag)}, {"why_not", each.why_not}});
+  }
+  return {{"leader", state.leader},
+          {"synchronous", to_string(state.synchronous)},
+          {"standbys", std::move(standbys)}};
+}
+
+std::string plan_view(const patroni::State& state, const std::vector<Candidate>& candidates) {
+  std::vector<std::vector<std::string>> rows{{"STANDBY", "LACKS", "COULD TAKE OVER"}};
+  for (const Candidate& each : candidates) {
+    rows.push_back({each.name, each.lag ? format_bytes(*each.lag) : "unknown",
+                    each.why_not.empty() ? "yes" : "no: " + each.why_not});
+  }
+  const std::string loss = patroni::possible_loss(state);
+  return state.leader + " leads.\n" + table(rows) +
+         (loss.empty() ? "" : "A failover may lose " + loss + ".\n");
+}
+
+ServiceJson history_json(const patroni::State& state, const std::vector<patroni::Drill>& drills) {
+  ServiceJson history = ServiceJson::array();
+  for (const patroni::Promotion& each : state.history) {
+    const std::uint32_t timeline = each.timeline + 1;
+    const auto drill = std::ranges::find(drills, timeline, &patroni::Drill::timeline);
+    const bool is_drill = drill != drills.end();
+    ServiceJson seconds;
+    if (is_drill) seconds = seconds_of(drill->silence);
+    const std::string why = each.why == kOrdinary ? "promotion" : each.why;
+    history.push_back({{"timeline", timeline},
+                       {"time", each.when},
+                       {"leader", each.leader},
+                       {"why", is_drill ? "drill" : why},
+                       {"seconds", std::move(seconds)}});
+  }
+  return history;
+}
+
+std::string history_view(const ServiceJson& history) {
+  std::vector<std::vector<std::string>> rows{{"TIMELINE", "SINCE", "LEADER", "WHY", "SECONDS"}};
+  for (const ServiceJson& each : history) {
+    rows.push_back({each["timeline"].dump(), text_of(each, "time").substr(0, 19),
+                    text_of(each, "leader"), text_of(each, "why"), shown_seconds(each["seconds"])});
+  }
+  return table(rows);
+}
+
+ServiceJson drill_json(const postgres::DrillReport& report) {
+  return {{"before", report.before},     {"after", report.after},
+          {"timeline", report.timeline}, {"seconds", seconds_of(report.silence)},
+          {"commits", report.commits},   {"lost_commits", report.lost}};
+}
+
+std::string drill_view(const postgres::DrillReport& report) {
+  const std::string silence = format_duration(report.silence);
+  return report.before + " was crashed. " +
+         (report.after == report.before
+              ? "It came back itself after " + silence + ": that was no failover.\n"
+              : report.after + " took the next commit after " + silence + ".\n") +
+         std::to_string(report.lost) + " of " + std::to_string(report.commits) +
+         " acknowledged commits are lost.\n";
+}
+
+int exit_code_of(const postgres::DrillReport& report) {
+  if (report.lost > 0) return kDifferences;
+  return report.after == report.before ? kPartial : kDone;
+}
+
+}  // namespace godwit::cli

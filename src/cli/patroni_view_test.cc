@@ -1,0 +1,61 @@
+#include "cli/patroni_view.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "cli/exit_code.h"
+
+namespace godwit::cli {
+namespace {
+
+using testing::HasSubstr;
+
+TEST(PatroniView, shows_who_could_take_over) {
+  patroni::State state;
+  state.leader = "a";
+  const std::vector<patroni::Candidate> candidates{
+      {.name = "b", .lag = 0, .why_not = ""},
+      {.name = "c", .lag = {}, .why_not = "its Patroni does not answer"}};
+  const std::string text = plan_view(state, candidates);
+  EXPECT_THAT(text, testing::StartsWith("a leads.\n"));
+  EXPECT_THAT(text, HasSubstr("b        0 B      yes\n"));
+  EXPECT_THAT(text, HasSubstr("c        unknown  no: its Patroni does not answer\n"));
+  EXPECT_THAT(text, HasSubstr("A failover may lose up to 1 MiB"));
+  const ServiceJson json = plan_json(state, candidates);
+  EXPECT_EQ(json["standbys"][0]["lag_bytes"], 0);
+  EXPECT_TRUE(json["standbys"][1]["lag_bytes"].is_null());
+}
+
+TEST(PatroniView, tells_drills_from_other_promotions) {
+  patroni::State state;
+  state.history = {{.timeline = 1,
+                    .position = 100,
+                    .why = "no recovery target specified",
+                    .when = "2026-01-31T05:00:00.123+00:00",
+                    .leader = "b"},
+                   {.timeline = 2,
+                    .position = 200,
+                    .why = "no recovery target specified",
+                    .when = "2026-02-01T05:00:00+00:00",
+                    .leader = "a"}};
+  const std::vector<patroni::Drill> drills{
+      {.when = {}, .timeline = 3, .silence = std::chrono::milliseconds(612), .lost = 0}};
+  const std::string text = history_view(history_json(state, drills));
+  EXPECT_THAT(text, HasSubstr("2         2026-01-31T05:00:00  b       promotion  -\n"));
+  EXPECT_THAT(text, HasSubstr("3         2026-02-01T05:00:00  a       drill      0.612\n"));
+}
+
+TEST(PatroniView, a_drill_is_judged_by_what_it_has_lost) {
+  postgres::DrillReport report{.before = "a:5432", .after = "b:5432", .commits = 300};
+  report.silence = std::chrono::milliseconds(612);
+  EXPECT_EQ(exit_code_of(report), kDone);
+  EXPECT_THAT(drill_view(report), HasSubstr("b:5432 took the next commit after 612ms.\n"
+                                            "0 of 300 acknowledged commits are lost.\n"));
+  report.after = report.before;
+  EXPECT_EQ(exit_code_of(report), kPartial);
+  report.lost = 1;
+  EXPECT_EQ(exit_code_of(report), kDifferences);
+}
+
+}  // namespace
+}  // namespace godwit::cli

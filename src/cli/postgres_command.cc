@@ -1,0 +1,210 @@
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <memory>
+
+#include "base/duration.h"
+#include "cli/doctor_view.h"
+#include "cli/patroni_cluster.h"
+#include "cli/pg_commands.h"
+#include "cli/postgres_view.h"
+#include "cli/service_command.h"
+#include "patroni/doctor.h"
+#include "postgres/doctor.h"
+#include "postgres/setup.h"
+
+namespace godwit::cli {
+namespace {
+
+struct PostgresArguments {
+  std::vector<std::string> servers;
+  std::string role;
+  std::string max_lag;
+  std::string primary = "PRIMARY";
+  postgres::NewReplica replica{.primary = "", .directory = "", .name = "standby_1"};
+  bool no_start = false;
+};
+using SharedPostgres = std::shared_ptr<PostgresArguments>;
+using postgres::ClusterStatus;
+
+/// Servers, and what Patroni says of them where godwit.toml names the cluster.
+struct FoundServers {
+  postgres::ClusterOptions options;
+  std::optional<PatroniCluster> managed;
+  bool has_etcd_failed = false;  ///< it does not answer, or does not know the cluster
+};
+
+/// Without any, those of the environment (PGHOST and so on).
+Task<FoundServers> find_servers(Session& session, SharedPostgres a) {
+  FoundServers asked{.options = {.servers = a->servers}, .managed = {}};
+  if (a->servers.empty()) asked.options.servers.emplace_back();
+  if (a->servers.size() != 1) co_return asked;
+  const ClusterChoice choice{.name = a->servers.front()};
+  GODWIT_CO_TRY(const std::vector<patroni::ClusterConfig> known, known_clusters(session));
+  const auto meant = std::ranges::find(known, choice.name, &patroni::ClusterConfig::name);
+  if (meant == known.end()) co_return asked;
+  asked.options.servers = patroni::connection_strings(*meant);
+  Result<PatroniCluster> managed = co_await look_at_cluster(session, choice);
+  if (managed) {
+    asked.managed = *std::move(managed);
+  } else {
+    session.output().error(managed.error());  // the servers can be asked all the same
+    asked.has_etcd_failed = !meant->etcd.endpoints.empty();
+  }
+  co_return asked;
+}
+
+Result<ClusterStatus> look(const postgres::ClusterOptions& options) {
+  GODWIT_TRY(const auto cluster, postgres::Cluster::open(options));
+  return cluster->health();
+}
+
+Task<ClusterStatus> ask(Session& session, postgres::ClusterOptions options) {
+  const auto work = [options] { return look(options); };
+  GODWIT_CO_TRY(ClusterStatus status, co_await run_blocking(session.world(), work));
+  if (wants_json(session)) print(session, postgres::to_json(status) + "\n");
+  co_return status;
+}
+
+Task<int> show_status(Session& session, SharedPostgres a) {
+  GODWIT_CO_TRY(const FoundServers asked, co_await find_servers(session, a));
+  GODWIT_CO_TRY(const ClusterStatus status, co_await ask(session, asked.options));
+  if (!wants_json(session)) {
+    print(session, cluster_view(status));
+    const std::string loss =
+        asked.managed ? patroni::possible_loss(asked.managed->state) : std::string();
+    if (!loss.empty()) print(session, "A failover may lose " + loss + ".\n");
+  }
+  co_return asked.has_etcd_failed ? kDifferences : exit_code_of(status);
+}
+
+Task<int> show_lag(Session& session, SharedPostgres a) {
+  GODWIT_CO_TRY(const FoundServers asked, co_await find_servers(session, a));
+  GODWIT_CO_TRY(const ClusterStatus status, co_await ask(session, asked.options));
+  if (!wants_json(session)) print(session, cluster_lag_view(status));
+  if (a->max_lag.empty()) co_return kDone;
+  GODWIT_CO_TRY(const Duration most, parse_duration(a->max_lag));
+  for (const postgres::ServerStatus& server : status.servers) {
+    if (server.role == postgres::ServerRole::primary) continue;
+    if (!server.lag || *server.lag > most) co_return kDifferences;
+  }
+  co_return kDone;
+}
+
+Task<int> examine(Session& session, SharedPostgres a) {
+  GODWIT_CO_TRY(const FoundServers asked, co_await find_servers(session, a));
+  const auto work = [options = asked.options] { return postgres::examine(options); };
+  GODWIT_CO_TRY(std::vector<postgres::Finding> findings,
+                co_await run_blocking(session.world(), work));
+  if (asked.managed) {
+    std::ranges::move(patroni::judge(asked.managed->state, session.world().wall_now()),
+                      std::back_inserter(findings));
+  }
+  const ServiceJson answer = postgres::to_json(std::move(findings));
+  print(session, wants_json(session) ? answer.dump() + "\n" : doctor_view(answer));
+  co_return exit_code_of_doctor(answer);
+}
+
+Task<int> print_settings(Session& session, SharedPostgres a) {
+  const auto wanted =
+      a->role == "primary" ? postgres::ServerRole::primary : postgres::ServerRole::standby;
+  print(session, postgres::settings_for(wanted, {.primary = a->primary, .name = a->replica.name}));
+  co_return kDone;
+}
+
+Task<int> add_replica(Session& session, SharedPostgres a) {
+  postgres::NewReplica replica = a->replica;
+  replica.shows_progress = session.wants_progress();
+  replica.starts = !a->no_start;
+  replica.search_path = session.world().environment("PATH").value_or("");
+  const auto work = [replica] { return postgres::add_replica(replica); };
+  GODWIT_CO_TRY(const std::vector<std::string> advice,
+                co_await run_blocking(session.world(), work));
+  session.output().line("'" + replica.name + "' " +
+                        (a->no_start ? "is copied to " : "follows from ") + replica.directory);
+  for (const std::string& each : advice) session.output().line(each);
+  co_return kDone;
+}
+
+CLI::App& add_command(CLI::App& pg, Chosen& chosen, const SharedPostgres& a, const char* name,
+                      const char* help, Task<int> (*runner)(Session&, SharedPostgres)) {
+  CLI::App& command = *pg.add_subcommand(name, help);
+  command.callback([&chosen, a, runner] {
+    chosen = [a, runner](Session& session) { return runner(session, a); };
+  });
+  return command;
+}
+
+void add_servers(CLI::App& command, const SharedPostgres& a) {
+  command.add_option("SERVER", a->servers,
+                     "each a connection string or URL of libpq, or the NAME of [postgres.NAME] in "
+                     "godwit.toml (default: as $PGHOST and the like say)");
+}
+
+void add_looks(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
+  CLI::App& status =
+      add_command(pg, chosen, a, "status", "who is primary, and how each server is", &show_status);
+  add_servers(status, a);
+  status.footer(
+      "\nOf one server that is primary it also shows who follows it.\n\n"
+      "Exit codes: 0 well, 1 not.\n\n"
+      "Examples:\n  godwit pg status postgres://a,b,c/orders\n  godwit pg status orders");
+
+  CLI::App& lag = add_command(pg, chosen, a, "lag", "how much each standby lags", &show_lag);
+  add_servers(lag, a);
+  lag.add_option("--max-lag", a->max_lag, "exit code 1 when a standby lags more");
+  lag.footer(
+      "\nExamples:\n  godwit pg lag \"host=a,b,c user=monitor\" --max-lag 10s || page-somebody");
+
+  CLI::App& doctor = add_command(pg, chosen, a, "doctor",
+                                 "what experience says of how servers are set up", &examine);
+  add_servers(doctor, a);
+  doctor.footer(
+      "\nOf a cluster that godwit.toml names, also how Patroni is set up, and when the last "
+      "failover\ndrill was.\n\n"
+      "Exit codes: 0 well, or advice only, 1 a problem, 3 a warning.\n\n"
+      "Examples:\n  godwit pg doctor orders\n  godwit pg doctor postgres://a,b,c/orders --json");
+}
+
+void add_replicas(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
+  postgres::NewReplica& replica = a->replica;
+  const char* const name = "of the standby, and of its slot on the primary";
+  CLI::App& config = add_command(pg, chosen, a, "config",
+                                 "print the settings for streaming replication", &print_settings);
+  config.add_option("ROLE", a->role, "of the server: primary or standby")
+      ->required()
+      ->check(CLI::IsMember({"primary", "standby"}));
+  config.add_option("--name", replica.name, name)->capture_default_str();
+  config.add_option("--primary", a->primary, "the primary's host");
+  config.footer("\nExamples:\n  godwit pg config standby --primary a --name b");
+
+  CLI::App& add =
+      add_command(pg, chosen, a, "add-replica", "copy a server, and start the copy", &add_replica);
+  add.add_option("PRIMARY", replica.primary, "its connection string; the role may replicate")
+      ->required();
+  add.add_option("DIRECTORY", replica.directory, "for the data")->required();
+  add.add_option("--name", replica.name, name)->capture_default_str();
+  add.add_option("--port", replica.port, "where it listens (default: as the primary)");
+  add.add_option("--programs", replica.programs, "the directory of pg_basebackup");
+  add.add_flag("--no-start", a->no_start, "copy only");
+  add.footer(
+      "\nExamples:\n  sudo -u postgres godwit pg add-replica \"host=a user=replicator\" "
+      "/var/lib/postgresql/15/copy --name b");
+}
+
+}  // namespace
+
+void add_postgres_command(CLI::App& app, Chosen& chosen) {
+  const auto a = std::make_shared<PostgresArguments>();
+  CLI::App& pg = *app.add_subcommand("pg", "look after PostgreSQL servers that you run");
+  pg.require_subcommand(1);
+  pg.footer(
+      "\nIt elects nobody. status, lag, doctor, config and add-replica work beside Patroni or any "
+      "other\nmanager; the others are for clusters that Patroni manages.\n\n"
+      "Examples:\n  godwit pg status postgres://a,b,c/orders\n  godwit pg drill --help");
+  add_looks(pg, chosen, a);
+  add_replicas(pg, chosen, a);
+  add_setup_command(pg, chosen);
+  add_patroni_commands(pg, chosen);
+}
+
+}  // namespace godwit::cli

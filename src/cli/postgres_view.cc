@@ -1,0 +1,70 @@
+#include "cli/postgres_view.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "base/bytes.h"
+#include "base/duration.h"
+#include "cli/exit_code.h"
+#include "cli/service_view.h"
+
+namespace godwit::cli {
+namespace {
+
+using postgres::ServerRole;
+using postgres::ServerStatus;
+
+std::string lag_of(const ServerStatus& server) {
+  if (server.role != ServerRole::standby) return "-";
+  return server.lag ? format_duration(*server.lag) : "unknown";
+}
+
+std::string missing_of(const ServerStatus& server) {
+  return server.lag_bytes ? format_bytes(*server.lag_bytes) : "-";
+}
+
+std::string health_of(const ServerStatus& server) {
+  switch (server.health) {
+    case Health::healthy: return "healthy";
+    case Health::degraded: return "degraded";
+    case Health::unhealthy: return "unhealthy";
+    default: return "unknown";
+  }
+}
+
+}  // namespace
+
+std::string cluster_view(const postgres::ClusterStatus& status) {
+  std::string text;
+  for (const std::string& alarm : status.alarms) text += "ALARM  " + alarm + "\n";
+  std::vector<std::vector<std::string>> rows{
+      {"SERVER", "ROLE", "HEALTH", "LAG", "LACKS", "TIMELINE", "WHY"}};
+  for (const ServerStatus& server : status.servers) {
+    // The second line of an error of libpq would break the table; --json has it.
+    rows.push_back({server.name, std::string(to_string(server.role)), health_of(server),
+                    lag_of(server), missing_of(server), std::to_string(server.timeline),
+                    server.why.substr(0, server.why.find('\n'))});
+  }
+  text += table(rows);
+  if (status.primary.empty() && status.alarms.empty()) {
+    text += "None of these servers takes writes: the primary is away, or is not named.\n";
+  }
+  return text;
+}
+
+std::string cluster_lag_view(const postgres::ClusterStatus& status) {
+  std::vector<std::vector<std::string>> rows{{"STANDBY", "LAG", "LACKS"}};
+  for (const ServerStatus& server : status.servers) {
+    if (server.role == ServerRole::primary) continue;
+    rows.push_back({server.name, lag_of(server), missing_of(server)});
+  }
+  return table(rows);
+}
+
+int exit_code_of(const postgres::ClusterStatus& status) {
+  const bool is_well = std::ranges::all_of(
+      status.servers, [](const ServerStatus& server) { return server.health == Health::healthy; });
+  return is_well && !status.primary.empty() ? kDone : kDifferences;
+}
+
+}  // namespace godwit::cli

@@ -1,0 +1,257 @@
+#include <netdb.h>
+#include <pwd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <memory>
+
+#include "cli/doctor_view.h"
+#include "cli/patroni_cluster.h"
+#include "cli/pg_commands.h"
+#include "cli/service_command.h"
+#include "patroni/doctor.h"
+#include "patroni/setup.h"
+#include "postgres/doctor.h"
+#include "world/disk.h"
+
+namespace godwit::cli {
+namespace {
+
+using patroni::Passwords;
+using patroni::Plan;
+using patroni::SetupFile;
+
+constexpr Bytes kLargestFile = kMiB;
+constexpr const char* kConfigFile = "/etc/godwit/godwit.toml";
+constexpr const char* kPrograms = "/usr/lib/postgresql";
+constexpr const char* kPatroniVersion = "/usr/lib/python3/dist-packages/patroni/version.py";
+constexpr const char* kInstall = "sudo apt install etcd-server patroni postgresql";
+
+struct SetupArguments {
+  Plan plan{.postgres = "", .patroni = 0};
+  bool write = false;
+  bool check = false;
+};
+using SharedSetup = std::shared_ptr<SetupArguments>;
+
+/// The newest PostgreSQL of this machine; else that of Debian 12.
+std::string installed_postgres(Disk& disk) {
+  int newest = 0;
+  const auto versions = disk.list(kPrograms);
+  if (!versions) return "15";
+  for (const DirectoryEntry& each : *versions)
+    newest = std::max(newest, std::atoi(each.name.c_str()));
+  return newest == 0 ? "15" : std::to_string(newest);
+}
+
+/// The same of Patroni, which says `__version__ = '3.0.2'`.
+unsigned installed_patroni(Disk& disk) {
+  const auto text = read_file_if_there(disk, kPatroniVersion, kLargestFile);
+  if (!text || !*text) return 3;
+  const std::size_t quote = (*text)->find_first_of("'\"");
+  return quote == std::string::npos
+             ? 3
+             : static_cast<unsigned>(std::atoi((*text)->c_str() + quote + 1));
+}
+
+/// Only an address of this machine can be bound to.
+bool is_own(const std::string& address) {
+  const addrinfo hints{.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
+  addrinfo* found = nullptr;
+  if (::getaddrinfo(address.c_str(), nullptr, &hints, &found) != 0) return false;
+  const int socket = ::socket(found->ai_family, found->ai_socktype, 0);
+  const bool is_bound = socket >= 0 && ::bind(socket, found->ai_addr, found->ai_addrlen) == 0;
+  if (socket >= 0) ::close(socket);
+  ::freeaddrinfo(found);
+  return is_bound;
+}
+
+/// The passwords that all machines share: made by the first one, copied to the others.
+Result<Passwords> take_passwords(World& world, const Plan& plan, std::size_t machine) {
+  const std::string path = patroni::passwords_path(plan.scope);
+  GODWIT_TRY(const auto text, read_secret_if_there(world.disk(), path, kLargestFile));
+  if (text) {
+    auto known = patroni::parse_passwords(*text);
+    if (!known) return fail(std::move(known).error().because_of(path));
+    return known;
+  }
+  if (machine > 0) {
+    return fail(Error(Code::precondition_failed, path + " is not here")
+                    .with_hint("run this on " + plan.machines.front() +
+                               " first, and copy that file from there: all machines share the "
+                               "passwords"));
+  }
+  Passwords made = patroni::make_passwords(world);
+  GODWIT_CHECK(world.disk().make_directory("/etc/godwit", Access::shared));
+  GODWIT_CHECK(
+      replace_file(world.disk(), path, as_bytes(patroni::password_file(made)), Access::owner_only));
+  return made;
+}
+
+/// Packages bring files that explain all settings, and make none.
+bool has_settings(const std::string& text) {
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    const std::size_t first = line.find_first_not_of(" \t");
+    if (first != std::string::npos && line[first] != '#') return true;
+  }
+  return false;
+}
+
+/// Failure: precondition_failed where another file would be lost, or its owner is missing.
+Result<void> check_file(Disk& disk, const SetupFile& file) {
+  GODWIT_TRY(const auto there, read_file_if_there(disk, file.path, kLargestFile));
+  if (there && *there != file.text && has_settings(*there)) {
+    return fail(Error(Code::precondition_failed, file.path + " is there, and says something else")
+                    .with_hint("nothing was written; look at it, and move it away"));
+  }
+  if (file.owner == patroni::kSuperuser && ::getpwnam(file.owner.c_str()) == nullptr) {
+    return fail(
+        Error(Code::precondition_failed, "PostgreSQL is not installed here").with_hint(kInstall));
+  }
+  return {};
+}
+
+Result<void> write_file(Disk& disk, const SetupFile& file) {
+  const Access access = file.owner.empty() ? Access::shared : Access::owner_only;
+  const std::string directory = file.path.substr(0, file.path.rfind('/'));
+  GODWIT_CHECK(disk.make_directory(directory, Access::shared));
+  GODWIT_TRY(const auto written, replace_file(disk, file.path, as_bytes(file.text), access));
+  // Where no package has made a user for the daemon, it runs as root.
+  const passwd* owner = file.owner.empty() ? nullptr : ::getpwnam(file.owner.c_str());
+  if (owner == nullptr) return {};
+  return written->set_permissions({.mode = 0600, .owner = owner->pw_uid, .group = owner->pw_gid});
+}
+
+/// Adds the cluster to godwit.toml, unless it is there.
+Result<void> write_section(Disk& disk, const Plan& plan, std::size_t machine) {
+  const std::string section = patroni::config_section(plan, machine);
+  GODWIT_TRY(const auto there, read_file_if_there(disk, kConfigFile, kLargestFile));
+  if (!there) return write_file(disk, {.path = kConfigFile, .owner = "", .text = section});
+  if (there->contains("[postgres." + plan.scope + "]")) return {};
+  GODWIT_TRY(const auto file, disk.open(kConfigFile, OpenMode::write_existing));
+  GODWIT_CHECK(file->write_at(there->size(), as_bytes("\n" + section)));
+  return file->sync();
+}
+
+std::string next_steps(const Plan& plan, std::size_t machine) {
+  std::string text =
+      "Start them here:\n"
+      "  sudo systemctl enable etcd patroni\n"
+      "  sudo systemctl restart --no-block etcd patroni\n";
+  if (machine == 0) {
+    text += "Copy " + patroni::passwords_path(plan.scope) +
+            " to the other machines (for root alone), and run the same command there.\n";
+  }
+  return text + "When all of them run:\n  sudo systemctl enable --now godwit\n  godwit pg doctor " +
+         plan.scope + "\n";
+}
+
+Result<void> write_all(Session& session, const Plan& plan) {
+  const auto own = std::ranges::find_if(plan.machines, is_own);
+  if (own == plan.machines.end()) {
+    return fail(Error(Code::invalid_argument, "this machine has none of these addresses")
+                    .with_hint("run it on each machine of the cluster"));
+  }
+  const auto machine = static_cast<std::size_t>(own - plan.machines.begin());
+  Disk& disk = session.world().disk();
+  GODWIT_TRY(const Passwords passwords, take_passwords(session.world(), plan, machine));
+  const std::vector<SetupFile> files = patroni::files_of(plan, machine, passwords);
+  for (const SetupFile& file : files) GODWIT_CHECK(check_file(disk, file));
+  for (const SetupFile& file : files) {
+    GODWIT_CHECK(write_file(disk, file));
+    session.output().line("wrote " + file.path);
+  }
+  GODWIT_CHECK(write_section(disk, plan, machine));
+  session.output().line(std::string("wrote ") + kConfigFile);
+  print(session, wants_json(session) ? "" : "\n" + next_steps(plan, machine));
+  return {};
+}
+
+/// The files of this machine, or of the first one; without passwords, for screens are copied.
+void show_all(Session& session, const Plan& plan) {
+  const auto own = std::ranges::find_if(plan.machines, is_own);
+  const auto machine =
+      own == plan.machines.end() ? 0 : static_cast<std::size_t>(own - plan.machines.begin());
+  Passwords hidden;
+  for (const char* const role : {patroni::kSuperuser, patroni::kReplicator, patroni::kMonitor}) {
+    hidden[role] = std::string("PASSWORD-OF-") + role;
+  }
+  std::vector<SetupFile> files = patroni::files_of(plan, machine, hidden);
+  files.push_back(
+      {.path = kConfigFile, .owner = "", .text = patroni::config_section(plan, machine)});
+  for (const SetupFile& file : files) {
+    if (wants_json(session)) {
+      const ServiceJson json{{"path", file.path}, {"owner", file.owner}, {"text", file.text}};
+      print(session, json.dump() + "\n");
+    } else {
+      print(session, "--- " + file.path + "\n" + file.text + "\n");
+    }
+  }
+  if (wants_json(session)) return;
+  print(session, "These are the files of " + plan.machines[machine] +
+                     ". Nothing was written; on each machine:\n  " + kInstall +
+                     "\n  sudo godwit pg setup ... --write\n");
+}
+
+/// A cluster that is there, held against what this would make.
+Task<int> check_cluster(Session& session, Plan plan) {
+  ClusterChoice choice{.name = plan.scope, .scope = plan.scope};
+  for (const std::string& machine : plan.machines) {
+    choice.etcd.push_back(patroni::etcd_url(machine));
+  }
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, choice));
+  const ServiceJson answer =
+      postgres::to_json(patroni::judge(cluster.state, session.world().wall_now()));
+  print(session, wants_json(session) ? answer.dump() + "\n" : doctor_view(answer));
+  co_return exit_code_of_doctor(answer);
+}
+
+Task<int> run_setup(Session& session, SharedSetup a) {
+  Plan plan = a->plan;
+  Disk& disk = session.world().disk();
+  if (plan.postgres.empty()) plan.postgres = installed_postgres(disk);
+  if (plan.patroni == 0) plan.patroni = installed_patroni(disk);
+  GODWIT_CO_CHECK(patroni::check(plan));
+  if (a->check) co_return co_await check_cluster(session, plan);
+  if (a->write) {
+    GODWIT_CO_CHECK(write_all(session, plan));
+  } else {
+    show_all(session, plan);
+  }
+  co_return kDone;
+}
+
+}  // namespace
+
+void add_setup_command(CLI::App& pg, Chosen& chosen) {
+  const auto a = std::make_shared<SetupArguments>();
+  CLI::App& command =
+      *pg.add_subcommand("setup", "make a cluster with automatic failover of empty machines");
+  command
+      .add_option("ADDRESS", a->plan.machines,
+                  "of each machine, 3 or 5, in the same order everywhere: each runs etcd, Patroni "
+                  "and PostgreSQL")
+      ->required();
+  command.add_option("--scope", a->plan.scope, "the cluster's name")->capture_default_str();
+  command.add_flag("--write", a->write, "write the files of this machine; without, they are shown");
+  command.add_flag("--check", a->check,
+                   "say what is otherwise in a cluster that is there, and why that matters");
+  command.add_option("--postgres", a->plan.postgres, "its version (default: as installed)");
+  command.add_option("--patroni", a->plan.patroni,
+                     "its version; from 4 on commits wait for a quorum (default: as installed)");
+  command.footer(
+      "\nFor Debian, whose packages it uses: etcd-server, patroni, postgresql. It overwrites no "
+      "settings.\nPasswords are made on the first machine and copied by you; they are never "
+      "printed.\netcd and Patroni trust whoever reaches ports 2379, 2380 and 8008: let only these "
+      "machines do so.\n\n"
+      "Examples:\n  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3\n"
+      "  sudo godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --write\n"
+      "  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --check");
+  command.callback(
+      [&chosen, a] { chosen = [a](Session& session) { return run_setup(session, a); }; });
+}
+
+}  // namespace godwit::cli

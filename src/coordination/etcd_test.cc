@@ -1,0 +1,151 @@
+#include "coordination/etcd.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "support/run_task.h"
+#include "support/scripted_transport.h"
+#include "world/sim/sim_world.h"
+
+namespace godwit::etcd {
+namespace {
+
+using testing::HasSubstr;
+
+/// Two endpoints, of which the test says what they answer.
+class EtcdTest : public testing::Test {
+ protected:
+  void use(test::ScriptedTransport::Script script, const std::string& user = "") {
+    transport.script = std::move(script);
+    client = Client::make(transport, {.endpoints = {"http://a:2379", "http://b:2379"},
+                                      .user = user,
+                                      .password = user.empty() ? "" : "secret",
+                                      .tls = {}})
+                 .value();
+  }
+  static test::Said refusal(unsigned status, const std::string& code, const std::string& words) {
+    return {.status = status,
+            .headers = {},
+            .body = R"({"error":")" + words + R"(","code":)" + code + "}"};
+  }
+
+  SimWorld world{1};
+  Context context{world};
+  test::ScriptedTransport transport{world, {}};
+  std::unique_ptr<Client> client;
+};
+
+TEST_F(EtcdTest, keys_and_sessions_are_read_as_the_gateway_writes_them) {
+  use([](const test::Asked& asked) -> Result<test::Said> {
+    EXPECT_EQ(asked.target, "/v3/kv/range");
+    EXPECT_EQ(asked.body, R"({"key":"L3MvYS8=","range_end":"L3MvYTA="})");
+    return test::Said{.headers = {}, .body = R"({"header":{"revision":"42"},"kvs":[{"key":
+      "L3MvYS9sZWFkZXI=","value":"YQ==","lease":"7587899760856418155","mod_revision":"40"}]})"};
+  });
+  const Snapshot snapshot = test::run_task(world, client->list(context, "/s/a/")).value();
+  EXPECT_EQ(snapshot.revision, 42);
+  ASSERT_EQ(snapshot.keys.size(), 1U);
+  EXPECT_EQ(snapshot.keys[0].key, "/s/a/leader");
+  EXPECT_EQ(snapshot.keys[0].value, "a");
+  EXPECT_EQ(snapshot.keys[0].lease, 7587899760856418155);
+  EXPECT_EQ(snapshot.keys[0].changed, 40);
+}
+
+TEST_F(EtcdTest, where_one_endpoint_is_silent_the_next_answers_from_then_on) {
+  use([](const test::Asked& asked) -> Result<test::Said> {
+    if (asked.endpoint.host == "a") return fail(Code::timed_out, "no answer");
+    return test::Said{.headers = {}, .body = R"({"TTL":"12","grantedTTL":"30"})"};
+  });
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(test::run_task(world, client->look(context, 7)).value().left,
+              std::chrono::seconds(12));
+  }
+  EXPECT_EQ(transport.asked.size(), 3U);
+}
+
+TEST_F(EtcdTest, where_nobody_answers_it_is_unavailable) {
+  use([](const test::Asked&) -> Result<test::Said> { return fail(Code::timed_out, "no answer"); });
+  EXPECT_EQ(test::run_task(world, client->look(context, 7)).error().code(), Code::unavailable);
+}
+
+TEST_F(EtcdTest, a_session_has_less_than_a_second_or_has_ended) {
+  std::string ttl = R"("ID":"7")";
+  use([&](const test::Asked&) -> Result<test::Said> {
+    return test::Said{.headers = {}, .body = "{" + ttl + "}"};
+  });
+  EXPECT_EQ(test::run_task(world, client->look(context, 7)).value().left, Duration::zero());
+  ttl = R"("TTL":"-1")";
+  EXPECT_EQ(test::run_task(world, client->look(context, 7)).error().code(), Code::not_found);
+}
+
+TEST_F(EtcdTest, a_token_that_has_ended_is_renewed) {
+  std::string token = "first";
+  use(
+      [&](const test::Asked& asked) -> Result<test::Said> {
+        if (asked.target == "/v3/auth/authenticate") {
+          EXPECT_EQ(asked.body, R"({"name":"godwit","password":"secret"})");
+          return test::Said{.headers = {}, .body = R"({"token":")" + token + R"("})"};
+        }
+        if (asked.header("Authorization") == token) return test::Said{.headers = {}, .body = "{}"};
+        return refusal(401, "16", "etcdserver: invalid auth token");
+      },
+      "godwit");
+  EXPECT_TRUE(test::run_task(world, client->list(context, "/s/")));
+  token = "second";
+  EXPECT_TRUE(test::run_task(world, client->list(context, "/s/")));
+  EXPECT_EQ(transport.asked.size(), 5U);
+}
+
+TEST_F(EtcdTest, a_wrong_password_is_said_in_the_words_of_etcd) {
+  use(
+      [](const test::Asked&) -> Result<test::Said> {
+        return refusal(400, "3", "etcdserver: authentication failed, invalid user ID or password");
+      },
+      "godwit");
+  const Error error = test::run_task(world, client->list(context, "/s/")).error();
+  EXPECT_EQ(error.code(), Code::permission_denied);
+  EXPECT_THAT(error.message(), HasSubstr("invalid user ID or password"));
+}
+
+TEST_F(EtcdTest, a_user_who_may_not_end_a_session_is_told_the_command_that_allows_it) {
+  use(
+      [](const test::Asked& asked) -> Result<test::Said> {
+        if (asked.target == "/v3/auth/authenticate") {
+          return test::Said{.headers = {}, .body = R"({"token":"t"})"};
+        }
+        if (asked.target == "/v3/lease/timetolive") {  // of /s/a/leader and /s/a/members/b
+          return test::Said{.headers = {},
+                            .body = R"({"keys":["L3MvYS9sZWFkZXI=","L3MvYS9tZW1iZXJzL2I="]})"};
+        }
+        if (asked.target == "/v3/auth/user/get") {
+          return test::Said{.headers = {}, .body = R"({"roles":["watcher"]})"};
+        }
+        EXPECT_THAT(asked.body, HasSubstr(R"("create_revision":"0","key":"L3MvYS9sZWFkZXI=")"));
+        return refusal(403, "7", "etcdserver: permission denied");
+      },
+      "godwit");
+  const Error error = test::run_task(world, client->check_revoke(context, 7)).error();
+  EXPECT_EQ(error.code(), Code::permission_denied);
+  EXPECT_EQ(error.hint(), "etcdctl role grant-permission watcher --prefix readwrite /s/a/");
+}
+
+TEST_F(EtcdTest, a_watch_returns_with_the_first_change) {
+  std::string last = R"({"result":{"header":{},"events":[{"type":"DELETE"}]}})";
+  use([&](const test::Asked& asked) -> Result<test::Said> {
+    EXPECT_THAT(asked.body, HasSubstr(R"("start_revision":"43")"));
+    return test::Said{.headers = {},
+                      .body = R"({"result":{"header":{},"created":true}})"
+                              "\n" +
+                              last + "\n"};
+  });
+  EXPECT_TRUE(test::run_task(world, client->wait(context, "/s/a/leader", 42)));
+  last = R"({"result":{"canceled":true,"compact_revision":"90"}})";
+  EXPECT_EQ(test::run_task(world, client->wait(context, "/s/a/leader", 42)).error().code(),
+            Code::precondition_failed);
+  last = "";
+  EXPECT_EQ(test::run_task(world, client->wait(context, "/s/a/leader", 42)).error().code(),
+            Code::unavailable);
+}
+
+}  // namespace
+}  // namespace godwit::etcd

@@ -1,0 +1,7 @@
+godwit_add_library(patroni
+  SOURCES candidates.cc cluster_config.cc command.cc death.cc doctor.cc drills.cc failover.cc greeting.cc leader_watch.cc
+          machines.cc managed_cluster.cc member_api.cc names.cc proxy.cc sessions.cc setup.cc socket.cc state.cc
+  DEPS base world http coordination postgres
+  LINK nlohmann_json::nlohmann_json
+  TESTS candidates_test.cc command_test.cc death_test.cc doctor_test.cc failover_test.cc leader_watch_test.cc proxy_test.cc
+        setup_test.cc state_test.cc)

@@ -1,0 +1,118 @@
+#include "patroni/candidates.h"
+
+#include <algorithm>
+
+#include "base/bytes.h"
+#include "base/suggest.h"
+#include "patroni/json.h"
+
+namespace godwit::patroni {
+namespace {
+
+/// A member that is well answers at once.
+constexpr Duration kAnswer = std::chrono::seconds(2);
+
+/// In the WAL: a leader says what it has written, a standby what it has received.
+std::optional<std::uint64_t> position_of(const MemberReport& report) {
+  const auto wal = report.told.find("xlog");
+  if (wal == report.told.end() || !wal->is_object()) return std::nullopt;
+  const std::int64_t position =
+      std::max(number_of(*wal, "location"), number_of(*wal, "received_location"));
+  if (position <= 0) return std::nullopt;
+  return static_cast<std::uint64_t>(position);
+}
+
+/// One that was the leader itself is there for a moment with all that it wrote, before it is
+/// rewound. 0: it does not say.
+std::int64_t timeline_of(const MemberReport& report) { return number_of(report.told, "timeline"); }
+
+std::string why_not(const State& state, const Candidate& candidate, const MemberReport& report) {
+  if (report.state != "running" && report.state != "streaming") {
+    return "PostgreSQL is " + report.state;
+  }
+  if (!candidate.lag) return "it does not follow the leader yet";
+  const std::vector<std::string>& synchronous = state.synchronous_standbys;
+  if (state.synchronous != Synchronous::off &&
+      std::ranges::find(synchronous, candidate.name) == synchronous.end()) {
+    return "it is not synchronous";
+  }
+  return *candidate.lag > state.max_lag_on_failover ? "it lacks too much" : "";
+}
+
+std::string listed(const std::vector<Candidate>& candidates) {
+  std::string text;
+  for (const Candidate& each : candidates) {
+    text += (text.empty() ? "" : "; ") + each.name + " lacks " +
+            (each.lag ? format_bytes(*each.lag) : "what nobody knows") +
+            (each.why_not.empty() ? "" : ": " + each.why_not);
+  }
+  return text.empty() ? "there is no standby" : text;
+}
+
+}  // namespace
+
+std::vector<Candidate> candidates_of(const State& state, const Reports& reports) {
+  const auto leader = reports.find(state.leader);
+  const auto written = leader == reports.end() ? std::nullopt : position_of(leader->second);
+  std::vector<Candidate> candidates;
+  for (const Member& member : state.members) {
+    if (member.name == state.leader) continue;
+    Candidate candidate{.name = member.name, .why_not = "its Patroni does not answer"};
+    const auto report = reports.find(member.name);
+    if (report != reports.end()) {
+      const auto received = position_of(report->second);
+      const bool follows =
+          leader != reports.end() && timeline_of(leader->second) == timeline_of(report->second);
+      // It was asked later, and may have more by now.
+      if (written && received && follows) {
+        candidate.lag = *written - std::min(*written, *received);
+      }
+      candidate.why_not = why_not(state, candidate, report->second);
+    }
+    candidates.push_back(std::move(candidate));
+  }
+  return candidates;
+}
+
+Task<std::vector<Candidate>> ask_candidates(const Context& context, const MemberApi& api,
+                                            const State& state) {
+  std::vector<Member> members = state.members;
+  std::ranges::partition(members,
+                         [&](const Member& member) { return member.name == state.leader; });
+  Reports reports;
+  for (const Member& member : members) {
+    const Context brief = context.with_timeout(kAnswer);
+    const Result<MemberReport> report = co_await api.look(brief, member);
+    if (report) reports.emplace(member.name, *report);
+  }
+  co_return candidates_of(state, reports);
+}
+
+Result<void> check_candidates(const State& state, const std::vector<Candidate>& candidates,
+                              const std::string& to) {
+  if (state.leader.empty()) return fail(Code::precondition_failed, "nobody leads the cluster");
+  if (state.is_paused) {
+    return fail(Error(Code::precondition_failed, "Patroni is paused: nobody would take over")
+                    .with_hint("godwit pg resume"));
+  }
+  if (!to.empty() && to == state.leader) {
+    return fail(Code::precondition_failed, "'" + to + "' leads already");
+  }
+  if (!to.empty() && std::ranges::find(candidates, to, &Candidate::name) == candidates.end()) {
+    std::vector<std::string> names;
+    for (const Candidate& each : candidates) names.push_back(each.name);
+    return fail(Error(Code::not_found, "the cluster has no member '" + to + "'")
+                    .with_hint(suggest(to, names)));
+  }
+  const bool is_possible = std::ranges::any_of(candidates, [&](const Candidate& each) {
+    return each.why_not.empty() && (to.empty() || to == each.name);
+  });
+  if (is_possible) return {};
+  return fail(
+      Error(Code::precondition_failed,
+            (to.empty() ? "no standby could" : "'" + to + "' could not") + " take over from " +
+                state.leader + ": " + listed(candidates))
+          .with_hint("after a start or a failover Patroni needs some ten seconds: try again then"));
+}
+
+}  // namespace godwit::patroni

@@ -1,0 +1,83 @@
+#include "patroni/candidates.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace godwit::patroni {
+namespace {
+
+using testing::HasSubstr;
+
+MemberReport report(const char* position, std::uint64_t value) {
+  return {.state = "running", .told = {{"xlog", {{position, value}}}}};
+}
+
+class CandidatesTest : public testing::Test {
+ protected:
+  CandidatesTest() {
+    state.leader = "a";
+    state.members = {{.name = "a"}, {.name = "b"}, {.name = "c"}};
+    state.synchronous = Synchronous::on;
+    state.synchronous_standbys = {"b"};
+    reports = {{"a", report("location", 5000)},
+               {"b", report("received_location", 5100)},
+               {"c", report("received_location", 4000)}};
+  }
+  Result<void> check(const std::string& to) {
+    return check_candidates(state, candidates_of(state, reports), to);
+  }
+
+  State state;
+  Reports reports;
+};
+
+TEST_F(CandidatesTest, are_standbys_that_have_all_commits) {
+  const std::vector<Candidate> candidates = candidates_of(state, reports);
+  ASSERT_EQ(candidates.size(), 2U);
+  EXPECT_EQ(candidates[0].lag, 0U);
+  EXPECT_EQ(candidates[0].why_not, "");
+  EXPECT_EQ(candidates[1].lag, 1000U);
+  EXPECT_EQ(candidates[1].why_not, "it is not synchronous");
+  EXPECT_TRUE(check(""));
+  EXPECT_TRUE(check("b"));
+  EXPECT_THAT(check("c").error().message(), HasSubstr("'c' could not take over from a: b lacks 0"));
+}
+
+TEST_F(CandidatesTest, are_members_and_not_the_leader) {
+  EXPECT_EQ(check("a").error().message(), "'a' leads already");
+  EXPECT_EQ(check("bb").error().message(), "the cluster has no member 'bb'");
+}
+
+TEST_F(CandidatesTest, must_answer_and_run) {
+  reports.erase("b");
+  EXPECT_THAT(
+      check("").error().message(),
+      HasSubstr("b lacks what nobody knows: its Patroni does not answer; c lacks 0.98 KiB"));
+  reports["b"] = report("received_location", 5000);
+  reports["b"].state = "starting";
+  EXPECT_THAT(check("").error().message(), HasSubstr("PostgreSQL is starting"));
+}
+
+TEST_F(CandidatesTest, follow_on_the_timeline_of_the_leader) {
+  reports["a"].told["timeline"] = 2;
+  reports["b"].told["timeline"] = 1;
+  EXPECT_THAT(check("b").error().message(),
+              HasSubstr("b lacks what nobody knows: it does not follow the leader yet"));
+  reports["b"].told["timeline"] = 2;
+  EXPECT_TRUE(check("b"));
+}
+
+TEST_F(CandidatesTest, may_lack_a_little_where_replication_is_asynchronous) {
+  state.synchronous = Synchronous::off;
+  EXPECT_TRUE(check("c"));
+  state.max_lag_on_failover = 999;
+  EXPECT_THAT(check("c").error().message(), HasSubstr("it lacks too much"));
+}
+
+TEST_F(CandidatesTest, do_not_help_while_patroni_is_paused) {
+  state.is_paused = true;
+  EXPECT_THAT(check("").error().message(), HasSubstr("paused"));
+}
+
+}  // namespace
+}  // namespace godwit::patroni

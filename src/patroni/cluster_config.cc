@@ -1,0 +1,46 @@
+#include "patroni/cluster_config.h"
+
+#include <algorithm>
+
+namespace godwit::patroni {
+namespace {
+
+/// "a:5432" is none of libpq's connection strings.
+std::string connection_string(const std::string& server) {
+  const std::size_t colon = server.rfind(':');
+  const bool is_libpqs = server.find_first_of("=/") != std::string::npos;
+  if (is_libpqs) return server;
+  if (colon == std::string::npos) return "host=" + server;
+  return "host=" + server.substr(0, colon) + " port=" + server.substr(colon + 1);
+}
+
+}  // namespace
+
+std::vector<std::string> connection_strings(const ClusterConfig& config) {
+  std::vector<std::string> texts;
+  std::ranges::transform(config.servers, std::back_inserter(texts), connection_string);
+  return texts;
+}
+
+Result<std::vector<postgres::Address>> addresses_of(const ClusterConfig& config) {
+  auto addresses = postgres::parse_servers(connection_strings(config));
+  if (!addresses) return fail(std::move(addresses).error().because_of("servers"));
+  return addresses;
+}
+
+Result<void> check(const ClusterConfig& config) {
+  GODWIT_CHECK(addresses_of(config));
+  for (const std::string& endpoint : config.etcd.endpoints) {
+    const auto url = http::parse_url(endpoint);
+    if (!url) return fail(Error(url.error()).because_of("etcd"));
+  }
+  const ProxyOptions& proxy = config.proxy;
+  if (!proxy.read_write.empty() && proxy.read_write == proxy.read_only) {
+    return fail(Error(Code::invalid_argument,
+                      "read_only: the read-write port is " + proxy.read_only + " already")
+                    .with_hint("give each a port of its own"));
+  }
+  return {};
+}
+
+}  // namespace godwit::patroni

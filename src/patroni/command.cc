@@ -1,0 +1,125 @@
+#include "patroni/command.h"
+
+#include <fcntl.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <csignal>
+#include <filesystem>
+#include <optional>
+#include <utility>
+
+namespace godwit::patroni {
+namespace {
+
+constexpr std::size_t kMostOutput = 4096;
+constexpr Duration kPoll = std::chrono::milliseconds(10);
+
+/// Else a child would keep our ports and files open. glibc has one call for this only since 2.34,
+/// and releases run on 2.28. `posix_spawn` ignores a descriptor that is closed by then.
+void close_our_files(posix_spawn_file_actions_t& files) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator each("/proc/self/fd", error), end; each != end;
+       each.increment(error)) {
+    const int descriptor = std::stoi(each->path().filename().string());
+    if (descriptor > STDERR_FILENO) ::posix_spawn_file_actions_addclose(&files, descriptor);
+  }
+}
+
+/// A process with all that it begins, and the pipe to which they print.
+class Process {
+ public:
+  explicit Process(int output) : output_(output) {}
+  Process(Process&&) = delete;
+  ~Process() {
+    if (child_ > 0) {
+      ::kill(-child_, SIGKILL);
+      ::waitpid(child_, nullptr, 0);
+    }
+    ::close(output_);
+  }
+
+  [[nodiscard]] bool spawn(const std::vector<std::string>& arguments, int output) {
+    std::vector<char*> words;
+    for (const std::string& each : arguments) words.push_back(const_cast<char*>(each.c_str()));
+    words.push_back(nullptr);
+    posix_spawn_file_actions_t files{};
+    ::posix_spawn_file_actions_init(&files);
+    ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    ::posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+    ::posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
+    close_our_files(files);
+    posix_spawnattr_t attributes{};
+    ::posix_spawnattr_init(&attributes);
+    ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP);
+    const int error =
+        ::posix_spawn(&child_, words.front(), &files, &attributes, words.data(), environ);
+    ::posix_spawnattr_destroy(&attributes);
+    ::posix_spawn_file_actions_destroy(&files);
+    if (error != 0) child_ = 0;
+    return error == 0;
+  }
+
+  /// How it has ended, as `waitpid` says. Absent: it goes on.
+  [[nodiscard]] std::optional<int> look() {
+    read();
+    int status = 0;
+    if (::waitpid(child_, &status, WNOHANG) != child_) return std::nullopt;
+    child_ = 0;
+    read();
+    return status;
+  }
+  [[nodiscard]] const std::string& printed() const { return printed_; }
+
+ private:
+  void read() {
+    std::array<char, kMostOutput> piece{};
+    for (;;) {
+      const ssize_t count = ::read(output_, piece.data(), piece.size());
+      if (count <= 0) return;
+      const std::size_t room = kMostOutput - printed_.size();
+      printed_.append(piece.data(), std::min(room, static_cast<std::size_t>(count)));
+    }
+  }
+
+  int output_;
+  pid_t child_ = 0;
+  std::string printed_;
+};
+
+std::string trimmed(std::string text) {
+  while (text.ends_with('\n')) text.pop_back();
+  return text.empty() ? text : ": " + text;
+}
+
+}  // namespace
+
+Task<std::string> run_command(const Context& context, const std::string& command,
+                              const std::vector<std::string>& arguments) {
+  std::array<int, 2> pipe{};
+  if (::pipe2(pipe.data(), O_CLOEXEC) != 0) co_return fail(Code::internal, "no pipe is left");
+  ::fcntl(pipe[0], F_SETFL, O_NONBLOCK);
+  Process process(pipe[0]);
+  std::vector<std::string> words{"/bin/sh", "-c", command + " \"$@\"", "sh"};
+  words.insert(words.end(), arguments.begin(), arguments.end());
+  const bool is_begun = process.spawn(words, pipe[1]);
+  ::close(pipe[1]);
+  if (!is_begun) co_return fail(Code::unavailable, "/bin/sh cannot be run");
+  for (;;) {
+    const std::optional<int> status = process.look();
+    if (status == 0) co_return process.printed();
+    const std::string printed = trimmed(process.printed());
+    if (status && WIFEXITED(*status)) {
+      const std::string code = std::to_string(WEXITSTATUS(*status));
+      co_return fail(Code::unavailable, "it has ended with exit code " + code + printed);
+    }
+    if (status) co_return fail(Code::unavailable, "it was killed" + printed);
+    const Result<void> slept = co_await context.sleep(kPoll);
+    if (!slept) co_return fail(slept.error().code(), "it has not ended in time" + printed);
+  }
+}
+
+}  // namespace godwit::patroni

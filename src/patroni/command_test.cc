@@ -1,0 +1,52 @@
+#include "patroni/command.h"
+
+#include <fcntl.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include "support/run_task.h"
+#include "world/real/real_world.h"
+
+namespace godwit::patroni {
+namespace {
+
+using namespace std::chrono_literals;
+using testing::HasSubstr;
+
+Result<std::string> run(const std::string& command, Duration timeout = 1min) {
+  RealWorld world;
+  const Context context = Context(world).with_timeout(timeout);
+  return test::run_task(world, run_command(context, command, {"a", "10.0.0.1"}));
+}
+
+TEST(Command, gets_its_arguments_and_tells_what_it_prints) {
+  EXPECT_EQ(run("printf '%s is at %s'"), "a is at 10.0.0.1");
+}
+
+TEST(Command, inherits_none_of_our_files) {
+  const int ours = ::fcntl(STDERR_FILENO, F_DUPFD, 500);
+  ASSERT_GE(ours, 0);
+  EXPECT_EQ(run("test -e /proc/self/fd/" + std::to_string(ours) + " || printf closed; :"),
+            "closed");
+  ::close(ours);
+}
+
+TEST(Command, that_fails_tells_why) {
+  const Error error = run("echo no such machine >&2; exit 3; :").error();
+  EXPECT_THAT(error.message(), HasSubstr("exit code 3: no such machine"));
+}
+
+TEST(Command, that_hangs_is_killed_with_all_that_it_began) {
+  const Error error = run("echo begun; sleep 600 & sleep 600; :", 500ms).error();
+  EXPECT_EQ(error.code(), Code::timed_out);
+}
+
+TEST(Command, that_prints_without_end_is_read_and_forgotten) {
+  const auto printed = run("head -c 1000000 /dev/zero; :");
+  ASSERT_TRUE(printed);
+  EXPECT_EQ(printed->size(), 4096U);
+}
+
+}  // namespace
+}  // namespace godwit::patroni

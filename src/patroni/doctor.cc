@@ -1,0 +1,139 @@
+#include "patroni/doctor.h"
+
+#include <algorithm>
+
+#include "base/bytes.h"
+#include "base/duration.h"
+#include "patroni/drills.h"
+#include "patroni/setup.h"
+
+namespace godwit::patroni {
+namespace {
+
+using nlohmann::json;
+using postgres::Finding;
+using postgres::Severity;
+using Findings = std::vector<Finding>;
+
+/// After that nobody remembers how it went.
+constexpr auto kDrillAge = std::chrono::days(31);
+
+/// Adds `finding`, or that all is well.
+void add(Findings& findings, bool is_wrong, Finding finding) {
+  if (!is_wrong) finding = {.id = finding.id};
+  findings.push_back(std::move(finding));
+}
+
+/// A setting that godwit makes where it sets up a cluster, and what happens without.
+struct Wanted {
+  const char* place;  ///< in the dynamic configuration
+  Severity severity;
+  const char* why;
+};
+constexpr Wanted kWanted[] = {
+    {"/failsafe_mode", Severity::warning,
+     "while etcd is away, the leader steps down, and nobody takes writes"},
+    {"/primary_start_timeout", Severity::advice,
+     "a leader whose PostgreSQL has died may first try for minutes to bring it back"},
+    {"/postgresql/use_pg_rewind", Severity::warning,
+     "a former leader that has more than the new one is copied anew as a whole"},
+    {"/postgresql/parameters/wal_retrieve_retry_interval", Severity::advice,
+     "standbys look for the new leader every 5s only, and commits wait for them"}};
+
+/// What Patroni does where nothing is said.
+json fallback_of(const std::string& place) {
+  if (place.ends_with("_timeout")) return 300;
+  return place.ends_with("_interval") ? json("5s") : json(false);
+}
+
+/// In the form of `patronictl edit-config --set`.
+std::string dotted(std::string place) {
+  std::ranges::replace(place, '/', '.');
+  return place.substr(1);
+}
+
+void check_settings(const State& state, const json& settings, Findings& findings) {
+  const nlohmann::ordered_json good = dynamic_settings({});
+  for (const Wanted& each : kWanted) {
+    const std::string place = each.place;
+    // Where standbys may lack something, it is better to wait for the leader.
+    if (place.ends_with("_timeout") && state.synchronous == Synchronous::off) continue;
+    const json::json_pointer pointer(place);
+    const json now = settings.contains(pointer) ? settings[pointer] : fallback_of(place);
+    const json wanted = good[nlohmann::ordered_json::json_pointer(place)];
+    const std::string name = dotted(place);
+    const std::string value = wanted.is_string() ? wanted.get<std::string>() : wanted.dump();
+    add(findings, now != wanted,
+        {.id = "setting",
+         .severity = each.severity,
+         .what = name + " is " + now.dump() + ", not " + wanted.dump(),
+         .why = each.why,
+         .todo = "patronictl edit-config --set " + name + "=" + value});
+  }
+}
+
+void check_leader(const State& state, Findings& findings) {
+  add(findings, state.leader.empty(),
+      {.id = "leader",
+       .severity = Severity::problem,
+       .what = "nobody leads",
+       .why = "no server takes writes",
+       .todo = "see Patroni's log on each server"});
+  add(findings, state.is_paused,
+      {.id = "pause",
+       .severity = Severity::warning,
+       .what = "Patroni is paused",
+       .why = "when the leader dies, nobody takes over",
+       .todo = "godwit pg resume, when the work is done"});
+}
+
+void check_loss(const State& state, Findings& findings) {
+  const std::string loss = possible_loss(state);
+  const bool is_asynchronous = state.synchronous == Synchronous::off;
+  add(findings, !loss.empty(),
+      {.id = "loss",
+       .severity = Severity::warning,
+       .what = "a failover may lose " + loss,
+       .why = is_asynchronous ? "replication is asynchronous: commits are acknowledged before a "
+                                "standby has them"
+                              : "no standby follows synchronously now, and commits do not wait",
+       .todo = is_asynchronous ? "patronictl edit-config --set synchronous_mode=true; with Patroni "
+                                 "4: quorum"
+                               : "bring back the standbys: godwit pg status"});
+}
+
+void check_drill(const json& settings, WallTime now, Findings& findings) {
+  const std::vector<Drill> drills = drills_of(settings);
+  const bool is_old = drills.empty() || now - drills.back().when > kDrillAge;
+  add(findings, is_old,
+      {.id = "drill",
+       .severity = Severity::warning,
+       .what = drills.empty() ? "there was no failover drill yet"
+                              : "the last failover drill was " +
+                                    format_duration(now - drills.back().when) + " ago",
+       .why = "a failover that is not tried fails when it is needed",
+       .todo = "godwit pg drill, at a quiet hour"});
+}
+
+}  // namespace
+
+std::string possible_loss(const State& state) {
+  if (state.synchronous == Synchronous::off) {
+    return "up to " + format_bytes(state.max_lag_on_failover) + ", and what is written in " +
+           format_duration(state.loop_wait);
+  }
+  return state.synchronous_standbys.empty() ? "all commits since the last standby was there" : "";
+}
+
+std::vector<Finding> judge(const State& state, WallTime now) {
+  const json settings = settings_of(state);
+  Findings findings;
+  check_leader(state, findings);
+  check_loss(state, findings);
+  check_settings(state, settings, findings);
+  check_drill(settings, now, findings);
+  std::ranges::stable_sort(findings, std::ranges::greater(), &Finding::severity);
+  return findings;
+}
+
+}  // namespace godwit::patroni

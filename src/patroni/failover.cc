@@ -1,0 +1,339 @@
+#include "patroni/failover.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+#include <utility>
+
+#include "patroni/json.h"
+
+namespace godwit::patroni {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr int kProofs = 2;
+const std::string kDead = "its PostgreSQL does not run";
+constexpr Duration kBetweenProofs = 50ms;
+constexpr Duration kLook = 500ms;  ///< so long all have to answer
+/// Between two looks at a leader that is no longer well, but not dead either: first and last.
+constexpr Duration kPause = 25ms;
+constexpr Duration kLongestPause = 1s;
+/// A leader that was proven dead and is back, and dies again, is left to Patroni for so long.
+constexpr Duration kCooldown = 10s;
+/// A machine that is there accepts or refuses a connection within this time.
+constexpr Duration kPortAnswers = 300ms;
+constexpr Duration kBetweenPings = 200ms;
+constexpr Duration kBetweenChecks = 30s;
+/// A connection that says nothing is replaced at this age, long before PostgreSQL would end it
+/// (`authentication_timeout`, a minute).
+constexpr Duration kHeldFor = 10s;
+
+/// Whether Patroni says that its PostgreSQL has died ("unknown": it has not found out why), or was
+/// stopped. One that was stopped has sent its last commits to who was there, and Patroni keeps the
+/// key until it knows of one that has them. Where commits are synchronous, one always has.
+bool says_ended(const MemberReport& report, Synchronous synchronous) {
+  constexpr std::array<std::string_view, 3> kDied{"crashed", "unknown", "start failed"};
+  constexpr std::array<std::string_view, 2> kWasStopped{"stopping", "stopped"};
+  const auto is_one_of = [&](const auto& states) {
+    return std::ranges::find(states, report.state) != states.end();
+  };
+  return is_one_of(kDied) || (synchronous != Synchronous::off && is_one_of(kWasStopped));
+}
+
+/// Whether WAL reaches a standby, as its Patroni says since 3.1.
+WalStream stream_of(const MemberReport& report) {
+  const auto patroni = report.told.find("patroni");
+  const std::string version = patroni == report.told.end() ? "" : text_of(*patroni, "version");
+  const bool says_so = !version.empty() && !version.starts_with("3.0.") && version[0] >= '3';
+  if (!says_so || report.state != "running" || report.role != "replica") return WalStream::unknown;
+  const bool streams = text_of(report.told, "replication_state") == "streaming";
+  return streams ? WalStream::runs : WalStream::ended;
+}
+
+std::string seconds_of(Duration duration) {
+  const auto hundredths = std::chrono::duration_cast<std::chrono::milliseconds>(duration) / 10;
+  std::string text = std::to_string(hundredths.count() % 100);
+  if (text.size() < 2) text.insert(0, "0");
+  return std::to_string(hundredths.count() / 100) + "." + text + " s";
+}
+
+}  // namespace
+
+Failover::Failover(World& world, LeaderWatch& watch, etcd::Client& etcd, const MemberApi& api,
+                   Machines& machines, Options options, OnEvent on_event)
+    : world_(world),
+      watch_(watch),
+      etcd_(etcd),
+      api_(api),
+      machines_(machines),
+      options_(std::move(options)),
+      on_event_(std::move(on_event)),
+      tasks_(world.executor()) {}
+
+void Failover::start() {
+  tasks_.spawn(run());
+  tasks_.spawn(follow());
+}
+
+asio::awaitable<void> Failover::stop() {
+  stop_.cancel();
+  co_await tasks_.join();
+}
+
+void Failover::tell(EventType type, const std::string& target, std::string message) {
+  on_event_(Event{
+      .type = type, .at = world_.wall_now(), .target = target, .message = std::move(message)});
+}
+
+bool Failover::is_spared(const Leader& leader) const {
+  return spared_ == leader.member.name && world_.mono_now() < spared_until_;
+}
+
+std::optional<Failover::Leader> Failover::current() const {
+  const std::optional<State>& state = watch_.state();
+  const Member* leading = state ? state->leading() : nullptr;
+  if (leading == nullptr || state->session == 0) return std::nullopt;
+  return Leader{.member = *leading, .session = state->session};
+}
+
+asio::awaitable<void> Failover::run() {
+  while (!stop_.token().cancelled()) {
+    const std::optional<Leader> leader = current();
+    guarded_ = leader ? leader->session : 0;
+    if (!leader) {
+      co_await watch_.changed(stop_.token());
+      continue;
+    }
+    over_ = CancelSource(stop_.token());
+    const Context context = context_.with_cancel(over_.token());
+    co_await guard(context, *leader);
+  }
+}
+
+asio::awaitable<void> Failover::follow() {
+  while (!stop_.token().cancelled()) {
+    co_await watch_.changed(stop_.token());
+    note_next_leader();
+    const std::optional<Leader> leader = current();
+    if (guarded_ != (leader ? leader->session : 0)) over_.cancel();
+  }
+}
+
+void Failover::note_next_leader() {
+  const ServerAddress* leader = watch_.leader();
+  const bool is_next = ended_ && leader != nullptr && watch_.state()->session != ended_->session;
+  if (!is_next) return;
+  const std::string former = std::exchange(ended_, std::nullopt)->member.name;
+  const Duration took = world_.mono_now() - proven_;
+  if (leader->name == former) {
+    tell(EventType::primary_healthy, former, "it lives, and has taken its key back");
+    return;
+  }
+  counts_.last_failover = took;
+  tell(EventType::primary_moved, leader->name,
+       "it leads in place of " + former + ", " + seconds_of(took) + " after that was proven dead");
+}
+
+asio::awaitable<void> Failover::guard(const Context& context, const Leader& leader) {
+  // So that there is a session with each standby when seconds count.
+  (void)co_await look(context, leader);
+  Duration pause = kPause;
+  while (!context.cancel().cancelled()) {
+    const MonoTime begun = world_.mono_now();
+    const bool is_well = co_await hold(context, leader);
+    if (context.cancel().cancelled()) co_return;
+    if (!is_well) co_await suspect(context, leader);
+    if (world_.mono_now() - begun > kBetweenProofs) {
+      pause = kPause;
+    } else {
+      (void)co_await context.sleep(pause);
+      pause = std::min(pause * 2, kLongestPause);
+    }
+  }
+}
+
+asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leader) {
+  const Context limited = context.with_timeout(kLook);
+  Connected postgres = co_await machines_.connect(limited, leader.member.host, leader.member.port);
+  if (postgres.port != Port::open) co_return false;
+  // One that shuts down does not end before a client who says nothing has gone. If it runs now, it
+  // did when we connected, and will end us first.
+  const Result<MemberReport> report = co_await api_.look(limited, leader.member);
+  if (report && report->state == "stopping") watch_.doubt_leader();
+  if (!report || report->state != "running") co_return true;
+  CancelSource silence(context.cancel());
+  const Context held = context.with_cancel(silence.token());
+  TaskGroup meanwhile(world_.executor());
+  meanwhile.spawn(check_permission(held, leader.session));
+  if (options_.has_fence_command) meanwhile.spawn(ping(held, leader.member, silence));
+  const MonoTime replaced = world_.mono_now() + kHeldFor;
+  co_await machines_.wait_for_end(held.with_timeout(kHeldFor), std::move(postgres.line));
+  const bool has_fallen_silent = silence.token().cancelled();
+  // Where none has lasted, `authentication_timeout` may be that short.
+  const bool has_lasted = world_.mono_now() >= replaced;
+  if (!has_lasted && !has_fallen_silent && lasting_ == leader.session) watch_.doubt_leader();
+  lasting_ = has_lasted ? leader.session : 0;
+  silence.cancel();
+  co_await meanwhile.join();
+  co_return !has_fallen_silent;
+}
+
+asio::awaitable<void> Failover::check_permission(Context context, std::int64_t session) {
+  if (world_.mono_now() < next_check_) co_return;
+  const Result<void> may_end = co_await etcd_.check_revoke(context, session);
+  const bool is_refused = !may_end && may_end.error().code() == Code::permission_denied;
+  if (!may_end && !is_refused) co_return;
+  next_check_ = world_.mono_now() + kBetweenChecks;
+  const std::string trouble =
+      is_refused ? "a dead leader's session cannot be ended, so that Patroni's lease decides: " +
+                       may_end.error().to_string()
+                 : "";
+  if (std::exchange(counts_.trouble, trouble) == trouble || trouble.empty()) co_return;
+  tell(EventType::failover_failed, "", trouble);
+}
+
+asio::awaitable<void> Failover::ping(Context context, Member leader, CancelSource& silence) {
+  const Result<http::Url> url = http::parse_url(leader.api);
+  if (!url) co_return;
+  const http::Endpoint& patroni = url->endpoint;
+  bool has_answered = false;
+  while (!context.cancel().cancelled()) {
+    const Context limited = context.with_timeout(has_answered ? kPortAnswers : kLook);
+    const Connected answer = co_await machines_.connect(limited, patroni.host, patroni.port);
+    if (answer.port == Port::silent && has_answered) co_return silence.cancel();
+    has_answered = has_answered || answer.port != Port::silent;
+    (void)co_await context.sleep(kBetweenPings);
+  }
+}
+
+asio::awaitable<void> Failover::suspect(const Context& context, const Leader& leader) {
+  std::string told;
+  int proofs = 0;
+  int silences = 0;
+  Duration pause = kPause;
+  while (!context.cancel().cancelled()) {
+    const MonoTime asked = world_.mono_now();
+    const Result<Evidence> seen = co_await look(context, leader);
+    if (context.cancel().cancelled()) co_return;
+    // We have stood still, and what was seen may be long over.
+    if (world_.mono_now() - asked > 2 * kLook) {
+      proofs = 0;
+      silences = 0;
+      continue;
+    }
+    if (seen && seen->postgres == Port::open) {
+      if (!told.empty()) tell(EventType::primary_healthy, leader.member.name, "");
+      co_return;
+    }
+    const std::string life = seen ? what_speaks_for_life(*seen) : seen.error().to_string();
+    if (const std::string why = life.empty() ? kDead : life; told.empty()) {
+      told = why;
+      tell(EventType::primary_unhealthy, leader.member.name, why);
+    }
+    proofs = life.empty() ? proofs + 1 : 0;
+    bool is_dead = proofs >= kProofs;
+    silences = seen && is_silent(*seen) ? silences + 1 : 0;
+    const bool may_fence = options_.has_fence_command && fenced_ != leader.session;
+    if (may_fence && silences >= kProofs) is_dead = co_await fence(context, leader);
+    if (is_dead) co_await end_session(leader);
+    const bool may_end = life.empty() && !is_spared(leader);
+    (void)co_await context.sleep(may_end ? kBetweenProofs : pause);
+    if (!may_end) pause = std::min(pause * 5 / 4, kLongestPause);
+  }
+}
+
+Task<Evidence> Failover::look(const Context& context, const Leader& leader) {
+  const Context limited = context.with_timeout(kLook);
+  Result<etcd::Snapshot> snapshot = co_await etcd_.list(limited, options_.prefix);
+  if (!snapshot) co_return fail(std::move(snapshot).error().because_of("etcd does not answer"));
+  GODWIT_CO_TRY(const State state, parse_state(*snapshot, options_.prefix));
+  if (state.session != leader.session) co_return fail(Code::precondition_failed, "it lost its key");
+  Evidence evidence{.is_paused = state.is_paused};
+  TaskGroup looks(world_.executor());
+  looks.spawn(look_at_postgres(limited, leader.member, evidence));
+  looks.spawn(look_at_patroni(limited, leader.member, state.synchronous, evidence));
+  for (const Member& each : state.members) {
+    if (each.name == leader.member.name) continue;
+    ++evidence.others;
+    looks.spawn(ask_standby(limited, each, state, evidence));
+  }
+  co_await looks.join();
+  co_return evidence;
+}
+
+asio::awaitable<void> Failover::look_at_postgres(const Context& context, const Member& leader,
+                                                 Evidence& evidence) {
+  const Context limited = context.with_timeout(kPortAnswers);
+  const Connected answer = co_await machines_.connect(limited, leader.host, leader.port);
+  evidence.postgres = answer.port;
+}
+
+asio::awaitable<void> Failover::look_at_patroni(const Context& context, const Member& leader,
+                                                Synchronous synchronous, Evidence& evidence) {
+  const Result<http::Url> url = http::parse_url(leader.api);
+  if (!url) co_return;
+  const Context limited = context.with_timeout(kPortAnswers);
+  const http::Endpoint& patroni = url->endpoint;
+  evidence.patroni = (co_await machines_.connect(limited, patroni.host, patroni.port)).port;
+  if (evidence.patroni != Port::open) co_return;
+  const Result<MemberReport> report = co_await api_.look(context, leader);
+  evidence.patroni_says_stopped = report && says_ended(*report, synchronous);
+}
+
+asio::awaitable<void> Failover::ask_standby(const Context& context, const Member& standby,
+                                            const State& state, Evidence& evidence) {
+  Wal wal = co_await machines_.ask_standby(context, standby);
+  if (wal.stream == WalStream::unknown) {
+    // Where we cannot log in, its Patroni can.
+    const Result<MemberReport> report = co_await api_.look(context, standby);
+    if (report) wal.stream = stream_of(*report);
+  }
+  if (wal.stream == WalStream::unknown) co_return;
+  ++evidence.answering;
+  // One that follows another standby does not hear the leader.
+  const auto is_sender = [&](const Member& each) {
+    return each.name != state.leader && wal.sender == each.host + ":" + std::to_string(each.port);
+  };
+  const bool hears_other = std::ranges::any_of(state.members, is_sender);
+  if (wal.stream != WalStream::runs || hears_other) co_return;
+  ++evidence.streaming;
+  if (wal.heard_ago && *wal.heard_ago < kPortAnswers) ++evidence.hearing;
+}
+
+asio::awaitable<bool> Failover::fence(const Context& context, const Leader& leader) {
+  fenced_ = leader.session;
+  const Context limited = context.with_timeout(options_.fence_timeout);
+  const Result<void> fenced = co_await machines_.fence(limited, leader.member);
+  if (fenced) co_return true;
+  if (!context.cancel().cancelled()) {
+    tell(EventType::failover_failed, leader.member.name,
+         "fence_command: " + fenced.error().message() + "; Patroni's lease decides");
+  }
+  co_return false;
+}
+
+asio::awaitable<void> Failover::end_session(const Leader& leader) {
+  const MonoTime proven = world_.mono_now();
+  if (is_spared(leader)) co_return;
+  spared_ = leader.member.name;
+  // Before the answer comes the key may be gone, and another one lead.
+  const Result<void> ended = co_await etcd_.revoke(context_, leader.session);
+  if (ended) {
+    ++counts_.sessions_ended;
+    ended_ = leader;
+    proven_ = proven;
+    spared_until_ = proven + kCooldown;
+    tell(EventType::failover_triggered, leader.member.name,
+         kDead + ": its session in etcd was ended");
+    note_next_leader();
+    co_return;
+  }
+  // Where there is no such session, another node has been first.
+  if (ended.error().code() == Code::not_found) co_return;
+  spared_until_ = proven + kLongestPause;
+  const std::string why = ended.error().to_string() + "; Patroni's lease decides";
+  if (std::exchange(told_, why) != why) tell(EventType::failover_failed, leader.member.name, why);
+}
+
+}  // namespace godwit::patroni

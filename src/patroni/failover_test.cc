@@ -1,0 +1,297 @@
+#include "patroni/failover.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "support/fake_patroni.h"
+
+namespace godwit::patroni {
+namespace {
+
+using namespace std::chrono_literals;
+
+const std::string kPrefix = "/service/orders/";
+
+/// `a` leads, and dies when the test says so.
+class FailoverTest : public testing::Test {
+ public:
+  FailoverTest() {
+    test::fill(etcd, kPrefix);
+    machines.leader = "10.0.0.1";
+  }
+
+  using Story = asio::awaitable<void> (*)(FailoverTest&);
+  void play(Story story, Failover::Options options = {.prefix = kPrefix}) {
+    failover.emplace(world, watch, etcd, api, machines, std::move(options),
+                     [this](const Event& event) { events.push_back(event); });
+    ASSERT_TRUE(world.run(tell(*this, story)));
+  }
+  static asio::awaitable<void> tell(FailoverTest& test, Story story) {
+    test.watch.start();
+    test.failover->start();
+    co_await test.pass(100ms);
+    co_await story(test);
+    co_await test.failover->stop();
+    co_await test.watch.stop();
+  }
+  asio::awaitable<void> pass(Duration time) {
+    (void)co_await world.sleep_until(world.mono_now() + time, CancelToken());
+  }
+  void die() {
+    machines.postgres = Port::refused;
+    machines.api = Port::refused;
+    machines.wal = WalStream::ended;
+  }
+  asio::awaitable<void> end_connection() {
+    machines.postgres = Port::silent;
+    co_await pass(6ms);
+    machines.postgres = Port::open;
+  }
+  int count(EventType type) const {
+    return static_cast<int>(std::ranges::count(events, type, &Event::type));
+  }
+
+  test::StallingWorld world;
+  test::FakeEtcd etcd{world};
+  std::string patroni_says = R"({"role": "master", "state": "running"})";
+  test::ScriptedTransport transport{world, [this](const test::Asked&) -> Result<test::Said> {
+                                      return test::Said{.headers = {}, .body = patroni_says};
+                                    }};
+  MemberApi api{transport, {}};
+  LeaderWatch watch{world, {.etcd = &etcd, .prefix = kPrefix, .api = &api, .members = {}}};
+  test::FakeMachines machines;
+  std::vector<Event> events;
+  std::optional<Failover> failover;
+};
+
+TEST_F(FailoverTest, the_session_of_a_dead_leader_ends_at_once) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    co_await test.pass(100ms);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+    test.machines.leader = "";
+    test.etcd.grant(8, 30s);
+    test.etcd.put(kPrefix + "leader", "b", 8);
+    co_await test.pass(1100ms);
+    EXPECT_EQ(test.count(EventType::failover_triggered), 1);
+    EXPECT_EQ(test.count(EventType::primary_moved), 1);
+    EXPECT_TRUE(test.failover->counts().last_failover);
+  });
+}
+
+TEST_F(FailoverTest, a_leader_that_a_standby_hears_keeps_its_session) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    test.machines.wal = WalStream::runs;
+    co_await test.pass(10s);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+    EXPECT_EQ(test.count(EventType::primary_unhealthy), 1);
+    test.machines.postgres = Port::open;
+    co_await test.pass(2s);
+    EXPECT_EQ(test.count(EventType::primary_healthy), 1);
+  });
+}
+
+TEST_F(FailoverTest, evidence_that_changes_between_two_looks_is_no_proof) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    int asked = 0;
+    // Both standbys are asked in each look: every other look finds WAL that streams.
+    test.machines.on_ask = [&] {
+      test.machines.wal = asked++ / 2 % 2 == 0 ? WalStream::ended : WalStream::runs;
+    };
+    co_await test.pass(10s);
+    test.machines.on_ask = nullptr;
+    EXPECT_GT(asked, 20);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+  });
+}
+
+TEST_F(FailoverTest, evidence_that_has_grown_old_is_no_proof) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    test.machines.on_ask = [&] { test.world.stall(2s); };
+    co_await test.pass(20s);
+    test.machines.on_ask = nullptr;
+    EXPECT_TRUE(test.etcd.revoked.empty());
+  });
+}
+
+TEST_F(FailoverTest, standbys_that_may_not_say_prove_nothing) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    test.machines.wal = WalStream::unknown;
+    co_await test.pass(10s);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+  });
+}
+
+TEST_F(FailoverTest, where_we_may_not_log_in_the_standbys_patroni_says_it) {
+  patroni_says = R"({"role": "replica", "state": "running", "replication_state": "streaming",
+                     "patroni": {"version": "4.0.7"}})";
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    test.machines.wal = WalStream::unknown;
+    co_await test.pass(1s);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+    test.patroni_says =
+        R"({"role": "replica", "state": "running", "patroni": {"version": "4.0.7"}})";
+    co_await test.pass(1s);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+  });
+}
+
+TEST_F(FailoverTest, a_standby_that_follows_another_does_not_hear_the_leader) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    test.machines.wal = WalStream::runs;
+    test.machines.sender = "10.0.0.2:5432";
+    co_await test.pass(100ms);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+  });
+}
+
+TEST_F(FailoverTest, a_server_that_shuts_down_need_not_wait_for_us) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    EXPECT_EQ(test.machines.held, 1);
+    test.machines.postgres = Port::silent;
+    co_await test.pass(10ms);
+    test.patroni_says = R"({"role": "master", "state": "restarting"})";
+    test.machines.postgres = Port::open;
+    for (int i = 0; i < 1000; ++i) {
+      co_await test.pass(5ms);
+      EXPECT_EQ(test.machines.held, 0);
+    }
+    test.patroni_says = R"({"role": "master", "state": "running"})";
+    co_await test.pass(2s);
+    EXPECT_EQ(test.machines.held, 1);
+  });
+}
+
+TEST_F(FailoverTest, a_server_that_stops_gets_no_new_clients) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    const auto leads = [&] { return test.watch.leader() != nullptr; };
+    test.patroni_says = R"({"role": "master", "state": "restarting"})";
+    // PostgreSQL may end those that say nothing after some seconds.
+    co_await test.end_connection();
+    EXPECT_TRUE(leads());
+    test.patroni_says = R"({"role": "master", "state": "running"})";
+    co_await test.pass(15s);
+    EXPECT_TRUE(leads());
+    test.patroni_says = R"({"role": "master", "state": "restarting"})";
+    co_await test.end_connection();
+    EXPECT_FALSE(leads());
+    test.patroni_says = R"({"role": "master", "state": "running"})";
+    co_await test.pass(2s);
+    EXPECT_TRUE(leads());
+    test.patroni_says = R"({"role": "master", "state": "stopping"})";
+    co_await test.end_connection();
+    co_await test.pass(1s);
+    EXPECT_FALSE(leads());
+  });
+}
+
+TEST_F(FailoverTest, a_server_that_was_stopped_is_replaced_at_once_where_commits_are_synchronous) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.patroni_says = R"({"role": "master", "state": "stopping"})";
+    test.die();
+    test.machines.api = Port::open;
+    co_await test.pass(5s);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+    test.etcd.put(kPrefix + "config", R"({"synchronous_mode": true})");
+    co_await test.pass(2s);
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+  });
+}
+
+TEST_F(FailoverTest, a_paused_cluster_is_left_alone) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.etcd.put(kPrefix + "config", R"({"pause": true})");
+    test.die();
+    co_await test.pass(10s);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+  });
+}
+
+TEST_F(FailoverTest, a_leader_that_lives_after_all_takes_its_key_back) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    co_await test.pass(100ms);
+    test.etcd.grant(8, 30s);
+    test.etcd.put(kPrefix + "leader", "a", 8);
+    co_await test.pass(5s);
+    // Patroni decides whether it may stay: its session is not ended again soon.
+    EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+    EXPECT_EQ(test.count(EventType::primary_moved), 0);
+  });
+}
+
+TEST_F(FailoverTest, the_next_leader_may_die_soon_after) {
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    test.die();
+    co_await test.pass(100ms);
+    test.machines.leader = "10.0.0.2";
+    test.etcd.grant(8, 30s);
+    test.etcd.put(kPrefix + "leader", "b", 8);
+    co_await test.pass(1500ms);
+    EXPECT_EQ(test.etcd.revoked, (std::vector<std::int64_t>{7, 8}));
+  });
+}
+
+TEST_F(FailoverTest, a_user_who_may_not_end_sessions_leaves_it_to_the_lease) {
+  etcd.may_write = false;
+  play([](FailoverTest& test) -> asio::awaitable<void> {
+    EXPECT_EQ(test.count(EventType::failover_failed), 1);
+    test.die();
+    co_await test.pass(10s);
+    EXPECT_TRUE(test.etcd.revoked.empty());
+    EXPECT_EQ(test.count(EventType::failover_failed), 2);
+  });
+}
+
+TEST_F(FailoverTest, a_silent_machine_has_to_be_fenced) {
+  const Failover::Options options{
+      .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
+  play(
+      [](FailoverTest& test) -> asio::awaitable<void> {
+        test.machines.postgres = Port::silent;
+        test.machines.api = Port::silent;
+        co_await test.pass(4s);
+        EXPECT_EQ(test.machines.fences, 1);
+        EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
+      },
+      options);
+}
+
+TEST_F(FailoverTest, a_silent_machine_that_a_standby_hears_is_not_fenced) {
+  const Failover::Options options{
+      .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
+  play(
+      [](FailoverTest& test) -> asio::awaitable<void> {
+        test.machines.postgres = Port::silent;
+        test.machines.api = Port::silent;
+        test.machines.heard_ago = 100ms;
+        co_await test.pass(4s);
+        EXPECT_EQ(test.machines.fences, 0);
+      },
+      options);
+}
+
+TEST_F(FailoverTest, a_fence_command_that_fails_proves_nothing) {
+  const Failover::Options options{
+      .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
+  machines.fence_result = fail(Code::unavailable, "it has ended with exit code 3: no such machine");
+  play(
+      [](FailoverTest& test) -> asio::awaitable<void> {
+        test.machines.postgres = Port::silent;
+        test.machines.api = Port::silent;
+        co_await test.pass(10s);
+        EXPECT_EQ(test.machines.fences, 1);
+        EXPECT_TRUE(test.etcd.revoked.empty());
+        EXPECT_THAT(test.events.back().message, testing::HasSubstr("no such machine"));
+      },
+      options);
+}
+
+}  // namespace
+}  // namespace godwit::patroni

@@ -1,0 +1,285 @@
+#include "patroni/leader_watch.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "patroni/json.h"
+
+namespace godwit::patroni {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Duration kInterval = 1s;
+/// The same while a new leader is being promoted.
+constexpr Duration kShortInterval = 20ms;
+/// The watch of the key is begun anew, for its endpoint may have fallen silent.
+constexpr Duration kLongestWatch = 20s;
+/// Patroni is asked when etcd has said nothing for so long.
+constexpr Duration kSilence = 2s;
+constexpr Duration kAskPatroni = 500ms;
+/// What Patroni says of its key holds for so long: much less than a `ttl`, which is 20 s or more.
+constexpr Duration kTrust = 4s;
+constexpr Duration kPatroniAnswers = 2s;
+
+bool takes_writes(const std::string& role) {
+  return role == "primary" || role == "standby_leader";  // the latter as far as anybody there does
+}
+
+ServerAddress address_of(const Member& member) {
+  return {.name = member.name, .host = member.host, .port = member.port};
+}
+
+/// The standbys that run and follow, as their Patroni wrote it.
+std::vector<ServerAddress> followers(const State& state) {
+  std::vector<ServerAddress> found;
+  for (const Member& each : state.members) {
+    const bool runs = each.state == "running" || each.state == "streaming";
+    const bool is_standby = each.role == "replica" || each.role.ends_with("_standby");
+    if (runs && is_standby && each.name != state.leader) found.push_back(address_of(each));
+  }
+  return found;
+}
+
+/// What a Patroni says of itself now, in place of what was known.
+Member as_told(Member member, const MemberReport& report) {
+  member.role = report.role;
+  member.state = report.state;
+  if (is_on(report.told, "sync_standby")) member.role = "sync_standby";
+  if (is_on(report.told, "quorum_standby")) member.role = "quorum_standby";
+  const auto patroni = report.told.find("patroni");
+  if (patroni == report.told.end()) return member;
+  // Before 4 it does not say its name.
+  if (std::string name = text_of(*patroni, "name"); !name.empty()) member.name = std::move(name);
+  return member;
+}
+
+}  // namespace
+
+LeaderWatch::LeaderWatch(World& world, Sources sources)
+    : world_(world),
+      sources_(std::move(sources)),
+      changed_(world.executor()),
+      tasks_(world.executor()) {}
+
+void LeaderWatch::start() {
+  if (sources_.etcd != nullptr) {
+    tasks_.spawn(follow());
+    tasks_.spawn(watch_key());
+    heard_ = world_.mono_now();  // it is given time to answer
+  }
+  tasks_.spawn(tell_ends());
+  tasks_.spawn(ask_patroni());
+}
+
+asio::awaitable<void> LeaderWatch::stop() {
+  stop_.cancel();
+  pause_.cancel();
+  forget_leader();
+  co_await tasks_.join();
+}
+
+asio::awaitable<void> LeaderWatch::changed(CancelToken cancel) {
+  const CancelRegistration stop = cancel.on_cancel([this] { changed_.notify_all(); });
+  if (!cancel.cancelled()) co_await changed_.wait();
+}
+
+const ServerAddress* LeaderWatch::leader() const {
+  return leader_ && world_.mono_now() < certain_until_ ? &*leader_ : nullptr;
+}
+
+void LeaderWatch::forget_leader() {
+  ++changes_;
+  is_forgotten_ = true;
+  certain_until_ = MonoTime::min();
+  changed_.notify_all();
+}
+
+void LeaderWatch::doubt_leader() {
+  doubted_until_ = world_.mono_now() + kTrust;
+  forget_leader();
+  pause_.cancel();
+}
+
+bool LeaderWatch::has_outlived_session() const {
+  return leader() != nullptr && world_.mono_now() >= session_end_;
+}
+
+bool LeaderWatch::is_missing(const State& state) const {
+  const bool is_other = !state.leader.empty() && state.leader != leader_->name;
+  return !is_other && state.leading() == nullptr;
+}
+
+asio::awaitable<void> LeaderWatch::follow() {
+  while (!is_stopped()) {
+    const std::uint64_t before = changes_;
+    const Result<void> asked = co_await ask_etcd();
+    trouble_ = asked ? "" : asked.error().to_string();
+    // The key has changed meanwhile: who leads is asked again at once.
+    if (before != changes_) continue;
+    pause_ = CancelSource(stop_.token());
+    Duration pause = awaits_promotion_ ? kShortInterval : until_next(world_, kInterval);
+    if (is_doubted()) pause = kInterval / 10;
+    (void)co_await world_.sleep_until(world_.mono_now() + pause, pause_.token());
+  }
+}
+
+asio::awaitable<bool> LeaderWatch::is_promoted(const State& state) {
+  const Member* leader = state.leading();
+  if (leader == nullptr) co_return false;
+  const bool has_led = takes_writes(leader->role) || promoted_ == state.session;
+  if (has_led && !is_doubted()) co_return true;
+  const Context context = context_.with_timeout(kAskPatroni);
+  const Result<MemberReport> report = co_await sources_.api->look(context, *leader);
+  if (!report || !takes_writes(report->role)) co_return false;
+  if (is_doubted() && report->state != "running") co_return false;
+  promoted_ = state.session;
+  doubted_until_ = MonoTime::min();
+  co_return true;
+}
+
+Task<void> LeaderWatch::ask_etcd() {
+  const std::uint64_t before = changes_;
+  const MonoTime begun = world_.mono_now();
+  GODWIT_CO_TRY(const etcd::Snapshot snapshot,
+                co_await sources_.etcd->list(context_, sources_.prefix));
+  GODWIT_CO_TRY(State state, parse_state(snapshot, sources_.prefix));
+  if (has_outlived_session()) {
+    if (is_missing(state)) {
+      state_->revision = state.revision;  // the key is watched from here on
+      changed_.notify_all();
+      co_return Result<void>();
+    }
+    if (state.leader != leader_->name) {
+      forget_leader();
+      co_return Result<void>();
+    }
+  }
+  MonoTime until = MonoTime::min();
+  if (state.session != 0) {
+    const MonoTime asked = world_.mono_now();
+    const Result<etcd::Lease> lease = co_await sources_.etcd->look(context_, state.session);
+    if (!lease && lease.error().code() != Code::not_found) co_return fail(Error(lease.error()));
+    if (lease) until = asked + lease->left;
+  }
+  session_end_ = until;
+  const bool takes_them = co_await is_promoted(state);
+  awaits_promotion_ = state.leading() != nullptr && !takes_them;
+  if (!takes_them) until = MonoTime::min();
+  heard_ = begun;
+  // What was read before the key changed is not believed.
+  if (before == changes_) accept(std::move(state), until);
+  co_return Result<void>();
+}
+
+void LeaderWatch::accept(State state, MonoTime until) {
+  const ServerAddress* current = leader();
+  const std::optional<ServerAddress> before =
+      current != nullptr ? std::optional(*current) : std::nullopt;
+  const Member* next = state.leading();
+  if (next == nullptr) {
+    leader_.reset();
+  } else if (const ServerAddress address = address_of(*next); leader_ != address) {
+    leader_ = address;
+  }
+  certain_until_ = until;
+  std::vector<ServerAddress> others = followers(state);
+  if (sources_.is_fit) std::erase_if(others, std::not_fn(sources_.is_fit));
+  const bool is_same = !is_forgotten_ && before == (leader() != nullptr ? leader_ : std::nullopt) &&
+                       others == standbys_ && state_ && state_->session == state.session;
+  standbys_ = std::move(others);
+  state_ = std::move(state);
+  is_forgotten_ = false;
+  if (!is_same) changed_.notify_all();
+}
+
+asio::awaitable<void> LeaderWatch::watch_key() {
+  while (!is_stopped()) {
+    const std::int64_t revision = state_ ? state_->revision : 0;
+    Result<void> seen = fail(Code::unavailable, "etcd has not answered yet");
+    const Context context = context_.with_timeout(kLongestWatch);
+    if (revision != 0)
+      seen = co_await sources_.etcd->wait(context, sources_.prefix + "leader", revision);
+    if (seen) {
+      // Where the session has ended by itself, the next state tells who has the key.
+      if (has_outlived_session()) {
+        ++changes_;
+      } else {
+        forget_leader();
+      }
+      pause_.cancel();
+      // From here on the next state tells more.
+      while (!is_stopped() && state_->revision == revision) co_await changed(stop_.token());
+    } else if (seen.error().code() != Code::timed_out) {
+      (void)co_await context_.sleep(kInterval / 10);
+    }
+  }
+}
+
+asio::awaitable<void> LeaderWatch::tell_ends() {
+  bool was_led = false;
+  while (!is_stopped()) {
+    const bool is_led = leader() != nullptr;
+    if (was_led && !is_led) changed_.notify_all();
+    was_led = is_led;
+    MonoTime next = world_.mono_now() + until_next(world_, kInterval);
+    if (is_led) next = std::min(next, certain_until_);
+    (void)co_await world_.sleep_until(next, stop_.token());
+  }
+}
+
+asio::awaitable<void> LeaderWatch::ask_patroni() {
+  while (!is_stopped()) {
+    const bool is_silent = world_.mono_now() - kSilence > heard_;
+    if (is_silent) co_await ask_members();
+    (void)co_await context_.sleep(is_silent ? kAskPatroni : until_next(world_, kInterval));
+  }
+}
+
+asio::awaitable<void> LeaderWatch::ask_members() {
+  const std::uint64_t changes = changes_;
+  const MonoTime heard = heard_;
+  const MonoTime asked = world_.mono_now();
+  State state = state_.value_or(State{});
+  if (state.members.empty()) state.members = sources_.members;
+  std::vector<Key> keys(state.members.size());
+  const Context context = context_.with_timeout(kPatroniAnswers);
+  TaskGroup looks(world_.executor());
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    looks.spawn(ask_member(context, state.members[i], keys[i]));
+  }
+  co_await looks.join();
+  const bool is_silent = std::ranges::count(keys, Key::unknown) == std::ssize(keys);
+  if (sources_.etcd == nullptr) trouble_ = is_silent ? "no Patroni answers" : "";
+  // If etcd answers again, it knows better.
+  if (is_silent || is_stopped() || changes != changes_ || heard != heard_) co_return;
+  MonoTime until = certain_until_;
+  const auto lead = [&](const std::string& name) {
+    if (name == state.leader) return;
+    state.leader = name;
+    state.session = 0;
+    until = MonoTime::min();
+  };
+  const auto held = std::ranges::find(keys, Key::held);
+  const auto holders = std::ranges::count(keys, Key::held);
+  if (holders == 1) {
+    lead(state.members[static_cast<std::size_t>(held - keys.begin())].name);
+    until = std::max(until, asked + kTrust);
+  } else if (holders == 0) {
+    // Who does not answer may still have the key.
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      if (keys[i] == Key::not_held && state.members[i].name == state.leader) lead("");
+    }
+  }
+  accept(std::move(state), until);
+}
+
+asio::awaitable<void> LeaderWatch::ask_member(const Context& context, Member& member, Key& key) {
+  const Result<MemberReport> report = co_await sources_.api->look(context, member);
+  if (!report) co_return;
+  key = report->has_leader_key && takes_writes(report->role) ? Key::held : Key::not_held;
+  member = as_told(std::move(member), *report);
+}
+
+}  // namespace godwit::patroni

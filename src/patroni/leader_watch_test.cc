@@ -1,0 +1,229 @@
+#include "patroni/leader_watch.h"
+
+#include <gtest/gtest.h>
+
+#include "support/fake_patroni.h"
+#include "support/run_task.h"
+
+namespace godwit::patroni {
+namespace {
+
+using namespace std::chrono_literals;
+
+const std::string kOrders = "/service/orders/";
+
+/// `a` leads; each test changes what it is about.
+class LeaderWatchTest : public testing::Test {
+ public:
+  LeaderWatchTest() { test::fill(etcd, kOrders); }
+
+  using Story = asio::awaitable<void> (*)(LeaderWatchTest&);
+  void play(Story story) { ASSERT_TRUE(world.run(tell(*this, story))); }
+  static asio::awaitable<void> tell(LeaderWatchTest& test, Story story) {
+    test.watch.start();
+    co_await test.pass(100ms);
+    EXPECT_EQ(test.leader(), "a");
+    co_await story(test);
+    co_await test.watch.stop();
+    EXPECT_EQ(test.leader(), "");
+  }
+  asio::awaitable<void> pass(Duration time) {
+    (void)co_await world.sleep_until(world.mono_now() + time, CancelToken());
+  }
+  /// Whether somebody else than `a` leads at any time, or nobody.
+  asio::awaitable<void> notice_others(bool& noticed, CancelToken until) {
+    while (!until.cancelled()) {
+      noticed = noticed || leader() != "a";
+      co_await pass(5ms);
+    }
+  }
+  std::string leader() const { return watch.leader() == nullptr ? "" : watch.leader()->name; }
+  Result<test::Said> answer(const test::Asked& asked) {
+    if (patroni_says.status == 0) return fail(Code::unavailable, "refused");
+    EXPECT_EQ(asked.target, "/leader");
+    if (asked.endpoint.host == with_key) return patroni_says;
+    return test::Said{
+        .status = 503, .headers = {}, .body = R"({"role": "replica", "state": "running"})"};
+  }
+
+  test::StallingWorld world;
+  test::FakeEtcd etcd{world};
+  std::string with_key = "10.0.0.1";  ///< where `patroni_says` is the answer
+  test::Said patroni_says{.status = 0, .headers = {}, .body = ""};
+  test::ScriptedTransport transport{world,
+                                    [this](const test::Asked& asked) { return answer(asked); }};
+  MemberApi api{transport, {}};
+  LeaderWatch watch{world, {.etcd = &etcd, .prefix = kOrders, .api = &api, .members = {}}};
+};
+
+TEST_F(LeaderWatchTest, nobody_leads_as_soon_as_the_key_is_gone) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    EXPECT_EQ(test.watch.standbys().size(), 2U);
+    test.etcd.end(7);
+    co_await test.watch.changed(CancelToken());
+    EXPECT_EQ(test.leader(), "");
+    test.etcd.grant(8, 30s);
+    test.etcd.put(kOrders + "members/b", test::member_json("b", "primary"));
+    test.etcd.put(kOrders + "leader", "b", 8);
+    co_await test.pass(1100ms);
+    EXPECT_EQ(test.leader(), "b");
+  });
+}
+
+TEST_F(LeaderWatchTest, a_process_that_stood_still_knows_no_leader_when_it_wakes) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    test.world.stall(28s);
+    EXPECT_EQ(test.leader(), "a");
+    test.world.stall(2s);
+    EXPECT_EQ(test.leader(), "");
+    co_return;
+  });
+}
+
+TEST_F(LeaderWatchTest, without_etcd_and_patroni_a_leader_is_certain_until_its_session_may_end) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    test.etcd.is_away = true;
+    const MonoTime begun = test.world.mono_now();
+    co_await test.pass(25s);
+    EXPECT_EQ(test.leader(), "a");
+    while (test.watch.leader() != nullptr) co_await test.watch.changed(CancelToken());
+    EXPECT_LT(test.world.mono_now() - begun, 30s);
+  });
+}
+
+TEST_F(LeaderWatchTest, without_etcd_a_leader_stays_while_its_patroni_has_the_key) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    test.etcd.is_away = true;
+    test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
+    co_await test.pass(60s);
+    EXPECT_EQ(test.leader(), "a");
+    test.patroni_says.status = 503;
+    co_await test.pass(600ms);
+    EXPECT_EQ(test.leader(), "");
+  });
+}
+
+/// Etcd is back after the sessions of `a` have ended, while its Patroni has led on.
+asio::awaitable<void> outlive_session(LeaderWatchTest& test) {
+  test.etcd.put(kOrders + "members/a", test::member_json("a", "master"), 7);
+  test.etcd.is_away = true;
+  test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
+  co_await test.pass(60s);
+  test.etcd.is_away = false;
+  co_await test.pass(5s);
+}
+
+TEST_F(LeaderWatchTest, a_leader_that_outlives_its_session_without_etcd_stays) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    bool was_interrupted = false;
+    CancelSource over;
+    TaskGroup looks(test.world.executor());
+    looks.spawn(test.notice_others(was_interrupted, over.token()));
+    co_await outlive_session(test);
+    test.etcd.grant(8, 30s);
+    test.etcd.put(kOrders + "leader", "a", 8);
+    co_await test.pass(200ms);
+    test.etcd.put(kOrders + "members/a", test::member_json("a", "master"), 8);
+    co_await test.pass(2s);
+    test.patroni_says.status = 0;
+    co_await test.pass(10s);
+    over.cancel();
+    co_await looks.join();
+    EXPECT_FALSE(was_interrupted);
+  });
+}
+
+TEST_F(LeaderWatchTest, a_leader_that_outlives_its_session_leads_until_another_has_the_key) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    co_await outlive_session(test);
+    EXPECT_EQ(test.leader(), "a");
+    test.etcd.grant(8, 30s);
+    test.etcd.put(kOrders + "leader", "b", 8);
+    co_await test.pass(20ms);
+    EXPECT_EQ(test.leader(), "");
+  });
+}
+
+TEST_F(LeaderWatchTest, a_leader_that_outlives_its_session_leads_while_its_patroni_says_so) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    co_await outlive_session(test);
+    EXPECT_EQ(test.leader(), "a");
+    test.patroni_says.status = 503;
+    co_await test.pass(600ms);
+    EXPECT_EQ(test.leader(), "");
+  });
+}
+
+TEST_F(LeaderWatchTest, a_doubted_leader_leads_when_its_patroni_says_that_it_runs) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "stopping"})"};
+    test.watch.doubt_leader();
+    EXPECT_EQ(test.leader(), "");
+    co_await test.pass(1s);
+    EXPECT_EQ(test.leader(), "");
+    test.patroni_says.body = R"({"role": "master", "state": "running"})";
+    co_await test.pass(150ms);
+    EXPECT_EQ(test.leader(), "a");
+  });
+}
+
+TEST_F(LeaderWatchTest, a_doubted_leader_whose_patroni_is_silent_leads_again) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    test.watch.doubt_leader();
+    co_await test.pass(3s);
+    EXPECT_EQ(test.leader(), "");
+    co_await test.pass(2s);
+    EXPECT_EQ(test.leader(), "a");
+  });
+}
+
+TEST_F(LeaderWatchTest, who_has_the_key_leads_when_it_takes_writes) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    test.with_key = "10.0.0.2";
+    test.patroni_says = {.headers = {}, .body = R"({"role": "replica", "state": "running"})"};
+    test.etcd.end(7);
+    test.etcd.grant(8, 30s);
+    test.etcd.put(kOrders + "leader", "b", 8);
+    co_await test.pass(2s);
+    EXPECT_EQ(test.leader(), "");
+    test.patroni_says.body = R"({"role": "primary", "state": "running"})";
+    co_await test.pass(50ms);
+    EXPECT_EQ(test.leader(), "b");
+  });
+}
+
+TEST_F(LeaderWatchTest, without_etcd_whoever_has_the_key_leads) {
+  play([](LeaderWatchTest& test) -> asio::awaitable<void> {
+    test.etcd.is_away = true;
+    test.with_key = "10.0.0.3";
+    test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "running"})"};
+    co_await test.pass(5s);
+    EXPECT_EQ(test.leader(), "c");
+    test.patroni_says.status = 0;
+    co_await test.pass(5s);
+    EXPECT_EQ(test.leader(), "");
+    test.etcd.is_away = false;
+    co_await test.pass(5s);
+    EXPECT_EQ(test.leader(), "a");
+  });
+}
+
+TEST_F(LeaderWatchTest, where_patroni_uses_no_etcd_only_patroni_is_asked) {
+  patroni_says = {.headers = {}, .body = R"({"role": "primary", "state": "running",
+                                             "patroni": {"name": "a"}})"};
+  const Member a{.name = "10.0.0.1:5432", .host = "10.0.0.1", .api = "http://10.0.0.1:8008"};
+  const Member b{.name = "10.0.0.2:5432", .host = "10.0.0.2", .api = "http://10.0.0.2:8008"};
+  LeaderWatch alone(world, {.prefix = "", .api = &api, .members = {a, b}});
+  const auto story = [](LeaderWatchTest& test, LeaderWatch& used) -> asio::awaitable<void> {
+    used.start();
+    co_await test.pass(100ms);
+    EXPECT_NE(used.leader(), nullptr);
+    EXPECT_EQ(used.state()->leader, "a");
+    EXPECT_EQ(used.standbys().size(), 1U);
+    co_await used.stop();
+  };
+  EXPECT_TRUE(world.run(story(*this, alone)));
+}
+
+}  // namespace
+}  // namespace godwit::patroni

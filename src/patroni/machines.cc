@@ -1,0 +1,185 @@
+#include "patroni/machines.h"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "patroni/command.h"
+#include "patroni/socket.h"
+#include "postgres/connection.h"
+#include "postgres/number.h"
+
+namespace godwit::patroni {
+namespace {
+
+/// A connection that is held tells after so many probes that the machine has fallen silent.
+constexpr int kFirstProbeSeconds = 1;
+constexpr int kMostProbes = 2;
+constexpr Duration kAfterRefusal = std::chrono::seconds(5);
+
+void notice_silence(const Socket& socket) {
+  const auto set = [&](int level, int option, int value) {
+    (void)::setsockopt(socket.number(), level, option, &value, sizeof value);
+  };
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+  set(IPPROTO_TCP, TCP_KEEPIDLE, kFirstProbeSeconds);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, kFirstProbeSeconds);
+  set(IPPROTO_TCP, TCP_KEEPCNT, kMostProbes);
+}
+
+asio::awaitable<Port> try_address(const Context& context, const SocketAddress& address,
+                                  Socket& socket) {
+  socket =
+      Socket(::socket(address.protocol().family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const auto size = static_cast<socklen_t>(address.size());
+  int error = ::connect(socket.number(), address.data(), size) == 0 ? 0 : errno;
+  if (error == EINPROGRESS) {
+    const Result<void> waited = co_await wait_for(context, socket, Ready::to_write);
+    if (!waited) co_return Port::silent;
+    socklen_t length = sizeof error;
+    ::getsockopt(socket.number(), SOL_SOCKET, SO_ERROR, &error, &length);
+  }
+  if (error == 0) co_return Port::open;
+  co_return error == ECONNREFUSED ? Port::refused : Port::silent;
+}
+
+/// The session with one standby, which is kept from one question to the next.
+struct Session {
+  postgres::Address address;
+  std::unique_ptr<postgres::Connection> connection;
+  MonoTime next_login{};  ///< none before, since the last was refused
+};
+
+/// Blocks, from `now` until `deadline` at most.
+Wal ask(Session& session, MonoTime now, MonoTime deadline) {
+  using postgres::Connection;
+  const postgres::Patience until{.deadline = deadline};
+  // A session that was kept may have ended long ago.
+  if (session.connection && !session.connection->is_reusable()) session.connection.reset();
+  if (!session.connection) {
+    if (now < session.next_login) return {};
+    postgres::Reached reached{};
+    auto opened = Connection::open(session.address, Connection::Use::read, until, reached);
+    // Each refusal is a line in its log.
+    if (!opened && reached == postgres::Reached::server) session.next_login = now + kAfterRefusal;
+    if (!opened) return {};
+    session.connection = *std::move(opened);
+  }
+  constexpr std::string_view kStream =
+      "select status, sender_host || ':' || sender_port, (1000 * extract(epoch from "
+      "clock_timestamp() - last_msg_receipt_time))::bigint from pg_stat_wal_receiver";
+  const auto rows = session.connection->run({.sql = kStream}, until);
+  if (!rows) {
+    session.connection.reset();
+    return {};
+  }
+  if (rows->size() == 0) return {.stream = WalStream::ended};
+  const std::optional<std::string_view> status = rows->at(0, 0);
+  if (!status) return {};
+  Wal wal{.stream = status == "streaming" ? WalStream::runs : WalStream::ended,
+          .sender = std::string(rows->at(0, 1).value_or(""))};
+  const auto heard_ago = postgres::number<std::int64_t>(*rows, 2);
+  if (heard_ago) wal.heard_ago = std::chrono::milliseconds(*heard_ago);
+  return wal;
+}
+
+class RealMachines final : public Machines {
+ public:
+  RealMachines(World& world, Names& names, std::vector<postgres::Address> logins,
+               std::string fence_command)
+      : world_(world),
+        names_(names),
+        logins_(std::move(logins)),
+        fence_command_(std::move(fence_command)) {}
+
+  asio::awaitable<Connected> connect(const Context& context, const std::string& host,
+                                     std::uint16_t port) override {
+    const Result<Names::Addresses> addresses = co_await names_.look_up(context, host);
+    Connected found;
+    if (!addresses) co_return found;
+    const auto line = std::make_shared<Socket>();
+    for (const asio::ip::address& each : *addresses) {
+      const SocketAddress address(each, port);
+      found.port = co_await try_address(context, address, *line);
+      if (found.port == Port::open) found.line = line;
+      if (found.line) break;
+    }
+    co_return found;
+  }
+
+  asio::awaitable<void> wait_for_end(const Context& context, Line line) override {
+    notice_silence(*line);
+    (void)co_await wait_for(context, *line, Ready::to_read);
+  }
+
+  asio::awaitable<Wal> ask_standby(const Context& context, const Member& standby) override {
+    const std::shared_ptr<Session> session = co_await session_with(context, standby);
+    auto work = [session, now = world_.mono_now(), deadline = context.deadline()] {
+      return ask(*session, now, deadline);
+    };
+    co_return co_await run_blocking(world_, std::move(work));
+  }
+
+  Task<void> fence(const Context& context, const Member& leader) override {
+    const std::vector<std::string> arguments{leader.name, leader.host};
+    GODWIT_CO_CHECK(co_await run_command(context, fence_command_, arguments));
+    co_return Result<void>();
+  }
+
+ private:
+  asio::awaitable<std::shared_ptr<Session>> session_with(const Context& context,
+                                                         const Member& standby) {
+    const std::string name = standby.host + ":" + std::to_string(standby.port);
+    if (const auto known = sessions_.find(name); known != sessions_.end()) co_return known->second;
+    const auto session = std::make_shared<Session>();
+    const auto login = co_await find_login(context, names_, logins_, standby);
+    if (login && *login != nullptr) {
+      session->address = **login;
+    } else {
+      session->address = logins_.front();
+      session->address.name = name;
+      session->address.set("host", standby.host);
+      session->address.set("port", std::to_string(standby.port));
+    }
+    sessions_[name] = session;
+    co_return session;
+  }
+
+  World& world_;
+  Names& names_;
+  const std::vector<postgres::Address> logins_;
+  const std::string fence_command_;
+  std::map<std::string, std::shared_ptr<Session>> sessions_;
+};
+
+}  // namespace
+
+Task<const postgres::Address*> find_login(const Context& context, Names& names,
+                                          const std::vector<postgres::Address>& logins,
+                                          const Member& member) {
+  const std::string port = ":" + std::to_string(member.port);
+  for (const postgres::Address& each : logins) {
+    if (each.name == member.host + port) co_return &each;
+  }
+  GODWIT_CO_TRY(const Names::Addresses wanted, co_await names.look_up(context, member.host));
+  for (const postgres::Address& each : logins) {
+    if (!each.name.ends_with(port)) continue;
+    std::string host = each.setting("hostaddr");
+    if (host.empty()) host = each.name.substr(0, each.name.size() - port.size());
+    GODWIT_CO_TRY(const Names::Addresses found, co_await names.look_up(context, host));
+    if (std::ranges::find_first_of(found, wanted) != found.end()) co_return &each;
+  }
+  co_return nullptr;
+}
+
+std::unique_ptr<Machines> make_machines(World& world, Names& names,
+                                        std::vector<postgres::Address> logins,
+                                        std::string fence_command) {
+  return std::make_unique<RealMachines>(world, names, std::move(logins), std::move(fence_command));
+}
+
+}  // namespace godwit::patroni

@@ -1,0 +1,192 @@
+#include "patroni/managed_cluster.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <utility>
+
+#include "patroni/failover.h"
+#include "patroni/leader_watch.h"
+#include "patroni/machines.h"
+#include "patroni/names.h"
+
+namespace godwit::patroni {
+namespace {
+
+/// The opening waits for etcd so long, and goes on without it.
+constexpr Duration kOpening = std::chrono::seconds(5);
+
+/// Where each server's Patroni usually answers.
+std::vector<Member> members_of(const std::vector<postgres::Address>& logins) {
+  std::vector<Member> members;
+  for (const postgres::Address& each : logins) {
+    const std::size_t colon = each.name.rfind(':');
+    const std::string host = each.name.substr(0, colon);
+    Member member{.name = each.name, .host = host};
+    std::from_chars(each.name.data() + colon + 1, each.name.data() + each.name.size(), member.port);
+    member.api = "http://" + (host.contains(':') ? "[" + host + "]" : host) + ":8008";
+    members.push_back(std::move(member));
+  }
+  return members;
+}
+
+/// What is opened before anything runs.
+struct Parts {
+  std::unique_ptr<Names> hosts;
+  std::vector<postgres::Address> logins;
+  std::unique_ptr<etcd::Client> etcd;  ///< null: Patroni uses another store
+  std::unique_ptr<Machines> machines;
+  std::unique_ptr<postgres::Cluster> servers;
+  std::map<std::string, std::string> names;  ///< that `servers` has, by that of Patroni
+};
+
+std::string name_of(const std::string& host, std::uint16_t port) {
+  return host + ":" + std::to_string(port);
+}
+
+/// Failure: invalid_argument, with the servers that Patroni looks after and the config does not
+/// name. A server of the config that is down may be missing in etcd, and so is no difference.
+Task<void> compare_servers(const Context& context, Parts& parts, const State& state) {
+  std::string missing;
+  for (const Member& each : state.members) {
+    const auto login = co_await find_login(context, *parts.hosts, parts.logins, each);
+    if (!login) continue;
+    const std::string name = name_of(each.host, each.port);
+    if (*login != nullptr) {
+      parts.names[name] = (*login)->name;
+    } else {
+      missing += (missing.empty() ? "" : ", ") + each.name + " (" + name + ")";
+    }
+  }
+  if (missing.empty()) co_return Result<void>();
+  co_return fail(
+      Error(Code::invalid_argument, "`servers` lacks what Patroni looks after: " + missing)
+          .with_hint("name the same servers, as Patroni's `connect_address` does"));
+}
+
+/// Whether etcd and the config speak of the same cluster. An etcd that is away is no failure.
+Task<void> look_into_etcd(World& world, const ClusterConfig& config, Parts& parts) {
+  const Context context = Context(world).with_timeout(kOpening);
+  const Result<State> state =
+      co_await read_state(context, *parts.etcd, config.name_space, config.scope);
+  if (!state && state.error().retry() == Retry::later) co_return Result<void>();
+  if (!state) co_return fail(Error(state.error()));
+  co_return co_await compare_servers(context, parts, *state);
+}
+
+class OpenCluster final : public ManagedCluster {
+ public:
+  OpenCluster(World& world, http::Transport& transport, ClusterConfig config, Parts parts,
+              const OnEvent& on_event)
+      : world_(world),
+        config_(std::move(config)),
+        parts_(std::move(parts)),
+        api_(transport, config_.login),
+        watch_(world, {.etcd = parts_.etcd.get(),
+                       .prefix = prefix_of(config_.name_space, config_.scope),
+                       .api = &api_,
+                       .members = members_of(parts_.logins),
+                       .is_fit = [this](const ServerAddress& each) { return is_fit(each); }}) {
+    if (!parts_.etcd) return;
+    const Failover::Options options{.prefix = prefix_of(config_.name_space, config_.scope),
+                                    .has_fence_command = !config_.fence_command.empty(),
+                                    .fence_timeout = config_.fence_timeout};
+    failover_.emplace(world, watch_, *parts_.etcd, api_, *parts_.machines, options, on_event);
+  }
+
+  /// Failure: as `Proxy::listen`; then nothing is begun.
+  Result<void> start() {
+    if (!config_.proxy.read_write.empty() || !config_.proxy.read_only.empty()) {
+      GODWIT_TRY(proxy_, Proxy::listen(world_, watch_, config_.proxy));
+    }
+    watch_.start();
+    if (failover_) failover_->start();
+    return {};
+  }
+
+  const ClusterConfig& config() const override { return config_; }
+
+  Status status() const override {
+    Status status{.state = watch_.state(),
+                  .trouble = watch_.trouble(),
+                  .servers = parts_.servers->health(),
+                  .proxy = proxy_ ? proxy_->counts() : ProxyCounts()};
+    if (const ServerAddress* leader = watch_.leader()) status.leader = leader->name;
+    for (const ServerAddress& each : watch_.standbys()) status.standbys.push_back(each.name);
+    if (!failover_) return status;
+    status.sessions_ended = failover_->counts().sessions_ended;
+    status.last_failover = failover_->counts().last_failover;
+    if (status.trouble.empty()) status.trouble = failover_->counts().trouble;
+    return status;
+  }
+
+  asio::awaitable<void> close() override {
+    if (proxy_) co_await proxy_->close();
+    if (failover_) co_await failover_->stop();
+    co_await watch_.stop();
+    co_await parts_.hosts->close();
+    // It waits for threads.
+    auto end = [servers = std::move(parts_.servers)]() mutable {
+      servers.reset();
+      return true;
+    };
+    (void)co_await run_blocking(world_, std::move(end));
+  }
+
+ private:
+  /// Where we may not log in nobody knows, and it is.
+  bool is_fit(const ServerAddress& standby) const {
+    const auto known = parts_.names.find(name_of(standby.host, standby.port));
+    if (known == parts_.names.end()) return true;
+    const postgres::ClusterStatus status = parts_.servers->health();
+    const auto found =
+        std::ranges::find(status.servers, known->second, &postgres::ServerStatus::name);
+    if (found == status.servers.end()) return true;
+    const bool lags =
+        found->role == postgres::ServerRole::standby && found->health == Health::degraded;
+    return !lags && found->health != Health::unhealthy;
+  }
+
+  World& world_;
+  const ClusterConfig config_;
+  Parts parts_;
+  const MemberApi api_;
+  LeaderWatch watch_;
+  std::optional<Failover> failover_;  ///< absent where there is no session that it could end
+  std::unique_ptr<Proxy> proxy_;      ///< null: it has no port
+};
+
+/// Failure: as `ManagedCluster::open`.
+Task<void> open_parts(World& world, http::Transport& transport, const ClusterConfig& config,
+                      Parts& parts) {
+  GODWIT_CO_TRY(parts.logins, addresses_of(config));
+  if (!config.etcd.endpoints.empty()) {
+    GODWIT_CO_TRY(parts.etcd, etcd::Client::make(transport, config.etcd));
+    GODWIT_CO_CHECK(co_await look_into_etcd(world, config, parts));
+  }
+  const postgres::ClusterOptions options{.servers = connection_strings(config)};
+  auto begin = [options] { return postgres::Cluster::open(options); };
+  GODWIT_CO_TRY(parts.servers, co_await run_blocking(world, std::move(begin)));
+  parts.machines = make_machines(world, *parts.hosts, parts.logins, config.fence_command);
+  co_return Result<void>();
+}
+
+}  // namespace
+
+Task<std::unique_ptr<ManagedCluster>> ManagedCluster::open(World& world, http::Transport& transport,
+                                                           ClusterConfig config, OnEvent on_event) {
+  Parts parts{.hosts = std::make_unique<Names>(world)};
+  const Result<void> opened = co_await open_parts(world, transport, config, parts);
+  if (!opened) {
+    co_await parts.hosts->close();
+    co_return fail(Error(opened.error()));
+  }
+  auto cluster = std::make_unique<OpenCluster>(world, transport, std::move(config),
+                                               std::move(parts), on_event);
+  const Result<void> started = cluster->start();
+  if (started) co_return std::move(cluster);
+  co_await cluster->close();
+  co_return fail(Error(started.error()));
+}
+
+}  // namespace godwit::patroni

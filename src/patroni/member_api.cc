@@ -1,0 +1,97 @@
+#include "patroni/member_api.h"
+
+#include <optional>
+#include <utility>
+
+#include "base/checksum.h"
+#include "patroni/json.h"
+
+namespace godwit::patroni {
+namespace {
+
+using nlohmann::json;
+
+constexpr unsigned kUnauthorized = 401;
+constexpr unsigned kForbidden = 403;
+constexpr unsigned kOther = 503;  ///< also: the server has another role than was asked for
+
+Error refusal_of(const Member& member, unsigned status, std::string words) {
+  while (words.ends_with('\n')) words.pop_back();
+  if (words.empty()) words = "status " + std::to_string(status);
+  const Where where{.store = member.api};
+  if (status != kUnauthorized && status != kForbidden) {
+    return Error(Code::precondition_failed, std::move(words)).at(where);
+  }
+  return Error(Code::permission_denied, std::move(words))
+      .with_hint("it wants the user and password of `restapi.authentication` in its config")
+      .at(where);
+}
+
+}  // namespace
+
+Task<MemberApi::Answer> MemberApi::ask(const Context& context, const Member& member,
+                                       const Question& question) const {
+  GODWIT_CO_TRY(const http::Url url, http::parse_url(member.api + question.path));
+  const std::string text = question.body.is_null() ? "" : question.body.dump();
+  ViewBody body(as_bytes(text));
+  http::Request request{.method = question.method,
+                        .endpoint = url.endpoint,
+                        .target = url.target,
+                        .tls = &login_.tls,
+                        .proxying = http::Proxying::never};
+  if (!text.empty()) {
+    request.body = &body;
+    request.body_size = text.size();
+    request.headers.set("Content-Type", "application/json");
+  }
+  if (!login_.user.empty()) {
+    const std::string both = login_.user + ":" + login_.password;
+    request.headers.set("Authorization", "Basic " + to_base64(as_bytes(both)));
+  }
+  GODWIT_CO_TRY(const http::Response response, co_await transport_.send(context, request));
+  GODWIT_CO_TRY(std::string told, co_await read_all(*response.body, kMiB));
+  co_return Answer{.status = response.status, .told = std::move(told)};
+}
+
+Task<MemberReport> MemberApi::look(const Context& context, const Member& member) const {
+  // It answers at once, where `GET /patroni` waits a second for a server that has died.
+  const Question question{.method = "GET", .path = "/leader", .body = nullptr};
+  GODWIT_CO_TRY(const Answer answer, co_await ask(context, member, question));
+  json told = json::parse(answer.told, nullptr, false);
+  if (!told.is_object() || (answer.status != 200 && answer.status != kOther)) {
+    co_return fail(refusal_of(member, answer.status, answer.told));
+  }
+  MemberReport report;
+  report.role = role_of(text_of(told, "role"));
+  report.state = text_of(told, "state");
+  report.has_leader_key = answer.status == 200;
+  report.told = std::move(told);
+  co_return report;
+}
+
+Task<void> MemberApi::switch_over(const Context& context, const State& state,
+                                  const std::string& to) const {
+  const Member* leader = state.leading();
+  if (leader == nullptr) co_return fail(Code::precondition_failed, "nobody leads the cluster");
+  Question question{.method = "POST", .path = "/switchover", .body = {{"leader", leader->name}}};
+  if (!to.empty()) question.body["candidate"] = to;
+  GODWIT_CO_TRY(const Answer answer, co_await ask(context, *leader, question));
+  if (answer.status != 200) co_return fail(refusal_of(*leader, answer.status, answer.told));
+  co_return Result<void>();
+}
+
+Task<void> MemberApi::configure(const Context& context, const State& state,
+                                const json& changes) const {
+  std::optional<Error> error;
+  const Question question{.method = "PATCH", .path = "/config", .body = changes};
+  for (const Member& member : state.members) {
+    const Result<Answer> answer = co_await ask(context, member, question);
+    if (answer && answer->status == 200) co_return Result<void>();
+    if (answer) co_return fail(refusal_of(member, answer->status, answer->told));
+    error = answer.error();
+  }
+  if (error) co_return fail(*std::move(error));
+  co_return fail(Code::precondition_failed, "the cluster has no member");
+}
+
+}  // namespace godwit::patroni

@@ -1,0 +1,400 @@
+#include "patroni/proxy.h"
+
+#include <arpa/inet.h>
+#include <gtest/gtest.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <future>
+#include <thread>
+
+#include "patroni/greeting.h"
+#include "world/real/real_world.h"
+
+namespace godwit::patroni {
+namespace {
+
+using namespace std::chrono_literals;
+
+const std::string kStart("\0\0\0\x0f\0\3\0\0user\0a\0", 15);
+const std::string kCancel("\0\0\0\x10\x04\xd2\x16\x2e\0\0\0\7key!", 16);
+const std::string kAskForTls("\0\0\0\x08\x04\xd2\x16\x2f", 8);
+
+sockaddr_in loopback(std::uint16_t port) {
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  return address;
+}
+
+/// One end of a connection; blocks, but not for ever.
+class Peer {
+ public:
+  explicit Peer(int socket) : socket_(socket) {
+    const timeval longest{.tv_sec = 60};
+    (void)::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &longest, sizeof longest);
+  }
+  Peer(Peer&& other) noexcept : socket_(std::exchange(other.socket_, -1)) {}
+  ~Peer() { close(); }
+
+  static Peer connect(std::uint16_t port) {
+    Peer peer(::socket(AF_INET, SOCK_STREAM, 0));
+    const sockaddr_in address = loopback(port);
+    EXPECT_EQ(::connect(peer.socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address),
+              0);
+    return peer;
+  }
+  void close() {
+    if (socket_ >= 0) ::close(std::exchange(socket_, -1));
+  }
+  void reset() {
+    const linger at_once{.l_onoff = 1, .l_linger = 0};
+    (void)::setsockopt(socket_, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    close();
+  }
+  void finish() const { ::shutdown(socket_, SHUT_WR); }
+  void send(std::string_view text) const {
+    while (!text.empty()) {
+      const auto count = ::send(socket_, text.data(), text.size(), MSG_NOSIGNAL);
+      if (count < 0) return;
+      text.remove_prefix(static_cast<std::size_t>(count));
+    }
+  }
+  /// Less only when the other side has ended.
+  [[nodiscard]] std::string read(std::size_t size) const {
+    std::string all(size, '\0');
+    std::size_t have = 0;
+    while (have < size) {
+      const auto count = ::recv(socket_, all.data() + have, size - have, 0);
+      if (count <= 0) {
+        EXPECT_NE(errno, EAGAIN) << "nothing came";
+        break;
+      }
+      have += static_cast<std::size_t>(count);
+    }
+    all.resize(have);
+    return all;
+  }
+  [[nodiscard]] std::string read_all() const { return read(1 << 20); }
+  [[nodiscard]] std::string address_of_client() const {
+    sockaddr_in address{};
+    socklen_t size = sizeof address;
+    (void)::getpeername(socket_, reinterpret_cast<sockaddr*>(&address), &size);
+    char text[INET_ADDRSTRLEN];
+    return ::inet_ntop(AF_INET, &address.sin_addr, text, sizeof text);
+  }
+
+ private:
+  int socket_;
+};
+
+/// Takes connections, and does with them what the test says.
+class FakeServer {
+ public:
+  explicit FakeServer(std::string name) : listener_(::socket(AF_INET, SOCK_STREAM, 0)) {
+    sockaddr_in address = loopback(0);
+    socklen_t size = sizeof address;
+    (void)::bind(listener_, reinterpret_cast<sockaddr*>(&address), size);
+    (void)::getsockname(listener_, reinterpret_cast<sockaddr*>(&address), &size);
+    EXPECT_EQ(::listen(listener_, 100), 0);
+    address_ = {.name = std::move(name), .host = "127.0.0.1", .port = ntohs(address.sin_port)};
+  }
+  FakeServer(FakeServer&&) = delete;
+  ~FakeServer() { stop(); }
+
+  [[nodiscard]] const ServerAddress& address() const { return address_; }
+  [[nodiscard]] Peer accept() const { return Peer(::accept(listener_, nullptr, nullptr)); }
+  void take_little_at_once() const {
+    const int least = 1;
+    (void)::setsockopt(listener_, SOL_SOCKET, SO_RCVBUF, &least, sizeof least);
+  }
+  void stop() {
+    if (listener_ >= 0) ::close(std::exchange(listener_, -1));
+  }
+
+ private:
+  int listener_;
+  ServerAddress address_;
+};
+
+class FakeLeadership final : public Leadership {
+ public:
+  explicit FakeLeadership(World& world) : changed_(world.executor()) {}
+  [[nodiscard]] const ServerAddress* leader() const override { return leads ? &*leads : nullptr; }
+  [[nodiscard]] const std::vector<ServerAddress>& standbys() const override { return follow; }
+  [[nodiscard]] asio::awaitable<void> changed(CancelToken cancel) override {
+    const CancelRegistration stop = cancel.on_cancel([this] { changed_.notify_all(); });
+    if (!cancel.cancelled()) co_await changed_.wait();
+  }
+  void tell() { changed_.notify_all(); }
+
+  std::optional<ServerAddress> leads;
+  std::vector<ServerAddress> follow;
+
+ private:
+  Signal changed_;
+};
+
+/// The proxy on a thread of its own; the test is its clients and its servers.
+class ProxyTest : public testing::Test {
+ protected:
+  void TearDown() override { stop(); }
+
+  void start(ProxyOptions options = {}) {
+    read_write_ = FakeServer("").address().port;
+    read_only_ = FakeServer("").address().port;
+    options.read_write = "127.0.0.1:" + std::to_string(read_write_);
+    options.read_only = "127.0.0.1:" + std::to_string(read_only_);
+    auto proxy = Proxy::listen(world_, leadership_, options);
+    ASSERT_TRUE(proxy) << proxy.error().to_string();
+    proxy_ = *std::move(proxy);
+    thread_ = std::thread([this] { world_.run(live(*this)); });
+  }
+  void stop() {
+    if (!thread_.joinable()) return;
+    asio::post(world_.executor(), [this] { stop_.cancel(); });
+    thread_.join();
+    proxy_.reset();
+  }
+  static asio::awaitable<void> live(ProxyTest& test) {
+    (void)co_await Context(test.world_).with_cancel(test.stop_.token()).sleep(1h);
+    co_await test.proxy_->close();
+  }
+  /// On the proxy's thread; returns when it is done.
+  template <class Action>
+  auto there(Action action) {
+    std::packaged_task<std::invoke_result_t<Action>()> task(std::move(action));
+    auto done = task.get_future();
+    asio::post(world_.executor(), [&task] { task(); });
+    return done.get();
+  }
+  void lead(const FakeServer& server) {
+    there([&] {
+      leadership_.leads = server.address();
+      leadership_.tell();
+    });
+  }
+  /// A session that the server has taken, with both ends of it.
+  std::pair<Peer, Peer> begin(std::uint16_t port, const FakeServer& server) {
+    Peer client = Peer::connect(port);
+    client.send(kStart);
+    Peer session = server.accept();
+    EXPECT_EQ(session.read(kStart.size()), kStart);
+    return {std::move(client), std::move(session)};
+  }
+
+  RealWorld world_;
+  FakeLeadership leadership_{world_};
+  CancelSource stop_;
+  std::unique_ptr<Proxy> proxy_;
+  std::uint16_t read_write_ = 0;
+  std::uint16_t read_only_ = 0;
+  std::thread thread_;
+  FakeServer a_{"a"};
+  FakeServer b_{"b"};
+  FakeServer c_{"c"};
+};
+
+TEST_F(ProxyTest, passes_a_session_on_to_the_leader_and_not_from_loopback) {
+  leadership_.leads = a_.address();
+  start();
+  const auto [client, server] = begin(read_write_, a_);
+  EXPECT_FALSE(server.address_of_client().starts_with("127.")) << server.address_of_client();
+  client.send("select 1");
+  EXPECT_EQ(server.read(8), "select 1");
+  server.send("one");
+  EXPECT_EQ(client.read(3), "one");
+  client.finish();
+  EXPECT_EQ(server.read_all(), "");
+  server.send("the rest");
+  EXPECT_EQ(client.read(8), "the rest");
+}
+
+TEST_F(ProxyTest, passes_nothing_to_a_former_leader_before_it_is_told_of_the_change) {
+  leadership_.leads = a_.address();
+  start();
+  const auto [client, server] = begin(read_write_, a_);
+  there([&] { leadership_.leads = b_.address(); });
+  client.send("insert");
+  EXPECT_EQ(server.read_all(), "");
+  EXPECT_EQ(client.read_all(), "");
+}
+
+TEST_F(ProxyTest, passes_no_answer_of_a_former_leader) {
+  leadership_.leads = a_.address();
+  start();
+  const auto [client, server] = begin(read_write_, a_);
+  there([&] { leadership_.leads.reset(); });
+  server.send("committed");
+  EXPECT_EQ(client.read_all(), "");
+}
+
+TEST_F(ProxyTest, cuts_idle_sessions_when_the_leader_changes) {
+  leadership_.leads = a_.address();
+  start();
+  const auto [client, server] = begin(read_write_, a_);
+  lead(b_);
+  EXPECT_EQ(client.read_all(), "");
+  EXPECT_EQ(server.read_all(), "");
+  EXPECT_EQ(there([&] { return proxy_->counts().cut; }), 1);
+}
+
+TEST_F(ProxyTest, takes_back_what_has_not_reached_a_former_leader) {
+  leadership_.leads = a_.address();
+  a_.take_little_at_once();
+  start();
+  const auto [client, server] = begin(read_write_, a_);
+  constexpr std::size_t kMuch = 100'000;
+  client.send(std::string(kMuch, 'x'));
+  while (there([&] { return proxy_->counts().bytes; }) < kMuch) std::this_thread::yield();
+  lead(b_);
+  EXPECT_LT(server.read_all().size(), kMuch);
+}
+
+TEST_F(ProxyTest, holds_a_new_session_until_there_is_a_leader) {
+  start({.patience = 60s});
+  const Peer client = Peer::connect(read_write_);
+  client.send(kStart);
+  while (there([&] { return proxy_->counts().waiting; }) == 0) std::this_thread::yield();
+  lead(a_);
+  const Peer server = a_.accept();
+  EXPECT_EQ(server.read(kStart.size()), kStart);
+}
+
+TEST_F(ProxyTest, says_why_it_refuses_a_session_in_the_clients_protocol) {
+  start({.patience = 10ms});
+  const Peer client = Peer::connect(read_write_);
+  client.send(kAskForTls);
+  EXPECT_EQ(client.read(1), "N");
+  client.send(kStart);
+  const std::string answer = client.read_all();
+  EXPECT_TRUE(answer.starts_with("E")) << answer;
+  EXPECT_NE(answer.find("C57P03"), std::string::npos) << answer;
+  EXPECT_NE(answer.find("no server leads"), std::string::npos) << answer;
+}
+
+TEST_F(ProxyTest, passes_a_request_to_cancel_to_the_leader_or_to_all) {
+  leadership_.leads = a_.address();
+  leadership_.follow = {b_.address(), c_.address()};
+  start();
+  for (const auto& [port, servers] :
+       {std::pair(read_write_, std::vector{&a_}), std::pair(read_only_, std::vector{&b_, &c_})}) {
+    const Peer client = Peer::connect(port);
+    client.send(kCancel);
+    for (const FakeServer* server : servers) {
+      EXPECT_EQ(server->accept().read(kCancel.size()), kCancel) << server->address().name;
+    }
+    if (port == read_only_) a_.accept().close();
+    EXPECT_EQ(client.read_all(), "");
+  }
+}
+
+TEST_F(ProxyTest, passes_a_request_to_cancel_to_all_also_after_a_no_to_tls) {
+  leadership_.follow = {b_.address()};
+  start();
+  const Peer client = Peer::connect(read_only_);
+  client.send(kAskForTls);
+  const Peer asked = b_.accept();
+  EXPECT_EQ(asked.read(kAskForTls.size()), kAskForTls);
+  there([&] { leadership_.follow = {b_.address(), c_.address()}; });
+  asked.send("N");
+  EXPECT_EQ(client.read(1), "N");
+  client.send(kCancel);
+  EXPECT_EQ(b_.accept().read(kCancel.size()), kCancel);
+  EXPECT_EQ(c_.accept().read(kCancel.size()), kCancel);
+}
+
+TEST_F(ProxyTest, passes_on_why_the_server_has_ended_the_session) {
+  leadership_.leads = a_.address();
+  start();
+  std::pair<Peer, Peer> session = begin(read_write_, a_);
+  // Nothing of this is seen before all of it is there.
+  there([&session] {
+    session.first.send("a query that the server does not read");
+    session.second.send("I go");
+    session.second.reset();
+  });
+  EXPECT_EQ(session.first.read(4), "I go");
+}
+
+TEST_F(ProxyTest, finds_a_server_by_its_name) {
+  ServerAddress named = a_.address();
+  named.host = "localhost";
+  leadership_.leads = named;
+  start();
+  const auto session = begin(read_write_, a_);
+  EXPECT_FALSE(session.second.address_of_client().starts_with("127."));
+}
+
+TEST_F(ProxyTest, gives_readers_to_the_standby_with_the_fewest) {
+  leadership_.leads = a_.address();
+  leadership_.follow = {b_.address()};
+  start();
+  const auto first = begin(read_only_, b_);
+  const auto second = begin(read_only_, b_);
+  there([&] { leadership_.follow = {b_.address(), c_.address()}; });
+  const auto third = begin(read_only_, c_);
+  const auto fourth = begin(read_only_, c_);
+}
+
+TEST_F(ProxyTest, passes_over_a_standby_that_refuses_and_ends_at_the_leader) {
+  leadership_.leads = a_.address();
+  leadership_.follow = {b_.address(), c_.address()};
+  start();
+  b_.stop();
+  const auto first = begin(read_only_, c_);
+  const auto second = begin(read_only_, c_);
+  c_.stop();
+  const auto third = begin(read_only_, a_);
+}
+
+TEST_F(ProxyTest, ends_a_readers_session_with_a_standby_that_has_led) {
+  leadership_.leads = a_.address();
+  leadership_.follow = {b_.address()};
+  start();
+  const auto [client, server] = begin(read_only_, b_);
+  lead(b_);
+  client.send("select 1");
+  EXPECT_EQ(server.read(8), "select 1");
+  lead(c_);
+  EXPECT_EQ(client.read_all(), "");
+}
+
+TEST_F(ProxyTest, holds_back_who_sends_more_than_the_other_takes) {
+  leadership_.leads = a_.address();
+  start();
+  const auto [client, server] = begin(read_write_, a_);
+  std::string much;
+  while (much.size() < 30'000'000) much += std::to_string(much.size()) + ",";
+  for (const auto& [from, to] : {std::pair(&client, &server), std::pair(&server, &client)}) {
+    std::thread sender(&Peer::send, from, std::string_view(much));
+    const std::string got = to->read(much.size());
+    sender.join();
+    EXPECT_TRUE(got == much);
+  }
+}
+
+TEST_F(ProxyTest, refuses_more_sessions_than_it_may_have) {
+  leadership_.leads = a_.address();
+  start({.max_sessions = 1});
+  const auto first = begin(read_write_, a_);
+  const Peer client = Peer::connect(read_write_);
+  client.send(kStart);
+  EXPECT_NE(client.read_all().find("C53300"), std::string::npos);
+}
+
+TEST_F(ProxyTest, says_what_is_wrong_with_a_port) {
+  for (const char* wrong : {"localhost:5000", "127.0.0.1", "127.0.0.1:99999", "5000"}) {
+    const auto proxy = Proxy::listen(world_, leadership_, {.read_write = wrong});
+    ASSERT_FALSE(proxy) << wrong;
+    EXPECT_EQ(proxy.error().code(), Code::invalid_argument) << proxy.error().to_string();
+  }
+  const std::string taken = "127.0.0.1:" + std::to_string(a_.address().port);
+  const auto proxy = Proxy::listen(world_, leadership_, {.read_write = taken});
+  ASSERT_FALSE(proxy);
+  EXPECT_EQ(proxy.error().code(), Code::precondition_failed) << proxy.error().to_string();
+}
+
+}  // namespace
+}  // namespace godwit::patroni

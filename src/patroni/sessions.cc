@@ -1,0 +1,144 @@
+#include "patroni/sessions.h"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <boost/asio/redirect_error.hpp>
+#include <cerrno>
+#include <utility>
+
+namespace godwit::patroni {
+
+Sessions::Sessions(World& world, const Leadership& leadership)
+    : leadership_(leadership), executor_(world.executor()), tasks_(executor_) {}
+
+std::shared_ptr<Server> Sessions::server_at(const ServerAddress& address, Access access) {
+  std::erase_if(servers_, [](const auto& server) { return server.use_count() == 1; });
+  const auto is_it = [&address](const auto& server) { return server->address == address; };
+  auto found = std::ranges::find_if(servers_, is_it);
+  if (found == servers_.end()) {
+    found = servers_.insert(found, std::make_shared<Server>(Server{.address = address}));
+  }
+  const ServerAddress* leader = leadership_.leader();
+  const bool leads = access == Access::read_write || (leader != nullptr && *leader == address);
+  if (leads) (*found)->has_led = true;
+  return *found;
+}
+
+std::size_t Sessions::count_at(const ServerAddress& address) const {
+  for (const std::shared_ptr<Server>& server : servers_) {
+    if (server->address == address) return static_cast<std::size_t>(server.use_count()) - 1;
+  }
+  return 0;
+}
+
+void Sessions::begin(Socket client, Socket server, std::shared_ptr<Server> with,
+                     std::string_view first) {
+  const auto session = std::make_shared<Session>(
+      Session{.client = {.socket = std::move(client), .watch = Watch(executor_)},
+              .server = {.socket = std::move(server), .watch = Watch(executor_)},
+              .with = std::move(with)});
+  sessions_.push_front(session);
+  session->self = sessions_.begin();
+  boost::system::error_code full;  // the system watches as many as it may
+  for (End* end : {&session->client, &session->server}) {
+    if (!full) end->watch.assign(end->socket.number(), full);
+  }
+  if (full) return end(*session);
+  (void)send(*session, session->server, first);
+  if (!session->server.socket.is_open()) return;
+  tasks_.spawn(pass(*this, session, session->client, session->server));
+  tasks_.spawn(pass(*this, session, session->server, session->client));
+}
+
+asio::awaitable<void> Sessions::pass(Sessions& sessions, std::shared_ptr<Session> session,
+                                     End& from, End& to) {
+  bool goes_on = true;
+  while (goes_on) {
+    const bool is_held_back = !to.unsent.empty();
+    End& next = is_held_back ? to : from;
+    const auto ready = is_held_back ? Watch::wait_write : Watch::wait_read;
+    boost::system::error_code ended;
+    co_await next.watch.async_wait(ready, asio::redirect_error(asio::use_awaitable, ended));
+    // The session may have ended when this was under way already.
+    if (ended || !next.socket.is_open()) co_return;
+    if (is_held_back) {
+      const std::string unsent = std::exchange(to.unsent, {});
+      goes_on = sessions.send(*session, to, unsent);
+    } else {
+      goes_on = sessions.pass_piece(*session, from, to);
+    }
+  }
+}
+
+bool Sessions::pass_piece(Session& session, const End& from, End& to) {
+  const auto count = ::recv(from.socket.number(), buffer_.data(), buffer_.size(), 0);
+  if (count > 0) return send(session, to, {buffer_.data(), static_cast<std::size_t>(count)});
+  if (count < 0 && errno == EAGAIN) return true;
+  // A client that says no more may still wait for an answer.
+  if (count == 0 && &from == &session.client) {
+    (void)::shutdown(to.socket.number(), SHUT_WR);
+  } else {
+    end(session);
+  }
+  return false;
+}
+
+bool Sessions::send(Session& session, End& to, std::string_view bytes) {
+  // After the reading: this process may have stood still until now.
+  if (!may_pass(*session.with)) {
+    cut(session);
+    return false;
+  }
+  const auto count = ::send(to.socket.number(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  if (count < 0 && errno != EAGAIN) {
+    // A server that has gone may have said why: that is passed on before the session ends.
+    if (&to == &session.client) end(session);
+    return false;
+  }
+  const std::size_t sent = count < 0 ? 0 : static_cast<std::size_t>(count);
+  bytes_ += sent;
+  if (sent < bytes.size()) to.unsent = bytes.substr(sent);
+  return true;
+}
+
+bool Sessions::may_pass(const Server& server) const {
+  if (!server.has_led) return true;
+  const ServerAddress* leader = leadership_.leader();
+  return leader != nullptr && *leader == server.address;
+}
+
+void Sessions::end(Session& session) {
+  for (End* end : {&session.client, &session.server}) {
+    // Closing is not enough: a child process that is about to begin may have the socket too.
+    if (end->watch.is_open()) (void)end->watch.release();
+    end->socket.close();
+  }
+  session.with.reset();
+  sessions_.erase(session.self);
+}
+
+void Sessions::cut(Session& session) {
+  ++cuts_;
+  // What the kernel has not delivered yet must not arrive when the server can be reached again.
+  session.server.socket.reset_when_closed();
+  end(session);
+}
+
+void Sessions::cut_former() {
+  const ServerAddress* leader = leadership_.leader();
+  for (const std::shared_ptr<Server>& server : servers_) {
+    if (leader != nullptr && server->address == *leader) server->has_led = true;
+  }
+  for (auto each = sessions_.begin(); each != sessions_.end();) {
+    Session& session = **each++;
+    if (!may_pass(*session.with)) cut(session);
+  }
+}
+
+asio::awaitable<void> Sessions::close() {
+  while (!sessions_.empty()) end(*sessions_.front());
+  co_await tasks_.join();
+}
+
+}  // namespace godwit::patroni

@@ -1,0 +1,197 @@
+#include "patroni/socket.h"
+
+#include <ifaddrs.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <boost/asio/ip/address.hpp>
+#include <cerrno>
+#include <charconv>
+#include <memory>
+#include <optional>
+#include <system_error>
+
+namespace godwit::patroni {
+namespace {
+
+// A machine that has vanished is noticed after about a minute.
+constexpr int kSilenceSeconds = 30;
+constexpr int kProbeSeconds = 10;
+constexpr int kProbes = 3;
+
+std::string message_of(int error) { return std::generic_category().message(error); }
+
+void set(int socket, int level, int option, int value) {
+  (void)::setsockopt(socket, level, option, &value, sizeof value);
+}
+
+void prepare(int socket) {
+  set(socket, IPPROTO_TCP, TCP_NODELAY, 1);
+  set(socket, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set(socket, IPPROTO_TCP, TCP_KEEPIDLE, kSilenceSeconds);
+  set(socket, IPPROTO_TCP, TCP_KEEPINTVL, kProbeSeconds);
+  set(socket, IPPROTO_TCP, TCP_KEEPCNT, kProbes);
+}
+
+Socket open_socket(const SocketAddress& address) {
+  Socket socket(
+      ::socket(address.protocol().family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (socket.is_open()) prepare(socket.number());
+  return socket;
+}
+
+bool is_loopback(const asio::ip::address& address) {
+  if (address.is_v6() && address.to_v6().is_v4_mapped()) {
+    return asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6()).is_loopback();
+  }
+  return address.is_loopback();
+}
+
+/// Of this machine, as the one that `like` belongs to; absent: it has loopback only.
+std::optional<SocketAddress> outside_address(const SocketAddress& like) {
+  ifaddrs* raw = nullptr;
+  if (::getifaddrs(&raw) != 0) return std::nullopt;
+  const std::unique_ptr<ifaddrs, decltype(&::freeifaddrs)> list(raw, &::freeifaddrs);
+  for (const ifaddrs* one = list.get(); one != nullptr; one = one->ifa_next) {
+    if (one->ifa_addr == nullptr || one->ifa_addr->sa_family != like.protocol().family()) continue;
+    SocketAddress found = like;
+    std::copy_n(reinterpret_cast<const char*>(one->ifa_addr), found.size(),
+                reinterpret_cast<char*>(found.data()));
+    found.port(0);
+    const asio::ip::address address = found.address();
+    const bool is_of_a_link = address.is_v6() && address.to_v6().is_link_local();
+    if (!is_loopback(address) && !is_of_a_link) return found;
+  }
+  return std::nullopt;
+}
+
+std::unexpected<Error> only_loopback(const std::string& server) {
+  return fail(Error(Code::unavailable, "cannot connect to " + server +
+                                           ": this machine has only loopback addresses, from "
+                                           "which PostgreSQL may trust everybody")
+                  .with(Retry::never)
+                  .with_hint("give PostgreSQL's network address, not that of loopback"));
+}
+
+std::string name_of(const SocketAddress& address) {
+  const std::string host = address.address().to_string();
+  const std::string port = ":" + std::to_string(address.port());
+  return (address.address().is_v6() ? "[" + host + "]" : host) + port;
+}
+
+/// Of a connection that was begun: how it went.
+Result<void> check_connected(const Socket& socket, const std::string& server) {
+  int error = 0;
+  socklen_t size = sizeof error;
+  ::getsockopt(socket.number(), SOL_SOCKET, SO_ERROR, &error, &size);
+  if (error != 0) {
+    return fail(Code::unavailable, "cannot connect to " + server + ": " + message_of(error));
+  }
+  SocketAddress own;
+  socklen_t length = static_cast<socklen_t>(own.capacity());
+  if (::getsockname(socket.number(), own.data(), &length) != 0 || is_loopback(own.address())) {
+    return only_loopback(server);
+  }
+  return {};
+}
+
+}  // namespace
+
+void Socket::close() {
+  if (is_open()) ::close(std::exchange(number_, -1));
+}
+
+void Socket::reset_when_closed() {
+  const linger at_once{.l_onoff = 1, .l_linger = 0};
+  (void)::setsockopt(number_, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+}
+
+Result<SocketAddress> parse_socket_address(const std::string& text) {
+  const std::size_t colon = text.rfind(':');
+  std::string host = text.substr(0, colon);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  std::uint16_t port = 0;
+  const char* const end = text.data() + text.size();
+  const char* const digits = colon == std::string::npos ? end : text.data() + colon + 1;
+  const auto [rest, not_a_port] = std::from_chars(digits, end, port);
+  boost::system::error_code not_an_address;
+  const auto address = asio::ip::make_address(host, not_an_address);
+  if (not_an_address || not_a_port != std::errc() || rest != end || port == 0) {
+    return fail(Error(Code::invalid_argument, "'" + text + "' is no address with a port")
+                    .with_hint("such as 0.0.0.0:5000 or [::]:5000"));
+  }
+  return SocketAddress(address, port);
+}
+
+Result<Socket> listen_at(const SocketAddress& address) {
+  Socket socket = open_socket(address);
+  set(socket.number(), SOL_SOCKET, SO_REUSEADDR, 1);
+  const bool listens =
+      ::bind(socket.number(), address.data(), static_cast<socklen_t>(address.size())) == 0 &&
+      ::listen(socket.number(), SOMAXCONN) == 0;
+  if (listens) return socket;
+  const int error = errno;
+  const std::string what = "cannot listen on " + name_of(address) + ": " + message_of(error);
+  if (error == EADDRINUSE) {
+    return fail(Error(Code::precondition_failed, what).with_hint("does it run already?"));
+  }
+  if (error == EACCES) {
+    return fail(Error(Code::permission_denied, what).with_hint("ports below 1024 are for root"));
+  }
+  return fail(Error(Code::invalid_argument, what).with_hint("is it an address of this machine?"));
+}
+
+Task<Socket> connect_from_outside(const Context& context, const SocketAddress& server) {
+  const std::string name = name_of(server);
+  Socket socket = open_socket(server);
+  if (!socket.is_open()) {
+    co_return fail(Code::unavailable, "cannot connect to " + name + ": " + message_of(errno));
+  }
+  if (is_loopback(server.address())) {
+    const std::optional<SocketAddress> own = outside_address(server);
+    if (!own) co_return only_loopback(name);
+    // Else the kernel gives each connection a port that no other has, whatever its server.
+    set(socket.number(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+    if (::bind(socket.number(), own->data(), static_cast<socklen_t>(own->size())) != 0) {
+      co_return fail(Code::unavailable, "cannot connect to " + name + " from " +
+                                            own->address().to_string() + ": " + message_of(errno));
+    }
+  }
+  const int begun =
+      ::connect(socket.number(), server.data(), static_cast<socklen_t>(server.size()));
+  if (begun != 0 && errno != EINPROGRESS) {
+    co_return fail(Code::unavailable, "cannot connect to " + name + ": " + message_of(errno));
+  }
+  if (begun != 0) {
+    Result<void> ready = co_await wait_for(context, socket, Ready::to_write);
+    if (!ready) co_return fail(std::move(ready).error().because_of("connect to " + name));
+  }
+  GODWIT_CO_CHECK(check_connected(socket, name));
+  co_return std::move(socket);
+}
+
+Task<void> wait_for(const Context& context, const Socket& socket, Ready ready) {
+  SocketWatch watch(context.world(), socket.number());
+  co_return co_await watch.wait(context, ready);
+}
+
+Task<void> read_exactly(const Context& context, const Socket& socket, std::size_t size,
+                        std::string& into) {
+  std::size_t have = into.size();
+  into.resize(have + size);
+  while (have < into.size()) {
+    const auto count = ::recv(socket.number(), into.data() + have, into.size() - have, 0);
+    if (count > 0) {
+      have += static_cast<std::size_t>(count);
+    } else if (count < 0 && errno == EAGAIN) {
+      GODWIT_CO_CHECK(co_await wait_for(context, socket, Ready::to_read));
+    } else {
+      co_return fail(Code::unavailable, "the client has gone");
+    }
+  }
+  co_return Result<void>();
+}
+
+}  // namespace godwit::patroni

@@ -1,0 +1,183 @@
+#include "patroni/state.h"
+
+#include <algorithm>
+#include <charconv>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "patroni/json.h"
+
+namespace godwit::patroni {
+namespace {
+
+using nlohmann::json;
+
+constexpr std::uint16_t kUsualPort = 5432;
+constexpr std::string_view kMembers = "members/";
+
+Result<json> parse(const etcd::KeyValue& key) {
+  json parsed = json::parse(key.value, nullptr, false);
+  if (!parsed.is_discarded()) return parsed;
+  return fail(Error(Code::corrupted, "Patroni does not write this").at({.key = key.key}));
+}
+
+/// "postgres://10.0.0.1:5432/postgres", where IPv6 has brackets.
+void read_address(std::string_view url, Member& member) {
+  if (const auto scheme = url.find("://"); scheme != url.npos) url.remove_prefix(scheme + 3);
+  url = url.substr(0, url.find_first_of("/?"));
+  if (const auto user = url.rfind('@'); user != url.npos) url.remove_prefix(user + 1);
+  const std::size_t bracket = url.find(']');
+  const std::size_t colon = url.find(':', bracket == url.npos ? 0 : bracket);
+  member.host = url.substr(0, colon);
+  if (bracket != url.npos) member.host = url.substr(1, bracket - 1);
+  member.port = kUsualPort;
+  if (colon == url.npos) return;
+  std::from_chars(url.data() + colon + 1, url.data() + url.size(), member.port);
+}
+
+Member read_member(std::string name, const json& told) {
+  Member member{.name = std::move(name),
+                .role = role_of(text_of(told, "role")),
+                .state = text_of(told, "state"),
+                .timeline = static_cast<std::uint32_t>(number_of(told, "timeline")),
+                .position = static_cast<std::uint64_t>(number_of(told, "xlog_location"))};
+  read_address(text_of(told, "conn_url"), member);
+  const std::string api = text_of(told, "api_url");
+  const std::size_t host = api.find("://");
+  member.api = api.substr(0, host == api.npos ? host : api.find('/', host + 3));
+  // Since Patroni 3.1.
+  const std::string follows = text_of(told, "replication_state");
+  if (member.state == "running" && !follows.empty()) member.state = follows;
+  return member;
+}
+
+void read_config(const json& told, State& state) {
+  if (told.contains("ttl")) state.ttl = std::chrono::seconds(number_of(told, "ttl"));
+  if (told.contains("loop_wait")) {
+    state.loop_wait = std::chrono::seconds(number_of(told, "loop_wait"));
+  }
+  if (told.contains("maximum_lag_on_failover")) {
+    state.max_lag_on_failover = static_cast<Bytes>(number_of(told, "maximum_lag_on_failover"));
+  }
+  state.is_paused = is_on(told, "pause");
+  state.has_failsafe_mode = is_on(told, "failsafe_mode");
+  if (is_on(told, "synchronous_mode")) state.synchronous = Synchronous::on;
+  if (text_of(told, "synchronous_mode") == "quorum") state.synchronous = Synchronous::quorum;
+}
+
+/// "a,b"
+std::vector<std::string> read_names(std::string_view list) {
+  std::vector<std::string> names;
+  while (!list.empty()) {
+    const std::string_view name = list.substr(0, list.find(','));
+    if (!name.empty()) names.emplace_back(name);
+    list.remove_prefix(std::min(list.size(), name.size() + 1));
+  }
+  return names;
+}
+
+/// [[1, 67108864, "no recovery target specified", "2026-01-31T05:00:00+00:00", "b"], ...]
+std::vector<Promotion> read_history(const json& told) {
+  const auto word = [](const json& line, std::size_t at) {
+    return line.size() > at && line[at].is_string() ? line[at].get<std::string>() : "";
+  };
+  std::vector<Promotion> history;
+  if (!told.is_array()) return history;
+  for (const json& line : told) {
+    if (!line.is_array() || line.size() < 3) continue;
+    if (!line[0].is_number_integer() || !line[1].is_number_integer()) continue;
+    history.push_back({.timeline = line[0].get<std::uint32_t>(),
+                       .position = line[1].get<std::uint64_t>(),
+                       .why = word(line, 2),
+                       .when = word(line, 3),
+                       .leader = word(line, 4)});
+  }
+  return history;
+}
+
+/// Patroni itself calls them replicas, and names them in a list of their own.
+void name_synchronous(State& state) {
+  if (state.synchronous == Synchronous::off) state.synchronous_standbys.clear();
+  for (Member& member : state.members) {
+    const std::vector<std::string>& names = state.synchronous_standbys;
+    const bool is_one = std::ranges::find(names, member.name) != names.end();
+    if (!is_one || member.role != "replica") continue;
+    member.role = state.synchronous == Synchronous::quorum ? "quorum_standby" : "sync_standby";
+  }
+}
+
+}  // namespace
+
+std::string_view to_string(Synchronous synchronous) {
+  switch (synchronous) {
+    case Synchronous::off: return "off";
+    case Synchronous::on: return "on";
+    case Synchronous::quorum: return "quorum";
+  }
+  return "";
+}
+
+const Member* State::find(const std::string& name) const {
+  const auto found = std::ranges::find(members, name, &Member::name);
+  return found == members.end() ? nullptr : &*found;
+}
+
+std::string prefix_of(const std::string& name_space, const std::string& scope) {
+  std::string_view inner = name_space;
+  while (inner.starts_with('/')) inner.remove_prefix(1);
+  while (inner.ends_with('/')) inner.remove_suffix(1);
+  return (inner.empty() ? "/" : "/" + std::string(inner) + "/") + scope + "/";
+}
+
+Result<State> parse_state(const etcd::Snapshot& snapshot, const std::string& prefix) {
+  State state;
+  state.revision = snapshot.revision;
+  for (const etcd::KeyValue& each : snapshot.keys) {
+    if (!each.key.starts_with(prefix)) continue;
+    const std::string name = each.key.substr(prefix.size());
+    if (name == "leader") {
+      state.leader = each.value;
+      state.session = each.lease;
+    } else if (name.starts_with(kMembers)) {
+      GODWIT_TRY(const json told, parse(each));
+      state.members.push_back(read_member(name.substr(kMembers.size()), told));
+    } else if (name == "config") {
+      GODWIT_TRY(const json told, parse(each));
+      read_config(told, state);
+      state.settings = each.value;
+    } else if (name == "sync") {
+      GODWIT_TRY(const json told, parse(each));
+      state.synchronous_standbys = read_names(text_of(told, "sync_standby"));
+    } else if (name == "history") {
+      GODWIT_TRY(const json told, parse(each));
+      state.history = read_history(told);
+    }
+  }
+  name_synchronous(state);
+  return state;
+}
+
+Task<State> read_state(const Context& context, etcd::Client& etcd, const std::string& name_space,
+                       const std::string& scope) {
+  const std::string prefix = prefix_of(name_space, scope);
+  GODWIT_CO_TRY(const etcd::Snapshot snapshot, co_await etcd.list(context, prefix));
+  if (!snapshot.keys.empty()) co_return parse_state(snapshot, prefix);
+  const std::string above = prefix_of(name_space, "");
+  const std::string root = above.substr(0, above.size() - 1);
+  GODWIT_CO_TRY(const etcd::Snapshot all, co_await etcd.list(context, root));
+  std::set<std::string> scopes;
+  for (const etcd::KeyValue& each : all.keys) {
+    const std::size_t end = each.key.find('/', root.size());
+    if (end != std::string::npos) scopes.insert(each.key.substr(root.size(), end - root.size()));
+  }
+  std::string names;
+  for (const std::string& each : scopes) names += (names.empty() ? "" : ", ") + each;
+  co_return fail(Error(Code::not_found, "Patroni keeps no cluster '" + scope + "' below " + root)
+                     .with_hint(names.empty()
+                                    ? "there is none: does Patroni use this etcd, with `etcd3:`?"
+                                    : "there are: " + names));
+}
+
+}  // namespace godwit::patroni

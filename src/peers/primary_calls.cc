@@ -1,0 +1,123 @@
+#include "peers/primary_calls.h"
+
+#include <utility>
+
+#include "base/checksum.h"
+#include "http/calls.h"
+#include "peers/remote_store.h"
+#include "peers/wire.h"
+
+namespace godwit::peers {
+namespace {
+
+using topology::PrimaryReplica;
+
+/// The bytes of a forwarded put.
+struct ForwardedBody final : Body {
+  explicit ForwardedBody(http::Exchange& from)
+      : exchange(from), is_reading(from.body_size() != 0U) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    if (!is_reading) co_return 0;
+    GODWIT_CO_TRY(const std::size_t count, co_await exchange.read(into));
+    so_far += count;
+    is_reading = count > 0 && so_far != exchange.body_size();
+    co_return count;
+  }
+
+  http::Exchange& exchange;
+  bool is_reading;
+  Bytes so_far = 0;
+};
+
+/// `bytes`: null for a removal.
+Task<Receipt> write_forwarded(const Context& context, PrimaryReplica& group, const Forwarded& call,
+                              ForwardedBody* bytes) {
+  topology::ClientWrite write{
+      .key = call.key, .body = nullptr, .options = call.write, .replaced = call.replaced};
+  if (bytes == nullptr) co_return co_await group.write(context, write);
+  const transfer::Incoming incoming{.body = bytes, .size = bytes->exchange.body_size()};
+  GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
+  write.body = &body;
+  co_return co_await group.write(context, write);
+}
+
+Task<std::string> answer_write(const Context& context, PrimaryReplica& group, Forwarded& call,
+                               ForwardedBody* bytes) {
+  WriteResult result;
+  call.write.receipt = &result.receipt;
+  const auto written = co_await write_forwarded(context, group, call, bytes);
+  if (!written) result.error = written.error();
+  co_return encode(result);
+}
+
+Task<std::string> answer_question(const Context& context, PrimaryReplica& group,
+                                  const std::string& name, const Forwarded& call) {
+  if (name == "head") {
+    GODWIT_CO_TRY(const Head head, co_await group.head(context, call.key, call.read));
+    co_return encode(head);
+  }
+  if (name == "newest") {
+    GODWIT_CO_TRY(const auto record, co_await group.newest(context, call.key));
+    if (!record) co_return "";
+    const catalog::Entry entry{.record = *record};
+    co_return catalog::encode(entry);
+  }
+  if (name == "list") {
+    const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
+    GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+    co_return encode(page);
+  }
+  if (name != "move") co_return fail(Code::unsupported, "there is no call '" + name + "'");
+  GODWIT_CO_TRY(const MoveReport report, co_await group.move_primary(context, call.move));
+  co_return encode(report);
+}
+
+Task<std::string> answer_heartbeat(http::Exchange& exchange, PrimaryReplica& group) {
+  GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kLongestArguments));
+  GODWIT_CO_TRY(const topology::Heartbeat heartbeat, decode_heartbeat(arguments));
+  co_return encode(group.receive(heartbeat));
+}
+
+Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
+                            const std::string& name) {
+  const bool is_write = name == "put" || name == "remove";
+  std::string arguments =
+      from_base64(exchange.head().headers.find(http::kArgumentsHeader).value_or("")).value_or("");
+  if (!is_write) {
+    GODWIT_CO_TRY(arguments, co_await exchange.read_body(kLongestArguments));
+  }
+  GODWIT_CO_TRY(Forwarded call, decode_forwarded(arguments));
+  GODWIT_CO_CHECK(group.learn(call.state));
+  const Context patient = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
+  if (name == "get") {
+    GODWIT_CO_TRY(topology::Answer got, co_await group.get(patient, call.key, call.read));
+    const std::string head = encode(Head{got.object.info, got.version, got.from});
+    const GetOptions part{.range = call.read.range};
+    co_return co_await send_object(exchange, head, got.object, part);
+  }
+  if (is_write) {
+    ForwardedBody bytes(exchange);
+    auto work = answer_write(patient, group, call, name == "put" ? &bytes : nullptr);
+    co_await http::answer_call(context.world(), exchange, std::move(work), &bytes.is_reading);
+  } else {
+    auto work = answer_question(patient, group, name, call);
+    co_await http::answer_call(context.world(), exchange, std::move(work));
+  }
+  co_return Result<void>();
+}
+
+}  // namespace
+
+asio::awaitable<void> answer_primary_call(const Context& context, http::Exchange& exchange,
+                                          PrimaryReplica& group, const std::string& call) {
+  if (call == "heartbeat") {
+    constexpr bool kIsReading = true;  // and answers at once then
+    auto work = answer_heartbeat(exchange, group);
+    co_return co_await http::answer_call(context.world(), exchange, std::move(work), &kIsReading);
+  }
+  const auto answered = co_await answer_forwarded(context, exchange, group, call);
+  if (!answered && !exchange.answered()) co_await http::refuse_call(exchange, answered.error());
+}
+
+}  // namespace godwit::peers

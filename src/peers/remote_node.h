@@ -1,0 +1,52 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "peers/remote_peer.h"
+#include "topology/other_node.h"
+
+namespace godwit::peers {
+
+/// How other nodes are reached. Both outlive who uses them.
+struct Transports {
+  http::Transport& nodes;  ///< gives up on a node that is silent for some seconds
+  /// For calls of clients. They may take long, and must leave connections for the acks that they
+  /// wait for.
+  http::Transport& forwarded;
+};
+
+/// Another node of a group with a primary, over HTTP: see wire.h.
+class RemoteNode final : public topology::OtherNode {
+ public:
+  /// `peer`, the replica there, outlives this.
+  RemoteNode(const Transports& transports, const RemoteOptions& options, RemotePeer& peer);
+
+  void set_token(const std::string& token);
+
+  [[nodiscard]] replica::RemoteReplica& replica() override { return peer_; }
+  [[nodiscard]] bool refuses_connections() const override { return refuses_; }
+  [[nodiscard]] Task<topology::Heartbeat> exchange(const Context& context,
+                                                   const topology::Heartbeat& own) override;
+  [[nodiscard]] Task<Receipt> write(const Context& context, const GroupState& state,
+                                    const topology::ClientWrite& write) override;
+  [[nodiscard]] Task<topology::Answer> get(const Context& context, const GroupState& state,
+                                           const std::string& key,
+                                           const ReadOptions& options) override;
+  [[nodiscard]] Task<Head> head(const Context& context, const GroupState& state,
+                                const std::string& key, const ReadOptions& options) override;
+  [[nodiscard]] Task<topology::NewestRecord> newest(const Context& context, const GroupState& state,
+                                                    const std::string& key) override;
+  [[nodiscard]] Task<std::vector<ListEntry>> list(const Context& context, const GroupState& state,
+                                                  const ListOptions& range) override;
+  [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const GroupState& state,
+                                              const MoveOptions& options) override;
+
+ private:
+  RemotePeer& peer_;
+  http::Caller heartbeats_;
+  http::Caller calls_;
+  bool refuses_ = false;
+};
+
+}  // namespace godwit::peers

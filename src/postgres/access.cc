@@ -1,0 +1,97 @@
+#include "postgres/access.h"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+
+namespace godwit::postgres {
+namespace {
+
+using Json = nlohmann::json;
+
+struct IpAddress {
+  int family = 0;
+  std::array<unsigned char, 16> bytes{};  ///< of IPv4 the first four
+};
+
+std::optional<IpAddress> parse_ip(const std::string& text) {
+  IpAddress address;
+  for (const int family : {AF_INET, AF_INET6}) {
+    address.family = family;
+    if (::inet_pton(family, text.c_str(), address.bytes.data()) == 1) return address;
+  }
+  return std::nullopt;
+}
+
+std::string text_of(const Json& rule, const char* name) {
+  const auto found = rule.find(name);
+  return found != rule.end() && found->is_string() ? found->get<std::string>() : "";
+}
+
+/// `all`, `samehost`, `samenet` and names have no netmask. Whether those are the address of a proxy
+/// only the server could tell; it often is.
+bool matches(const Json& rule, const std::string& from) {
+  const auto network = parse_ip(text_of(rule, "address"));
+  const auto mask = parse_ip(text_of(rule, "netmask"));
+  const auto address = parse_ip(from);
+  if (!network || !mask || !address) return true;
+  if (network->family != address->family) return false;
+  for (std::size_t i = 0; i < address->bytes.size(); ++i) {
+    if (((network->bytes[i] ^ address->bytes[i]) & mask->bytes[i]) != 0) return false;
+  }
+  return true;
+}
+
+bool has(const Json& rule, const char* list, const char* word) {
+  const auto found = rule.find(list);
+  return found != rule.end() && std::ranges::find(*found, Json(word)) != found->end();
+}
+
+/// The first line that matches decides: this one leaves nothing to those below it.
+bool hides_all_below(const Json& rule) {
+  return text_of(rule, "type") == "host" && has(rule, "databases", "all") &&
+         has(rule, "users", "all");
+}
+
+std::string joined(const Json& rule, const char* list) {
+  std::string text;
+  for (const Json& each : rule.value(list, Json::array())) {
+    text += (text.empty() ? "" : ",") + each.get<std::string>();
+  }
+  return text;
+}
+
+std::string line_of(const Json& rule) {
+  const std::string mask = text_of(rule, "netmask");
+  return "line " + std::to_string(rule.value("line", 0)) + ": " + text_of(rule, "type") + " " +
+         joined(rule, "databases") + " " + joined(rule, "users") + " " + text_of(rule, "address") +
+         (mask.empty() ? "" : " " + mask) + " trust";
+}
+
+}  // namespace
+
+std::vector<std::string> trusting_lines(const Json& rules,
+                                        const std::vector<std::string>& addresses) {
+  std::vector<std::string> lines;
+  for (const std::string& address : addresses) {
+    bool is_hidden = false;  // but for replication, which `all` does not mean
+    for (const Json& rule : rules) {
+      if (!matches(rule, address)) continue;
+      const bool counts = !is_hidden || has(rule, "databases", "replication");
+      if (counts && text_of(rule, "method") == "trust") {
+        const std::string line = line_of(rule);
+        if (std::ranges::find(lines, line) == lines.end()) lines.push_back(line);
+      }
+      is_hidden = is_hidden || hides_all_below(rule);
+    }
+  }
+  return lines;
+}
+
+bool is_loopback(const std::string& address) {
+  return address.starts_with("127.") || address == "::1";
+}
+
+}  // namespace godwit::postgres

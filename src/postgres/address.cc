@@ -1,0 +1,137 @@
+#include "postgres/address.h"
+
+#include <libpq-fe.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <memory>
+
+namespace godwit::postgres {
+namespace {
+
+using Settings = std::vector<std::pair<std::string, std::string>>;
+
+/// As libpq takes such lists: "a,b" are two, and "" is one that is empty.
+std::vector<std::string> split(const std::string& list) {
+  std::vector<std::string> parts(1);
+  for (const char c : list) {
+    if (c == ',') {
+      parts.emplace_back();
+    } else {
+      parts.back() += c;
+    }
+  }
+  return parts;
+}
+
+Result<Settings> parse(const std::string& text) {
+  char* complaint = nullptr;
+  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> options(
+      PQconninfoParse(text.c_str(), &complaint), &PQconninfoFree);
+  if (!options) {
+    std::string why = complaint == nullptr ? "out of memory" : complaint;
+    PQfreemem(complaint);
+    while (why.ends_with('\n')) why.pop_back();
+    return fail(
+        Error(Code::invalid_argument, "this is no connection string: " + why)
+            .with_hint("such as \"host=a port=5432 dbname=orders\" or postgres://a/orders"));
+  }
+  Settings settings;
+  for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {
+    if (option->val != nullptr) settings.emplace_back(option->keyword, option->val);
+  }
+  return settings;
+}
+
+/// What libpq would take from the environment or its own defaults.
+std::string fallback(const std::string& keyword) {
+  const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> defaults(PQconndefaults(),
+                                                                                &PQconninfoFree);
+  for (const PQconninfoOption* each = defaults.get(); each != nullptr && each->keyword != nullptr;
+       ++each) {
+    if (keyword == each->keyword && each->val != nullptr) return each->val;
+  }
+  return "";
+}
+
+std::string port_of(const Address& address) {
+  const std::string port = address.setting("port");
+  return port.empty() ? fallback("port") : port;
+}
+
+std::string name_of(const Address& address) {
+  std::string host = address.setting("host");
+  if (host.empty()) host = address.setting("hostaddr");
+  if (host.empty()) host = fallback("host");
+  if (host.empty()) host = "localhost";
+  return host + ":" + port_of(address);
+}
+
+}  // namespace
+
+std::string Address::setting(const std::string& keyword) const {
+  const auto found = std::ranges::find(settings, keyword, &Settings::value_type::first);
+  return found == settings.end() ? "" : found->second;
+}
+
+void Address::set(const std::string& keyword, const std::string& value) {
+  std::erase_if(settings, [&](const auto& each) { return each.first == keyword; });
+  settings.emplace_back(keyword, value);
+}
+
+std::string Address::connection_string() const {
+  std::string text;
+  for (const auto& [keyword, value] : settings) {
+    if (keyword == "password") continue;
+    text += (text.empty() ? "" : " ") + keyword + "='";
+    for (const char c : value) {
+      if (c == '\\' || c == '\'') text += '\\';
+      text += c;
+    }
+    text += "'";
+  }
+  return text;
+}
+
+bool is_given(const Address& address, const std::string& keyword) {
+  return !address.setting(keyword).empty() || !address.setting("service").empty() ||
+         !fallback(keyword).empty();
+}
+
+Address with_local_socket(Address address, const std::string& directory) {
+  if (is_given(address, "host") || is_given(address, "hostaddr")) return address;
+  std::error_code error;
+  if (std::filesystem::exists(directory + "/.s.PGSQL." + port_of(address), error)) {
+    address.set("host", directory);
+  }
+  return address;
+}
+
+Result<std::vector<Address>> parse_servers(const std::vector<std::string>& texts) {
+  std::vector<Address> servers;
+  for (const std::string& text : texts) {
+    GODWIT_TRY(Settings settings, parse(text));
+    const Address whole{.name = "", .settings = std::move(settings)};
+    const std::vector<std::string> hosts = split(whole.setting("host"));
+    const std::vector<std::string> addresses = split(whole.setting("hostaddr"));
+    const std::vector<std::string> ports = split(whole.setting("port"));
+    const std::size_t count = std::max(hosts.size(), addresses.size());
+    if (ports.size() != 1 && ports.size() != count) {
+      return fail(Code::invalid_argument, std::to_string(ports.size()) + " ports for " +
+                                              std::to_string(count) +
+                                              " hosts in one connection string");
+    }
+    for (std::size_t i = 0; i < count; ++i) {
+      Address server = whole;
+      if (hosts.size() == count) server.set("host", hosts[i]);
+      if (addresses.size() == count) server.set("hostaddr", addresses[i]);
+      server.set("port", ports[ports.size() == 1 ? 0 : i]);
+      std::erase_if(server.settings, [](const auto& each) { return each.second.empty(); });
+      server.name = name_of(server);
+      servers.push_back(std::move(server));
+    }
+  }
+  return servers;
+}
+
+}  // namespace godwit::postgres

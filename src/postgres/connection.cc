@@ -1,0 +1,221 @@
+#include "postgres/connection.h"
+
+#include <libpq-fe.h>
+#include <poll.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <ctime>
+
+#include "postgres/errors.h"
+#include "postgres/number.h"
+#include "world/real/real_clock.h"
+
+namespace godwit::postgres {
+namespace {
+
+/// How often a wait asks whether it is hopeless.
+constexpr Duration kSlice = std::chrono::milliseconds(50);
+/// Reads of what came unasked, before a connection is given up.
+constexpr int kMostNews = 10;
+/// Between two results there is one that is none; more of them mean that nothing is awaited.
+constexpr int kMostGaps = 2;
+
+/// Waits for the socket, at most so long. False: nothing has happened.
+bool poll_for(int socket, short events, Duration at_most) {
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at_most);
+  const timespec wait{.tv_sec = seconds.count(), .tv_nsec = (at_most - seconds).count()};
+  pollfd watched{.fd = socket, .events = events, .revents = 0};
+  return ::ppoll(&watched, 1, &wait, nullptr) != 0;
+}
+
+std::string trimmed(std::string text) {
+  while (text.ends_with('\n')) text.pop_back();
+  return text;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Connection>> Connection::open(const Address& address, Use use,
+                                                     const Patience& patience, Reached& reached) {
+  reached = Reached::nobody;
+  std::vector<const char*> keywords;
+  std::vector<const char*> values;
+  const Address found = with_local_socket(address);
+  for (const auto& [keyword, value] : found.settings) {
+    keywords.push_back(keyword.c_str());
+    values.push_back(value.c_str());
+  }
+  for (const auto& [keyword, value] :
+       {std::pair("client_encoding", "UTF8"), std::pair("fallback_application_name", "godwit")}) {
+    keywords.push_back(keyword);
+    values.push_back(value);
+  }
+  keywords.push_back(nullptr);
+  values.push_back(nullptr);
+  std::unique_ptr<Connection> connection(
+      new Connection(PQconnectStartParams(keywords.data(), values.data(), 0)));
+  GODWIT_CHECK(connection->finish_opening(patience, reached));
+  reached = Reached::server;
+  connection->opened_ = real_mono_now();
+  GODWIT_CHECK(connection->greet(use, patience));
+  return connection;
+}
+
+Connection::~Connection() { PQfinish(raw_); }
+
+Result<void> Connection::finish_opening(const Patience& patience, Reached& reached) {
+  PostgresPollingStatusType wanted = PGRES_POLLING_WRITING;
+  bool is_connected = false;  // the kernel of a frozen server does that too
+  while (PQstatus(raw_) != CONNECTION_BAD) {
+    GODWIT_CHECK(await_socket(wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT, patience));
+    wanted = PQconnectPoll(raw_);
+    if (wanted == PGRES_POLLING_OK) return {};
+    if (wanted == PGRES_POLLING_FAILED) break;
+    const ConnStatusType status = PQstatus(raw_);
+    is_connected = status != CONNECTION_STARTED && status != CONNECTION_MADE;
+  }
+  if (is_connected) reached = Reached::server;
+  const Code code =
+      PQconnectionNeedsPassword(raw_) == 1 ? Code::permission_denied : Code::unavailable;
+  return fail(code, trimmed(PQerrorMessage(raw_)));
+}
+
+Result<void> Connection::greet(Use use, const Patience& patience) {
+  PQsetNoticeReceiver(raw_, &Connection::take_notice, this);
+  if (PQenterPipelineMode(raw_) != 1) return lost("no pipeline");
+  // Warnings must come through: one of them says that a commit may be lost.
+  const std::string greeting =
+      "select pg_is_in_recovery()::int, system_identifier, bytes_per_wal_segment, "
+      "set_config('client_min_messages', 'warning', false), "
+      "set_config('datestyle', 'ISO', false), set_config('intervalstyle', 'iso_8601', false)" +
+      std::string(use == Use::read ? ", set_config('default_transaction_read_only', 'on', false)"
+                                   : "") +
+      " from pg_control_system(), pg_control_init()";
+  std::vector<Statement> statements{{.sql = greeting}};
+  // So that a statement which nobody waits for any more ends within a second.
+  constexpr int kFirstWithCheck = 140000;
+  if (PQserverVersion(raw_) >= kFirstWithCheck) {
+    statements.push_back({.sql = "set client_connection_check_interval = 1000"});
+  }
+  const std::vector<Result<Rows>> answers = exchange(statements, patience);
+  GODWIT_TRY(const Rows rows, answers.front());
+  greeting_ = {.is_standby = number<int>(rows, 0) == 1,
+               .cluster = number<std::uint64_t>(rows, 1).value_or(0),
+               .segment_size = number<std::uint64_t>(rows, 2).value_or(0)};
+  return {};
+}
+
+std::vector<Result<Rows>> Connection::exchange(const std::vector<Statement>& statements,
+                                               const Patience& patience) {
+  sync_wait_cancelled_ = false;
+  std::vector<Result<Rows>> answers;
+  std::size_t sent = 0;
+  for (const Statement& statement : statements) {
+    std::vector<const char*> values;
+    if (statement.parameters != nullptr) {
+      for (const Value& value : *statement.parameters) {
+        values.push_back(value ? value->c_str() : nullptr);
+      }
+    }
+    const std::string sql(statement.sql);
+    const int done = PQsendQueryParams(raw_, sql.c_str(), static_cast<int>(values.size()), nullptr,
+                                       values.data(), nullptr, nullptr, 0);
+    if (done != 1 || PQpipelineSync(raw_) != 1) break;
+    ++sent;
+  }
+  for (std::size_t i = 0; i < statements.size(); ++i) {
+    answers.push_back(i < sent ? take_answer(patience) : lost("the connection is lost"));
+  }
+  return answers;
+}
+
+Result<Rows> Connection::run(const Statement& statement, const Patience& patience) {
+  return std::move(exchange({statement}, patience).front());
+}
+
+Result<Rows> Connection::take_answer(const Patience& patience) {
+  std::optional<Error> error;
+  Rows rows;
+  for (int gaps = 0; gaps <= kMostGaps;) {
+    if (is_broken_) return lost("the connection is lost");
+    GODWIT_CHECK(await_result(patience));
+    const std::shared_ptr<PGresult> result(PQgetResult(raw_), &PQclear);
+    if (!result) {
+      ++gaps;
+      continue;
+    }
+    switch (PQresultStatus(result.get())) {
+      case PGRES_PIPELINE_SYNC:
+        if (error) return fail(*std::move(error));
+        return rows;
+      case PGRES_TUPLES_OK:
+      case PGRES_COMMAND_OK: rows = Rows(result); break;
+      case PGRES_COPY_IN:
+      case PGRES_COPY_OUT:
+      case PGRES_COPY_BOTH:
+        is_broken_ = true;
+        return fail(Code::unsupported, "COPY needs a connection of your own");
+      case PGRES_EMPTY_QUERY:
+        error = Error(Code::invalid_argument, "the statement is empty");
+        break;
+      default:
+        if (PQstatus(raw_) == CONNECTION_BAD) return lost(PQresultErrorMessage(result.get()));
+        if (!error) error = error_of(result.get());
+    }
+  }
+  return lost("the connection is lost");
+}
+
+Result<void> Connection::await_result(const Patience& patience) {
+  while (PQisBusy(raw_) == 1) {
+    const int left = PQflush(raw_);
+    const auto events = static_cast<short>(left == 1 ? POLLIN | POLLOUT : POLLIN);
+    if (auto waited = await_socket(events, patience); !waited) {
+      is_broken_ = true;
+      return fail(std::move(waited).error().with(Outcome::unknown));
+    }
+    // What it complains about is in the result that follows.
+    if (PQconsumeInput(raw_) != 1) return {};
+  }
+  return {};
+}
+
+Result<void> Connection::await_socket(short events, const Patience& patience) {
+  for (;;) {
+    Duration wait = patience.deadline - real_mono_now();
+    if (wait <= Duration::zero()) return fail(Code::timed_out, "no answer in time");
+    if (patience.is_hopeless) {
+      if (patience.is_hopeless()) return fail(Code::unavailable, "the server has fallen silent");
+      wait = std::min(wait, kSlice);
+    }
+    if (poll_for(PQsocket(raw_), events, std::min<Duration>(wait, std::chrono::hours(1))))
+      return {};
+  }
+}
+
+std::unexpected<Error> Connection::lost(std::string_view what) {
+  is_broken_ = true;
+  return fail(Error(Code::unavailable, trimmed(std::string(what))).with(Outcome::unknown));
+}
+
+bool Connection::is_reusable() {
+  if (is_broken_ || PQtransactionStatus(raw_) != PQTRANS_IDLE) return false;
+  // Nothing is awaited: what is there to read is news of a setting, or a farewell and the end.
+  for (int i = 0; i < kMostNews && PQstatus(raw_) == CONNECTION_OK; ++i) {
+    if (!poll_for(PQsocket(raw_), POLLIN, Duration::zero())) return true;
+    if (PQconsumeInput(raw_) != 1) return false;
+  }
+  return false;
+}
+
+bool Connection::is_in_transaction() const { return PQtransactionStatus(raw_) != PQTRANS_IDLE; }
+
+void Connection::take_notice(void* self, const PGresult* notice) {
+  const char* function = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
+  if (function != nullptr && std::string_view(function) == "SyncRepWaitForLSN") {
+    static_cast<Connection*>(self)->sync_wait_cancelled_ = true;
+  }
+}
+
+}  // namespace godwit::postgres

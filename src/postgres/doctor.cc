@@ -1,0 +1,345 @@
+#include "postgres/doctor.h"
+
+#include <algorithm>
+#include <set>
+
+#include "base/bytes.h"
+#include "base/duration.h"
+#include "postgres/access.h"
+#include "postgres/connection.h"
+#include "world/real/real_clock.h"
+
+namespace godwit::postgres {
+namespace {
+
+using Json = nlohmann::json;
+using Findings = std::vector<Finding>;
+
+/// Who keeps watch over a cluster is known by its sessions, or by the roles of those who rent it
+/// out.
+constexpr std::string_view kFacts = R"(
+select json_build_object(
+  'is_standby', pg_is_in_recovery(),
+  'address', host(inet_server_addr()),
+  'client', host(inet_client_addr()),
+  'sees_all', pg_has_role('pg_monitor', 'usage'),
+  'settings', (select json_object_agg(name, setting) from pg_settings where name in (
+    'fsync', 'full_page_writes', 'wal_log_hints', 'data_checksums', 'synchronous_standby_names',
+    'synchronous_commit', 'max_slot_wal_keep_size', 'max_standby_streaming_delay',
+    'primary_slot_name')),
+  'slots', (select coalesce(json_agg(json_build_object('name', slot_name, 'is_active', active,
+      'status', wal_status, 'kept', case when not pg_is_in_recovery()
+                                         then pg_current_wal_lsn() - restart_lsn end)), '[]')
+    from pg_replication_slots),
+  'lowered', (select coalesce(json_agg(concat_ws(' in ', 'role ' || rolname, 'database ' || datname)
+                                       || ': ' || one), '[]')
+    from pg_db_role_setting left join pg_roles on pg_roles.oid = setrole
+      left join pg_database on pg_database.oid = setdatabase, unnest(setconfig) one
+    where one in ('synchronous_commit=off', 'synchronous_commit=local',
+                  'synchronous_commit=remote_write')),
+  'managers', (select coalesce(json_agg(distinct name), '[]') from (
+    select application_name from pg_stat_activity where application_name ~*
+      '^(patroni|repmgr|pg_auto_ctl|stolon|cnpg|cnp-|pgpool|pg_autoctl)'
+    union all select rolname from pg_roles where rolname in
+      ('rdsadmin', 'cloudsqladmin', 'azuresu', 'alloydbadmin')) known (name))))";
+
+/// Only superusers may read it, and whom they let.
+constexpr std::string_view kAccess = R"(
+select coalesce(json_agg(json_build_object('line', line_number, 'type', type, 'databases', database,
+    'users', user_name, 'address', address, 'netmask', netmask, 'method', auth_method)
+  order by line_number), '[]') from pg_hba_file_rules where error is null and type <> 'local')";
+
+std::string setting(const ServerFacts& server, const char* name) {
+  const Json& settings = server.told["settings"];
+  const auto found = settings.find(name);
+  return found == settings.end() || !found->is_string() ? "" : found->get<std::string>();
+}
+
+long number(const ServerFacts& server, const char* name) {
+  const std::string text = setting(server, name);
+  return text.empty() ? 0 : std::stol(text);
+}
+
+bool is_standby(const ServerFacts& server) { return server.told.value("is_standby", false); }
+
+/// Adds `finding`, or that all is well.
+void add(Findings& findings, bool is_wrong, Finding finding) {
+  if (!is_wrong) {
+    finding = {.id = finding.id, .about = finding.about};
+  }
+  findings.push_back(std::move(finding));
+}
+
+void check_servers(const ClusterStatus& status, Findings& findings) {
+  for (const std::string& alarm : status.alarms) {
+    findings.push_back({.id = "primaries",
+                        .severity = Severity::problem,
+                        .what = alarm,
+                        .why = "what is written to one of them is missing at the other",
+                        .todo = "stop the one that nobody shall write to, and pg_rewind it"});
+  }
+  for (const ServerStatus& server : status.servers) {
+    add(findings, server.health != Health::healthy,
+        {.id = "server",
+         .severity = Severity::problem,
+         .about = server.name,
+         .what = server.why.empty() ? "nothing was heard of it" : server.why,
+         .why = "it answers no reads, and cannot take over",
+         .todo = "look into its log"});
+  }
+}
+
+void check_copies(const ClusterStatus& status, const std::vector<ServerFacts>& servers,
+                  Findings& findings) {
+  constexpr std::size_t kEnough = 3;
+  const std::size_t copies = status.servers.size();
+  add(findings, copies < kEnough,
+      {.id = "copies",
+       .severity = copies < 2 ? Severity::problem : Severity::warning,
+       .what = copies == 1 ? "there is one copy of the data"
+                           : "there are " + std::to_string(copies) + " copies of the data",
+       .why = "while one server is repaired, the next fault must not be the last",
+       .todo = "godwit pg add-replica"});
+  std::set<std::string> addresses;
+  std::set<std::string> networks;
+  for (const ServerFacts& server : servers) {
+    const Json& told = server.told["address"];
+    const std::string address = told.is_string() ? told.get<std::string>() : "";
+    addresses.insert(address);
+    networks.insert(address.substr(0, address.find_last_of(".:")));
+  }
+  const bool one_machine = addresses.size() == 1;
+  add(findings, servers.size() > 1 && networks.size() == 1,
+      {.id = "zone",
+       .severity = one_machine ? Severity::warning : Severity::advice,
+       .what = one_machine ? "all servers are on one machine"
+                           : "all servers are in one network, which often is one zone",
+       .why = "a fire, a flood or a cut cable takes all copies at once",
+       .todo = "put each copy into another zone"});
+}
+
+void check_slots(const ServerFacts& server, Findings& findings) {
+  if (is_standby(server)) {
+    add(findings, setting(server, "primary_slot_name").empty(),
+        {.id = "own_slot",
+         .severity = Severity::warning,
+         .about = server.name,
+         .what = "it follows without a slot",
+         .why = "when it was away for long, the primary has thrown away what it needs",
+         .todo = "select pg_create_physical_replication_slot('NAME', true) on the primary, and set "
+                 "primary_slot_name"});
+    return;
+  }
+  add(findings, number(server, "max_slot_wal_keep_size") < 0,
+      {.id = "slot_limit",
+       .severity = Severity::warning,
+       .about = server.name,
+       .what = "max_slot_wal_keep_size is not set",
+       .why = "for a standby that is away the primary keeps WAL until its disk is full",
+       .todo = "alter system set max_slot_wal_keep_size = '10GB'; select pg_reload_conf()"});
+  for (const Json& slot : server.told["slots"]) {
+    const std::string name = slot.value("name", "");
+    const bool is_lost = slot["status"] == "lost";
+    const auto kept = slot["kept"].is_number() ? slot["kept"].get<std::uint64_t>() : 0;
+    Finding finding{
+        .id = "slot",
+        .severity = is_lost ? Severity::problem : Severity::warning,
+        .about = server.name,
+        .what = "nobody reads the slot '" + name + "'; it keeps " + format_bytes(kept),
+        .why = "that grows until the standby is back, or the disk is full",
+        .todo = "start the standby, or select pg_drop_replication_slot('" + name + "')"};
+    if (is_lost) {
+      finding.what = "the slot '" + name + "' is lost";
+      finding.why = "its standby was away for too long, and cannot follow any more";
+      finding.todo = "drop the slot, and copy the standby anew: godwit pg add-replica";
+    }
+    add(findings, is_lost || !slot.value("is_active", false), std::move(finding));
+  }
+}
+
+void check_durability(const ServerFacts& server, Findings& findings) {
+  const bool is_unsafe =
+      setting(server, "fsync") == "off" || setting(server, "full_page_writes") == "off";
+  add(findings, is_unsafe,
+      {.id = "fsync",
+       .severity = Severity::problem,
+       .about = server.name,
+       .what = "fsync or full_page_writes is off",
+       .why = "a power cut damages the database, and a standby may copy the damage",
+       .todo = "turn both on"});
+  add(findings,
+      setting(server, "wal_log_hints") == "off" && setting(server, "data_checksums") == "off",
+      {.id = "rewind",
+       .severity = Severity::warning,
+       .about = server.name,
+       .what = "wal_log_hints and data checksums are off",
+       .why = "pg_rewind cannot bring it back after a failover: all of it is copied anew",
+       .todo = "set wal_log_hints = on, and restart it"});
+}
+
+void check_commits(const ServerFacts& server, Findings& findings) {
+  const Json& lowered = server.told["lowered"];
+  const bool is_sync = !setting(server, "synchronous_standby_names").empty();
+  std::string who;
+  for (const Json& each : lowered) who += (who.empty() ? "" : "; ") + each.get<std::string>();
+  add(findings, !lowered.empty(),
+      {.id = "synchronous_commit",
+       .severity = is_sync ? Severity::warning : Severity::advice,
+       .about = server.name,
+       .what = "commits wait for less: " + who,
+       .why = "what was acknowledged there can be lost, though others are told that it cannot",
+       .todo = "alter role ... reset synchronous_commit, unless that is what you want"});
+}
+
+void check_readers(const ServerFacts& server, Findings& findings) {
+  constexpr long kLong = 5000;  // ms
+  const long delay = number(server, "max_standby_streaming_delay");
+  const std::string how_long =
+      delay < 0 ? "for ever" : "for " + format_duration(std::chrono::milliseconds(delay));
+  add(findings, delay < 0 || delay > kLong,
+      {.id = "readers",
+       .severity = delay < 0 ? Severity::warning : Severity::advice,
+       .about = server.name,
+       .what = "a reader can hold up replay " + how_long + " (max_standby_streaming_delay)",
+       .why = "a failover to this server waits for that long too",
+       .todo = "alter system set max_standby_streaming_delay = '5s'; select pg_reload_conf()"});
+}
+
+void check_manager(const std::vector<ServerFacts>& servers, Findings& findings) {
+  const bool is_managed = std::ranges::any_of(
+      servers, [](const ServerFacts& server) { return !server.told["managers"].empty(); });
+  add(findings, !is_managed,
+      {.id = "manager",
+       .severity = Severity::warning,
+       .what = "no failover manager is seen",
+       .why = "when the primary is lost, somebody has to get up and promote a standby",
+       .todo = "run Patroni, and test a failover each month"});
+  const auto blind = std::ranges::find_if(
+      servers, [](const ServerFacts& server) { return !server.told.value("sees_all", false); });
+  add(findings, blind != servers.end(),
+      {.id = "monitor",
+       .severity = Severity::advice,
+       .about = blind == servers.end() ? "" : blind->name,
+       .what = "this role is no member of pg_monitor",
+       .why = "for minutes after a failover, nobody can tell which timeline a standby follows, and "
+              "the primary answers in its place",
+       .todo = "grant pg_monitor to the role that the application uses"});
+}
+
+/// Where proxies connect from: they run beside the servers, or where somebody looks after them.
+/// Never from loopback.
+std::vector<std::string> proxy_addresses(const std::vector<ServerFacts>& servers) {
+  std::set<std::string> addresses;
+  for (const ServerFacts& server : servers) {
+    for (const char* const name : {"address", "client"}) {
+      const auto told = server.told.find(name);
+      if (told == server.told.end() || !told->is_string()) continue;
+      if (!is_loopback(told->get<std::string>())) addresses.insert(told->get<std::string>());
+    }
+  }
+  return {addresses.begin(), addresses.end()};
+}
+
+void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
+  for (const ServerFacts& server : servers) {
+    const auto rules = server.told.find("access");
+    if (rules == server.told.end() || rules->is_null()) {
+      findings.push_back({.id = "trust",
+                          .severity = Severity::advice,
+                          .about = server.name,
+                          .what = "this role may not read pg_hba.conf",
+                          .why = "nobody knows whom it lets in without a password",
+                          .todo = "grant select on pg_hba_file_rules, and execute on function "
+                                  "pg_hba_file_rules(), to this role"});
+      continue;
+    }
+    std::string lines;
+    for (const std::string& line : trusting_lines(*rules, proxy_addresses(servers))) {
+      lines += (lines.empty() ? "" : "; ") + line;
+    }
+    add(findings, !lines.empty(),
+        {.id = "trust",
+         .severity = Severity::warning,
+         .about = server.name,
+         .what = "pg_hba.conf lets in a proxy without a password: " + lines,
+         .why = "then everybody gets in who can connect to the proxy",
+         .todo = "write scram-sha-256 in place of trust, then select pg_reload_conf()"});
+  }
+}
+
+Result<Json> facts_of(const Address& address, Duration timeout) {
+  Reached reached{};
+  const Patience patience{.deadline = real_mono_now() + timeout};
+  GODWIT_TRY(const auto connection,
+             Connection::open(address, Connection::Use::read, patience, reached));
+  GODWIT_TRY(const Rows rows, connection->run({.sql = kFacts}, patience));
+  Json facts = Json::parse(rows.at(0, 0).value_or("{}"));
+  const Result<Rows> access = connection->run({.sql = kAccess}, patience);
+  if (access) facts["access"] = Json::parse(access->at(0, 0).value_or("[]"));
+  return facts;
+}
+
+}  // namespace
+
+std::string_view to_string(Severity severity) {
+  switch (severity) {
+    case Severity::ok: return "ok";
+    case Severity::advice: return "advice";
+    case Severity::warning: return "warning";
+    default: return "problem";
+  }
+}
+
+std::vector<Finding> judge(const ClusterStatus& status, const std::vector<ServerFacts>& servers) {
+  Findings findings;
+  check_servers(status, findings);
+  check_copies(status, servers, findings);
+  for (const ServerFacts& server : servers) {
+    check_slots(server, findings);
+    check_durability(server, findings);
+    if (is_standby(server)) {
+      check_readers(server, findings);
+    } else {
+      check_commits(server, findings);
+    }
+  }
+  check_access(servers, findings);
+  check_manager(servers, findings);
+  std::ranges::stable_sort(findings, std::ranges::greater(), &Finding::severity);
+  return findings;
+}
+
+Result<std::vector<Finding>> examine(const ClusterOptions& options) {
+  GODWIT_TRY(const std::vector<Address> addresses, parse_servers(options.servers));
+  GODWIT_TRY(const std::unique_ptr<Cluster> cluster, Cluster::open(options));
+  const ClusterStatus status = cluster->health();
+  std::vector<ServerFacts> servers;
+  std::optional<Error> last;
+  for (const Address& address : addresses) {
+    Result<Json> facts = facts_of(address, options.connect_timeout);
+    if (facts) {
+      servers.push_back({.name = address.name, .told = *std::move(facts)});
+    } else {
+      last = std::move(facts).error();
+    }
+  }
+  if (servers.empty()) return fail(*std::move(last));
+  return judge(status, servers);
+}
+
+nlohmann::ordered_json to_json(std::vector<Finding> findings) {
+  std::ranges::stable_sort(findings, std::ranges::greater(), &Finding::severity);
+  const Severity worst = findings.empty() ? Severity::ok : findings.front().severity;
+  nlohmann::ordered_json checks = nlohmann::ordered_json::array();
+  for (const Finding& each : findings) {
+    checks.push_back({{"id", each.id},
+                      {"severity", to_string(each.severity)},
+                      {"about", each.about},
+                      {"what", each.what},
+                      {"why", each.why},
+                      {"todo", each.todo}});
+  }
+  return nlohmann::ordered_json{{"severity", to_string(worst)}, {"checks", std::move(checks)}};
+}
+
+}  // namespace godwit::postgres

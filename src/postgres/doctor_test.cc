@@ -1,0 +1,145 @@
+#include "postgres/doctor.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace godwit::postgres {
+namespace {
+
+using Json = nlohmann::json;
+
+/// A cluster of three servers with nothing to find fault with.
+class DoctorTest : public testing::Test {
+ protected:
+  DoctorTest() {
+    for (const char* name : {"a", "b", "c"}) {
+      const bool is_standby = std::string_view(name) != "a";
+      status.servers.push_back({.name = name,
+                                .role = is_standby ? ServerRole::standby : ServerRole::primary,
+                                .health = Health::healthy});
+      servers.push_back({name,
+                         {{"is_standby", is_standby},
+                          {"address", "10.0." + std::to_string(servers.size()) + ".1"},
+                          {"sees_all", true},
+                          {"settings",
+                           {{"fsync", "on"},
+                            {"full_page_writes", "on"},
+                            {"wal_log_hints", "on"},
+                            {"data_checksums", "off"},
+                            {"synchronous_standby_names", ""},
+                            {"max_slot_wal_keep_size", "10240"},
+                            {"max_standby_streaming_delay", "5000"},
+                            {"primary_slot_name", is_standby ? name : ""}}},
+                          {"slots", Json::array()},
+                          {"lowered", Json::array()},
+                          {"access", Json::array()},
+                          {"managers", {"Patroni"}}}});
+    }
+    servers[0].told["slots"].push_back(
+        {{"name", "b"}, {"is_active", true}, {"status", "reserved"}, {"kept", 100}});
+  }
+
+  /// The worst that is said of `id`.
+  Severity of(const std::string& id) {
+    for (const Finding& each : judge(status, servers)) {
+      if (each.id == id) return each.severity;
+    }
+    ADD_FAILURE() << "nothing is said of " << id;
+    return Severity::ok;
+  }
+  Json& setting(std::size_t server, const char* name) {
+    return servers[server].told["settings"][name];
+  }
+
+  ClusterStatus status;
+  std::vector<ServerFacts> servers;
+};
+
+TEST_F(DoctorTest, finds_nothing_where_all_is_well) {
+  for (const Finding& each : judge(status, servers)) {
+    EXPECT_EQ(each.severity, Severity::ok) << each.id << ": " << each.what;
+  }
+}
+
+TEST_F(DoctorTest, fewer_than_three_copies_are_too_few) {
+  status.servers.pop_back();
+  EXPECT_EQ(of("copies"), Severity::warning);
+  status.servers.pop_back();
+  EXPECT_EQ(of("copies"), Severity::problem);
+}
+
+TEST_F(DoctorTest, copies_in_one_zone_are_lost_together) {
+  for (std::size_t i = 0; i < 3; ++i) servers[i].told["address"] = "10.0.0." + std::to_string(i);
+  EXPECT_EQ(of("zone"), Severity::advice);
+  for (ServerFacts& server : servers) server.told["address"] = "127.0.0.1";
+  EXPECT_EQ(of("zone"), Severity::warning);
+}
+
+TEST_F(DoctorTest, a_slot_that_nobody_reads_fills_the_disk) {
+  servers[0].told["slots"][0]["is_active"] = false;
+  EXPECT_EQ(of("slot"), Severity::warning);
+  servers[0].told["slots"][0]["status"] = "lost";
+  EXPECT_EQ(of("slot"), Severity::problem);
+  setting(0, "max_slot_wal_keep_size") = "-1";
+  EXPECT_EQ(of("slot_limit"), Severity::warning);
+  setting(1, "primary_slot_name") = "";
+  EXPECT_EQ(of("own_slot"), Severity::warning);
+}
+
+TEST_F(DoctorTest, commits_that_wait_for_less_are_named) {
+  servers[0].told["lowered"].push_back("role app: synchronous_commit=off");
+  EXPECT_EQ(of("synchronous_commit"), Severity::advice);
+  setting(0, "synchronous_standby_names") = "ANY 1 (b, c)";
+  EXPECT_EQ(of("synchronous_commit"), Severity::warning);
+}
+
+TEST_F(DoctorTest, readers_must_not_hold_up_a_failover) {
+  setting(1, "max_standby_streaming_delay") = "30000";
+  EXPECT_EQ(of("readers"), Severity::advice);
+  setting(1, "max_standby_streaming_delay") = "-1";
+  EXPECT_EQ(of("readers"), Severity::warning);
+}
+
+TEST_F(DoctorTest, a_proxy_must_not_get_in_without_a_password) {
+  Json& access = servers[0].told["access"];
+  access.push_back({{"line", 3},
+                    {"type", "host"},
+                    {"databases", {"all"}},
+                    {"users", {"all"}},
+                    {"address", "10.0.2.0"},
+                    {"netmask", "255.255.255.0"},
+                    {"method", "trust"}});
+  EXPECT_EQ(of("trust"), Severity::warning);
+  access[0]["address"] = "10.0.9.0";
+  EXPECT_EQ(of("trust"), Severity::ok);
+  // Whoever looks may run a proxy too.
+  servers[1].told["client"] = "10.0.9.9";
+  EXPECT_EQ(of("trust"), Severity::warning);
+  access = nullptr;
+  servers[1].told["client"] = "127.0.0.1";
+  EXPECT_EQ(of("trust"), Severity::advice);
+}
+
+TEST_F(DoctorTest, somebody_must_watch_over_the_cluster) {
+  for (ServerFacts& server : servers) server.told["managers"] = Json::array();
+  EXPECT_EQ(of("manager"), Severity::warning);
+  servers[2].told["sees_all"] = false;
+  EXPECT_EQ(of("monitor"), Severity::advice);
+}
+
+TEST_F(DoctorTest, what_a_power_cut_would_damage_is_a_problem) {
+  setting(0, "fsync") = "off";
+  EXPECT_EQ(of("fsync"), Severity::problem);
+  setting(2, "wal_log_hints") = "off";
+  EXPECT_EQ(of("rewind"), Severity::warning);
+}
+
+TEST_F(DoctorTest, two_primaries_and_dead_servers_are_problems) {
+  status.alarms.emplace_back("two servers are primary: a and b");
+  status.servers[2].health = Health::unhealthy;
+  EXPECT_EQ(of("primaries"), Severity::problem);
+  EXPECT_EQ(of("server"), Severity::problem);
+}
+
+}  // namespace
+}  // namespace godwit::postgres

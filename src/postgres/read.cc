@@ -1,0 +1,174 @@
+// The half of Cluster that changes nothing.
+#include "postgres/cluster_impl.h"
+#include "postgres/errors.h"
+#include "postgres/number.h"
+
+namespace godwit::postgres {
+namespace {
+
+/// For so long a read waits for a standby to replay its token's write. Then it asks the primary.
+constexpr Duration kWaitForStandby = std::chrono::milliseconds(6);
+constexpr Duration kFirstPause = std::chrono::microseconds(100);
+constexpr Duration kLongestPause = std::chrono::milliseconds(50);
+
+/// Asked before the read, and never in one statement with it: that one sees what was there when it
+/// began, and the position may have moved since.
+constexpr Statement kReplayed{.sql =
+                                  "select pg_last_wal_replay_lsn() - '0/0', received_tli from"
+                                  " (select 1) one left join pg_stat_wal_receiver on true"};
+
+/// It speaks of the server, and another one may do better.
+bool is_of_server(const Error& error) {
+  switch (error.code()) {
+    case Code::unavailable:
+    case Code::throttled:
+    case Code::corrupted: return true;
+    default: return says(error, "40001") || says(error, "40P01");  // replay had to go on
+  }
+}
+
+}  // namespace
+
+/// One call of `read`, from server to server.
+class Cluster::Reading {
+ public:
+  Reading(Impl& cluster, const Statement& statement, const ReadOptions& options)
+      : cluster_(cluster),
+        statement_(statement),
+        options_(options),
+        deadline_(cluster.deadline(options.timeout)),
+        standby_until_(real_mono_now() + kWaitForStandby),
+        has_failed_(cluster.servers.size()) {}
+
+  Result<Rows> run() {
+    for (;;) {
+      GODWIT_TRY(const std::optional<Choice> choice, choose());
+      if (!choice) continue;
+      Result<std::optional<Rows>> answer = ask(*choice);
+      if (answer && *answer) return **std::move(answer);
+      if (answer) {
+        pause();
+        continue;
+      }
+      Error error = std::move(answer).error().with(Outcome::not_applied);
+      if (!is_of_server(error)) return fail(std::move(error));
+      has_failed_[choice->server] = true;
+      last_error_ = std::move(error);
+    }
+  }
+
+ private:
+  struct Choice {
+    std::size_t server;
+    bool is_standby;
+  };
+
+  /// Who is asked next. None: somebody was waited for, and it is to be tried again.
+  Result<std::optional<Choice>> choose() {
+    std::unique_lock lock(cluster_.mutex);
+    const MonoTime now = real_mono_now();
+    if (options_.token) GODWIT_CHECK(cluster_.view.check(*options_.token));
+    const Duration left = deadline_ - now;
+    if (left <= Duration::zero()) return nobody(cluster_.view.primary(now));
+    const bool is_in_time = !options_.token || now < standby_until_;
+    if (is_in_time) {
+      if (const auto found = next_standby(now, Wanted::fresh)) return Choice{*found, true};
+    }
+    const Result<std::size_t> primary = cluster_.view.primary(now);
+    if (primary && may_ask_primary(*primary)) return Choice{*primary, false};
+    const Wanted wanted = options_.max_lag ? Wanted::fresh : Wanted::usable;
+    if (const auto found = next_standby(now, wanted)) return Choice{*found, true};
+    if (!cluster_.view.has_seen_primary()) return nobody(primary);
+    // All have failed, or none is there: once more, when something was heard.
+    cluster_.changed.wait_for(lock, std::min(left, kLongestPause));
+    has_failed_.assign(has_failed_.size(), false);
+    return std::optional<Choice>();
+  }
+
+  enum class Wanted : std::uint8_t { fresh, usable };
+  std::optional<std::size_t> next_standby(MonoTime now, Wanted wanted) {
+    const View& view = cluster_.view;
+    for (std::size_t i = 0; i < has_failed_.size(); ++i) {
+      const std::size_t server = (cluster_.turn + 1 + i) % has_failed_.size();
+      if (has_failed_[server]) continue;
+      if (wanted == Wanted::fresh ? view.is_fresh(server, options_.max_lag, now)
+                                  : view.is_usable(server, now)) {
+        cluster_.turn = server;
+        return server;
+      }
+    }
+    return std::nullopt;
+  }
+
+  /// Not one that has been replaced, and has not noticed.
+  bool may_ask_primary(std::size_t primary) const {
+    const bool is_new_enough =
+        !options_.token || cluster_.view.sight(primary)->timeline >= options_.token->timeline;
+    return !has_failed_[primary] && is_new_enough;
+  }
+
+  std::unexpected<Error> nobody(const Result<std::size_t>& primary) {
+    if (last_error_) return fail(*std::move(last_error_));
+    const std::string who =
+        options_.token ? "no standby has this write yet" : "no standby can answer";
+    if (primary) return fail(Code::unavailable, who + ", nor does the primary");
+    return fail(Code::unavailable, who + ", and " + primary.error().message());
+  }
+
+  /// Nothing: the standby has not replayed the token's write yet.
+  Result<std::optional<Rows>> ask(const Choice& choice) {
+    const Patience patience{.deadline = deadline_, .is_hopeless = [this, &choice] {
+                              const std::scoped_lock lock(cluster_.mutex);
+                              return cluster_.view.is_silent(choice.server, real_mono_now());
+                            }};
+    GODWIT_TRY(Server::Lease lease,
+               cluster_.servers[choice.server]->lease(Connection::Use::read, patience));
+    if (choice.is_standby && options_.token && !was_seen_to_have_it(choice.server, *lease)) {
+      GODWIT_TRY(const Rows replayed, lease->run(kReplayed, patience));
+      if (!has_it(choice.server, replayed)) return std::optional<Rows>();
+    }
+    GODWIT_TRY(Rows rows, lease->run(statement_, patience));
+    return std::optional<Rows>(std::move(rows));
+  }
+
+  /// What was seen during this session holds: a standby that restarts may go back, and ends it.
+  bool was_seen_to_have_it(std::size_t server, const Connection& connection) const {
+    const std::scoped_lock lock(cluster_.mutex);
+    const Sight* sight = cluster_.view.sight(server);
+    return sight != nullptr && sight->asked > connection.opened() &&
+           cluster_.view.has(*options_.token, sight->timeline, sight->position);
+  }
+
+  bool has_it(std::size_t server, const Rows& replayed) const {
+    const std::scoped_lock lock(cluster_.mutex);
+    const Sight* sight = cluster_.view.sight(server);
+    const std::uint32_t seen = sight == nullptr ? 0 : sight->timeline;
+    return cluster_.view.has(*options_.token, number<std::uint32_t>(replayed, 1).value_or(seen),
+                             number<std::uint64_t>(replayed, 0).value_or(0));
+  }
+
+  void pause() {
+    std::unique_lock lock(cluster_.mutex);
+    cluster_.changed.wait_for(lock, pause_);
+    pause_ = std::min(pause_ * 2, kLongestPause);
+  }
+
+  Impl& cluster_;
+  const Statement& statement_;
+  const ReadOptions& options_;
+  const MonoTime deadline_;
+  const MonoTime standby_until_;
+  std::vector<bool> has_failed_;
+  std::optional<Error> last_error_;
+  Duration pause_ = kFirstPause;
+};
+
+Result<Rows> Cluster::read(std::string_view sql, const Values& parameters,
+                           const ReadOptions& options) {
+  const Statement statement{.sql = sql, .parameters = &parameters};
+  Result<Rows> rows = Reading(*impl_, statement, options).run();
+  if (rows || !says(rows.error(), "25006")) return rows;
+  return fail(std::move(rows).error().with_hint("what changes something goes to write()"));
+}
+
+}  // namespace godwit::postgres

@@ -1,0 +1,336 @@
+#include "postgres/setup.h"
+
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <spawn.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+#include <vector>
+
+#include "base/bytes.h"
+#include "postgres/connection.h"
+#include "world/real/real_clock.h"
+
+namespace godwit::postgres {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr Duration kAnswer = std::chrono::seconds(30);
+constexpr std::size_t kLongestName = 63;
+
+constexpr std::string_view kForPrimary =
+    R"(# postgresql.conf of every server, for each may be primary one day.
+wal_level = replica
+max_wal_senders = 10              # one for each standby, two more while one is copied
+max_replication_slots = 10        # one for each standby
+max_slot_wal_keep_size = 10GB     # a standby that is away may fill so much of the disk, and no more
+wal_log_hints = on                # so that pg_rewind can bring back a former primary
+hot_standby = on                  # standbys answer reads
+max_standby_streaming_delay = 5s  # so long a reader may hold up replay, and with it a failover
+
+# pg_hba.conf, for each standby:
+#   host replication replicator ADDRESS/32 scram-sha-256
+# Once, in SQL:
+#   create role replicator login replication password '...';
+#   grant pg_monitor to APPLICATION;   -- whose reads shall find the standbys after a failover
+)";
+
+/// One value that the primary says, or "".
+Result<std::string> ask(Connection& primary, std::string_view sql, const Values& parameters = {}) {
+  const Patience patience{.deadline = real_mono_now() + kAnswer};
+  GODWIT_TRY(const Rows rows, primary.run({.sql = sql, .parameters = &parameters}, patience));
+  return rows.size() == 0 ? "" : std::string(rows.at(0, 0).value_or(""));
+}
+
+/// Runs a program to its end, with our standard error. `password`: for PGPASSWORD, if it is any.
+Result<void> run_program(const std::string& program, const std::vector<std::string>& arguments,
+                         const std::string& password = "", int output = STDOUT_FILENO) {
+  std::string secret = "PGPASSWORD=" + password;
+  std::vector<char*> variables;
+  for (char** each = environ; *each != nullptr; ++each) variables.push_back(*each);
+  if (!password.empty()) variables.push_back(secret.data());
+  variables.push_back(nullptr);
+  std::vector<char*> words{const_cast<char*>(program.c_str())};
+  for (const std::string& each : arguments) words.push_back(const_cast<char*>(each.c_str()));
+  words.push_back(nullptr);
+  posix_spawn_file_actions_t files{};
+  ::posix_spawn_file_actions_init(&files);
+  if (output != STDOUT_FILENO) ::posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+  pid_t child = 0;
+  const int error =
+      ::posix_spawn(&child, program.c_str(), &files, nullptr, words.data(), variables.data());
+  ::posix_spawn_file_actions_destroy(&files);
+  if (error != 0) return fail(Code::unavailable, program + " cannot be run");
+  int status = 0;
+  while (::waitpid(child, &status, 0) < 0) {
+    if (errno != EINTR) return fail(Code::internal, "waitpid failed");
+  }
+  if (status == 0) return {};
+  return fail(Code::unavailable, fs::path(program).filename().string() + " has failed");
+}
+
+/// "15" of a program that calls itself "pg_ctl (PostgreSQL) 15.4"; "" of any other.
+std::string major_version_of(const std::string& program) {
+  constexpr std::string_view kBefore = "(PostgreSQL) ";
+  constexpr std::size_t kLongestLine = 256;
+  std::array<int, 2> pipe{};
+  if (::pipe2(pipe.data(), O_CLOEXEC | O_NONBLOCK) != 0) return "";
+  std::string line(kLongestLine, '\0');
+  const bool has_answered = run_program(program, {"--version"}, "", pipe[1]).has_value() &&
+                            ::read(pipe[0], line.data(), line.size()) > 0;
+  ::close(pipe[0]);
+  ::close(pipe[1]);
+  if (!has_answered || !line.contains(kBefore)) return "";
+  line.erase(0, line.find(kBefore) + kBefore.size());
+  return line.substr(0, line.find_first_not_of("0123456789"));
+}
+
+std::vector<std::string> program_directories(const NewReplica& replica,
+                                             const std::string& version) {
+  if (!replica.programs.empty()) return {replica.programs};
+  std::vector<std::string> places;
+  std::istringstream path(replica.search_path);
+  for (std::string each; std::getline(path, each, ':');) {
+    if (!each.empty()) places.push_back(each);
+  }
+  places.insert(places.end(),
+                {"/usr/lib/postgresql/" + version + "/bin", "/usr/pgsql-" + version + "/bin",
+                 "/usr/local/pgsql/bin", "/usr/local/bin", "/usr/bin"});
+  return places;
+}
+
+/// Only the primary's own major version can start its copy.
+Result<std::string> find_programs(const NewReplica& replica, const std::string& version) {
+  for (const std::string& place : program_directories(replica, version)) {
+    if (replica.starts && major_version_of(place + "/pg_ctl") != version) continue;
+    if (major_version_of(place + "/pg_basebackup") == version) return place;
+  }
+  const std::string where = replica.programs.empty() ? "here" : "in " + replica.programs;
+  return fail(Error(Code::invalid_argument,
+                    "the primary runs PostgreSQL " + version + ", which is not installed " + where)
+                  .with_hint("apt install postgresql-" + version + ", or --programs DIRECTORY"));
+}
+
+Result<void> check_port(const NewReplica& replica, Connection& primary) {
+  if (!replica.starts) return {};
+  GODWIT_TRY(const std::string of_primary, ask(primary, "select current_setting('port')"));
+  const std::uint16_t port = replica.port.value_or(
+      static_cast<std::uint16_t>(std::strtoul(of_primary.c_str(), nullptr, 10)));
+  const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (probe < 0) return {};
+  const int on = 1;
+  ::setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(port);
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  const bool is_taken =
+      ::bind(probe, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
+      errno == EADDRINUSE;
+  ::close(probe);
+  if (!is_taken) return {};
+  return fail(Error(Code::precondition_failed, "port " + std::to_string(port) + " is in use here")
+                  .with_hint("nothing was written; take another --port"));
+}
+
+Result<void> check_directory(const NewReplica& replica) {
+  std::error_code error;
+  if (!fs::exists(replica.directory, error)) return {};
+  if (fs::is_directory(replica.directory, error) && fs::is_empty(replica.directory, error)) {
+    return {};
+  }
+  return fail(Error(Code::precondition_failed, replica.directory + " is not empty")
+                  .with_hint("nothing was written; name a directory that is new"));
+}
+
+Result<void> check_name(const std::string& name) {
+  const bool is_fine = !name.empty() && name.size() <= kLongestName &&
+                       std::ranges::all_of(name, [](unsigned char c) {
+                         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
+                       });
+  if (is_fine) return {};
+  return fail(Code::invalid_argument, "'" + name + "' is no name of a slot: a-z, 0-9 and _");
+}
+
+Result<void> check_room(const NewReplica& replica, Connection& primary) {
+  // WAL comes in while the copy is made.
+  GODWIT_TRY(const std::string size,
+             ask(primary, "select (sum(pg_database_size(oid)) * 1.1)::bigint from pg_database"));
+  const std::uint64_t needed = std::strtoull(size.c_str(), nullptr, 10);
+  fs::path place = fs::absolute(replica.directory);
+  std::error_code error;
+  while (!fs::exists(place, error) && place.has_relative_path()) place = place.parent_path();
+  const fs::space_info space = fs::space(place, error);
+  if (error || space.available >= needed) return {};
+  return fail(Error(Code::no_space, "the copy needs " + format_bytes(needed) + ", and there are " +
+                                        format_bytes(space.available) + " at " + place.string())
+                  .with_hint("nothing was written"));
+}
+
+Result<void> check_primary(const NewReplica& replica, Connection& primary) {
+  if (primary.greeting().is_standby) {
+    return fail(Error(Code::invalid_argument, "this server is a standby")
+                    .with_hint("slots live on the primary: name that one"));
+  }
+  GODWIT_TRY(
+      const std::string slot,
+      ask(primary, "select 1 from pg_replication_slots where slot_name = $1", {replica.name}));
+  if (slot.empty()) return {};
+  return fail(
+      Error(Code::precondition_failed, "the primary has a slot '" + replica.name + "' already")
+          .with_hint("take another --name, or drop it when its standby is gone for good"));
+}
+
+/// What the operator has yet to do. Precondition: `complete_settings` has not run.
+Result<std::vector<std::string>> advice_for(const NewReplica& replica, Connection& primary) {
+  std::vector<std::string> advice;
+  std::error_code error;
+  if (!fs::exists(replica.directory + "/postgresql.conf", error) ||
+      !fs::exists(replica.directory + "/pg_hba.conf", error)) {
+    advice.push_back(
+        "Only this machine can connect to the copy: the primary keeps its settings outside its "
+        "data.\n"
+        "  For others, set listen_addresses and ssl in postgresql.conf, add them to pg_hba.conf, "
+        "and restart it.\n"
+        "  Both files are in " +
+        replica.directory);
+  }
+  GODWIT_TRY(const std::string limit,
+             ask(primary, "select current_setting('max_slot_wal_keep_size', true)"));
+  if (limit == "-1") {
+    advice.emplace_back(
+        "While the copy is away, its slot can fill the primary's disk. Set a limit on the "
+        "primary:\n"
+        "  psql -c \"alter system set max_slot_wal_keep_size = '10GB'\" -c \"select "
+        "pg_reload_conf()\"");
+  }
+  return advice;
+}
+
+/// Debian keeps these beside the data, so that a copy has none.
+Result<void> complete_settings(const NewReplica& replica, Connection& primary) {
+  std::error_code error;
+  const std::string own = replica.directory + "/postgresql.conf";
+  if (!fs::exists(own, error)) {
+    // A standby must allow as much as its primary.
+    GODWIT_TRY(const std::string settings,
+               ask(primary,
+                   "select string_agg(name || ' = ' || setting, e'\\n') from pg_settings "
+                   "where name in ('max_connections', 'max_worker_processes', "
+                   "'max_wal_senders', 'max_prepared_transactions', "
+                   "'max_locks_per_transaction', 'port')"));
+    std::ofstream(own) << "# Written by godwit pg add-replica.\n" << settings << "\n";
+  }
+  const std::string access = replica.directory + "/pg_hba.conf";
+  if (!fs::exists(access, error)) {
+    std::ofstream(access) << "local all all peer\nhost all all 127.0.0.1/32 scram-sha-256\n"
+                             "host all all ::1/128 scram-sha-256\n";
+  }
+  const std::string names = replica.directory + "/pg_ident.conf";
+  if (!fs::exists(names, error)) std::ofstream(names) << "";
+  std::ofstream last(replica.directory + "/postgresql.auto.conf", std::ios::app);
+  if (replica.port) last << "port = " << *replica.port << "\n";
+  last << "max_slot_wal_keep_size = '10GB'\n";
+  last.close();
+  return last ? Result<void>() : fail(Code::unavailable, "the settings could not be written");
+}
+
+Result<void> start(const NewReplica& replica, const std::string& programs, Connection& primary) {
+  GODWIT_CHECK(run_program(
+      programs + "/pg_ctl",
+      {"-D", replica.directory, "-l", replica.directory + "/startup.log", "-s", "-w", "start"}));
+  const MonoTime deadline = real_mono_now() + kAnswer;
+  while (real_mono_now() < deadline) {
+    GODWIT_TRY(const std::string follows,
+               ask(primary,
+                   "select case when exists (select from pg_replication_slots where "
+                   "slot_name = $1 and active) then 1 else (select 0 from pg_sleep(0.2)) end",
+                   {replica.name}));
+    if (follows == "1") return {};
+  }
+  return fail(Code::unavailable, "it has started, and does not follow the primary");
+}
+
+/// The copy may have taken hours, so it stays when it does not start.
+std::string hint_after_failed_start(const NewReplica& replica) {
+  return "see " + replica.directory +
+         "/startup.log. The copy and its slot are kept: mend it and "
+         "start it with pg_ctl, or remove it and run on the primary: select "
+         "pg_drop_replication_slot('" +
+         replica.name + "')";
+}
+
+}  // namespace
+
+std::string settings_for(ServerRole role, const Link& link) {
+  if (role != ServerRole::standby) return std::string(kForPrimary);
+  return "# postgresql.conf of the standby '" + link.name +
+         "', beside what `godwit pg config primary` prints. An empty\n"
+         "# file standby.signal in its data directory makes it one.\n"
+         "primary_conninfo = 'host=" +
+         link.primary + " port=5432 user=replicator application_name=" + link.name + "'\n" +
+         "primary_slot_name = '" + link.name + "'\n\n" +
+         "# The slot is made on the primary, once, before the standby starts:\n"
+         "#   select pg_create_physical_replication_slot('" +
+         link.name + "', true);\n";
+}
+
+Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
+  GODWIT_CHECK(check_name(replica.name));
+  GODWIT_CHECK(check_directory(replica));
+  if (::geteuid() == 0) {
+    return fail(Error(Code::precondition_failed, "PostgreSQL does not run as root")
+                    .with_hint("sudo -u postgres godwit pg add-replica ..."));
+  }
+  GODWIT_TRY(const std::vector<Address> servers, parse_servers({replica.primary}));
+  if (servers.size() != 1) return fail(Code::invalid_argument, "name one server: the primary");
+  Address source = with_local_socket(servers.front());
+  // libpq would take the role's name, and a role for replication has no database of its own.
+  if (!is_given(source, "dbname")) source.set("dbname", "postgres");
+  Reached reached{};
+  const Patience patience{.deadline = real_mono_now() + kAnswer};
+  GODWIT_TRY(const auto primary,
+             Connection::open(source, Connection::Use::write, patience, reached));
+  GODWIT_CHECK(check_primary(replica, *primary));
+  GODWIT_CHECK(check_room(replica, *primary));
+  GODWIT_TRY(const std::string version,
+             ask(*primary, "select current_setting('server_version_num')::int / 10000"));
+  GODWIT_TRY(const std::string programs, find_programs(replica, version));
+  GODWIT_CHECK(check_port(replica, *primary));
+
+  GODWIT_CHECK(
+      ask(*primary, "select pg_create_physical_replication_slot($1, true)", {replica.name}));
+  source.set("application_name", replica.name);
+  std::vector<std::string> copy{"-d",  source.connection_string(),
+                                "-D",  replica.directory,
+                                "-S",  replica.name,
+                                "-X",  "stream",
+                                "-R",  "-c",
+                                "fast"};
+  if (replica.shows_progress) copy.emplace_back("-P");
+  if (Result<void> copied =
+          run_program(programs + "/pg_basebackup", copy, source.setting("password"));
+      !copied) {
+    // Else it would keep WAL for a standby that never comes.
+    (void)ask(*primary, "select pg_drop_replication_slot($1)", {replica.name});
+    return fail(std::move(copied).error());
+  }
+  GODWIT_TRY(std::vector<std::string> advice, advice_for(replica, *primary));
+  GODWIT_CHECK(complete_settings(replica, *primary));
+  if (!replica.starts) return advice;
+  Result<void> started = start(replica, programs, *primary);
+  if (started) return advice;
+  return fail(std::move(started).error().with_hint(hint_after_failed_start(replica)));
+}
+
+}  // namespace godwit::postgres

@@ -1,0 +1,58 @@
+#include "postgres/token.h"
+
+#include <array>
+#include <charconv>
+
+#include "base/result.h"
+#include "godwit/postgres.h"
+
+namespace godwit::postgres {
+namespace {
+
+constexpr std::uint64_t kPage = 8192;
+constexpr std::uint64_t kHeader = 24;         // of a page
+constexpr std::uint64_t kSegmentHeader = 40;  // of the first page of a segment
+
+template <class T>
+bool read_number(std::string_view& text, T& value, int base, char end) {
+  const auto [rest, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
+  if (error != std::errc()) return false;
+  text.remove_prefix(static_cast<std::size_t>(rest - text.data()));
+  if (end == '\0') return text.empty();
+  if (!text.starts_with(end)) return false;
+  text.remove_prefix(1);
+  return true;
+}
+
+}  // namespace
+
+std::uint64_t before_page_header(std::uint64_t position, std::uint64_t segment_size) {
+  if (segment_size > 0 && position % segment_size == kSegmentHeader) {
+    return position - kSegmentHeader;
+  }
+  const bool is_first_page = segment_size > 0 && position % segment_size < kPage;
+  return position % kPage == kHeader && !is_first_page ? position - kHeader : position;
+}
+
+std::string Token::to_string() const {
+  std::array<char, 16> digits{};
+  const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), position, 16);
+  return std::to_string(cluster) + "-" + std::to_string(timeline) + "-" +
+         std::string(digits.data(), end.ptr);
+}
+
+Result<Token> Token::parse(std::string_view text) {
+  Token token;
+  std::string_view rest = text;
+  constexpr int kHex = 16;
+  if (read_number(rest, token.cluster, 10, '-') && read_number(rest, token.timeline, 10, '-') &&
+      read_number(rest, token.position, kHex, '\0') && token.cluster != 0 && token.timeline != 0) {
+    return token;
+  }
+  constexpr std::size_t kShown = 60;
+  return fail(Error(Code::invalid_argument,
+                    "'" + std::string(text.substr(0, kShown)) + "' is no token of a write")
+                  .with_hint("a write returns one, such as 7722298771963005989-1-40262a8"));
+}
+
+}  // namespace godwit::postgres

@@ -1,0 +1,250 @@
+#include "postgres/view.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "postgres/token.h"
+#include "postgres/watcher.h"
+
+namespace godwit::postgres {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using testing::HasSubstr;
+
+constexpr std::uint64_t kCluster = 7;
+
+MonoTime at(Duration since) { return MonoTime(std::chrono::hours(1) + since); }
+
+/// Three servers: a is primary, b and c follow it.
+class ViewTest : public testing::Test {
+ protected:
+  void primary(std::size_t server, Duration when, std::uint64_t position,
+               std::uint32_t timeline = 1) {
+    view.answered(server, {.asked = at(when),
+                           .cluster = kCluster,
+                           .timeline = timeline,
+                           .position = position,
+                           .promoted_at = promoted_at,
+                           .clock = when});
+  }
+  void standby(std::size_t server, Duration when, std::uint64_t position,
+               std::uint32_t timeline = 1) {
+    view.answered(server, {.asked = at(when),
+                           .is_standby = true,
+                           .cluster = kCluster,
+                           .timeline = timeline,
+                           .position = position,
+                           .clock = when,
+                           .last_commit = last_commit});
+  }
+
+  View view{{"a", "b", "c"}, seconds(5), milliseconds(100)};
+  std::optional<std::uint64_t> promoted_at;
+  std::optional<Duration> last_commit;
+};
+
+TEST(History, tells_how_long_ago_the_primary_stood_where_a_standby_is) {
+  History history;
+  history.add(at(seconds(0)), 100);
+  history.add(at(seconds(1)), 100);
+  history.add(at(seconds(2)), 300);
+  EXPECT_EQ(history.has_until(99), std::nullopt);
+  EXPECT_EQ(history.has_until(100), at(seconds(1)));
+  EXPECT_EQ(history.has_until(200), at(milliseconds(1500)));
+  EXPECT_EQ(history.has_until(300), at(seconds(2)));
+}
+
+TEST(History, reaches_back_for_days_in_bounded_memory) {
+  History history;
+  constexpr int kDay = 86'400;
+  for (int i = 0; i <= 3 * kDay; ++i)
+    history.add(at(seconds(i)), static_cast<std::uint64_t>(i) * 10);
+  EXPECT_EQ(history.has_until(0), at(seconds(0)));
+  const std::uint64_t an_hour_ago = (3UL * kDay - 3600) * 10;
+  EXPECT_EQ(history.has_until(an_hour_ago), at(seconds(3 * kDay - 3600)));
+}
+
+TEST(Token, is_read_as_it_was_written) {
+  const Token token{.cluster = 7722298771963005989U, .timeline = 3, .position = 0x40262A8};
+  EXPECT_EQ(token.to_string(), "7722298771963005989-3-40262a8");
+  EXPECT_EQ(*Token::parse(token.to_string()), token);
+}
+
+TEST(Token, that_is_garbage_is_refused) {
+  for (const char* text : {"", "-", "1-2", "1-2-", "1-2-3x", "0-1-5", "1-0-5", "a-1-5", " 1-1-5",
+                           "99999999999999999999-1-5", "1-1-5-"}) {
+    const Result<Token> token = Token::parse(text);
+    ASSERT_FALSE(token) << text;
+    EXPECT_EQ(token.error().code(), Code::invalid_argument);
+  }
+}
+
+TEST(Token, steps_back_over_the_header_of_a_page) {
+  constexpr std::uint64_t kSegment = 16 << 20;
+  constexpr std::uint64_t kPage = 8192;
+  EXPECT_EQ(before_page_header(kSegment * 3 + 40, kSegment), kSegment * 3);
+  EXPECT_EQ(before_page_header(kSegment * 3 + kPage + 24, kSegment), kSegment * 3 + kPage);
+  EXPECT_EQ(before_page_header(kSegment * 3 + 24, kSegment), kSegment * 3 + 24);
+  EXPECT_EQ(before_page_header(kSegment * 3 + kPage + 40, kSegment), kSegment * 3 + kPage + 40);
+}
+
+TEST(Timelines, are_read_from_the_record_of_a_promoted_server) {
+  const auto ends = parse_timeline_history(
+      "1\t0/40262A8\tno recovery target specified\n\n2\t1/10\tno recovery target specified\n");
+  EXPECT_THAT(ends,
+              testing::ElementsAre(testing::Pair(1, 0x40262A8), testing::Pair(2, 0x100000010)));
+}
+
+TEST_F(ViewTest, a_standby_that_has_everything_lags_0_however_long_nobody_writes) {
+  for (int i = 0; i < 100; ++i) {
+    primary(0, seconds(i), 500);
+    standby(1, seconds(i) + milliseconds(1), 500);
+  }
+  EXPECT_EQ(view.lag(1, at(seconds(99))), Duration::zero());
+  EXPECT_EQ(view.lag(0, at(seconds(99))), std::nullopt);
+}
+
+TEST_F(ViewTest, the_lag_of_a_standby_that_stands_still_grows) {
+  for (int i = 0; i <= 10; ++i) {
+    primary(0, seconds(i), static_cast<std::uint64_t>(i) * 100);
+    standby(1, seconds(i), 300);
+  }
+  EXPECT_EQ(view.lag(1, at(seconds(10))), seconds(7));
+  EXPECT_FALSE(view.is_fresh(1, std::nullopt, at(seconds(10))));
+  EXPECT_EQ(view.status(at(seconds(10))).servers[1].lag_bytes, 700);
+}
+
+TEST_F(ViewTest, nothing_was_ever_replayed_so_nobody_knows_the_lag) {
+  primary(0, seconds(1), 500);
+  standby(1, seconds(1), 400);
+  EXPECT_EQ(view.lag(1, at(seconds(1))), std::nullopt);
+  EXPECT_TRUE(view.is_fresh(1, std::nullopt, at(seconds(1))));
+  EXPECT_FALSE(view.is_fresh(1, seconds(60), at(seconds(1))));
+  last_commit = Duration(milliseconds(200));
+  standby(1, seconds(1), 400);
+  EXPECT_EQ(view.lag(1, at(seconds(1))), milliseconds(800));
+}
+
+TEST_F(ViewTest, a_standby_that_is_cut_off_before_its_first_commit_is_not_healthy) {
+  primary(0, seconds(1), 500);
+  standby(1, seconds(1), 400);
+  const ServerStatus status = view.status(at(seconds(1))).servers[1];
+  EXPECT_EQ(status.health, Health::degraded);
+  EXPECT_EQ(status.lag_bytes, 100);
+  primary(0, seconds(7), 500);
+  standby(1, seconds(7), 400);
+  EXPECT_FALSE(view.is_fresh(1, std::nullopt, at(seconds(7))));
+  standby(1, seconds(7), 500);
+  EXPECT_EQ(view.status(at(seconds(7))).servers[1].health, Health::healthy);
+}
+
+TEST_F(ViewTest, while_the_primary_is_away_the_lag_grows_and_standbys_go_on_answering) {
+  primary(0, seconds(0), 500);
+  standby(1, seconds(0), 500);
+  view.failed(0, Error(Code::unavailable, "refused"), Reached::nobody);
+  standby(1, seconds(20), 500);
+  EXPECT_EQ(view.lag(1, at(seconds(20))), seconds(20));
+  EXPECT_TRUE(view.is_fresh(1, std::nullopt, at(seconds(20))));
+  EXPECT_FALSE(view.is_fresh(1, seconds(5), at(seconds(20))));
+}
+
+TEST_F(ViewTest, a_standby_comes_back_only_when_it_lags_half_of_what_it_may) {
+  const auto lags = [this](Duration lag, int turn) {
+    primary(0, seconds(turn * 100), static_cast<std::uint64_t>(turn) * 1'000'000);
+    primary(0, seconds(turn * 100) + lag, static_cast<std::uint64_t>(turn) * 1'000'000 + 1);
+    standby(1, seconds(turn * 100) + lag, static_cast<std::uint64_t>(turn) * 1'000'000);
+    return view.is_fresh(1, std::nullopt, at(seconds(turn * 100) + lag));
+  };
+  EXPECT_TRUE(lags(milliseconds(4900), 1));
+  EXPECT_FALSE(lags(milliseconds(5100), 2));
+  EXPECT_FALSE(lags(milliseconds(4900), 3));
+  EXPECT_TRUE(lags(milliseconds(2400), 4));
+}
+
+TEST_F(ViewTest, a_write_that_the_new_primary_never_had_is_lost) {
+  primary(0, seconds(0), 900);
+  standby(1, seconds(0), 700);
+  promoted_at = 700;
+  primary(1, seconds(1), 750, 2);
+  EXPECT_TRUE(view.check({kCluster, 1, 700}));
+  const Result<void> lost = view.check({kCluster, 1, 701});
+  ASSERT_FALSE(lost);
+  EXPECT_EQ(lost.error().code(), Code::precondition_failed);
+  EXPECT_THAT(lost.error().message(), HasSubstr("lost"));
+  EXPECT_EQ(view.check({kCluster + 1, 1, 1}).error().code(), Code::invalid_argument);
+}
+
+TEST_F(ViewTest, whether_a_write_outlived_a_failover_that_nobody_saw_is_not_guessed) {
+  primary(1, seconds(1), 750, 2);
+  EXPECT_EQ(view.check({kCluster, 1, 10}).error().code(), Code::precondition_failed);
+  view.learn_ends({{1, 700}});
+  EXPECT_TRUE(view.check({kCluster, 1, 10}));
+}
+
+TEST_F(ViewTest, a_standby_on_the_old_timeline_does_not_have_a_write_of_the_new_one) {
+  view.learn_ends({{1, 700}});
+  EXPECT_FALSE(view.has({kCluster, 2, 800}, 1, 900));
+  EXPECT_TRUE(view.has({kCluster, 2, 800}, 2, 800));
+  EXPECT_TRUE(view.has({kCluster, 1, 600}, 2, 800));
+  EXPECT_FALSE(view.has({kCluster, 1, 701}, 2, 800));
+}
+
+TEST_F(ViewTest, two_primaries_take_no_write_and_are_named) {
+  primary(0, seconds(1), 900);
+  primary(1, seconds(1), 750, 2);
+  const auto writer = view.primary(at(seconds(1)));
+  ASSERT_FALSE(writer);
+  EXPECT_EQ(writer.error().code(), Code::precondition_failed);
+  EXPECT_THAT(writer.error().message(), HasSubstr("a (timeline 1) and b (timeline 2)"));
+  EXPECT_THAT(view.status(at(seconds(1))).alarms, testing::SizeIs(1));
+}
+
+TEST_F(ViewTest, a_former_primary_takes_no_write_while_the_new_one_is_away) {
+  primary(1, seconds(1), 750, 2);
+  view.failed(1, Error(Code::unavailable, "refused"), Reached::nobody);
+  primary(0, seconds(2), 900, 1);
+  const auto writer = view.primary(at(seconds(2)));
+  ASSERT_FALSE(writer);
+  EXPECT_THAT(writer.error().message(), HasSubstr("a is a former primary (timeline 1)"));
+}
+
+TEST_F(ViewTest, only_standbys_are_named_with_their_roles) {
+  standby(0, seconds(1), 1);
+  standby(1, seconds(1), 1);
+  view.failed(2, Error(Code::unavailable, "connection refused"), Reached::nobody);
+  EXPECT_EQ(view.primary(at(seconds(1))).error().message(),
+            "there is no primary: a is a standby, b is a standby, c: connection refused");
+}
+
+TEST_F(ViewTest, a_standby_beyond_the_end_of_its_timeline_is_out) {
+  primary(0, seconds(0), 900);
+  standby(1, seconds(0), 700);
+  promoted_at = 700;
+  primary(1, seconds(1), 750, 2);
+  standby(2, seconds(1), 900, 1);
+  EXPECT_FALSE(view.is_usable(2, at(seconds(1))));
+  EXPECT_EQ(view.lag(2, at(seconds(1))), std::nullopt);
+  EXPECT_THAT(view.status(at(seconds(1))).alarms, testing::Contains(HasSubstr("pg_rewind")));
+}
+
+TEST_F(ViewTest, a_server_that_does_not_answer_is_out_in_half_a_second) {
+  primary(0, seconds(0), 500);
+  standby(1, seconds(0), 500);
+  view.asked(1, at(milliseconds(100)));
+  view.asked(1, at(milliseconds(550)));
+  EXPECT_TRUE(view.is_usable(1, at(milliseconds(550))));
+  EXPECT_FALSE(view.is_usable(1, at(milliseconds(650))));
+}
+
+TEST_F(ViewTest, servers_of_different_clusters_are_named) {
+  primary(0, seconds(0), 500);
+  view.answered(1, {.is_standby = true, .cluster = 8});
+  EXPECT_EQ(view.check_one_cluster().error().message(),
+            "these are servers of different clusters: a of 7, b of 8");
+  EXPECT_FALSE(view.is_usable(1, at(seconds(0))));
+}
+
+}  // namespace
+}  // namespace godwit::postgres

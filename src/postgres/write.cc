@@ -1,0 +1,148 @@
+// The half of Cluster that changes something.
+#include "postgres/cluster_impl.h"
+#include "postgres/number.h"
+#include "postgres/token.h"
+
+namespace godwit::postgres {
+namespace {
+
+/// Between two tries to reach a primary that is known, and yet takes no connection.
+constexpr Duration kBetweenTries = std::chrono::milliseconds(50);
+
+/// Sent with a write, and run after it: a position that was asked earlier may lie before the
+/// commit.
+constexpr Statement kWhere{
+    .sql =
+        "select pg_current_wal_insert_lsn() - '0/0',"
+        " ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int"};
+
+/// `where`: the answer to kWhere, after a commit that PostgreSQL calls a success.
+Result<Token> token_of(const Connection& connection, const Result<Rows>& where) {
+  if (connection.was_sync_wait_cancelled()) {
+    return fail(Error(Code::cancelled,
+                      "the wait for a synchronous standby was cancelled: the write is committed at "
+                      "the primary alone, and a failover may undo it")
+                    .with(Outcome::unknown)
+                    .with_hint("read what is there before you write it again"));
+  }
+  if (!where) return fail(Error(where.error()).with(Outcome::applied));
+  const Connection::Greeting& server = connection.greeting();
+  return Token{.cluster = server.cluster,
+               .timeline = number<std::uint32_t>(*where, 1).value_or(0),
+               .position = before_page_header(number<std::uint64_t>(*where, 0).value_or(0),
+                                              server.segment_size)};
+}
+
+}  // namespace
+
+Result<Server::Lease> Cluster::Impl::lease_primary(MonoTime deadline) {
+  for (;;) {
+    std::unique_lock lock(mutex);
+    const Result<std::size_t> who = view.primary(real_mono_now());
+    if (!who) {
+      const bool may_come = who.error().code() == Code::unavailable && view.has_seen_primary();
+      const Duration left = deadline - real_mono_now();
+      if (!may_come || left <= Duration::zero()) return std::unexpected(who.error());
+      changed.wait_for(lock, left);
+      continue;
+    }
+    lock.unlock();
+    Result<Server::Lease> lease =
+        servers[*who]->lease(Connection::Use::write, {.deadline = deadline});
+    if (lease && !(*lease)->greeting().is_standby) return lease;
+    // Nothing was sent: it may be tried again. A session that began at a standby stays one.
+    if (lease) lease->discard();
+    if (real_mono_now() + kBetweenTries >= deadline) {
+      return lease ? fail(Code::unavailable, servers[*who]->address().name + " is a standby")
+                   : std::move(lease);
+    }
+    lock.lock();
+    changed.wait_for(lock, kBetweenTries);
+  }
+}
+
+Patience Cluster::Impl::patience_for_primary(const Server& server, MonoTime deadline) {
+  return {.deadline = deadline, .is_hopeless = [this, &server] {
+            const std::scoped_lock lock(mutex);
+            const Result<std::size_t> now = view.primary(real_mono_now());
+            return now && servers[*now].get() != &server;
+          }};
+}
+
+Result<Written> Cluster::write(std::string_view sql, const Values& parameters,
+                               const WriteOptions& options) {
+  const MonoTime deadline = impl_->deadline(options.timeout);
+  GODWIT_TRY(Server::Lease lease, impl_->lease_primary(deadline));
+  std::vector<Result<Rows>> answers =
+      lease->exchange({{.sql = sql, .parameters = &parameters}, kWhere},
+                      impl_->patience_for_primary(lease.server(), deadline));
+  if (!answers[0]) return std::unexpected(std::move(answers[0]).error());
+  if (lease->is_in_transaction()) {
+    return fail(
+        Error(Code::invalid_argument, "a write is a transaction of its own: nothing is done")
+            .with_hint("for several statements there is transaction()"));
+  }
+  GODWIT_TRY(const Token token, token_of(*lease, answers[1]));
+  return Written{.rows = *std::move(answers[0]), .token = token};
+}
+
+/// A transaction under way. Whatever ends it before its commit undoes it: the server does so when a
+/// connection ends, and none goes back that is in a transaction.
+class Transaction::Session {
+ public:
+  Session(Server::Lease lease, Patience patience)
+      : lease_(std::move(lease)), patience_(std::move(patience)) {}
+
+  Result<Rows> run(std::string_view sql, const Values& parameters) {
+    std::vector<Statement> statements;
+    if (!std::exchange(has_begun_, true)) statements.push_back({.sql = "begin"});
+    statements.push_back({.sql = sql, .parameters = &parameters});
+    std::vector<Result<Rows>> answers = lease_->exchange(statements, patience_);
+    if (answers.back()) return std::move(answers.back());
+    return fail(std::move(answers.back()).error().with(Outcome::not_applied));
+  }
+
+  Result<Token> commit() {
+    std::vector<Statement> statements;
+    if (has_begun_) statements.push_back({.sql = "commit"});
+    statements.push_back(kWhere);
+    const std::vector<Result<Rows>> answers = lease_->exchange(statements, patience_);
+    if (has_begun_ && !answers.front()) return std::unexpected(answers.front().error());
+    if (has_begun_ && answers.front()->command() != "COMMIT") {
+      return fail(Code::precondition_failed,
+                  "a statement of the transaction had failed, so that all of it is undone");
+    }
+    return token_of(*lease_, answers.back());
+  }
+
+  void undo() {
+    if (has_begun_ && lease_->is_in_transaction()) {
+      (void)lease_->run({.sql = "rollback"}, patience_);
+    }
+  }
+
+ private:
+  Server::Lease lease_;
+  Patience patience_;
+  bool has_begun_ = false;
+};
+
+Result<Rows> Transaction::run(std::string_view sql, const Values& parameters) {
+  return session_.run(sql, parameters);
+}
+
+Result<Token> Cluster::transaction(const std::function<Result<void>(Transaction&)>& work,
+                                   const WriteOptions& options) {
+  const MonoTime deadline = impl_->deadline(options.timeout);
+  GODWIT_TRY(Server::Lease lease, impl_->lease_primary(deadline));
+  const Patience patience = impl_->patience_for_primary(lease.server(), deadline);
+  Transaction::Session session(std::move(lease), patience);
+  Transaction transaction(session);
+  if (Result<void> done = work(transaction); !done) {
+    session.undo();
+    return std::unexpected(std::move(done).error());
+  }
+  return session.commit();
+}
+
+}  // namespace godwit::postgres

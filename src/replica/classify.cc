@@ -1,0 +1,23 @@
+#include "replica/classify.h"
+
+namespace godwit::replica {
+
+Finding classify(const FoundObject& object, const KeyRecord& record,
+                 const std::optional<StoreCopy>& copy) {
+  const auto& expected = record.expected;
+  const bool is_expected = object.stamp && expected && object.stamp->dot == expected->dot;
+  if (object.stamp && !is_expected) {
+    const bool is_known = record.seen.covers(object.stamp->dot);
+    return is_known ? Finding::replaced_write : Finding::unheard_write;
+  }
+  // A file that others have changed in place has its stamp still.
+  if (!copy) return Finding::external;
+  if (is_expected) {
+    const bool is_whole = record.stored.etag.empty() || record.stored.size == object.size;
+    return is_whole ? Finding::recorded : Finding::possibly_recorded;
+  }
+  if (expected) return Finding::possibly_recorded;
+  return object.modified <= copy->made ? Finding::removed : Finding::external;
+}
+
+}  // namespace godwit::replica

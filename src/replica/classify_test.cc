@@ -1,0 +1,59 @@
+#include "replica/classify.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
+
+namespace godwit::replica {
+namespace {
+
+using catalog::Dot;
+
+constexpr WallTime kCopied{std::chrono::hours(10)};
+constexpr WallTime kBefore{std::chrono::hours(9)};
+constexpr WallTime kAfter{std::chrono::hours(11)};
+constexpr Dot kExpected{.replica = 1, .counter = 5};
+constexpr Dot kReplaced{.replica = 1, .counter = 4};
+constexpr Dot kUnheard{.replica = 1, .counter = 6};
+
+struct Row {
+  const char* about;
+  std::optional<Dot> stamp;
+  Bytes size;
+  WallTime modified;
+  bool is_expected;  ///< whether the key should have an object
+  Finding same_store;
+  Finding copy;
+};
+
+TEST(Classify, says_what_an_unexpected_object_is) {
+  using enum Finding;
+  const std::vector<Row> rows = {
+      {"the expected write, another token", kExpected, 3, kBefore, true, external, recorded},
+      {"the same, of another size", kExpected, 4, kBefore, true, external, possibly_recorded},
+      {"an older write", kReplaced, 3, kBefore, true, replaced_write, replaced_write},
+      {"a write of a removed key", kReplaced, 3, kBefore, false, replaced_write, replaced_write},
+      {"a later write", kUnheard, 3, kBefore, true, unheard_write, unheard_write},
+      {"no stamp", {}, 3, kBefore, true, external, possibly_recorded},
+      {"no stamp, after the copy", {}, 3, kAfter, true, external, possibly_recorded},
+      {"an unknown key, no stamp", {}, 3, kBefore, false, external, removed},
+      {"the same, after the copy", {}, 3, kAfter, false, external, external},
+  };
+  for (const Row& row : rows) {
+    FoundObject object{.stamp = {}, .size = row.size, .modified = row.modified};
+    if (row.stamp) object.stamp = Stamp{.dot = *row.stamp, .version = {}, .context = {}};
+    KeyRecord record{.expected = {}, .stored = {.size = 3, .etag = "e"}, .seen = {}};
+    if (row.is_expected) record.expected = catalog::Version{.dot = kExpected, .time = {}};
+    record.seen.raise(kExpected);
+    EXPECT_EQ(classify(object, record, std::nullopt), row.same_store) << row.about;
+    EXPECT_EQ(classify(object, record, StoreCopy{kCopied}), row.copy) << row.about;
+  }
+}
+
+TEST(Classify, takes_unknown_objects_of_a_store_that_was_moved_for_news) {
+  const FoundObject object{.stamp = {}, .size = 3, .modified = kBefore};
+  EXPECT_EQ(classify(object, {}, StoreCopy{}), Finding::external);
+}
+
+}  // namespace
+}  // namespace godwit::replica

@@ -1,0 +1,31 @@
+#include "replica/newcomer.h"
+
+namespace godwit::replica {
+
+using catalog::position_of;
+
+void Newcomer::note_compared(const catalog::ReplicaState& self) {
+  if (id_ == self.id) return;
+  id_ = self.id;
+  own_ = self.last;
+  goals_.clear();
+}
+
+std::string Newcomer::missing(const catalog::ReplicaState& self, const std::vector<Peer*>& peers) {
+  if (id_ != self.id) return "its store has not been compared yet";
+  for (const Peer* const peer : peers) {
+    const catalog::ReplicaState& there = peer->self();
+    if (there.id == 0) return peer->name() + " has not answered yet";
+    if (!there.is_complete) return peer->name() + " has not compared its store yet";
+    if (position_of(self.read_by, there.id) < own_)
+      return peer->name() + " has not read what it has";
+    Goal& goal = goals_[peer];
+    if (goal.of != there.id) goal = {there.id, there.last, there.clock};
+    const bool is_read =
+        position_of(self.read_from, there.id) >= goal.position && self.clock.covers(goal.clock);
+    if (!is_read) return "it has not read all that " + peer->name() + " has";
+  }
+  return "";
+}
+
+}  // namespace godwit::replica

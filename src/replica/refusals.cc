@@ -1,0 +1,100 @@
+// Objects that a store cannot hold under their keys.
+#include "replica/archive.h"
+#include "replica/details.h"
+
+namespace godwit::replica {
+
+using catalog::CatalogTables;
+using catalog::Changes;
+using catalog::Known;
+using catalog::Record;
+using catalog::StoredObject;
+
+/// Not for now, but as it is: "A key that a store cannot hold 1:1 is refused" (Store).
+bool is_refused(const Store& store, const Error& error) {
+  return error.code() == Code::invalid_argument && error.where().store == store.identity().url;
+}
+
+/// The store has refused a version. In a tree of files an object makes way for those below its name
+/// ("a" for "a/b"), never a whole directory for one file. What cannot be held all the same is kept
+/// in the conflict archive, and the catalog notes why the key shows nothing here.
+Task<StoredObject> Replica::take_refusal(const Context& context, const Fetcher::Wanted& wanted,
+                                         const Fetcher::Source& source, Error refusal) {
+  GODWIT_CO_TRY(const bool has_room, co_await make_room(context, wanted.key));
+  if (has_room) {
+    auto sent = co_await fetcher_.fetch(context, wanted, source);
+    if (sent || !is_refused(*store_, sent.error())) co_return sent;
+    refusal = std::move(sent).error();
+  }
+  world_.mark("a store cannot hold an object");
+  const auto kept = co_await archive(context, wanted.key, wanted.version);
+  // A name that no file can have is none in the archive either: others have the object.
+  if (!kept && !is_refused(*store_, kept.error())) co_return std::unexpected(kept.error());
+  if (wanted.replaced.condition != Condition::absent) {
+    const auto removed = co_await remove_replaced(context, *store_, wanted.key, wanted.replaced);
+    if (!removed && !is_refused(*store_, removed.error())) {
+      co_return std::unexpected(removed.error());
+    }
+  }
+  co_return StoredObject{.refusal = refusal.message()};
+}
+
+/// True where an object was in the way.
+Task<bool> Replica::make_room(const Context& context, const std::string& key) {
+  if (store_->capabilities().check_path == nullptr) co_return false;
+  for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
+    const std::string above = key.substr(0, end);
+    if (above.empty()) co_return false;
+    GODWIT_CO_TRY(const auto there, co_await look(context, *store_, above));
+    if (!there) continue;
+    GODWIT_CO_CHECK(co_await set_aside(context, above));
+    co_return true;
+  }
+  co_return false;
+}
+
+/// Moves an object to the conflict archive, for others lie below its name. Whoever has the lock of
+/// a key may wait for that of a shorter one, never the other way.
+Task<void> Replica::set_aside(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
+  GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
+  GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
+  GODWIT_CO_TRY(const Known known, co_await catalog_->find(key));
+  const auto shown = copy_of(chosen(options_.policy, known.record.versions));
+  if (!there || !shown) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await fetcher_.keep(context, *there, shown->dot));
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
+    const Record as_it_is{.versions = known.record.versions, .context = {}};
+    tables.begin_copy(changes, key, as_it_is, kNothing);
+    return {};
+  };
+  GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
+  const auto removed = co_await remove_one(context, *store_, key);
+  Result<StoredObject> sent = StoredObject{.refusal = "there are objects below its name"};
+  if (!removed) sent = std::unexpected(removed.error());
+  end(key, sent);
+  co_return removed;
+}
+
+Task<void> Replica::retry_refused(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
+  GODWIT_CO_TRY(const bool settled, co_await is_settled(context, key));
+  if (!settled) co_return not_settled(*store_, key);
+  GODWIT_CO_TRY(const Known known, co_await catalog_->find(key));
+  if (known.stored.refusal.empty()) co_return Result<void>();
+  const auto wanted = copy_of(chosen(options_.policy, known.record.versions));
+  co_return co_await restore_expected(context, key, wanted, nullptr);
+}
+
+/// Why a key shows no object: there is none, or the store cannot hold it.
+Task<void> Replica::check_refusal(const std::string& key) const {
+  if (self().refused == 0) co_return Result<void>();
+  GODWIT_CO_TRY(const Known known, co_await catalog_->find(key));
+  if (known.stored.refusal.empty()) co_return Result<void>();
+  co_return fail(
+      Error(Code::unsupported, "the store cannot hold the object: " + known.stored.refusal)
+          .with_hint("read it in another region, or write it under another name")
+          .at(location_of(*store_, "get", key)));
+}
+
+}  // namespace godwit::replica

@@ -1,0 +1,373 @@
+// Stores that are emptied, set back, restored with other tools or moved to another disk.
+#include "replica/replica.h"
+
+#include <gtest/gtest.h>
+
+#include "kv/sim_engine.h"
+#include "store/memory/memory_store.h"
+#include "support/moved_store.h"
+#include "support/run_task.h"
+#include "world/disk.h"
+#include "world/sim/sim_world.h"
+
+namespace godwit::replica {
+namespace {
+
+constexpr const char* kMarker = ".godwit/group";
+
+/// A replica as others see it over a network: now and then it says nothing.
+class QuietPeer final : public Peer {
+ public:
+  explicit QuietPeer(Replica& replica) : replica_(replica) {}
+  bool is_quiet = false;
+
+  [[nodiscard]] const std::string& name() const override { return replica_.name(); }
+  [[nodiscard]] const std::string& region() const override { return replica_.region(); }
+  [[nodiscard]] const catalog::ReplicaState& self() const override { return replica_.self(); }
+  [[nodiscard]] std::size_t unrecorded() const override { return replica_.unrecorded(); }
+  [[nodiscard]] const std::string& trouble() const override { return replica_.trouble(); }
+  [[nodiscard]] asio::awaitable<void> changed() override { return replica_.changed(); }
+  void wake() override { replica_.wake(); }
+  [[nodiscard]] Task<catalog::Page> read_feed(const Context& context, catalog::FeedPosition after,
+                                              std::size_t most) override {
+    return replica_.read_feed(context, after, most);
+  }
+  [[nodiscard]] Task<catalog::Page> read_key(const Context& context,
+                                             const std::string& key) override {
+    if (is_quiet) co_return fail(Code::timed_out, "no answer");
+    co_return co_await replica_.read_key(context, key);
+  }
+  [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override {
+    return replica_.state_of(context, key);
+  }
+  [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
+                                     catalog::FeedPosition place) override {
+    return replica_.note_read(context, reader, place);
+  }
+  /// It answers again by the time when it is asked for an object.
+  [[nodiscard]] Store& store() override { return replica_.store(); }
+  void suspect() override { replica_.suspect(); }
+  void recheck(const std::string& key) override { replica_.recheck(key); }
+
+ private:
+  Replica& replica_;
+};
+
+/// Knows no condition for what is replaced, as directories do not. Somebody may empty it once,
+/// right after its marker was read.
+class SweptStore final : public ForwardingStore {
+ public:
+  SweptStore(std::unique_ptr<Store> inner, bool& is_due)
+      : ForwardingStore(std::move(inner)), is_due_(is_due), can_(this->inner().capabilities()) {
+    can_.put_if_match = false;
+  }
+  [[nodiscard]] const Capabilities& capabilities() const override { return can_; }
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    GODWIT_CO_TRY(GetResult got, co_await inner().get(context, key, options));
+    if (!is_due_ || key != kMarker) co_return got;
+    is_due_ = false;
+    const auto listing = inner().list({});
+    const auto page = co_await listing->next(context);
+    for (const ListEntry& each : *page) (void)co_await remove_one(context, inner(), each.key);
+    co_return got;
+  }
+
+ private:
+  bool& is_due_;
+  Capabilities can_;
+};
+
+/// A region: its disks, and the process that serves it.
+struct Region {
+  std::string name;
+  std::string data_dir;
+  std::uint64_t disk = 1;  ///< of the store
+  std::unique_ptr<LastMarkers> markers = {};
+  std::unique_ptr<Replica> replica = {};
+  std::unique_ptr<QuietPeer> peer = {};
+};
+
+class ReplicaTest : public testing::Test {
+ protected:
+  ReplicaTest() {
+    registry_.add(memory_scheme());
+    for (Region* const region : {&a_, &b_}) start(*region);
+    meet_each_other();
+    for (Region* const region : {&a_, &b_}) verify_store(*region);
+  }
+  ~ReplicaTest() override {
+    for (Region* const region : {&a_, &b_}) stop(*region);
+  }
+
+  std::unique_ptr<Store> open(const std::string& name) {
+    return registry_.open(world_, {.scheme = "memory", .name = name}).value();
+  }
+  template <class T>
+  Result<T> run(Task<T> task) {
+    return test::run_task(world_, std::move(task));
+  }
+
+  void start(Region& region) {
+    LastMarkers::Options where{.directory = region.data_dir, .group = "g"};
+    region.markers = run(LastMarkers::open(world_, std::move(where))).value();
+    ReplicaOptions options{.group = "g", .name = region.name, .region = region.name};
+    options.directory = "/catalog-" + region.name;
+    options.late_write_window = Duration();
+    auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
+    auto store = std::make_unique<SweptStore>(std::move(disk), is_emptied_);
+    region.replica =
+        run(Replica::open(world_, engine_, *region.markers, std::move(store), std::move(options)))
+            .value();
+    region.peer = std::make_unique<QuietPeer>(*region.replica);
+  }
+  void meet_each_other() {
+    a_.replica->set_peers({b_.peer.get()});
+    b_.replica->set_peers({a_.peer.get()});
+  }
+  void stop(Region& region) {
+    (void)world_.run(region.replica->stop());
+    EXPECT_TRUE(run(region.replica->close()));
+    region.replica.reset();
+  }
+  void verify_store(Region& region) { EXPECT_TRUE(run(region.replica->verify_store(context_))); }
+  /// As often as it takes to be sure of a store that was set back.
+  void meet_until_whole(Region& region) {
+    for (int i = 0; i < 3; ++i) verify_store(region);
+    EXPECT_EQ(region.replica->incomplete(), "");
+  }
+
+  void put(Region& region, const std::string& key, const std::string& text) {
+    MemoryBody body(text);
+    const transfer::Incoming incoming{.body = &body, .size = text.size()};
+    transfer::BegunBody begun = run(transfer::begin_body(incoming)).value();
+    const PutRequest request{.body = begun};
+    EXPECT_TRUE(run(region.replica->put(context_, key, request)));
+  }
+  void remove(Region& region, const std::string& key) {
+    EXPECT_TRUE(run(region.replica->remove(context_, key, std::nullopt)));
+  }
+  /// Has one region take what the other one knows of a key.
+  void follow(Region& region, Region& source, const std::string& key) {
+    catalog::Page told = run(source.replica->read_key(context_, key)).value();
+    catalog::Offer offer = told.offers.front();
+    offer.record.context = seen(offer.record, told.clock);
+    EXPECT_TRUE(run(region.replica->apply(context_, *source.peer, offer)));
+  }
+  void put_everywhere(const std::string& key, const std::string& text) {
+    put(a_, key, text);
+    follow(b_, a_, key);
+  }
+
+  std::string read(Region& region, const std::string& key) {
+    const GetOptions whole;
+    const auto got = run(region.replica->get(context_, key, whole));
+    if (!got) return std::string(to_string(got.error().code()));
+    return run(read_all(*got->object.body, kMiB)).value();
+  }
+  /// What both show of a key: "1|1".
+  std::string shown(const std::string& key) { return read(a_, key) + "|" + read(b_, key); }
+
+  /// Behind the back of the replica.
+  void empty(Region& region, const std::string& key) {
+    EXPECT_TRUE(run(remove_one(context_, *open(region.name), key)));
+  }
+  void copy_all(const std::string& from, const std::string& to, bool keeps_metadata) {
+    (void)world_.run(copy(from, to, keeps_metadata));
+  }
+  asio::awaitable<void> copy(std::string from, std::string to, bool keeps_metadata) {
+    const auto source = open(from);
+    const auto target = open(to);
+    const auto old = target->list({});
+    const auto gone = co_await old->next(context_);
+    for (const ListEntry& each : *gone) (void)co_await remove_one(context_, *target, each.key);
+    const auto listing = source->list({});
+    const auto page = co_await listing->next(context_);
+    for (const ListEntry& each : *page) {
+      const GetOptions whole;
+      auto got = co_await source->get(context_, each.key, whole);
+      const Upload upload{.body = got->body.get(), .size = got->info.size};
+      PutOptions options;
+      if (keeps_metadata) options.metadata = got->info.metadata;
+      (void)co_await target->put(context_, each.key, upload, options);
+    }
+  }
+  void wait(Duration duration) { (void)run(context_.sleep(duration)); }
+  std::size_t archived(const std::string& region) {
+    const auto store = open(region);
+    return run(list_all(*store, ".godwit/conflicts/")).value().size();
+  }
+  Task<std::vector<ListEntry>> list_all(Store& store, std::string prefix) {
+    const auto listing = store.list({.prefix = std::move(prefix)});
+    co_return co_await listing->next(context_);
+  }
+
+  StoreRegistry registry_;
+  SimWorld world_{1};
+  Context context_{world_};
+  kv::SimEngine engine_{[this] { return world_.random(); }};
+  bool is_emptied_ = false;  ///< whichever store is looked at next
+  Region a_{.name = "a", .data_dir = "/a"};
+  Region b_{.name = "b", .data_dir = "/b"};
+};
+
+TEST_F(ReplicaTest, a_store_that_is_emptied_right_after_a_look_at_it_is_filled_again) {
+  put_everywhere("k", "1");
+  is_emptied_ = true;
+  EXPECT_FALSE(run(a_.replica->verify_store(context_))) << "it has got the marker of a whole store";
+  meet_until_whole(a_);
+  EXPECT_TRUE(run(open("a")->head(context_, "k")));
+}
+
+TEST_F(ReplicaTest, what_a_peer_may_have_that_does_not_answer_is_not_removed) {
+  put_everywhere("k", "1");
+  empty(a_, kMarker);
+  empty(a_, "k");
+  b_.peer->is_quiet = true;
+  verify_store(a_);
+  verify_store(a_);
+  EXPECT_NE(a_.replica->incomplete(), "") << "nobody knows whether it has everything";
+  EXPECT_EQ(shown("k"), "unavailable|1");
+  b_.peer->is_quiet = false;
+  meet_until_whole(a_);
+  follow(b_, a_, "k");
+  EXPECT_EQ(shown("k"), "1|1");
+}
+
+TEST_F(ReplicaTest, an_old_copy_takes_the_place_of_nothing_while_a_peer_does_not_answer) {
+  put_everywhere("k", "1");
+  copy_all("a", "backup", true);
+  put_everywhere("k", "2");
+  verify_store(a_);
+  copy_all("backup", "a", true);
+  b_.peer->is_quiet = true;
+  verify_store(a_);
+  EXPECT_EQ(shown("k"), "unavailable|2");
+  b_.peer->is_quiet = false;
+  meet_until_whole(a_);
+  follow(b_, a_, "k");
+  EXPECT_EQ(shown("k"), "2|2");
+}
+
+TEST_F(ReplicaTest, restored_catalogs_bring_no_loser_of_a_conflict_back_in_place_of_a_removal) {
+  for (const char* key : {"settled", "open"}) {
+    put(a_, key, "loses");
+    wait(std::chrono::seconds(1));
+    put(b_, key, "wins");
+    follow(b_, a_, key);
+  }
+  follow(a_, b_, "settled");
+  // Both keys were removed, and the catalogs are of before that.
+  for (Region* const region : {&a_, &b_}) {
+    for (const char* key : {"settled", "open"}) empty(*region, key);
+    ASSERT_TRUE(run(region->replica->renew(Outdated::yes)));
+  }
+  for (Region* const region : {&a_, &b_}) ASSERT_TRUE(run(region->replica->scan(context_)));
+  for (Region* const region : {&a_, &b_}) verify_store(*region);
+  EXPECT_EQ(shown("settled"), "not_found|not_found");
+  EXPECT_EQ(shown("open"), "not_found|not_found");
+  EXPECT_EQ(archived("b"), 2U);
+}
+
+TEST_F(ReplicaTest, an_offer_that_was_replaced_while_it_waited_brings_its_successor) {
+  put(a_, "k", "1");
+  const catalog::Page old = run(a_.replica->read_key(context_, "k")).value();
+  catalog::Offer offer = old.offers.front();
+  offer.record = old.record();
+  put(a_, "k", "2");
+  EXPECT_TRUE(run(b_.replica->apply(context_, *a_.peer, offer)));
+  EXPECT_EQ(shown("k"), "2|2");
+}
+
+TEST_F(ReplicaTest, where_the_newest_is_lost_the_one_before_comes_back) {
+  put_everywhere("k", "1");
+  put(a_, "k", "2");
+  empty(a_, kMarker);
+  empty(a_, "k");
+  meet_until_whole(a_);
+  follow(b_, a_, "k");
+  follow(a_, b_, "k");
+  EXPECT_EQ(shown("k"), "1|1");
+}
+
+TEST_F(ReplicaTest, a_removal_that_the_lost_write_had_not_seen_holds) {
+  put_everywhere("k", "1");
+  copy_all("a", "backup", true);
+  put(a_, "k", "2");
+  remove(b_, "k");
+  verify_store(a_);
+  copy_all("backup", "a", true);
+  meet_until_whole(a_);
+  follow(b_, a_, "k");
+  EXPECT_EQ(shown("k"), "not_found|not_found");
+}
+
+TEST_F(ReplicaTest, what_no_store_has_is_removed) {
+  put(a_, "k", "1");
+  empty(a_, kMarker);
+  empty(a_, "k");
+  meet_until_whole(a_);
+  follow(b_, a_, "k");
+  EXPECT_EQ(shown("k"), "not_found|not_found");
+}
+
+TEST_F(ReplicaTest, a_store_is_not_whole_while_somebody_goes_on_to_remove_its_objects) {
+  for (const char* const key : {"1", "2", "3"}) put_everywhere(key, key);
+  empty(a_, kMarker);
+  for (const char* const key : {"1", "2", "3"}) {
+    verify_store(a_);
+    EXPECT_NE(a_.replica->incomplete(), "") << key;
+    empty(a_, key);
+  }
+  stop(a_);  // a restart makes it no better
+  start(a_);
+  meet_each_other();
+  verify_store(a_);
+  EXPECT_EQ(shown("3"), "3|3");
+  meet_until_whole(a_);
+  for (const char* const key : {"1", "2", "3"}) {
+    EXPECT_EQ(shown(key), std::string(key) + "|" + key);
+  }
+}
+
+TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_machine_is_copied_to_another_disk) {
+  for (const char* const key : {"kept", "gone"}) put_everywhere(key, "1");
+  verify_store(a_);
+  const std::string markers = read_file(world_.disk(), "/a/markers-g", kMiB).value();
+  stop(a_);
+  remove(b_, "gone");
+  a_.data_dir = "/copy";
+  a_.disk = 2;
+  ASSERT_TRUE(world_.disk().make_directory("/copy", Access::owner_only));
+  ASSERT_TRUE(replace_file(world_.disk(), "/copy/markers-g", as_bytes(markers)));
+  start(a_);
+  meet_each_other();
+  meet_until_whole(a_);
+  for (const char* const key : {"kept", "gone"}) {
+    follow(a_, b_, key);
+    follow(b_, a_, key);
+  }
+  EXPECT_EQ(shown("kept"), "1|1");
+  EXPECT_EQ(shown("gone"), "not_found|not_found");
+}
+
+TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_store_is_restored_without_its_metadata) {
+  for (const char* const key : {"kept", "changed", "gone"}) put_everywhere(key, "1");
+  wait(std::chrono::minutes(1));
+  copy_all("a", "backup", false);
+  put_everywhere("changed", "2");
+  remove(a_, "gone");
+  follow(b_, a_, "gone");
+  verify_store(a_);
+  wait(std::chrono::minutes(1));
+  copy_all("backup", "a", false);
+  meet_until_whole(a_);
+  for (const char* const key : {"kept", "changed", "gone"}) follow(b_, a_, key);
+  EXPECT_EQ(shown("kept"), "1|1");
+  EXPECT_EQ(shown("changed"), "2|2");
+  EXPECT_EQ(shown("gone"), "not_found|not_found");
+  EXPECT_EQ(archived("a"), 2) << "what was taken away is kept: an old version, and a removed one";
+}
+
+}  // namespace
+}  // namespace godwit::replica

@@ -1,0 +1,4 @@
+godwit_add_library(store_postgres
+  SOURCES postgres_session.cc postgres_store.cc
+  DEPS store store_table
+  LINK PkgConfig::LIBPQ)

@@ -1,0 +1,276 @@
+#include "store/s3/s3_listing.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "http/url.h"
+#include "store/s3/s3_xml.h"
+
+namespace godwit::s3 {
+namespace {
+
+constexpr std::size_t kLargestPage = 1000;
+constexpr int kMostEmptyPages = 1000;
+constexpr int kMostFolderPages = 100'000;
+constexpr std::string_view kReserved = ".godwit/";
+
+std::string encode(std::string_view text) { return http::uri_encode(text, http::Slash::encode); }
+
+/// What of a bucket is asked for. Keys are those of the store.
+struct PageRequest {
+  const std::string& prefix;
+  const std::optional<std::string>& start_after;
+  const std::string& token;  ///< of the page before; of the first version: its marker
+  Depth depth = Depth::all;
+  std::size_t size = kLargestPage;
+};
+
+std::string query_of(const Config& config, const PageRequest& request) {
+  const bool v1 = config.list_version == ListVersion::v1;
+  std::string query = v1 ? "encoding-type=url" : "list-type=2&encoding-type=url";
+  query += "&max-keys=" + std::to_string(std::min(request.size, kLargestPage)) +
+           "&prefix=" + encode(config.prefix + request.prefix);
+  if (!request.token.empty()) {
+    query += (v1 ? "&marker=" : "&continuation-token=") + encode(request.token);
+  } else if (request.start_after) {
+    query += (v1 ? "&marker=" : "&start-after=") + encode(config.prefix + *request.start_after);
+  }
+  if (request.depth == Depth::level) query += "&delimiter=%2F";
+  return query;
+}
+
+std::unexpected<Error> broken(const Client& client, const std::string& why) {
+  return fail(Error(Code::corrupted, "the service's listing is broken: " + why)
+                  .with(Retry::later)
+                  .at({.region = client.config().region,
+                       .store = client.config().url,
+                       .operation = "list",
+                       .key = {}}));
+}
+
+/// A page, whose keys are those of the store. One that is named as the store's own prefix has none.
+Task<ListPage> ask_page(const Context& context, Client& client, const PageRequest& request) {
+  Call call;
+  call.operation = "list";
+  call.query = query_of(client.config(), request);
+  GODWIT_CO_TRY(const std::string answer, co_await client.send_for_text(context, call));
+  Result<ListPage> page = parse_list_page(answer);
+  if (!page) co_return fail(std::move(page).error().at(client.place(call)));
+  const std::string& own = client.config().prefix;
+  const std::string within = own + request.prefix;
+  for (ListEntry& entry : page->entries) {
+    if (!entry.key.starts_with(within)) {
+      co_return broken(client, "'" + entry.key + "' is outside of the prefix '" + within + "'");
+    }
+    entry.key.erase(0, own.size());
+  }
+  co_return page;
+}
+
+/// Of a service that lists folder by folder.
+class FolderListing final : public Listing {
+ public:
+  FolderListing(Client& client, ListOptions options)
+      : client_(client), options_(std::move(options)) {}
+
+  Task<std::vector<ListEntry>> next(const Context& context) override {
+    if (!began_) GODWIT_CO_CHECK(co_await enter(context, options_.prefix));
+    began_ = true;
+    std::vector<ListEntry> page;
+    while (!folders_.empty() && page.size() < options_.page_size) {
+      if (folders_.back().empty()) {
+        folders_.pop_back();
+        continue;
+      }
+      ListEntry entry = folders_.back().back();
+      if (!options_.end_before.empty() && entry.key >= options_.end_before) break;
+      if (entry.is_prefix && options_.depth == Depth::all) {
+        const Result<void> entered = co_await enter(context, entry.key);
+        // What was found comes first; the next call enters it again.
+        if (!entered && !page.empty()) break;
+        if (!entered) co_return std::unexpected(entered.error());
+        continue;
+      }
+      folders_.back().pop_back();
+      page.push_back(std::move(entry));
+    }
+    co_return page;
+  }
+
+ private:
+  /// The last comes first.
+  using Folder = std::vector<ListEntry>;
+
+  /// Puts what is in a folder in the place of its name.
+  Task<void> enter(const Context& context, const std::string& prefix) {
+    GODWIT_CO_TRY(Folder folder, co_await read(context, prefix));
+    if (!folders_.empty()) folders_.back().pop_back();
+    folders_.push_back(std::move(folder));
+    co_return Result<void>();
+  }
+
+  Task<Folder> read(const Context& context, const std::string& prefix) {
+    Folder folder;
+    std::optional<std::string> last;
+    std::string token;
+    for (int pages = 0;; ++pages) {
+      const PageRequest request{
+          .prefix = prefix, .start_after = last, .token = token, .depth = Depth::level};
+      GODWIT_CO_TRY(ListPage page, co_await ask_page(context, client_, request));
+      if (!page.entries.empty()) last = page.entries.back().key;
+      std::ranges::copy_if(page.entries, std::back_inserter(folder),
+                           [this](const ListEntry& entry) { return is_wanted(entry); });
+      if (!page.truncated) break;
+      if (folder.size() > kMostInFolder || pages > kMostFolderPages) {
+        co_return fail(Error(Code::unsupported, "the service lists folder by folder, and '" +
+                                                    prefix + "' has too many entries to sort them")
+                           .with_hint("spread them over several folders"));
+      }
+      const bool v1 = client_.config().list_version == ListVersion::v1;
+      token = v1 ? std::move(page.next_marker) : std::move(page.next_token);
+    }
+    std::ranges::sort(folder, std::greater(), &ListEntry::key);
+    // A folder may be told on each page on which there is something of it.
+    const auto twice = std::ranges::unique(folder, {}, &ListEntry::key);
+    folder.erase(twice.begin(), twice.end());
+    co_return folder;
+  }
+
+  [[nodiscard]] bool is_wanted(const ListEntry& entry) const {
+    const std::string& start = options_.start_after;
+    const bool may_reach_behind =
+        entry.is_prefix && options_.depth == Depth::all && start.starts_with(entry.key);
+    const bool hidden = entry.key.starts_with(kReserved) && options_.prefix.empty();
+    return !entry.key.empty() && !hidden && (entry.key > start || may_reach_behind);
+  }
+
+  Client& client_;
+  ListOptions options_;
+  std::vector<Folder> folders_;  // on the way to where the walk is
+  bool began_ = false;
+};
+
+class S3Listing final : public Listing {
+ public:
+  S3Listing(Client& client, ListOptions options)
+      : client_(client), options_(std::move(options)), after_(options_.start_after) {}
+
+  Task<std::vector<ListEntry>> next(const Context& context) override {
+    while (!ended_) {
+      if (client_.list_order() == ListOrder::folders) co_return co_await go_by_folders(context);
+      std::optional<std::string> from;
+      if (began_ || !after_.empty()) from = after_;
+      const PageRequest request{.prefix = options_.prefix,
+                                .start_after = from,
+                                .token = token_,
+                                .depth = options_.depth,
+                                .size = options_.page_size};
+      GODWIT_CO_TRY(ListPage page, co_await ask_page(context, client_, request));
+      GODWIT_CO_CHECK(co_await learn_order(context, page.entries));
+      if (client_.list_order() == ListOrder::folders) continue;
+      GODWIT_CO_TRY(std::vector<ListEntry> entries, take(std::move(page)));
+      // A page may hold nothing but our own objects.
+      if (!entries.empty()) co_return entries;
+    }
+    co_return std::vector<ListEntry>();
+  }
+
+ private:
+  Task<std::vector<ListEntry>> go_by_folders(const Context& context) {
+    if (!folders_) {
+      ListOptions rest = options_;
+      rest.start_after = after_;
+      folders_ = std::make_unique<FolderListing>(client_, std::move(rest));
+    }
+    co_return co_await folders_->next(context);
+  }
+
+  /// Asks for what comes behind "F.~~~~", where there is something in the folder F: by the order of
+  /// bytes it is that, and where folders are listed as names it is not.
+  Task<void> learn_order(const Context& context, const std::vector<ListEntry>& entries) {
+    if (!std::ranges::is_sorted(entries, {}, &ListEntry::key)) {
+      client_.set_list_order(ListOrder::folders);
+    }
+    if (client_.list_order() != ListOrder::unknown) co_return Result<void>();
+    const std::size_t least = std::max<std::size_t>(options_.prefix.size(), 1);
+    const auto slash_of = [least](const ListEntry& entry) { return entry.key.find('/', least); };
+    const auto inside = std::ranges::find_if(
+        entries, [&](const ListEntry& entry) { return slash_of(entry) != std::string::npos; });
+    if (inside == entries.end()) co_return Result<void>();
+    const std::string folder = inside->key.substr(0, slash_of(*inside));
+    const std::optional<std::string> behind = folder + ".~~~~";
+    const std::string no_token;
+    const PageRequest request{
+        .prefix = options_.prefix, .start_after = behind, .token = no_token, .size = 1};
+    GODWIT_CO_TRY(const ListPage page, co_await ask_page(context, client_, request));
+    const bool by_keys =
+        !page.entries.empty() && page.entries.front().key.starts_with(folder + "/");
+    client_.set_list_order(by_keys ? ListOrder::keys : ListOrder::folders);
+    co_return Result<void>();
+  }
+
+  /// The order is checked here, and not only by who compares listings: what is beyond
+  /// `end_before` is cut off here, so a key that came too early would hide those behind it.
+  [[nodiscard]] Result<std::vector<ListEntry>> take(ListPage page) {
+    std::vector<ListEntry> entries;
+    entries.reserve(page.entries.size());
+    std::string last = after_;
+    bool moved = began_;
+    for (ListEntry& entry : page.entries) {
+      // Of a level, the service tells a prefix as long as there are keys below it behind the start.
+      if (entry.is_prefix && entry.key <= options_.start_after) continue;
+      // An object that is named as the store's own prefix comes first, and has no name in it.
+      const bool nameless = entry.key.empty() && last.empty() && !moved;
+      if (entry.key <= last && !nameless) {
+        // The next listing does without its order.
+        if (entry.key < last) client_.set_list_order(ListOrder::folders);
+        return broken(client_,
+                      "it is not in key order: '" + entry.key + "' came after '" + last + "'");
+      }
+      moved = true;
+      if (!options_.end_before.empty() && entry.key >= options_.end_before) {
+        page.truncated = false;
+        break;
+      }
+      last = entry.key;
+      const bool hidden = entry.key.starts_with(kReserved) && options_.prefix.empty();
+      if (!hidden && !nameless) entries.push_back(std::move(entry));
+    }
+    GODWIT_CHECK(go_on(std::move(page)));
+    after_ = std::move(last);
+    began_ = moved;
+    return entries;
+  }
+
+  /// Notes where the next page begins.
+  [[nodiscard]] Result<void> go_on(ListPage page) {
+    const bool says_where = !page.next_token.empty() || !page.entries.empty();
+    if (page.truncated && !says_where) {
+      return broken(client_, "it has more, and does not say where");
+    }
+    // Empty pages are legal, and without end they are none.
+    empty_pages_ = page.entries.empty() ? empty_pages_ + 1 : 0;
+    if (empty_pages_ > kMostEmptyPages) return broken(client_, "page after page is empty");
+    ended_ = !page.truncated;
+    const bool v1 = client_.config().list_version == ListVersion::v1;
+    token_ = v1 ? std::move(page.next_marker) : std::move(page.next_token);
+    return {};
+  }
+
+  Client& client_;
+  ListOptions options_;
+  std::string after_;
+  std::string token_;
+  bool began_ = false;  // some key was seen, be it the one without a name
+  bool ended_ = false;
+  int empty_pages_ = 0;
+  std::unique_ptr<FolderListing> folders_;
+};
+
+}  // namespace
+
+std::unique_ptr<Listing> make_listing(Client& client, const ListOptions& options) {
+  return std::make_unique<S3Listing>(client, options);
+}
+
+}  // namespace godwit::s3

@@ -1,0 +1,115 @@
+#include <algorithm>
+#include <utility>
+
+#include "store/table/table.h"
+
+namespace godwit::table {
+namespace {
+
+/// Rows that are read where the next jump over a common prefix may be near.
+constexpr std::size_t kFewRows = 16;
+/// No key has a NUL in it, so that nothing lies between a key and the same with this behind it.
+constexpr char kNext = '\x01';
+
+/// The first text behind all that begin with `prefix`; "": not told, for it would be no UTF-8.
+std::string behind(std::string prefix) {
+  constexpr unsigned char kLastAscii = 0x7f;
+  if (prefix.empty() || static_cast<unsigned char>(prefix.back()) >= kLastAscii) return {};
+  ++prefix.back();
+  return prefix;
+}
+
+/// What is still to come of a listing. All its keys are whole, with the store's root.
+class Walk {
+ public:
+  Walk(const std::string& root, const ListOptions& options)
+      : depth_(options.depth),
+        prefix_(root + options.prefix),
+        after_(root + options.start_after),
+        root_size_(root.size()),
+        first_(std::max(prefix_, after_)),
+        end_(behind(prefix_)) {
+    if (!options.end_before.empty()) before_ = root + options.end_before;
+  }
+
+  [[nodiscard]] bool is_over() const { return is_over_; }
+  [[nodiscard]] KeyRange next_range(std::size_t most) {
+    rows_ = depth_ == Depth::all ? most : std::min(most, rows_ * 2);
+    return {.first = first_, .end = end_, .most = rows_};
+  }
+
+  void take(const std::vector<ListEntry>& rows, std::vector<ListEntry>& page) {
+    is_over_ = rows.size() < rows_;
+    for (const ListEntry& row : rows) {
+      if (row.key < first_) continue;  // below a prefix that was told
+      ListEntry entry = entry_of(row);
+      const bool is_past = !entry.key.starts_with(prefix_);
+      if (is_past || (!before_.empty() && entry.key >= before_)) {
+        is_over_ = true;
+        return;
+      }
+      first_ = entry.is_prefix ? behind(entry.key) : entry.key + kNext;
+      if (entry.is_prefix) rows_ = kFewRows;
+      if (entry.key <= after_) continue;
+      entry.key.erase(0, root_size_);
+      page.push_back(std::move(entry));
+    }
+  }
+
+ private:
+  /// What a listing of this depth says of an object: itself, or the prefix that it is below.
+  [[nodiscard]] ListEntry entry_of(const ListEntry& row) const {
+    const std::size_t slash =
+        depth_ == Depth::level ? row.key.find('/', prefix_.size()) : std::string::npos;
+    if (slash == std::string::npos) return row;
+    ListEntry entry;
+    entry.key = row.key.substr(0, slash + 1);
+    entry.is_prefix = true;
+    return entry;
+  }
+
+  Depth depth_;
+  std::string prefix_;
+  std::string after_;   ///< exclusive
+  std::string before_;  ///< exclusive; empty: none
+  std::size_t root_size_;
+  std::string first_;
+  std::string end_;
+  std::size_t rows_ = kFewRows;  ///< that were asked for last
+  bool is_over_ = false;
+};
+
+class TableListing final : public Listing {
+ public:
+  TableListing(Table& table, Walk walk, std::size_t page_size, Where place)
+      : table_(table), walk_(std::move(walk)), page_size_(page_size), place_(std::move(place)) {}
+
+  Task<std::vector<ListEntry>> next(const Context& context) override {
+    Walk moved = walk_;
+    std::vector<ListEntry> page;
+    while (!moved.is_over() && page.size() < page_size_) {
+      const KeyRange range = moved.next_range(page_size_ - page.size());
+      const auto rows = co_await table_.scan(context, range);
+      if (!rows) co_return fail(Error(rows.error()).at(place_));
+      moved.take(*rows, page);
+    }
+    walk_ = std::move(moved);
+    co_return page;
+  }
+
+ private:
+  Table& table_;
+  Walk walk_;
+  std::size_t page_size_;
+  Where place_;
+};
+
+}  // namespace
+
+std::unique_ptr<Listing> list_table(Table& table, const std::string& root,
+                                    const ListOptions& options, Where place) {
+  return std::make_unique<TableListing>(table, Walk(root, options), options.page_size,
+                                        std::move(place));
+}
+
+}  // namespace godwit::table

@@ -1,0 +1,153 @@
+#include <utility>
+
+#include "base/checksum.h"
+#include "store/driver.h"
+#include "store/etag.h"
+#include "store/receive.h"
+#include "store/table/table.h"
+
+namespace godwit::table {
+namespace {
+
+constexpr std::size_t kRemovesAtOnce = 1000;
+
+Capabilities capabilities_of_all() {
+  Capabilities can;
+  can.put_if_absent = can.put_if_match = can.get_if_match = can.remove_if_match = true;
+  can.list_has_etag = can.etag_is_md5 = can.put_tells_md5 = true;
+  can.list_after_write = can.list_from_anywhere = true;
+  can.user_metadata = can.tags = can.keeps_modified = true;
+  can.max_put_size = kLargestObject;
+  can.max_removes = kRemovesAtOnce;
+  return can;
+}
+
+std::unexpected<Error> another_version() {
+  return fail(Code::precondition_failed, "the object is another version");
+}
+
+class TableStore final : public Driver {
+ public:
+  TableStore(World& world, std::unique_ptr<Table> table, StoreIdentity identity, std::string root)
+      : world_(world),
+        table_(std::move(table)),
+        identity_(std::move(identity)),
+        root_(std::move(root)) {}
+
+  const StoreIdentity& identity() const override { return identity_; }
+  const Capabilities& capabilities() const override { return capabilities_; }
+  Multipart* multipart() override { return nullptr; }
+
+  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    GODWIT_CO_TRY(Row row, placed(co_await find(context, key, Part::info), "head", key));
+    co_return std::move(row.info);
+  }
+
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    co_return placed(co_await read(context, key, options), "get", key);
+  }
+
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    co_return placed(co_await write(context, key, upload, options), "put", key);
+  }
+
+  Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& /*source*/,
+                       const PutOptions& /*options*/) override {
+    GODWIT_CO_CHECK(context.check());
+    GODWIT_CO_CHECK(placed(check_key(key), "copy", key));
+    co_return placed(Result<PutResult>(fail(Code::unsupported, "the server copies nothing")),
+                     "copy", key);
+  }
+
+  Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
+                                         const RemoveOptions& options) override {
+    std::vector<Result<void>> outcome(keys.size());
+    std::vector<std::string> legal;
+    for (std::size_t i = 0; i < keys.size(); ++i) {
+      outcome[i] = placed(check_key(keys[i]), "remove", keys[i]);
+      if (outcome[i]) legal.push_back(root_ + keys[i]);
+    }
+    if (legal.empty()) co_return outcome;
+    GODWIT_CO_TRY(const bool is_removed,
+                  placed(co_await table_->remove(context, legal, options.if_match), "remove", {}));
+    if (!is_removed) {
+      outcome.front() = placed(Result<void>(another_version()), "remove", keys.front());
+    }
+    co_return outcome;
+  }
+
+  std::unique_ptr<Listing> list(const ListOptions& options) override {
+    return list_table(*table_, root_, options, location_of(*this, "list", options.prefix));
+  }
+
+  Task<void> flush(const Context& /*context*/) override { co_return Result<void>(); }
+  Task<void> close() override {
+    table_->close();
+    co_return Result<void>();
+  }
+
+ private:
+  Task<Row> find(const Context& context, const std::string& key, Part part) {
+    GODWIT_CO_CHECK(check_key(key));
+    GODWIT_CO_TRY(std::optional<Row> row, co_await table_->find(context, root_ + key, part));
+    if (!row) co_return no_such_object();
+    row->info.key = key;
+    co_return *std::move(row);
+  }
+
+  Task<GetResult> read(const Context& context, const std::string& key, const GetOptions& options) {
+    GODWIT_CO_TRY(Row row, co_await find(context, key, Part::whole));
+    if (!options.if_match.empty() && options.if_match != row.info.etag) co_return another_version();
+    GODWIT_CO_TRY(const ByteRange range, resolve_range(options, row.info.size));
+    if (range.size < row.body.size()) row.body = row.body.substr(range.offset, range.size);
+    co_return GetResult{std::move(row.info), std::make_unique<MemoryBody>(std::move(row.body))};
+  }
+
+  Task<PutResult> write(const Context& context, const std::string& key, Upload upload,
+                        const PutOptions& options) {
+    GODWIT_CO_CHECK(check_key(key));
+    if (upload.size > kLargestObject) {
+      co_return fail(Error(Code::invalid_argument,
+                           "objects of " + identity_.scheme + ": stores have at most 16 MiB")
+                         .with_hint("keep large ones in s3:, file: or rocksdb:"));
+    }
+    Row row;
+    GODWIT_CO_TRY(row.body, co_await read_exactly(upload));
+    GODWIT_CO_CHECK(context.check());
+    row.info = {.key = root_ + key,
+                .size = row.body.size(),
+                .etag = to_hex(md5(as_bytes(row.body))),
+                .modified = options.modified.value_or(world_.wall_now()),
+                .metadata = options.metadata};
+    const auto promised = ContentEtag::parse(options.content_etag);
+    if (promised && promised->parts == 0 && promised->md5_hex != row.info.etag) {
+      co_return fail(Error(Code::corrupted, "the bytes that arrived are not those promised")
+                         .with(Retry::later));
+    }
+    GODWIT_CO_TRY(const bool is_put, co_await table_->put(context, row, options));
+    if (!is_put) {
+      co_return fail(Code::precondition_failed, options.condition == Condition::absent
+                                                    ? "the object is there"
+                                                    : "the object is another version, or gone");
+    }
+    co_return PutResult{std::move(row.info.etag)};
+  }
+
+  World& world_;
+  std::unique_ptr<Table> table_;
+  StoreIdentity identity_;
+  std::string root_;
+  Capabilities capabilities_ = capabilities_of_all();
+};
+
+}  // namespace
+
+std::unique_ptr<Store> make_table_store(World& world, std::unique_ptr<Table> table,
+                                        StoreIdentity identity, std::string root) {
+  return std::make_unique<TableStore>(world, std::move(table), std::move(identity),
+                                      std::move(root));
+}
+
+}  // namespace godwit::table

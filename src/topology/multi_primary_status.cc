@@ -1,0 +1,157 @@
+#include "topology/multi_primary.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "topology/probe.h"
+
+namespace godwit::topology {
+namespace {
+
+const std::string kBeingFilled = "is being filled, and does not vote yet";
+const std::string kDuplicate =
+    " has met two processes that call themselves so, as a cloned machine and its original do, and "
+    "refuses one: end that, or start it with an empty data_dir, an empty store and another name";
+
+}  // namespace
+
+TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
+  TargetStatus status{.name = member.name(),
+                      .region = member.replica->options().region,
+                      .health = member.health.health(),
+                      .state = member.is_paused() ? State::paused : State::active,
+                      .last_error = member.health.last_error(),
+                      .counts = member.counts,
+                      .counted_since = opened_,
+                      .dead_letters = member.replica->self().refused,
+                      .in_doubt = member.replica->in_doubt(),
+                      .caught_up = member.replica->incomplete().empty()};
+  if (status.last_error.empty()) status.last_error = member.replica->incomplete();
+  if (status.dead_letters > 0) status.caught_up = false;
+  // It may have been emptied while no process of ours ran.
+  if (status.health == Health::unknown) status.caught_up = false;
+  status.counts.put_back = member.replica->put_back();
+  for (const auto& follower : followers_) {
+    if (&follower->member() != &member) continue;
+    const bool is_told = follower->peer().unrecorded() == 0;
+    status.caught_up = status.caught_up && is_told && follower->has_all();
+    // That a peer is paused is not this store's lag.
+    if (follower->peer().self().is_paused) continue;
+    status.tasks = std::max(status.tasks, follower->waiting());
+    const std::optional<Error>& trouble = follower->trouble();
+    if (trouble && status.last_error.empty()) status.last_error = trouble->to_string();
+    if (trouble && trouble->code() == Code::no_space) status.is_full = true;
+    status.lag = std::max(status.lag, follower->lag(now));
+  }
+  const std::string missing = reads_see_all() ? member.replica->missing_for_vote() : "";
+  if (!missing.empty()) {
+    status.caught_up = false;
+    status.last_error = kBeingFilled + ": " + missing;
+  }
+  const auto membership = check_membership();
+  if (!membership) {
+    status.health = Health::unhealthy;
+    status.last_error = membership.error().to_string();
+  }
+  for (const replica::RemoteReplica* const each : options_.remote) {
+    if (each->has_met_duplicate()) status.last_error = each->name() + kDuplicate;
+  }
+  return status;
+}
+
+replica::SelfReport MultiPrimary::report_of(const std::string& store) const {
+  const auto found = find(store);
+  if (!found) return {};
+  const WallTime now = world_.wall_now();
+  const TargetStatus status = status_of(**found, now);
+  // A time that stays: news of a lag that only grows would be sent all the time.
+  const bool is_behind = status.lag > Duration::zero();
+  return {.health = status.health,
+          .last_error = status.last_error,
+          .caught_up = status.caught_up,
+          .tasks = status.tasks,
+          .lacks_since = is_behind ? now - status.lag : WallTime(),
+          .in_doubt = status.in_doubt,
+          .replicated = status.counts.replicated,
+          .bytes = status.counts.bytes,
+          .counted_since = status.counted_since};
+}
+
+/// A replica of another node: as that sees it, and as far as it follows those of this one. Of one
+/// that does not answer only the latter is known.
+TargetStatus MultiPrimary::status_of(const replica::RemoteReplica& remote, WallTime now) const {
+  const replica::SelfReport& told = remote.report();
+  const bool answers = remote.trouble().empty();
+  const bool is_known = remote.self().id != 0;
+  const auto& refusal = remote.refusal();
+  TargetStatus status{.name = remote.name(),
+                      .region = remote.region(),
+                      .is_remote = true,
+                      .is_known = is_known,
+                      .health = answers ? told.health : Health::unhealthy,
+                      .state = remote.self().is_paused ? State::paused : State::active,
+                      .last_error = answers ? told.last_error : remote.trouble(),
+                      .counted_since = told.counted_since,
+                      .tasks = answers ? told.tasks : 0,
+                      .in_doubt = told.in_doubt,
+                      .caught_up = is_known && told.caught_up};
+  if (refusal) status.last_error = refusal->to_string();
+  if (remote.has_duplicate()) status.last_error = "this node" + kDuplicate;
+  if (is_known && reads_see_all() && !remote.self().may_vote) {
+    status.caught_up = false;
+    if (status.last_error.empty()) status.last_error = kBeingFilled;
+  }
+  status.counts.replicated = told.replicated;
+  status.counts.bytes = told.bytes;
+  if (told.lacks_since != WallTime()) status.lag = std::max(now - told.lacks_since, Duration());
+  for (const auto& member : members_) {
+    const catalog::ReplicaState& self = member->replica->self();
+    status.tasks = std::max(status.tasks, remote.self().clock.lacks_of(self.clock));
+    const auto read_by = self.read_by.find(remote.self().id);
+    if (read_by != self.read_by.end() && read_by->second >= self.last) continue;
+    status.caught_up = false;
+    const auto missing = self.missing.find(remote.self().id);
+    const catalog::FeedPosition since = missing == self.missing.end() ? self.last : missing->second;
+    if (since != 0) status.lag = std::max(status.lag, now - HybridTime{since}.wall());
+  }
+  return status;
+}
+
+GroupStatus MultiPrimary::status() const {
+  GroupStatus status{.name = options_.group,
+                     .topology = options_.topology,
+                     .at = world_.wall_now(),
+                     .write_quorum = stores_of(options_.mode),
+                     .read_quorum = options_.read_quorum};
+  for (const auto& member : members_) {
+    status.targets.push_back(status_of(*member, status.at));
+    status.unsettled += member->replica->in_doubt();
+  }
+  for (const replica::RemoteReplica* const each : options_.remote) {
+    status.targets.push_back(status_of(*each, status.at));
+  }
+  return status;
+}
+
+ReplicationMetrics MultiPrimary::metrics() const {
+  std::vector<TargetStatus> stores = status().targets;
+  for (TargetStatus& each : stores) {
+    if (each.is_remote) each.counts = {};  // its own node tells them
+  }
+  return make_metrics(counts_, stores, world_.mono_now());
+}
+
+asio::awaitable<std::vector<StoreProbe>> MultiPrimary::probe(const Context& context) {
+  std::vector<StoreProbe> probes;
+  probes.reserve(members_.size());
+  TaskGroup tasks(world_.executor());
+  for (const auto& member : members_) {
+    probes.push_back({.store = member->name()});
+    tasks.spawn(probe_store(context, options_.health_check_timeout, member->replica->store(),
+                            probes.back()));
+  }
+  co_await tasks.join();
+  co_return probes;
+}
+
+}  // namespace godwit::topology

@@ -1,0 +1,353 @@
+#include "topology/multi_primary.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/suggest.h"
+#include "topology/health.h"
+#include "version/version.h"
+
+namespace godwit::topology {
+namespace {
+
+/// A write that another store may take. One that has a condition takes effect once at most.
+bool goes_elsewhere(const Context& context, const Error& error, const WriteOptions& options) {
+  const bool may_repeat = error.outcome() == Outcome::not_applied ||
+                          (error.outcome() == Outcome::unknown && !options.expected);
+  return may_repeat && goes_on(error) && context.check().has_value();
+}
+
+/// How long one store is waited for, where another one can take the write.
+Duration patience_for(Duration probe, std::optional<Bytes> size) {
+  constexpr Bytes kSlowest = kMiB;  // a second
+  return 2 * probe + std::chrono::seconds(size.value_or(0) / kSlowest);
+}
+
+/// A write of the future would win over all that is written until then.
+Result<void> check_time(const std::optional<WallTime>& time, WallTime latest) {
+  if (!time || *time <= latest) return {};
+  return fail(Error(Code::invalid_argument, "the time of the write is in the future")
+                  .with_hint("it counts from 1970, and may be ahead by max_clock_drift"));
+}
+
+}  // namespace
+
+/// The store of the write's region. If it names none: that of this node's, and then the others, for
+/// while that one does not answer.
+Result<std::vector<Member*>> MultiPrimary::writers(const WriteOptions& options) const {
+  GODWIT_CHECK(check_membership());
+  std::vector<Member*> order = nearest(options.region);
+  if (options.region.empty()) return order;
+  std::vector<std::string> regions;
+  for (const auto& each : members_) regions.push_back(each->replica->options().region);
+  const auto there = std::ranges::find(
+      order, options.region, [](const Member* each) { return each->replica->options().region; });
+  const bool is_bound = options_.topology == Topology::multi_primary;
+  if (there != order.end()) return is_bound ? std::vector{*there} : order;
+  return fail(Error(Code::invalid_argument, "no store is in the region '" + options.region + "'")
+                  .with_hint(suggest(options.region, regions)));
+}
+
+Receipt MultiPrimary::receipt_of(const Member& member, replica::Written written) const {
+  Receipt receipt{.version = std::move(written.stamp.version),
+                  .etag = std::move(written.etag),
+                  .superseded = written.is_superseded};
+  for (const auto& each : members_) {
+    // A primary is no target.
+    if (each.get() == &member && options_.topology == Topology::primary_replica) continue;
+    Ack ack = each->is_paused() ? Ack::excluded : Ack::pending;
+    if (each.get() == &member) ack = Ack::acknowledged;
+    receipt.targets.push_back({each->name(), ack});
+  }
+  for (const auto* const each : options_.remote) {
+    receipt.targets.push_back(
+        {each->name(), each->self().is_paused ? Ack::excluded : Ack::pending});
+  }
+  return receipt;
+}
+
+Task<Receipt> MultiPrimary::put(const Context& context, const std::string& key,
+                                const transfer::Incoming& body, const WriteOptions& options) {
+  GODWIT_CO_CHECK(check_time(options.time, world_.wall_now() + options_.max_clock_drift));
+  GODWIT_CO_TRY(const std::vector<Member*> order, writers(options));
+  GODWIT_CO_TRY(transfer::BegunBody held, co_await transfer::begin_body(body));
+  catalog::Clock replaced;
+  co_return co_await put_to(context, order, key, held, options, replaced);
+}
+
+Task<Receipt> MultiPrimary::put_to(const Context& context, const std::vector<Member*>& order,
+                                   const std::string& key, transfer::BegunBody& body,
+                                   const WriteOptions& options, catalog::Clock& replaced) {
+  const MonoTime begun = world_.mono_now();
+  GODWIT_CO_TRY(WriteTurns::Turn turn, co_await take_turn(context, key, options.expected));
+  replica::PutRequest request{.body = body,
+                              .metadata = options.metadata,
+                              .expected = options.expected,
+                              .time = options.time,
+                              .is_joined = options.merge};
+  // What others have is joined when it is read; and what a former primary alone has, is kept.
+  if (!options.merge && options_.topology == Topology::leaderless) {
+    GODWIT_CO_TRY(const catalog::Clock known, co_await known_of(context, key));
+    replaced.join(known);
+  }
+  const Duration patience = patience_for(options_.health_check_timeout, body.rest.size);
+  for (std::size_t i = 0;; ++i) {
+    replica::Replica& replica = *order[i]->replica;
+    const bool is_last = i + 1 == order.size() || !body.is_whole;
+    const Context patient = is_last ? context : context.with_timeout(patience);
+    request.replaced = replaced;
+    auto written = co_await put_at(patient, *order[i], key, request);
+    if (written) {
+      turn.end();
+      auto told = co_await acknowledge(context, *order[i], key, *std::move(written), options);
+      counts_.write_time.add(world_.mono_now() - begun);
+      co_return told;
+    }
+    const bool is_unknown = written.error().outcome() == Outcome::unknown;
+    if (is_unknown && !options.merge) {
+      GODWIT_CO_TRY(const catalog::Known known, co_await replica.catalog().find(key));
+      if (known.pending) replaced.raise(*known.pending);
+    }
+    if (is_last || !goes_elsewhere(context, written.error(), options)) {
+      co_return std::unexpected(written.error());
+    }
+    replica.suspect();
+    if (is_unknown) world_.mark("a put that was not answered is made elsewhere");
+  }
+}
+
+Task<Receipt> MultiPrimary::remove(const Context& context, const std::string& key,
+                                   const WriteOptions& options) {
+  GODWIT_CO_TRY(const std::vector<Member*> order, writers(options));
+  const catalog::Clock nothing_else;
+  co_return co_await remove_from(context, order, key, options, nothing_else);
+}
+
+Task<Receipt> MultiPrimary::remove_from(const Context& context, const std::vector<Member*>& order,
+                                        const std::string& key, const WriteOptions& options,
+                                        const catalog::Clock& replaced) {
+  if (options.time) {
+    co_return fail(Error(Code::unsupported, "a removal is of the time when it is made")
+                       .with_hint("leave out the time"));
+  }
+  GODWIT_CO_TRY(WriteTurns::Turn turn, co_await take_turn(context, key, options.expected));
+  GODWIT_CO_TRY(catalog::Clock known, co_await known_of(context, key));
+  known.join(replaced);
+  const Duration patience = patience_for(options_.health_check_timeout, 0);
+  for (std::size_t i = 0;; ++i) {
+    const bool is_last = i + 1 == order.size();
+    const Context patient = is_last ? context : context.with_timeout(patience);
+    auto written = co_await remove_at(patient, *order[i], key, options.expected, known);
+    if (written) {
+      turn.end();
+      co_return co_await acknowledge(context, *order[i], key, *std::move(written), options);
+    }
+    if (is_last || !goes_elsewhere(context, written.error(), options)) {
+      co_return std::unexpected(written.error());
+    }
+  }
+}
+
+Task<WriteTurns::Turn> MultiPrimary::take_turn(const Context& context, const std::string& key,
+                                               const std::optional<Expected>& expected) {
+  if (!expected) co_return co_await turns_.beside_others(context, key);
+  const bool is_only_writer =
+      options_.remote.empty() || options_.topology == Topology::primary_replica;
+  if (is_only_writer) co_return co_await turns_.alone(context, key);
+  co_return fail(Error(Code::unsupported,
+                       "a write with a condition needs one winner, and several nodes take writes")
+                     .with_hint("keep such keys in a group with a primary"));
+}
+
+/// To one of the stores, which may fail.
+Task<replica::Written> MultiPrimary::put_at(const Context& context, const Member& to,
+                                            const std::string& key,
+                                            const replica::PutRequest& request) {
+  GODWIT_CO_CHECK(co_await prepare(context, to, key, request.expected));
+  co_return co_await to.replica->put(context, key, request);
+}
+
+Task<replica::Written> MultiPrimary::remove_at(const Context& context, const Member& to,
+                                               const std::string& key,
+                                               const std::optional<Expected>& expected,
+                                               const catalog::Clock& replaced) {
+  GODWIT_CO_CHECK(co_await prepare(context, to, key, expected));
+  co_return co_await to.replica->remove(context, key, expected, replaced);
+}
+
+/// What the store writes next is later than all that the others have taken; and where there is a
+/// condition, it knows all that they do of the key. With the key's turn.
+Task<void> MultiPrimary::prepare(const Context& context, const Member& to, const std::string& key,
+                                 const std::optional<Expected>& expected) {
+  for (const auto& each : members_) {
+    (void)to.replica->clock().observe(each->replica->clock().last(), world_.wall_now());
+  }
+  if (!expected) co_return Result<void>();
+  std::vector<const Member*> others;
+  for (const auto& each : members_) {
+    if (each.get() != &to) others.push_back(each.get());
+  }
+  // Who is busy with the key may be so with what one of the others has.
+  std::ranges::stable_partition(others, [&key](const Member* each) {
+    return !each->replica->catalog().pending().contains(key);
+  });
+  for (const Member* const other : others) {
+    GODWIT_CO_TRY(const bool is_behind, co_await has_news(*other, to, key));
+    if (is_behind) GODWIT_CO_CHECK(co_await replicate_from(context, *other, to, key));
+  }
+  co_return Result<void>();
+}
+
+/// Has a store take what another one knows of a key, once that is certain.
+Task<void> MultiPrimary::replicate_from(const Context& context, const Member& from,
+                                        const Member& to, const std::string& key) {
+  world_.mark("a store learns what others know before it checks a condition");
+  if (from.is_paused() || to.is_paused()) {
+    const std::string& paused = (from.is_paused() ? from : to).name();
+    co_return fail(Error(Code::unavailable, paused + " is paused, and the stores differ")
+                       .with_hint("resume it before you write with a condition"));
+  }
+  GODWIT_CO_TRY(const catalog::Page known, co_await from.replica->read_settled_key(context, key));
+  co_return co_await follower(to, *from.replica).replicate_now(context, known);
+}
+
+Follower& MultiPrimary::follower(const Member& member, const replica::Peer& peer) const {
+  return **std::ranges::find_if(followers_, [&](const auto& each) {
+    return &each->member() == &member && &each->peer() == &peer;
+  });
+}
+
+/// Where any store may take any write, each replaces all that the group knows of its key; and so
+/// does a removal where there is a primary. One of a region replaces what that region has seen.
+Task<catalog::Clock> MultiPrimary::known_of(const Context& context, const std::string& key) const {
+  catalog::Clock all;
+  if (options_.topology == Topology::multi_primary) co_return all;
+  std::vector<replica::Peer*> others;
+  for (const auto& member : members_) {
+    const catalog::ReplicaState& self = member->replica->self();
+    if (!self.may_vote) others.push_back(member->replica.get());
+    const catalog::Clock clock = self.clock;
+    GODWIT_CO_TRY(const catalog::Known known, co_await member->replica->catalog().find(key));
+    all.join(seen(known.record, clock));
+  }
+  if (options_.topology == Topology::primary_replica) co_return all;
+  const std::size_t asked = members_.size() - others.size();
+  std::ranges::copy(remote_peers(), std::back_inserter(others));
+  // So many have no write that was acknowledged without one of the others. Where one store is
+  // enough for a write, it waits for none: the later one counts.
+  const std::size_t enough = stores_of(options_.mode);
+  const std::size_t without = members_.size() + options_.remote.size() - enough;
+  if (enough == 1 || asked > without) co_return all;
+  const quorum::Question question{.key = key,
+                                  .order = std::move(others),
+                                  .quorum = without + 1 - asked,
+                                  .patience = options_.health_check_timeout};
+  GODWIT_CO_TRY(const quorum::Newest newest, co_await quorum::find_newest(context, question));
+  all.join(newest.known);
+  co_return all;
+}
+
+/// Whether a read misses no write that was acknowledged before it.
+bool MultiPrimary::reads_see_all() const {
+  const std::size_t stores = members_.size() + options_.remote.size();
+  return options_.topology == Topology::leaderless &&
+         stores_of(options_.mode) + options_.read_quorum > stores;
+}
+
+/// How many must have a write of this mode.
+std::size_t MultiPrimary::stores_of(Mode mode) const {
+  if (mode == Mode::async) return 1;
+  if (mode == Mode::semi_sync) return 1 + options_.min_sync_replicas;
+  const auto is_there = [](const auto& member) { return !member->is_paused(); };
+  const auto follows = [](const auto* remote) { return !remote->self().is_paused; };
+  const auto count =
+      std::ranges::count_if(members_, is_there) + std::ranges::count_if(options_.remote, follows);
+  return std::max<std::size_t>(1, static_cast<std::size_t>(count));
+}
+
+/// Once as many stores as the mode says have the write that `writer` has taken.
+Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& writer,
+                                        const std::string& key, replica::Written written,
+                                        const WriteOptions& options) {
+  ++counts_.writes_to_primary;
+  const Mode mode = options.mode.value_or(options_.mode);
+  // Else a read could miss it.
+  const std::size_t least =
+      options_.topology == Topology::leaderless ? stores_of(options_.mode) : 1;
+  std::size_t enough = std::max(stores_of(mode), least);
+  std::vector<quorum::Acks::Ask> others;
+  if (enough > 1 && !writer.is_paused()) {
+    GODWIT_CO_TRY(others, co_await others_of(context, writer, key, mode));
+    // Who follows now: one may have been paused, or resumed, since the write began.
+    if (mode == Mode::sync) enough = std::max(1 + others.size(), least);
+  }
+  Receipt receipt = receipt_of(writer, std::move(written));
+  const auto acks = std::make_shared<quorum::Acks>(enough - 1, std::move(others));
+  quorum::Acks::ask(acks, tasks_, context.with_cancel(stopped_.token()));
+  const auto waited = co_await acks->wait(context);
+  for (const std::string& store : acks->have()) {
+    const auto target = std::ranges::find(receipt.targets, store, &TargetAck::target);
+    target->ack = Ack::acknowledged;
+  }
+  if (options.receipt != nullptr) *options.receipt = receipt;
+  if (acks->is_enough()) co_return receipt;
+  const std::string have = std::to_string(1 + acks->have().size()) + " of " +
+                           std::to_string(enough) + " stores have the write";
+  events_.emit({.type = EventType::insufficient_acks, .target = {}, .key = key, .message = have});
+  if (options_.on_insufficient_acks == OnInsufficientAcks::degrade) {
+    ++counts_.writes_degraded;
+    co_return receipt;
+  }
+  const Code code = waited ? Code::unavailable : waited.error().code();
+  const std::string reason = acks->trouble().empty() ? "" : "; " + acks->trouble();
+  co_return fail(Error(code, "insufficient_acks: " + have + reason)
+                     .with(Retry::never)
+                     .with(Outcome::applied)
+                     .with_hint("it stays, and the others get it when they answer"));
+}
+
+/// All that can take a write of `writer`, and count for its mode.
+Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& context,
+                                                             const Member& writer,
+                                                             const std::string& key, Mode mode) {
+  GODWIT_CO_TRY(const catalog::Page known, co_await writer.replica->read_key(context, key));
+  std::vector<quorum::Acks::Ask> others;
+  for (const auto& follower : followers_) {
+    const Member& to = follower->member();
+    if (&follower->peer() != writer.replica.get() || to.is_paused()) continue;
+    auto replicate_now = [&by = *follower, known](const Context& patient) {
+      return by.replicate_now(patient, known);
+    };
+    const bool is_away = to.health.health() == Health::unhealthy;
+    others.push_back(
+        {.store = to.name(), .seems_away = is_away, .replicate_now = std::move(replicate_now)});
+  }
+  for (replica::RemoteReplica* const remote : options_.remote) {
+    if (remote->self().is_paused) continue;
+    auto replicate_now = [remote, from = writer.name(), known](const Context& patient) {
+      return remote->take(patient, from, known);
+    };
+    const bool is_away = !remote->trouble().empty();
+    others.push_back({.store = remote->name(),
+                      .seems_away = is_away,
+                      .replicate_now = std::move(replicate_now)});
+  }
+  std::erase_if(others, [&](const quorum::Acks::Ask& each) {
+    return mode == Mode::semi_sync && role_of(each.store).is_read_replica;
+  });
+  for (quorum::Acks::Ask& each : others) each.timeout = role_of(each.store).sync_timeout;
+  co_return others;
+}
+
+Task<void> MultiPrimary::take(const Context& context, const std::string& store,
+                              const std::string& from, const catalog::Page& known) {
+  GODWIT_CO_TRY(const Member* const member, find(store));
+  if (member->is_paused()) co_return fail(Code::unavailable, store + " is paused");
+  for (const auto& follower : followers_) {
+    const bool is_asked = &follower->member() == member && follower->peer().name() == from;
+    if (is_asked) co_return co_await follower->replicate_now(context, known);
+  }
+  co_return fail(Code::not_found, store + " follows no store '" + from + "'");
+}
+
+}  // namespace godwit::topology

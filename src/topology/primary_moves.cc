@@ -1,0 +1,325 @@
+#include <algorithm>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "topology/primary_replica.h"
+
+// How another store becomes the primary.
+namespace godwit::topology {
+namespace {
+
+constexpr Duration kLook = std::chrono::milliseconds(5);
+/// Of a feed, at once.
+constexpr std::size_t kPage = 1000;
+/// In a failover: with writes that were given up, and with nodes that are asked for their keys.
+constexpr Duration kPatienceWithOthers = std::chrono::milliseconds(500);
+
+/// For people, who must hear of what they may have lost.
+std::string story_of(const MoveReport& report) {
+  constexpr std::size_t kMostNames = 20;
+  std::string story = "from " + report.from;
+  if (report.at_risk.empty()) {
+    return report.exact ? story : story + "; what it alone has taken is at risk until it is back";
+  }
+  const std::size_t count = report.at_risk.size();
+  story += "; at risk until it is back: " +
+           (count == 1 ? "a write of " : std::to_string(count) + " writes, of ");
+  for (std::size_t i = 0; i < std::min(count, kMostNames); ++i) {
+    story += (i == 0 ? "'" : ", '") + report.at_risk[i].key + "'";
+  }
+  return count > kMostNames ? story + " and others" : story;
+}
+
+/// Until the target has all that the primary has now.
+Task<void> until_caught_up(const Context& context, replica::Peer& primary,
+                           const replica::Peer& target) {
+  GODWIT_CO_TRY(const catalog::Page feed,
+                co_await primary.read_feed(context, catalog::kEndOfFeed, 1));
+  while (true) {
+    const catalog::ReplicaState& own = primary.self();
+    if (catalog::position_of(own.read_by, target.self().id) >= feed.end) co_return Result<void>();
+    const std::uint64_t waiting = target.self().clock.lacks_of(own.clock);
+    const auto waited = co_await context.sleep(kLook);
+    if (waited) continue;
+    co_return fail(Error(waited.error().code(), "'" + target.name() + "' has not caught up (" +
+                                                    std::to_string(waiting) +
+                                                    " writes): nothing was changed")
+                       .with_hint("try again when its lag is small, or give more time"));
+  }
+}
+
+/// Keys of the primary's feed behind what a target has read, and those that are being written; with
+/// the time of each change.
+Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replica::Replica& primary,
+                                                  const replica::Peer& target) {
+  std::map<std::string, HybridTime> keys;
+  for (const auto& [key, write] : primary.catalog().pending()) keys[key] = primary.clock().last();
+  catalog::Page page{.end = catalog::position_of(primary.self().read_by, target.self().id)};
+  while (!page.is_last) {
+    GODWIT_CO_TRY(page, co_await primary.read_feed(context, page.end, kPage));
+    for (const catalog::Offer& each : page.offers) keys[each.key] = HybridTime{each.position};
+  }
+  co_return keys;
+}
+
+/// Whether a store is known to have what `record` says of a key.
+asio::awaitable<bool> is_known_at(const Context& context, replica::Peer& store,
+                                  const std::string& key, const catalog::Record& record) {
+  const auto known = co_await store.read_key(context, key);
+  co_return known && !is_news(record, known->record());
+}
+
+asio::awaitable<void> note_if_silent(Context context, const Member& member, Duration timeout,
+                                     std::set<std::string>& silent) {
+  const auto answer = co_await ping(context, member.replica->store(), timeout);
+  if (!answer) silent.insert(member.name());
+}
+
+}  // namespace
+
+// Who takes over.
+
+/// Those whose store or node does not answer.
+asio::awaitable<std::set<std::string>> PrimaryReplica::silent_targets(const Context& context) {
+  std::set<std::string> silent;
+  TaskGroup pings(world_.executor());
+  for (const auto& member : stores_->members()) {
+    if (member->name() == role_.primary()) continue;
+    pings.spawn(note_if_silent(context, *member, options_.failover.check_timeout, silent));
+  }
+  co_await pings.join();
+  for (OtherNode* const node : options_.nodes) {
+    const auto* const other = lease_->find(node->replica().name());
+    if (other->failure || !other->heard.store_answers) silent.insert(node->replica().name());
+  }
+  silent.erase(role_.primary());
+  co_return silent;
+}
+
+/// "": it can become the primary.
+std::string PrimaryReplica::why_not(const replica::Peer& target,
+                                    const std::set<std::string>& silent) const {
+  if (target.name() == role_.primary()) return "is the primary already";
+  if (stores_->role_of(target.name()).is_read_replica) return "is a read replica";
+  if (target.self().is_paused) return "is paused";
+  if (silent.contains(target.name())) return "does not answer";
+  if (const auto member = stores_->find(target.name())) {
+    return (*member)->health.health() == Health::unhealthy ? "is not healthy" : "";
+  }
+  const Heartbeat& heard = lease_->find(target.name())->heard;
+  if (!heard.coordinator_answers) return "cannot use etcd";
+  return heard.is_stopping ? "is stopping" : "";
+}
+
+/// Who lacks least of what any store has, then by priority.
+Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
+                                                 const std::set<std::string>& silent) const {
+  std::vector<replica::Peer*> stores = stores_->peers();
+  if (!wanted.empty()) {
+    const auto found = std::ranges::find(stores, wanted, &replica::Peer::name);
+    if (found == stores.end()) return std::unexpected(stores_->find(wanted).error());
+    const std::string reason = why_not(**found, silent);
+    if (reason.empty()) return *found;
+    return fail(Code::precondition_failed, "'" + wanted + "' " + reason);
+  }
+  catalog::Clock all;
+  for (const replica::Peer* const each : stores) all.join(each->self().clock);
+  std::ranges::sort(stores, {}, [&](const replica::Peer* each) {
+    return std::tuple(each->self().clock.lacks_of(all), stores_->role_of(each->name()).priority,
+                      each->name());
+  });
+  std::string reasons;
+  for (replica::Peer* const each : stores) {
+    const std::string reason = why_not(*each, silent);
+    if (reason.empty()) return each;
+    if (each->name() == role_.primary()) continue;
+    reasons += (reasons.empty() ? "" : "; ") + each->name() + " " + reason;
+  }
+  return fail(Code::unavailable, "no target can become primary: " + reasons);
+}
+
+/// For a failover that nobody has asked for. A node that does not answer cannot tell the next
+/// primary which writes it has acknowledged.
+Result<void> PrimaryReplica::check_enough_answer(const std::set<std::string>& silent) const {
+  const std::size_t targets = stores_->peers().size() - 1;
+  if (silent.size() == targets) return fail(Code::unavailable, "no target answers either");
+  if (!lease_) return {};
+  const MultiPrimaryOptions& group = stores_->options();
+  const bool may_hide = group.mode == Mode::semi_sync && silent.size() >= group.min_sync_replicas;
+  if (2 * silent.size() < targets && !may_hide) return {};
+  return fail(
+      Code::unavailable,
+      *silent.begin() + " does not answer either, and may have writes that no other store has");
+}
+
+// The move.
+
+/// What `to` lacks, and nobody who answers can give it.
+Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& to,
+                                        const std::set<std::string>& silent,
+                                        MoveReport& report) const {
+  const Member* const here = locate().here;
+  if (here == nullptr) {
+    // The names are in the catalog of the lost node.
+    report.lacking = to.self().clock.lacks_of(primary_peer().self().clock);
+    report.exact = false;
+    co_return Result<void>();
+  }
+  replica::Replica& primary = *here->replica;
+  std::vector<replica::Peer*> others = stores_->peers();
+  std::erase_if(others, [&](const replica::Peer* each) {
+    return each == &primary || each == &to || silent.contains(each->name());
+  });
+  GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to));
+  const Context patient = lease_ ? context.with_timeout(kPatienceWithOthers) : context;
+  for (const auto& [key, changed] : unread) {
+    GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));
+    bool is_safe = co_await is_known_at(patient, to, key, record);
+    if (is_safe) continue;
+    ++report.lacking;
+    for (replica::Peer* const other : others) {
+      if (!is_safe) is_safe = co_await is_known_at(patient, *other, key, record);
+    }
+    if (is_safe) continue;
+    const auto* const last = chosen(ConflictPolicy::last_write_wins, record.versions);
+    const HybridTime time = last == nullptr ? changed : last->time;
+    report.at_risk.push_back({.key = key,
+                              .version = {.epoch = 1, .time = time, .region = primary.region()},
+                              .removal = last == nullptr});
+  }
+  report.healed = report.lacking - report.at_risk.size();
+  report.exact = report.at_risk.empty() || patient.check().has_value();
+  co_return Result<void>();
+}
+
+/// Holds the writes once `to` is near, and returns when it has all of them.
+Task<void> PrimaryReplica::drain_to(const Context& context, const MoveOptions& options,
+                                    const replica::Peer& to) {
+  replica::Peer& primary = primary_peer();
+  const auto under_way = [](const Error& error) {
+    return fail(Error(error.code(), "a write is still under way: nothing was changed")
+                    .with_hint("try again, or give more time"));
+  };
+  // Large uploads and the backlog may take long: other calls go on meanwhile.
+  Context patient = context.with_timeout(options.patience);
+  Result<void> waited;
+  while (waited && uploads_ > 0) waited = co_await patient.sleep(kLook);
+  if (!waited) co_return under_way(waited.error());
+  GODWIT_CO_CHECK(co_await until_caught_up(patient, primary, to));
+  patient = context.with_timeout(options.patience);
+  waited = co_await role_.hold_writes(patient);
+  while (waited && primary.unrecorded() > 0) waited = co_await patient.sleep(kLook);
+  if (!waited) co_return under_way(waited.error());
+  co_return co_await until_caught_up(patient, primary, to);
+}
+
+/// At the primary's node, or at any where that does not answer. Leaves the writes held.
+Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
+                                                const MoveOptions& options) {
+  const bool is_here = locate().here != nullptr;
+  const bool is_failover = options.kind == MoveKind::failover;
+  MoveReport report{.from = role_.primary(),
+                    .epoch = role_.epoch() + 1,
+                    .kind = options.kind,
+                    .automatic = options.automatic};
+  const auto check_unmoved = [&]() -> Result<void> {
+    if (role_.epoch() + 1 == report.epoch) return {};
+    return fail(Code::precondition_failed, "'" + role_.primary() + "' has taken over meanwhile");
+  };
+  // A switchover finds out by itself whether the store that it names takes writes.
+  std::set<std::string> silent;
+  if (is_failover || options.to.empty() || lease_) silent = co_await silent_targets(context);
+  GODWIT_CO_CHECK(check_unmoved());
+  if (options.automatic) GODWIT_CO_CHECK(check_enough_answer(silent));
+  GODWIT_CO_TRY(replica::Peer* const to, candidate(options.to, silent));
+  report.to = to->name();
+  if (options.dry_run) {
+    GODWIT_CO_CHECK(co_await find_at_risk(context, *to, silent, report));
+    // A switchover waits until nothing is lacking.
+    if (!is_failover) report.at_risk.clear();
+    co_return report;
+  }
+  if (is_failover && is_here) {
+    role_.give_up();
+    // One that waits for its client ends later. Its key is named at risk.
+    (void)co_await role_.hold_writes(context.with_timeout(kPatienceWithOthers));
+  }
+  if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, silent, report));
+  if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
+  GODWIT_CO_CHECK(check_unmoved());
+  if (is_here) {
+    if (lease_) lease_->let_go();
+    GODWIT_CO_CHECK(co_await role_.move(context, role_.state(), report.to, options.kind));
+  } else {
+    GODWIT_CO_CHECK(co_await lease_->replace_primary(context, report.to, options));
+  }
+  note_move(story_of(report));
+  co_return report;
+}
+
+Task<MoveReport> PrimaryReplica::move_primary(const Context& context, const MoveOptions& options) {
+  GODWIT_CO_CHECK(stores_->check_membership());
+  if (locate().there != nullptr && !options.automatic) {
+    co_await lease_->exchange(context, primary_peer().name());
+  }
+  if (OtherNode* const node = locate().there; node != nullptr && !options.automatic) {
+    auto answers = check_serving();
+    if (answers && !lease_->find(role_.primary())->heard.coordinator_answers) {
+      answers = fail(Code::unavailable, "the primary " + role_.primary() + " cannot use etcd");
+    }
+    if (answers) {
+      auto moved = co_await node->move_primary(context, role_.state(), options);
+      co_await lease_->exchange(context, node->replica().name());
+      co_return moved;
+    }
+    if (options.kind == MoveKind::switchover) {
+      co_return fail(
+          std::move(answers).error().with_hint("`godwit failover` moves the primary without it"));
+    }
+  }
+  if (options.dry_run) co_return co_await move_from_here(context, options);
+  if (options_.has_etcd && lease_->trouble()) {
+    co_return fail(Code::unavailable, "etcd does not answer: " + lease_->trouble()->to_string());
+  }
+  if (std::exchange(is_moving_, true)) {
+    co_return fail(Code::precondition_failed, "another move of the primary is under way");
+  }
+  auto moved = co_await move_from_here(context, options);
+  is_moving_ = false;
+  if (role_.is_held()) role_.release_writes();
+  co_return moved;
+}
+
+asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
+  if (!lease_) co_return;
+  lease_->set_stopping();
+  const bool is_wanted = options_.failover.automatic && !role_.state().failover_is_paused;
+  // The others may be stopping too.
+  co_await lease_->exchange_all(context);
+  if (is_wanted && locate().here != nullptr) {
+    const MoveOptions options;
+    const auto moved = co_await move_primary(context, options);
+    if (!moved) {
+      events().emit({.type = EventType::failover_failed,
+                     .target = role_.primary(),
+                     .message = "it stops, and could not hand over: " + moved.error().message()});
+    }
+    co_await lease_->exchange_all(context);
+    // What the others have forwarded before they knew is still on its way.
+    (void)co_await context.sleep(options_.failover.check_timeout / 2);
+  }
+  co_await stores_->finish_copies(context);
+}
+
+Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused) {
+  const PrimaryRole::Edit pause = [is_paused](GroupState& state) -> Result<void> {
+    state.failover_is_paused = is_paused;
+    return {};
+  };
+  auto changed = co_await role_.change(context, pause);
+  if (changed || !options_.has_etcd) co_return changed;
+  co_return fail(std::move(changed).error().because_of("etcd"));
+}
+
+}  // namespace godwit::topology

@@ -1,0 +1,225 @@
+#include <algorithm>
+#include <utility>
+
+#include "topology/primary_replica.h"
+
+// Which store of a group with a primary answers a read.
+namespace godwit::topology {
+namespace {
+
+std::unexpected<Error> no_target() {
+  return fail(Error(Code::unavailable, "no target can answer now").with(Retry::later));
+}
+
+/// Another store would say the same.
+template <class T>
+bool is_final(const Result<T>& got) {
+  return got || got.error().code() == Code::not_found ||
+         got.error().code() == Code::invalid_argument;
+}
+
+Task<NewestRecord> settled_record(const replica::Replica& primary, const std::string& key) {
+  if (primary.catalog().pending().contains(key)) co_return std::nullopt;
+  co_return co_await primary.record_of(key, replica::Pending::left_out);
+}
+
+Task<std::vector<Member*>> those_that_know(const std::vector<Member*>& stores,
+                                           const std::string& key, const NewestRecord& wanted) {
+  std::vector<Member*> fresh;
+  if (!wanted) co_return fresh;
+  for (Member* const each : stores) {
+    GODWIT_CO_TRY(const auto own,
+                  co_await each->replica->record_of(key, replica::Pending::left_out));
+    if (!is_news(*wanted, own)) fresh.push_back(each);
+  }
+  co_return fresh;
+}
+
+/// What `read` yields once the primary has all that others have acknowledged of the key.
+template <class T, class Read>
+Task<T> when_fresh(const Context& context, Takeover& takeover, Member& primary,
+                   const std::string& key, const Read& read) {
+  if (!takeover.is_done()) GODWIT_CO_CHECK(co_await takeover.fetch(context, primary, key));
+  co_return co_await read(primary);
+}
+
+}  // namespace
+
+/// Calls `here` with the primary, or `there` with its node; where that is lost, with the next one.
+template <class T, class Here, class There>
+Task<T> PrimaryReplica::at_primary(const Context& context, const Here& here, const There& there) {
+  if (!lease_) co_return co_await here(*locate().here);
+  while (true) {
+    GODWIT_CO_TRY(const Primary primary, co_await until_serving(context));
+    if (primary.here != nullptr) co_return co_await here(*primary.here);
+    const std::uint32_t epoch = role_.epoch();
+    const CancelScope until_given_up(context, role_.given_up());
+    Result<T> got = co_await there(until_given_up.context(), *primary.there);
+    if (is_final(got)) co_return got;
+    const bool is_repeated = co_await is_worth_retrying(context, got.error(), epoch);
+    if (!is_repeated) co_return fail(std::move(got).error().with(Outcome::not_applied));
+  }
+}
+
+Task<NewestRecord> PrimaryReplica::newest(const Context& context, const std::string& key) {
+  const auto record = [&](Member& primary) { return settled_record(*primary.replica, key); };
+  const auto here = [&](Member& primary) {
+    return when_fresh<NewestRecord>(context, takeover_, primary, key, record);
+  };
+  const auto there = [&](const Context& patient, OtherNode& node) {
+    return node.newest(patient, role_.state(), key);
+  };
+  co_return co_await at_primary<NewestRecord>(context, here, there);
+}
+
+bool PrimaryReplica::may_be_read(const Member& target) const {
+  const Health health = target.health.health();
+  const bool is_well = health == Health::healthy || health == Health::degraded;
+  const Duration lag = stores_->follower(target, primary_peer()).lag(world_.wall_now());
+  return is_well && !target.is_paused() && stores_->role_of(target.name()).read_weight > 0 &&
+         lag <= stores_->options().max_replication_lag;
+}
+
+/// Of ReadOptions::from.
+Result<std::vector<Member*>> PrimaryReplica::named(const std::string& store) const {
+  const auto from = stores_->find(store);
+  if (!from) {
+    return fail(
+        Error(Code::invalid_argument, from.error().message()).with_hint(from.error().hint()));
+  }
+  if (!(*from)->is_paused()) return std::vector{*from};
+  return fail(
+      Error(Code::precondition_failed, "'" + store + "' is paused").with_hint("resume it first"));
+}
+
+/// The stores of this node that the preference allows, the best first; none where it wants the
+/// primary alone.
+std::vector<Member*> PrimaryReplica::in_order(const ReadOptions& options) {
+  const ReadPreference preference = options.preference.value_or(options_.read_preference);
+  if (preference == ReadPreference::primary || !options.from.empty()) return {};
+  Member* const primary = locate().here;
+  std::vector<Member*> order;
+  for (const auto& each : stores_->members()) {
+    if (each.get() != primary && may_be_read(*each)) order.push_back(each.get());
+  }
+  if (order.empty()) return order;
+  std::ranges::rotate(order, order.begin() + static_cast<std::ptrdiff_t>(turn_++ % order.size()));
+  if (preference == ReadPreference::nearest || preference == ReadPreference::any) {
+    if (primary != nullptr) order.push_back(primary);
+    std::ranges::stable_sort(
+        order, {}, [&](const Member* each) { return each->replica->region() != options.region; });
+  }
+  return order;
+}
+
+/// `from` reads at the first of some stores that answers, `there` at another node.
+template <class T, class From, class There>
+Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
+                             const ReadOptions& options, const From& from, const There& there) {
+  std::vector<Member*> order;
+  const bool names_other_node = options.from == role_.primary() && locate().there != nullptr;
+  if (!options.from.empty() && !names_other_node) {
+    GODWIT_CO_TRY(order, named(options.from));
+    co_return co_await from(order);
+  }
+  const bool spares_primary =
+      !names_other_node &&
+      options.preference.value_or(options_.read_preference) == ReadPreference::secondary_only;
+  const std::vector<Member*> allowed = in_order(options);
+  NewestRecord wanted;
+  if (!allowed.empty()) {
+    GODWIT_CO_TRY(wanted, co_await newest(context, key));
+    GODWIT_CO_TRY(order, co_await those_that_know(allowed, key, wanted));
+  }
+  if (!order.empty()) {
+    Result<T> got = co_await from(order);
+    // A target that knows nothing of the key may just have got a version that was removed since.
+    const bool is_removed = got && wanted->versions.empty();
+    if (!is_removed && (is_final(got) || spares_primary)) co_return got;
+  }
+  if (spares_primary) co_return no_target();
+  const auto alone = [&](Member& primary) {
+    order = {&primary};
+    return from(order);
+  };
+  const auto here = [&](Member& primary) {
+    return when_fresh<T>(context, takeover_, primary, key, alone);
+  };
+  co_return co_await at_primary<T>(context, here, there);
+}
+
+Task<Answer> PrimaryReplica::get(const Context& context, const std::string& key,
+                                 const ReadOptions& options) {
+  const auto from = [&](const std::vector<Member*>& order) {
+    return stores_->get_from(context, order, key, options);
+  };
+  const auto there = [&](const Context& patient, OtherNode& node) {
+    return node.get(patient, role_.state(), key, options);
+  };
+  co_return co_await read<Answer>(context, key, options, from, there);
+}
+
+Task<Head> PrimaryReplica::head(const Context& context, const std::string& key,
+                                const ReadOptions& options) {
+  const auto from = [&](const std::vector<Member*>& order) {
+    return stores_->head_from(context, order, key, options);
+  };
+  const auto there = [&](const Context& patient, OtherNode& node) {
+    return node.head(patient, role_.state(), key, options);
+  };
+  co_return co_await read<Head>(context, key, options, from, there);
+}
+
+/// A listing. Only the primary's node knows which stores have everything, so that one answers.
+class PrimaryReplica::Pages final : public Listing {
+ public:
+  using Page = std::vector<ListEntry>;
+
+  Pages(PrimaryReplica& group, ListOptions range, ReadOptions options)
+      : group_(group), range_(std::move(range)), options_(std::move(options)) {}
+
+  Task<Page> next(const Context& context) override {
+    if (local_) co_return co_await local_->next(context);
+    const auto here = [&](Member& primary) { return begin_here(context, primary); };
+    const auto there = [&](const Context& patient, OtherNode& node) {
+      return node.list(patient, group_.role_.state(), range_);
+    };
+    GODWIT_CO_TRY(Page page, co_await group_.at_primary<Page>(context, here, there));
+    if (!page.empty()) range_.start_after = page.back().key;
+    co_return page;
+  }
+
+ private:
+  Task<Page> begin_here(const Context& context, Member& primary) {
+    // A new primary cannot ask the others about all keys: it gets some time to read their feeds.
+    constexpr Duration kLongestTakeover = std::chrono::seconds(5);
+    const Context patient = context.with_deadline(group_.role_.since() + kLongestTakeover);
+    for (Result<void> slept; slept && !group_.takeover_.is_done();) {
+      slept = co_await patient.sleep(std::chrono::milliseconds(5));
+    }
+    std::vector<Member*> order = group_.in_order(options_);
+    std::erase_if(order, [&](const Member* each) {
+      if (each == &primary) return false;
+      return primary.replica->unrecorded() > 0 ||
+             !group_.stores_->follower(*each, *primary.replica).has_all();
+    });
+    const auto preference = options_.preference.value_or(group_.options_.read_preference);
+    if (preference != ReadPreference::secondary_only || group_.lease_) order.push_back(&primary);
+    if (order.empty()) co_return no_target();
+    local_ = MultiPrimary::list_of(std::move(order), range_);
+    co_return co_await local_->next(context);
+  }
+
+  PrimaryReplica& group_;
+  ListOptions range_;  ///< what is left of it
+  ReadOptions options_;
+  std::unique_ptr<Listing> local_;
+};
+
+std::unique_ptr<Listing> PrimaryReplica::list(const ListOptions& range,
+                                              const ReadOptions& options) {
+  if (!options.from.empty()) return MultiPrimary::list_of(named(options.from), range);
+  return std::make_unique<Pages>(*this, range, options);
+}
+
+}  // namespace godwit::topology

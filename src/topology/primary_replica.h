@@ -1,0 +1,156 @@
+#pragma once
+
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "topology/multi_primary.h"
+#include "topology/primary_lease.h"
+#include "topology/primary_role.h"
+#include "topology/store_check.h"
+#include "topology/takeover.h"
+
+namespace godwit::topology {
+
+struct PrimaryReplicaOptions {
+  std::string first;  ///< the primary of a new group
+  ReadPreference read_preference = ReadPreference::primary;
+  FailoverConfig failover = {};
+  /// Where each store has a node of its own: those of the others. They outlive the group.
+  std::vector<OtherNode*> nodes = {};
+  bool has_etcd = false;  ///< all nodes have the same coordinator: else none fails over by itself
+};
+
+/// One store takes the writes, the others follow it: several primaries of which one is written to.
+///
+/// So another one can take its place at any moment. What the former one alone has stays there, and
+/// when it comes back it follows like any other: its writes of then are merged as those of several
+/// primaries are. No write is lost even where two act as primary; that they do not, and that reads
+/// are fresh, is the work of primary_lease.h and takeover.h.
+///
+/// One node serves all stores, or each has its own. Any node takes any call, and forwards to the
+/// primary's what it cannot answer.
+class PrimaryReplica final : public ReplicaGroup {
+ public:
+  /// `coordinator` outlives the group. Failure: its own; but etcd need not answer.
+  [[nodiscard]] static Task<std::unique_ptr<PrimaryReplica>> open(
+      const Context& context, Coordinator& coordinator, PrimaryReplicaOptions options,
+      std::unique_ptr<MultiPrimary> stores);
+  PrimaryReplica(PrimaryReplica&&) = delete;
+
+  [[nodiscard]] Task<Receipt> put(const Context& context, const std::string& key,
+                                  const transfer::Incoming& body,
+                                  const WriteOptions& options) override;
+  [[nodiscard]] Task<Receipt> remove(const Context& context, const std::string& key,
+                                     const WriteOptions& options) override;
+  [[nodiscard]] Task<Answer> get(const Context& context, const std::string& key,
+                                 const ReadOptions& options) override;
+  [[nodiscard]] Task<Head> head(const Context& context, const std::string& key,
+                                const ReadOptions& options) override;
+  [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range,
+                                              const ReadOptions& options) override;
+  [[nodiscard]] GroupStatus status() const override;
+  [[nodiscard]] ReplicationMetrics metrics() const override;
+  [[nodiscard]] Events& events() override { return stores_->events(); }
+  [[nodiscard]] asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) override;
+  [[nodiscard]] Task<void> close() override;
+
+  /// See ReplicatedStore::move_primary.
+  [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const MoveOptions& options);
+  [[nodiscard]] Task<void> pause_failover(const Context& context, bool is_paused);
+  /// Before a planned stop: if this node is the primary, another one takes over. An event tells if
+  /// none could until `context` ended.
+  [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
+
+  /// All of its stores, for what does not depend on who is primary.
+  [[nodiscard]] MultiPrimary& stores() { return *stores_; }
+  [[nodiscard]] const std::string& primary() const { return role_.primary(); }
+
+  // What other nodes call (other_node.h).
+
+  [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat) { return lease_->receive(heartbeat); }
+  [[nodiscard]] Result<void> learn(const GroupState& state) { return role_.learn(state); }
+  /// Makes a write at the primary; where that is lost meanwhile, at the next one.
+  [[nodiscard]] Task<Receipt> write(const Context& context, ClientWrite& write);
+  /// Asks the primary's catalog, and no store.
+  [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key);
+  /// Whether this node acknowledges writes of a store. Failure: unavailable for a lost primary.
+  [[nodiscard]] Result<void> check_writer(const std::string& store) const;
+
+ private:
+  class Pages;
+  /// Where the primary is: one of the two is set.
+  struct Primary {
+    Member* here = nullptr;
+    OtherNode* there = nullptr;
+  };
+
+  PrimaryReplica(World& world, Coordinator& coordinator, PrimaryReplicaOptions options,
+                 std::unique_ptr<MultiPrimary> stores);
+
+  // primary_replica.cc
+  [[nodiscard]] Primary locate() const;
+  [[nodiscard]] replica::Peer& primary_peer() const;
+  [[nodiscard]] Result<void> check_serving() const;
+  [[nodiscard]] Task<Primary> until_serving(const Context& context);
+  [[nodiscard]] Task<Receipt> write_at(const Context& context, Primary primary, ClientWrite& write);
+  [[nodiscard]] Task<Receipt> write_here(const Context& context, Member& primary,
+                                         ClientWrite& write);
+  [[nodiscard]] asio::awaitable<bool> is_worth_retrying(const Context& context, const Error& error,
+                                                        std::uint32_t epoch);
+
+  // primary_reads.cc
+  template <class T, class Here, class There>
+  [[nodiscard]] Task<T> at_primary(const Context& context, const Here& here, const There& there);
+  template <class T, class From, class There>
+  [[nodiscard]] Task<T> read(const Context& context, const std::string& key,
+                             const ReadOptions& options, const From& from, const There& there);
+  [[nodiscard]] Result<std::vector<Member*>> named(const std::string& store) const;
+  [[nodiscard]] std::vector<Member*> in_order(const ReadOptions& options);
+  [[nodiscard]] bool may_be_read(const Member& target) const;
+
+  // primary_moves.cc
+  [[nodiscard]] asio::awaitable<std::set<std::string>> silent_targets(const Context& context);
+  [[nodiscard]] std::string why_not(const replica::Peer& target,
+                                    const std::set<std::string>& silent) const;
+  [[nodiscard]] Result<replica::Peer*> candidate(const std::string& wanted,
+                                                 const std::set<std::string>& silent) const;
+  [[nodiscard]] Result<void> check_enough_answer(const std::set<std::string>& silent) const;
+  [[nodiscard]] Task<MoveReport> move_from_here(const Context& context, const MoveOptions& options);
+  [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
+                                    const replica::Peer& to);
+  [[nodiscard]] Task<void> find_at_risk(const Context& context, replica::Peer& to,
+                                        const std::set<std::string>& silent,
+                                        MoveReport& report) const;
+
+  // primary_watch.cc
+  [[nodiscard]] asio::awaitable<void> watch(Context context);
+  void note_move(const std::string& story);
+  void note_health();
+  void note_etcd();
+  [[nodiscard]] Result<void> may_fail_over() const;
+  [[nodiscard]] asio::awaitable<void> replace_lost(const Context& context);
+
+  World& world_;
+  PrimaryReplicaOptions options_;
+  std::unique_ptr<MultiPrimary> stores_;
+  PrimaryRole role_;
+  std::unique_ptr<PrimaryLease> lease_;  ///< null: this node serves all stores
+  Takeover takeover_;
+  StoreCheck check_;    ///< of the primary; with several nodes of this node's store
+  GroupState watched_;  ///< the next four are of its primary
+  HealthTracker health_;
+  bool is_lost_ = false;
+  std::optional<FailoverHold> hold_;  ///< why nobody takes the place of one that is lost
+  std::optional<Refusal> refusal_;    ///< of the last put
+  std::uint64_t failovers_ = 0;
+  std::size_t turn_ = 0;     ///< of reads by turns
+  std::size_t uploads_ = 0;  ///< writes under way here whose bodies still come in
+  bool is_moving_ = false;
+  HealthTracker etcd_health_;
+  CancelSource stopped_;
+  TaskGroup tasks_;
+};
+
+}  // namespace godwit::topology

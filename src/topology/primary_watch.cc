@@ -1,0 +1,147 @@
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/timestamp.h"
+#include "topology/primary_replica.h"
+
+// When the primary moves by itself.
+namespace godwit::topology {
+namespace {
+
+/// In each `check_interval`.
+constexpr int kTicks = 4;
+
+std::unexpected<Error> not_now(std::string why, Duration pause = Duration::zero()) {
+  Error error = Error(Code::precondition_failed, std::move(why))
+                    .with_hint("`godwit failover` moves the primary by hand");
+  if (pause == Duration::zero()) return fail(std::move(error));
+  const auto rounded = std::chrono::ceil<std::chrono::milliseconds>(pause);
+  return fail(std::move(error).with_retry_after(rounded));
+}
+
+}  // namespace
+
+/// The primary's own node watches its store; the others watch that node.
+asio::awaitable<void> PrimaryReplica::watch(Context context) {
+  while (context.check()) {
+    const MonoTime next = world_.mono_now() + options_.failover.check_interval / kTicks;
+    if (!is_moving_) note_move("from " + watched_.primary);
+    const Member* const here = locate().here;
+    check_.tick(context, (here != nullptr ? *here : *stores_->members().front()).replica->store());
+    note_health();
+    if (options_.has_etcd) note_etcd();
+    bool is_lost = here != nullptr ? check_.is_lost() : lease_->is_primary_lost();
+    // A disk that is full, or read-only, answers checks and takes no marker.
+    if (here != nullptr && refusal_ && here->health.health() == Health::unhealthy) is_lost = true;
+    if (std::exchange(is_lost_, is_lost) != is_lost) {
+      events().emit({.type = is_lost ? EventType::primary_unhealthy : EventType::primary_healthy,
+                     .target = role_.primary(),
+                     .message = is_lost ? health_.last_error() : ""});
+    }
+    if (!is_lost) hold_.reset();
+    if (is_lost && !is_moving_) co_await replace_lost(context);
+    (void)co_await world_.sleep_until(next, context.cancel());
+  }
+  co_await check_.join();
+}
+
+/// If the primary has moved, whichever node did that.
+void PrimaryReplica::note_move(const std::string& story) {
+  if (watched_.epoch == role_.epoch()) return;
+  const GroupState before = std::exchange(watched_, role_.state());
+  health_ = {};
+  is_lost_ = false;
+  refusal_.reset();
+  hold_.reset();
+  if (before.epoch == 0) return;
+  health_.note({});  // else it would not have been chosen
+  if (before.failovers != watched_.failovers) {
+    ++failovers_;
+    events().emit({.type = EventType::failover_triggered,
+                   .target = before.primary,
+                   .message = "to " + watched_.primary});
+  }
+  events().emit({.type = EventType::primary_moved, .target = watched_.primary, .message = story});
+}
+
+void PrimaryReplica::note_health() {
+  const std::optional<Result<void>>& own = check_.answer();
+  if (lease_) {
+    const Health health = stores_->members().front()->health.health();
+    lease_->set_store_answers(own && *own &&
+                              (health == Health::healthy || health == Health::degraded));
+  }
+  const auto* const other = lease_ ? lease_->find(role_.primary()) : nullptr;
+  Result<void> well = stores_->check_membership();
+  if (well) well = check_serving();
+  if (well && other == nullptr) {
+    if (!own) return;
+    well = *own;
+  } else if (well && !(other->heard.store_answers && other->heard.is_serving)) {
+    const std::string why =
+        other->heard.is_serving ? "its store is not healthy" : "it has no lease";
+    well = fail(Code::unavailable, why);
+  }
+  // Nodes need a moment to meet.
+  const bool is_early =
+      lease_ && world_.mono_now() < role_.since() + options_.failover.check_timeout;
+  if (well || !is_early) health_.note(well);
+}
+
+void PrimaryReplica::note_etcd() {
+  const bool was_away = etcd_health_.health() == Health::unhealthy;
+  etcd_health_.note(lease_->trouble() ? std::unexpected(*lease_->trouble()) : Result<void>());
+  if (was_away || etcd_health_.health() != Health::unhealthy) return;
+  events().emit({.type = EventType::failover_failed,
+                 .target = role_.primary(),
+                 .message = "none is possible while etcd fails: " + etcd_health_.last_error()});
+}
+
+/// It is wanted, and the limits leave room for one more. Failure: the reason why not.
+Result<void> PrimaryReplica::may_fail_over() const {
+  const FailoverConfig& config = options_.failover;
+  if (!config.automatic) return not_now("automatic failover is off");
+  if (role_.state().failover_is_paused) return not_now("an operator has paused failovers");
+  if (lease_ && !options_.has_etcd) return not_now("the group has no etcd");
+  // The nodes of a new group are started one after the other.
+  if (lease_ && role_.epoch() <= 1 && role_.state().lease == 0)
+    return not_now("the group has not begun yet");
+  const FailoverCount& count = role_.state().failovers;
+  const WallTime now = world_.wall_now();
+  const auto today = std::chrono::floor<std::chrono::days>(now.time_since_epoch());
+  const bool same_day =
+      today == std::chrono::floor<std::chrono::days>(count.day.time_since_epoch());
+  if (same_day && count.that_day >= config.most_per_day) {
+    const Duration left = WallTime(today + std::chrono::days(1)) - now;
+    return not_now("there were " + std::to_string(count.that_day) + " failovers today", left);
+  }
+  // A clock that went back would hold it up for long.
+  if (now < count.last || now - count.last >= config.cooldown) return {};
+  return not_now("the last failover was at " + timestamp(count.last),
+                 count.last + config.cooldown - now);
+}
+
+asio::awaitable<void> PrimaryReplica::replace_lost(const Context& context) {
+  const std::uint32_t epoch = role_.epoch();
+  Result<void> replaced = may_fail_over();
+  if (replaced) {
+    const MoveOptions options{.kind = MoveKind::failover, .automatic = true};
+    const auto moved = co_await move_primary(context, options);
+    if (moved || epoch != role_.epoch() || !context.check()) co_return;
+    const Error& error = moved.error();
+    // See PrimaryLease::replace_primary.
+    if (error.code() == Code::precondition_failed && error.retry() == Retry::later) co_return;
+    replaced = std::unexpected(error);
+  }
+  const Error& why = replaced.error();
+  if (!hold_ || hold_->why != why.message()) {
+    events().emit({.type = EventType::failover_failed,
+                   .target = role_.primary(),
+                   .message = why.to_string()});
+  }
+  hold_ = {.why = why.message(), .until = {}};
+  if (const auto pause = why.retry_after()) hold_->until = world_.wall_now() + *pause;
+}
+
+}  // namespace godwit::topology

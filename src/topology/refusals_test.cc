@@ -1,0 +1,126 @@
+// Keys that one store of a group cannot hold.
+#include <gtest/gtest.h>
+
+#include "kv/sim_engine.h"
+#include "store/file/file_store.h"
+#include "store/memory/memory_store.h"
+#include "support/run_task.h"
+#include "topology/multi_primary.h"
+#include "world/sim/sim_world.h"
+
+namespace godwit::topology {
+namespace {
+
+using namespace std::chrono_literals;
+using Keys = std::vector<std::string>;
+
+class RefusalsTest : public testing::Test {
+ protected:
+  RefusalsTest() {
+    registry_.add(memory_scheme());
+    registry_.add(file::file_scheme());
+  }
+  ~RefusalsTest() override { EXPECT_TRUE(test::run_task(world_, group_->close())); }
+
+  template <class T>
+  auto run(T task) {
+    return test::run_task(world_, std::move(task));
+  }
+  /// Regions of these names, each with a store of its scheme.
+  void open(const std::vector<std::pair<std::string, std::string>>& regions) {
+    std::vector<ReplicaStore> stores;
+    for (const auto& [region, scheme] : regions) {
+      StoreSpec spec{.scheme = scheme, .name = region};
+      if (scheme == "file") {
+        spec.prefix = "/" + region;
+        spec.options["missing"] = "empty";
+      }
+      stores.push_back({region, region, registry_.open(world_, spec).value()});
+    }
+    MultiPrimaryOptions options{.group = "g", .region = regions[0].first, .data_dir = "/data"};
+    group_ =
+        run(MultiPrimary::open(context_, engine_, std::move(options), std::move(stores))).value();
+  }
+  void put(const std::string& region, const std::string& key) {
+    MemoryBody bytes(key);
+    const transfer::Incoming incoming{.body = &bytes, .size = key.size()};
+    const WriteOptions there{.region = region};
+    const auto written = run(group_->put(context_, key, incoming, there));
+    EXPECT_TRUE(written) << written.error().to_string();
+  }
+  void remove(const std::string& key) { EXPECT_TRUE(run(group_->remove(context_, key, {}))); }
+  void wait(Duration duration) { (void)run(context_.sleep(duration)); }
+  Keys keys(const std::string& region) {
+    const auto listing = group_->list({}, {.from = region});
+    Keys keys;
+    const auto page = run(listing->next(context_));
+    for (const ListEntry& each : *page) keys.push_back(each.key);
+    return keys;
+  }
+  Keys dead_letters(const std::string& region) {
+    Keys keys;
+    const auto letters = run(group_->dead_letters(region, "", 100));
+    for (const DeadLetter& each : *letters) keys.push_back(each.key);
+    return keys;
+  }
+
+  StoreRegistry registry_;
+  SimWorld world_{1};
+  Context context_{world_};
+  kv::SimEngine engine_{[this] { return world_.random(); }};
+  std::unique_ptr<MultiPrimary> group_;
+};
+
+TEST_F(RefusalsTest, of_a_file_and_a_folder_with_one_name_the_folder_stays_and_the_file_is_kept) {
+  open({{"a", "file"}, {"b", "file"}});
+  EXPECT_TRUE(run(group_->set_paused("b", true)));
+  put("a", "report");
+  put("b", "report/2024.csv");
+  put("b", "report/2025.csv");
+  EXPECT_TRUE(run(group_->set_paused("b", false)));
+  wait(5s);
+  put("a", "later");
+  wait(5s);
+  for (const TargetStatus& store : group_->status().targets) {
+    EXPECT_EQ(keys(store.name), (Keys{"later", "report/2024.csv", "report/2025.csv"}));
+    EXPECT_EQ(dead_letters(store.name), Keys{"report"});
+    EXPECT_EQ(store.dead_letters, 1U);
+    EXPECT_EQ(store.lag, 0s);
+    const auto kept = run(group_->conflicts(context_, store.name, "", 10)).value();
+    ASSERT_EQ(kept.size(), 1U);
+    EXPECT_EQ(kept.front().key, "report");
+  }
+}
+
+TEST_F(RefusalsTest, a_directory_lacks_what_no_file_can_be_until_that_is_gone) {
+  open({{"bucket", "memory"}, {"files", "file"}});
+  const Keys all = {"a", "a/b", "docs/", std::string(300, 'x')};
+  for (const std::string& key : all) put("bucket", key);
+  wait(5s);
+  EXPECT_EQ(keys("bucket"), all);
+  EXPECT_EQ(keys("files"), Keys{"a/b"});
+  EXPECT_EQ(dead_letters("files"), (Keys{"a", "docs/", all.back()}));
+  for (const std::string& key : all) put("bucket", key);
+  wait(5s);
+  EXPECT_EQ(dead_letters("files").size(), 3U) << "though they were written again";
+  const TargetStatus files = group_->status().targets.back();
+  EXPECT_EQ(files.lag, 0s);
+  EXPECT_EQ(files.tasks, 0U);
+  const ReadOptions there{.from = "files"};
+  const auto read = run(group_->get(context_, "a", there));
+  ASSERT_FALSE(read);
+  EXPECT_EQ(read.error().code(), Code::unsupported) << "it is there, but not here";
+
+  remove("docs/");
+  remove(all.back());
+  remove("a/b");
+  wait(5s);
+  EXPECT_EQ(dead_letters("files"), Keys{"a"});
+  EXPECT_TRUE(group_->redrive("files", "a"));
+  wait(1s);
+  EXPECT_EQ(keys("files"), Keys{"a"});
+  EXPECT_TRUE(group_->status().targets.back().caught_up);
+}
+
+}  // namespace
+}  // namespace godwit::topology

@@ -1,0 +1,71 @@
+#include "topology/status_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/duration.h"
+
+namespace godwit::topology {
+namespace {
+
+EventType event_of(Health health) {
+  if (health == Health::healthy) return EventType::target_healthy;
+  return health == Health::degraded ? EventType::target_degraded : EventType::target_unhealthy;
+}
+
+/// Between events about removals: an expiry rule may go on for hours.
+constexpr Duration kBetweenRemovals = std::chrono::minutes(10);
+
+}  // namespace
+
+void StatusWatch::look(const GroupStatus& status, const StatusLimits& limits) {
+  for (const TargetStatus& store : status.targets) {
+    Seen& seen = seen_[store.name];
+    look_at_health(store, status.at, seen);
+    look_at_removals(store, status.at, seen);
+    if (!store.is_known) continue;
+    const auto lag = static_cast<std::uint64_t>(store.lag.count());
+    if (seen.lag.rings(lag, static_cast<std::uint64_t>(limits.lag.count()))) {
+      events_.emit({.type = EventType::lag_exceeded,
+                    .target = store.name,
+                    .message = format_duration(store.lag)});
+    }
+    if (seen.queue.rings(store.tasks, limits.queue)) {
+      events_.emit({.type = EventType::queue_exceeded,
+                    .target = store.name,
+                    .message = std::to_string(store.tasks) + " wait"});
+    }
+  }
+}
+
+void StatusWatch::look_at_health(const TargetStatus& store, WallTime now, Seen& seen) {
+  if (store.health == std::exchange(seen.health, store.health)) return;
+  if (store.health == Health::unknown) return;
+  std::string message = store.last_error;
+  if (store.health == Health::healthy) {
+    const Duration away = std::max<Duration>(now - seen.away_since, Duration::zero());
+    message = seen.away_since == WallTime() ? "" : "it was away for " + format_duration(away);
+    seen.away_since = {};
+  } else if (store.health == Health::unhealthy && seen.away_since == WallTime()) {
+    seen.away_since = now;
+  }
+  events_.emit(
+      {.type = event_of(store.health), .target = store.name, .message = std::move(message)});
+}
+
+/// Told when it rests: there may be thousands at once.
+void StatusWatch::look_at_removals(const TargetStatus& store, WallTime now, Seen& seen) {
+  const std::uint64_t put_back = store.counts.put_back;
+  const bool grows = put_back != std::exchange(seen.put_back, put_back);
+  if (grows || put_back == seen.told_back || now - seen.told_at < kBetweenRemovals) return;
+  const std::uint64_t count = put_back - std::exchange(seen.told_back, put_back);
+  seen.told_at = now;
+  events_.emit({.type = EventType::removals_undone,
+                .target = store.name,
+                .message = "others, or an expiry rule, removed " + std::to_string(count) +
+                           (count == 1 ? " object" : " objects") +
+                           " there: put back from another region. Remove through godwit what is "
+                           "to go everywhere"});
+}
+
+}  // namespace godwit::topology

@@ -1,0 +1,137 @@
+#include "topology/takeover.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::topology {
+namespace {
+
+constexpr Duration kSourceTimeout = std::chrono::seconds(1);
+constexpr Duration kBetweenQuestions = std::chrono::milliseconds(20);
+
+}  // namespace
+
+/// Each epoch begins anew.
+std::vector<Takeover::Source>& Takeover::sources() {
+  if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
+  const std::vector<replica::Peer*> peers = stores_.peers();
+  const bool is_elsewhere = lease_ != nullptr && lease_->find(role_.primary()) != nullptr;
+  sources_.resize(peers.size());
+  for (std::size_t i = 0; i < peers.size(); ++i) {
+    sources_[i] = {.peer = peers[i],
+                   .is_read = is_elsewhere || peers[i]->name() == role_.primary()};
+  }
+  return sources_;
+}
+
+bool Takeover::counts(const Source& source) const {
+  return !source.is_read && !role_.state().fenced.contains(source.peer->name());
+}
+
+bool Takeover::is_asked(const Source& source) const {
+  if (!counts(source)) return false;
+  return lease_ == nullptr || world_.mono_now() < lease_->find(source.peer->name())->answers_until;
+}
+
+bool Takeover::is_done() {
+  return std::ranges::none_of(sources(), [this](const Source& each) {
+    // A node that has never answered has told nothing either.
+    return is_asked(each) || (counts(each) && each.peer->self().id != 0);
+  });
+}
+
+/// Absent: it does not count; or it is silent, and its feed has told nothing new of the key.
+Task<std::optional<catalog::Page>> Takeover::ask(const Context& context, const Member& primary,
+                                                 const Source& source,
+                                                 const std::string& key) const {
+  while (is_asked(source)) {
+    const MonoTime begun = world_.mono_now();
+    const Context patient = context.with_timeout(kSourceTimeout);
+    auto known = co_await source.peer->read_key(patient, key);
+    if (known) co_return *std::move(known);
+    (void)co_await world_.sleep_until(begun + kBetweenQuestions, context.cancel());
+    if (known.error().retry() == Retry::later && context.check()) continue;
+    co_return fail(std::move(known).error().with(Outcome::not_applied));
+  }
+  const catalog::Offer* const offer =
+      counts(source) ? stores_.follower(primary, *source.peer).waiting(key) : nullptr;
+  if (offer == nullptr) co_return std::nullopt;
+  catalog::Page known;
+  known.offers.push_back(*offer);
+  co_return known;
+}
+
+Task<void> Takeover::fetch(const Context& context, const Member& primary, const std::string& key) {
+  const std::vector<Source> others = sources();
+  for (const Source& source : others) {
+    GODWIT_CO_TRY(const auto known, co_await ask(context, primary, source, key));
+    if (!known) continue;
+    GODWIT_CO_TRY(const auto own,
+                  co_await primary.replica->record_of(key, replica::Pending::left_out));
+    // A removal counts also where the primary has nothing: what it has removed may be on its way.
+    const catalog::Offer& offer = known->offers.front();
+    const bool is_removal = offer.position != 0 && offer.record.versions.empty();
+    if (!is_removal && !is_news(known->record(), own)) continue;
+    world_.mark("a new primary fetches a key ahead of the feed");
+    auto fetched = co_await stores_.follower(primary, *source.peer).replicate_now(context, *known);
+    if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
+  }
+  co_return Result<void>();
+}
+
+Task<catalog::Clock> Takeover::known_of(const Context& context, const Member& primary,
+                                        const std::string& key) {
+  catalog::Clock all;
+  const std::vector<Source> others = sources();
+  for (const Source& source : others) {
+    GODWIT_CO_TRY(const auto known, co_await ask(context, primary, source, key));
+    if (!known) continue;
+    const catalog::Record record = known->record();
+    all.join(record.context);
+    for (const catalog::Version& each : record.versions) {
+      (void)primary.replica->clock().observe(each.time, world_.wall_now());
+    }
+  }
+  co_return all;
+}
+
+asio::awaitable<void> Takeover::run(Context context) {
+  while (context.check()) {
+    for (Source& source : sources()) (void)co_await advance(context, source);
+    const bool is_busy =
+        std::ranges::any_of(sources(), [this](const Source& each) { return is_asked(each); });
+    (void)co_await role_.until_changed(context, is_busy ? kBetweenQuestions : kSourceTimeout);
+  }
+}
+
+Task<void> Takeover::advance(const Context& context, Source& source) {
+  const std::uint32_t epoch = role_.epoch();
+  replica::Peer& peer = *source.peer;
+  const catalog::ReplicaId feed = peer.self().id;
+  if (epoch_ != epoch || source.is_read || feed == 0) co_return Result<void>();
+  const Context patient = context.with_timeout(kSourceTimeout);
+  if (source.feed != feed) {
+    // Until a node knows of this epoch, it may acknowledge writes of the former primary.
+    const auto* const node = lease_ == nullptr ? nullptr : lease_->find(peer.name());
+    if (node != nullptr && (node->failure || node->heard.state.epoch != epoch))
+      co_return Result<void>();
+    GODWIT_CO_TRY(const catalog::Page end,
+                  co_await peer.read_feed(patient, catalog::kEndOfFeed, 1));
+    if (epoch != role_.epoch()) co_return Result<void>();
+    source = {.peer = &peer, .feed = feed, .end = end.end};
+  }
+  GODWIT_CO_TRY(const Member* const primary, stores_.find(role_.primary()));
+  if (catalog::position_of(primary->replica->self().read_from, feed) < source.end)
+    co_return Result<void>();
+  const PrimaryRole::Edit rejoin = [&](GroupState& state) -> Result<void> {
+    if (state.epoch == epoch) state.fenced.erase(peer.name());
+    return {};
+  };
+  if (role_.state().fenced.contains(peer.name())) {
+    GODWIT_CO_CHECK(co_await role_.change(patient, rejoin));
+  }
+  if (epoch == role_.epoch()) source.is_read = true;
+  co_return Result<void>();
+}
+
+}  // namespace godwit::topology

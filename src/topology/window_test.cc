@@ -1,0 +1,123 @@
+#include "topology/window.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+#include <vector>
+
+namespace godwit::topology {
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr Bytes kLarge = 100;
+
+class WindowTest : public testing::Test {
+ protected:
+  void add(const std::string& key, catalog::FeedPosition place, Bytes size = 1) {
+    window_.add(
+        {.key = key, .record = {}, .position = place, .stored = {.size = size, .etag = {}}});
+  }
+  /// The keys that begin now, and what they are.
+  std::vector<std::string> begin() {
+    std::vector<std::string> keys;
+    while (auto turn = window_.begin(now_)) {
+      const std::string key = turn->offer.key;
+      keys.push_back(key);
+      turns_[key] = *std::move(turn);
+    }
+    return keys;
+  }
+  void end(const std::string& key) { window_.end(turns_.at(key)); }
+  void fail(const std::string& key, Retry retry) { window_.fail(turns_.at(key), retry, now_); }
+
+  Window window_{kLarge};
+  MonoTime now_{};
+  std::map<std::string, Window::Turn> turns_;
+};
+
+using Keys = std::vector<std::string>;
+
+TEST_F(WindowTest, its_oldest_change_stays_until_that_is_applied) {
+  add("a", 1);
+  add("b", 2);
+  EXPECT_EQ(begin(), (Keys{"a", "b"}));
+  end("b");
+  EXPECT_EQ(window_.oldest(), 1);
+  end("a");
+  EXPECT_TRUE(window_.empty());
+  EXPECT_EQ(window_.oldest(), std::nullopt);
+}
+
+TEST_F(WindowTest, small_objects_overtake_large_ones_however_many_there_are) {
+  for (catalog::FeedPosition i = 1; i <= 100; ++i) add("large" + std::to_string(i), i, kLarge + 1);
+  EXPECT_EQ(begin().size(), Window::kMostLarge);
+  add("small", 101);
+  EXPECT_EQ(begin(), Keys{"small"});
+  EXPECT_TRUE(window_.wants_more(now_));
+  end("large1");
+  EXPECT_EQ(begin(), Keys{"large17"});
+}
+
+TEST_F(WindowTest, a_key_that_is_written_again_is_applied_once_more_and_never_twice_at_once) {
+  add("a", 1);
+  EXPECT_EQ(begin(), Keys{"a"});
+  add("a", 5);
+  add("a", 7);
+  EXPECT_EQ(begin(), Keys{});
+  EXPECT_EQ(window_.oldest(), 1);
+  end("a");
+  EXPECT_EQ(window_.oldest(), 5) << "else a clock would be taken over that knows of it";
+  EXPECT_EQ(begin(), Keys{"a"});
+  EXPECT_EQ(turns_["a"].offer.position, 7);
+  end("a");
+  EXPECT_TRUE(window_.empty());
+}
+
+TEST_F(WindowTest, what_a_store_refuses_is_tried_less_and_less_often) {
+  add("a", 1);
+  std::vector<Duration> pauses;
+  for (int i = 0; i < 8; ++i) {
+    const MonoTime since = now_;
+    while (begin().empty()) now_ += 1s;
+    pauses.push_back(now_ - since);
+    fail("a", Retry::never);
+  }
+  EXPECT_EQ(pauses, (std::vector<Duration>{0s, 1s, 2s, 4s, 8s, 16s, 32s, 60s}));
+  EXPECT_TRUE(window_.has_failures());
+  add("a", 2);  // perhaps it takes this one
+  EXPECT_EQ(begin(), Keys{"a"});
+  EXPECT_TRUE(turns_["a"].has_failed);
+  end("a");
+  EXPECT_FALSE(window_.has_failures());
+}
+
+TEST_F(WindowTest, a_store_that_is_out_of_reach_gets_no_more_than_some_tries_a_second) {
+  for (catalog::FeedPosition i = 1; i <= 1000; ++i) add("k" + std::to_string(i), i);
+  EXPECT_FALSE(window_.wants_more(now_));
+  std::size_t tries = 0;
+  for (Keys keys = begin(); !keys.empty(); keys = begin()) {
+    tries += keys.size();
+    for (const std::string& key : keys) fail(key, Retry::later);
+  }
+  EXPECT_EQ(tries, Window::kMostActive);
+  now_ += 1s;
+  EXPECT_EQ(begin().size(), Window::kMostActive);
+}
+
+TEST_F(WindowTest, what_is_under_way_when_the_feed_begins_anew_does_no_harm) {
+  add("a", 1, kLarge + 1);
+  (void)begin();
+  const Window::Turn before = turns_["a"];
+  window_.clear();
+  add("a", 1, kLarge + 1);
+  EXPECT_EQ(begin(), Keys{"a"});
+  window_.end(before);
+  end("a");
+  EXPECT_TRUE(window_.empty());
+  EXPECT_EQ(begin(), Keys{});
+}
+
+}  // namespace
+}  // namespace godwit::topology

@@ -1,0 +1,121 @@
+// What every Coordinator promises: of the local one, and of a real etcd at $GODWIT_ETCD.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+
+#include "coordination/etcd_coordinator.h"
+#include "coordination/local_coordinator.h"
+#include "http/client.h"
+#include "support/run_task.h"
+#include "world/real/real_world.h"
+
+namespace godwit {
+namespace {
+
+using namespace std::chrono_literals;
+
+class Contract : public testing::TestWithParam<std::string> {
+ protected:
+  void SetUp() override { restart(); }
+  void TearDown() override {
+    (void)run(client_->close());
+    std::filesystem::remove_all(place_);
+  }
+
+  /// A new process.
+  void restart() {
+    coordinator_.reset();
+    if (GetParam() == "local") {
+      coordinator_ = run(LocalCoordinator::open(context_, place_)).value();
+      return;
+    }
+    const char* const url = std::getenv("GODWIT_ETCD");
+    ASSERT_NE(url, nullptr) << "run it by tests/chaos/etcd_server.py";
+    coordinator_ =
+        make_etcd_coordinator(etcd::Client::make(*client_, {.endpoints = {url}}).value(), place_);
+  }
+  template <class T>
+  Result<T> run(Task<T> task) {
+    return test::run_task(world_, std::move(task));
+  }
+  Result<GroupSnapshot> read() { return run(coordinator_->read(context_, group_)); }
+  Task<std::uint64_t> write(std::uint32_t epoch, std::uint64_t revision) {
+    const GroupSnapshot next{.state = {.epoch = epoch, .primary = "sgp1", .lease = 7},
+                             .revision = revision};
+    co_return co_await coordinator_->compare_and_swap(context_, group_, next);
+  }
+  Task<std::ptrdiff_t> winners_of_swaps_side_by_side() {
+    std::vector<std::optional<Result<std::uint64_t>>> results(8);
+    TaskGroup swaps(world_.executor());
+    for (std::uint32_t i = 0; i < results.size(); ++i)
+      swaps.spawn(test::keep(write(i + 1, 0), results[i]));
+    co_await swaps.join();
+    co_return std::ranges::count_if(results, [](const auto& each) { return each->has_value(); });
+  }
+  bool has_ended(Task<void> call) {
+    const auto answer = run(std::move(call));
+    return !answer && answer.error().code() == Code::not_found;
+  }
+
+  RealWorld world_;
+  Context context_{world_};
+  std::unique_ptr<http::Client> client_ = http::make_client(world_, {});
+  std::string place_ = testing::TempDir() + "godwit-" + std::to_string(world_.random());
+  std::string group_ = "backups";
+  std::unique_ptr<Coordinator> coordinator_;
+};
+
+TEST_P(Contract, begins_with_a_group_that_nobody_has_written) {
+  ASSERT_TRUE(run(write(1, 0)));
+  group_ = "backup";
+  EXPECT_EQ(read().value(), GroupSnapshot());
+}
+
+TEST_P(Contract, swaps_only_what_nobody_changed_meanwhile) {
+  EXPECT_EQ(run(write(1, 0)).value(), 1U);
+  EXPECT_EQ(run(write(2, 0)).error().code(), Code::precondition_failed);
+  EXPECT_EQ(read()->state.epoch, 1U);
+  EXPECT_EQ(run(write(2, 1)).value(), 2U);
+  EXPECT_EQ(run(write(1, 2)).error().code(), Code::invalid_argument) << "an epoch never goes back";
+  restart();
+  const GroupSnapshot last{.state = {.epoch = 2, .primary = "sgp1", .lease = 7}, .revision = 2};
+  EXPECT_EQ(read().value(), last);
+}
+
+TEST_P(Contract, lets_one_of_many_swaps_win) {
+  EXPECT_EQ(run(winners_of_swaps_side_by_side()).value(), 1);
+  EXPECT_EQ(read()->revision, 1U);
+}
+
+TEST_P(Contract, refuses_names_that_could_lead_elsewhere) {
+  for (const char* name : {"", "../x", "a/b", "A"}) {
+    group_ = name;
+    EXPECT_EQ(read().error().code(), Code::invalid_argument) << name;
+  }
+}
+
+TEST_P(Contract, a_lease_lasts_while_it_is_renewed) {
+  const LeaseId kept = run(coordinator_->grant_lease(context_, 3s)).value();
+  const LeaseId left = run(coordinator_->grant_lease(context_, 3s)).value();
+  for (int i = 0; i < 300 && !has_ended(coordinator_->check_lease(context_, left)); ++i) {
+    ASSERT_TRUE(run(coordinator_->renew_lease(context_, kept)));
+    (void)run(context_.sleep(100ms));
+  }
+  EXPECT_TRUE(has_ended(coordinator_->renew_lease(context_, left)));
+  EXPECT_TRUE(run(coordinator_->check_lease(context_, kept)));
+}
+
+TEST_P(Contract, a_lease_that_is_revoked_has_ended_for_good) {
+  const LeaseId lease = run(coordinator_->grant_lease(context_, 60s)).value();
+  EXPECT_TRUE(run(coordinator_->revoke_lease(context_, lease)));
+  EXPECT_TRUE(has_ended(coordinator_->renew_lease(context_, lease)));
+  EXPECT_TRUE(has_ended(coordinator_->check_lease(context_, lease)));
+  EXPECT_TRUE(has_ended(coordinator_->revoke_lease(context_, lease)));
+}
+
+INSTANTIATE_TEST_SUITE_P(Coordinators, Contract, testing::Values("local", "etcd"));
+
+}  // namespace
+}  // namespace godwit

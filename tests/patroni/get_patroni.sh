@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# get_patroni.sh DIRECTORY: unpacks etcd and two versions of Patroni below it, where they are not yet:
+#   DIRECTORY/etcd       Debian 12's
+#   DIRECTORY/patroni-3  Debian 12's 3.0.2, which has no quorum commit
+#   DIRECTORY/patroni-4  Debian 13's 4.0, which runs on Debian 12's Python
+# Nothing is installed, so no service starts. Debian 13 has lists of its own, which no other apt reads.
+set -euo pipefail
+directory=$(mkdir -p "$1" && realpath "$1")
+lists=$directory/apt
+exec 9>"$directory/lock"
+flock 9  # tests that begin at the same time
+[ -x "$directory/patroni-4/usr/bin/patroni" ] && exit 0
+
+# Where this machine gets Debian 12 from, it gets Debian 13 from too.
+debian=$(apt-get indextargets --format '$(REPO_URI)' \
+  'Created-By: Packages' 'Codename: bookworm' 'Component: main' | sort -u | head -n 1)
+if [ -z "$debian" ]; then
+  echo "get_patroni.sh: apt has no lists of Debian 12 (bookworm); run apt-get update" >&2
+  exit 1
+fi
+mkdir -p "$lists/lists/partial" "$lists/cache/archives/partial"
+echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $debian trixie main" \
+  >"$lists/sources.list"
+debian_13=(-o "Dir::Etc::SourceList=$lists/sources.list" -o Dir::Etc::SourceParts=/dev/null
+  -o "Dir::State::Lists=$lists/lists" -o "Dir::Cache=$lists/cache" -o APT::Sandbox::User=root
+  -o Acquire::Languages=none)
+
+unpack() { # unpack NAME PACKAGE [OPTION OF APT]...
+  local new="$directory/$1.new"
+  rm -rf "$new"
+  mkdir "$new"
+  (cd "$new" && apt-get -qq "${@:3}" download "$2")
+  dpkg-deb -x "$new"/*.deb "$new"
+  rm -rf "$new"/*.deb "${directory:?}/$1"
+  mv "$new" "$directory/$1"
+}
+
+unpack etcd etcd-server -o APT::Sandbox::User=root
+unpack patroni-3 patroni -o APT::Sandbox::User=root
+apt-get -qq "${debian_13[@]}" update
+unpack patroni-4 patroni "${debian_13[@]}"
+rm -rf "$lists"

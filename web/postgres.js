@@ -1,0 +1,40 @@
+// PostgreSQL clusters: who leads, how far each standby is, and who is passed on.
+
+import {h} from './dom.js';
+import {bytes, count, duration} from './format.js';
+import {chip, kHealth, pairs} from './targets.js';
+
+export function postgresPanel(clusters) {
+  return clusters.filter((cluster) => cluster.open).map((cluster) => [
+    h('h3', {'data-key': `${cluster.name} title`, id: cluster.name}, cluster.name),
+    h('ul', {'data-key': cluster.name, class: 'cards'},
+      cluster.servers.map(serverCard), clientsCard(cluster)),
+  ]);
+}
+
+function serverCard(server) {
+  const lag = server.lag_ms === null ? 'unknown' : duration(server.lag_ms);
+  // What one that is away has been says nothing of what it is.
+  const role = server.health === 'unhealthy' ? 'unknown' : server.role;
+  return h('li', {'data-key': server.name, class: role === 'primary' ? 'card primary-card' : 'card'},
+           h('h4', null, h('span', {class: 'who'}, server.name), h('span', {class: 'chips'},
+             chip('plain', role), chip(kHealth[server.health], server.health))),
+           server.why ? h('p', null, server.why) : null,
+           pairs([
+             role === 'standby' && ['Lag', lag],
+             server.lag_bytes > 0 && ['Lacks', bytes(server.lag_bytes)],
+             ['Timeline', server.timeline],
+           ]));
+}
+
+function clientsCard({proxy, synchronous, may_lose_bytes: mayLose}) {
+  return h('li', {'data-key': 'clients', class: 'card'},
+           h('h4', null, h('span', {class: 'who'}, 'Clients through this node')),
+           pairs([
+             ['Sessions', count(proxy.sessions)],
+             proxy.waiting > 0 && ['Wait for a leader', count(proxy.waiting)],
+             proxy.cut > 0 && ['Cut from a former leader', count(proxy.cut)],
+             ['Synchronous', synchronous],
+             mayLose > 0 && ['A failover may lose', bytes(mayLose)],
+           ]));
+}
