@@ -307,6 +307,7 @@ class GuideTest(TwoRegions):
         self.assert_printed("Regions are synchronized")
 
     async def test_the_status_counts_and_times_what_arrived(self):
+        await self.names["replication_manager"].sync_all_backups()  # a new region lags until it is compared
         await self.names["replicate_backup"](await self.back_up())
         self.names["avg_size_mb"] = 1
         await self.run_snippet("Replication Lag")

@@ -300,7 +300,7 @@ class PageTest(unittest.TestCase):
         for target in targets:
             self.assertEqual(target.store.get("run-1"), {"run_id": "run-1", "passed": False})
             self.assertEqual(target.store.list_ids(), ids)
-            self.assertEqual(target.replication_lag_ms, 0)
+            self.wait_for(lambda: target.replication_lag_ms == 0)  # a new one lags until it is compared
             self.assertEqual(store.metrics.get_replica_success_rate(target.name), 100)
         self.assertEqual(store.metrics.writes_to_primary, len(ids))
         self.assertEqual(store.metrics.writes_failed, 0)

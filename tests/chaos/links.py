@@ -1,21 +1,14 @@
 """Ways between programs on loopback that can be cut."""
 import contextlib
-import itertools
-import random
+import os
 import select
 import socket
+import sys
 import threading
 import time
 
-# Below those of outgoing connections, which could take the port of a program that is away.
-PORTS = itertools.cycle(random.sample(range(10000, 32000), 22000))
-
-
-def free_port():
-    for port in PORTS:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            return port
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+from ports import free_port  # noqa: E402
 
 
 class Link:

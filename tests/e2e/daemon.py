@@ -18,15 +18,12 @@ import threading
 import time
 import unittest
 
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+from ports import free_port  # noqa: E402
+
 GODWIT = os.path.abspath(sys.argv.pop(1))
 GROUP = "/api/v1/groups/g"
 ON_CATALOG = "GODWIT_ON_CATALOG" in os.environ
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 class Daemon:

@@ -17,12 +17,11 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from daemon import GODWIT, Daemon
+from daemon import GODWIT, Daemon, free_port
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.append(os.path.join(TESTS, "chaos"))
 from etcd_server import Etcd  # noqa: E402
-from links import free_port  # noqa: E402
 
 REGIONS = ("sgp1", "nyc3", "fra1")
 GROUP = "/api/v1/groups/documents"

@@ -227,8 +227,7 @@ class Refused(Case):
         def fill():
             held.append(subprocess.Popen(["psql", urls[2], "-c", "select pg_sleep(60)"],
                                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-            return "connection slots" in subprocess.run(
-                ["psql", urls[2], "-c", "select 1"], capture_output=True, text=True, check=False).stderr
+            return self.c.sql("select count(*) from pg_stat_activity where wait_event = 'PgSleep'") == "3"
 
         self.wait_for("c is full", fill)
         with Cluster(*urls) as cluster:
@@ -244,7 +243,7 @@ class Faults(Case):
         self.write_and_read(20)
         self.b.kill()
         self.write_and_read(100)
-        self.assertEqual(self.status(self.b)["health"], "unhealthy")
+        self.wait_for("it is out", lambda: self.status(self.b)["health"] == "unhealthy")
         self.assertFalse(self.cluster.is_synchronized(max_lag=60))
         self.b.start()
         self.wait_for("it is back", lambda: self.cluster.is_synchronized(max_lag=1))
@@ -271,7 +270,8 @@ class Faults(Case):
         self.write_and_read(20)
         kept = self.write().token
         self.write()  # the token may lie a little behind its write, up to the next one
-        self.wait_for("the standbys have it", lambda: self.cluster.lag() == 0)
+        self.wait_for("the standbys have it", lambda: all(
+            each.sql("select max(i) from t") == str(self.next) for each in (self.b, self.c)))
         self.stop_following()
         lost = self.write().token
         self.a.kill()

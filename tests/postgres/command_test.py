@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -27,10 +28,16 @@ class Command(unittest.TestCase):
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done.stdout + done.stderr
 
+    def wait_for_status(self, pattern, *urls):
+        """The table, once all is well and it shows that: an idle primary writes now and then too."""
+        def look():
+            done = subprocess.run([self.program, "pg", "status", *urls], capture_output=True, text=True, check=False)
+            return done.returncode == 0 and re.search(pattern, done.stdout) and done.stdout
+        return wait_for(pattern, look)
+
     def test_servers_are_shown_as_they_are(self):
-        table = self.godwit("status", *self.servers.urls)
+        table = self.wait_for_status(rf"127.0.0.1:{self.b.port} +standby +healthy +0", *self.servers.urls)
         self.assertRegex(table, rf"127.0.0.1:{self.a.port} +primary +healthy +-")
-        self.assertRegex(table, rf"127.0.0.1:{self.b.port} +standby +healthy +0")
         hosts = f"host=127.0.0.1,127.0.0.1 port={self.a.port},{self.b.port} user=postgres"
         status = json.loads(self.godwit("status", hosts, "--json"))
         self.assertEqual([each["role"] for each in status["servers"]], ["primary", "standby"])
@@ -86,7 +93,7 @@ class Command(unittest.TestCase):
             ["psql", f"host=127.0.0.1 port={port} user=postgres", "-qAtc", "select v from t where i = 7"],
             capture_output=True, text=True, check=False).stdout == "seen\n")
         self.assertEqual(self.a.sql("select active from pg_replication_slots where slot_name = 'new'"), "t")
-        self.assertRegex(self.godwit("status", self.a.url), "new +standby +healthy +0")
+        self.wait_for_status("new +standby +healthy +0", self.a.url)
 
     def test_a_role_without_a_database_adds_a_replica_and_learns_what_is_left_to_do(self):
         os.chmod(self.servers.lab, 0o777)

@@ -14,7 +14,7 @@ import psycopg2
 
 from godwit.postgres import PrimaryDatabase, ReplicaPool, _cluster, check_replication_health
 
-from servers import Servers, free_port, own_user
+from servers import Servers, free_port, own_user, wait_for
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "postgresql.md"
 
@@ -45,7 +45,8 @@ class Guide(unittest.TestCase):
         for i in range(20):
             db.write("INSERT INTO t VALUES (%s, %s)", (i, "O'Brien"))
             self.assertEqual(pool.read("SELECT v FROM t WHERE i = %s", (i,)), [("O'Brien",)])
-        self.assertLess(db.get_replication_lag(), datetime.timedelta(seconds=5))
+        wait_for("the lag is known", lambda: (lag := db.get_replication_lag()) is not None
+                 and lag < datetime.timedelta(seconds=5))
         with db.conn.cursor() as cur:
             cur.execute("SELECT count(*) FROM t")
             self.assertEqual(cur.fetchone(), (20,))
@@ -63,10 +64,14 @@ class Guide(unittest.TestCase):
 
     def test_health_is_told_of_each_server(self):
         a, b, c = map(self.connect, (self.a, self.b, self.c))
-        health = check_replication_health(a, [b, c])
+
+        def at_rest():  # an idle primary writes now and then too
+            health = check_replication_health(a, [b, c])
+            return [each["lag_seconds"] for each in health["replicas"]] == [0, 0] and health
+
+        health = wait_for("no standby lags", at_rest)
         self.assertTrue(health["primary"]["healthy"])
         self.assertEqual([each["healthy"] for each in health["replicas"]], [True, True])
-        self.assertEqual([each["lag_seconds"] for each in health["replicas"]], [0, 0])
         self.b.kill()
         c.close()
         health = check_replication_health(a, [b, c, self.c.url])
@@ -91,12 +96,18 @@ class Guide(unittest.TestCase):
         def here(text):
             return re.sub("|".join(instead), lambda found: instead[found[0]], text)
 
+        def run(command):
+            return subprocess.run(command.removeprefix("$ "), shell=True, capture_output=True, text=True, cwd="/",
+                                  env=environment, check=False, **own_user())
+
         self.addCleanup(stop_copy, f"{lab}/copy")
         for kind, text, _ in blocks:
             if kind == "console":
                 command, _, expected = here(text).partition("\n")
-                done = subprocess.run(command.removeprefix("$ "), shell=True, capture_output=True, text=True, cwd="/",
-                                      env=environment, check=False, **own_user())
+                if " pg status " in command:  # the page shows a replica that has caught up
+                    wait_for(expected, lambda: run(command).stdout.split() == expected.split())
+                    continue
+                done = run(command)
                 self.assertEqual(done.stdout.split(), expected.split(), done.stderr)
         code = "".join(here(text) for kind, text, _ in blocks if kind == "python")
         done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, env=environment, check=False)

@@ -12,10 +12,13 @@ import pwd
 import re
 import shutil
 import signal
-import socket
 import subprocess
+import sys
 import tempfile
 import time
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
+from ports import free_port  # noqa: E402
 
 PROGRAMS = max(glob.glob("/usr/lib/postgresql/*/bin"), key=lambda path: int(path.split("/")[4]),
                default=os.path.dirname(shutil.which("postgres") or ""))
@@ -43,12 +46,6 @@ def wait_for(what, condition, seconds=30):
                 return found
         time.sleep(0.02)
     raise AssertionError(f"not in {seconds} s: {what}")
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def own_user():
@@ -160,6 +157,9 @@ class Servers:
             server.start(wait=False)
         for server in self.servers.values():
             wait_for(f"{server.name} answers", lambda s=server: s.sql("select 1"))
+        wait_for("all follow", lambda: self["a"].sql(
+            "select count(*) from pg_stat_replication where state = 'streaming'"
+            " and replay_lsn >= pg_current_wal_flush_lsn()") == str(len(names) - 1))
 
     @classmethod
     def template(cls, names, segment_mb):
