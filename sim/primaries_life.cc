@@ -620,9 +620,8 @@ class Life {
     const bool may_be = !written && written.error().outcome() == godwit::Outcome::unknown;
     if (!may_be) co_return;
     // If it lands it removes what it had seen.
-    const catalog::Catalog& catalog = region.replica().catalog();
-    const auto known = co_await catalog.find(key);
-    if (known) doubted_.emplace(key, seen(known->record, catalog.self().clock));
+    const auto record = co_await region.replica().record_of(key, replica::Pending::left_out);
+    if (record) doubted_.emplace(key, record->context);
   }
 
   /// `md5_hex`: of what was put; "": it was a removal.
@@ -673,15 +672,14 @@ class Life {
     std::optional<catalog::Record> first;
     std::string shown;
     for (const Region& region : regions_) {
-      const auto known = co_await region.replica().catalog().find(key);
+      const auto record = co_await region.replica().record_of(key, replica::Pending::left_out);
       // Not by the replica, which would put right what it finds.
       const std::string there = co_await digest_at(region.replica().store(), key);
       if (!first) {
-        first = known->record;
+        first = *record;
         shown = there;
       }
-      if (known->record.versions != first->versions)
-        violate(key + ": replicas know other versions");
+      if (record->versions != first->versions) violate(key + ": replicas know other versions");
       if (there != shown) violate(key + ": stores show other objects");
     }
     // What others have put gets its dot where it is found, and tells it in copies only.

@@ -1,6 +1,6 @@
 godwit_add_library(replica
   SOURCES archive.cc classify.cc differences.cc fetcher.cc identity.cc merging.cc newcomer.cc
-          offers.cc reconcile.cc refusals.cc replica.cc restored.cc stamp.cc
+          offers.cc reconcile.cc refusals.cc replica.cc restored.cc stamp.cc verifier.cc
   DEPS base world kv store version catalog coordination transfer
   LINK nlohmann_json::nlohmann_json
   TESTS classify_test.cc replica_test.cc

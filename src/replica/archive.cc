@@ -87,10 +87,10 @@ Task<Written> restore_archived(const Context& context, Store& store, Replica& wr
   GODWIT_CO_TRY(const GetResult got, co_await store.get(context, kept.key, options));
   const transfer::Incoming incoming{.body = got.body.get(), .size = got.info.size};
   GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
-  PutRequest request{.body = body, .metadata = got.info.metadata, .replaced = replaced};
+  PutRequest request{
+      .body = body, .metadata = got.info.metadata, .replaced = replaced, .keeps_replaced = true};
   request.metadata.user.erase(kKeyMetadata);
   const std::string key = key_of(kept);
-  GODWIT_CO_CHECK(co_await writer.archive_shown(context, key));
   GODWIT_CO_TRY(Written written, co_await writer.put(context, key, request));
   GODWIT_CO_CHECK(co_await remove_one(context, store, kept.key));
   co_return written;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "replica/archive.h"
-#include "replica/replica.h"
 #include "store/etag.h"
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
@@ -69,11 +68,15 @@ Task<std::vector<catalog::Record>> Fetcher::ask_all(const Context& context,
   co_return answers;
 }
 
-Fetcher::Fetcher(World& world, Replica& own)
-    : own_(own),
-      copies_(world, {.multipart_threshold = own.options().part_size,
-                      .part_size = own.options().part_size,
-                      .state_directory = own.options().state_directory}) {}
+Fetcher::Fetcher(World& world, const Parts& parts, Peer& own, const Verifier& verifier)
+    : store_(parts.store),
+      options_(parts.options),
+      peers_(parts.peers),
+      own_(own),
+      verifier_(verifier),
+      copies_(world, {.multipart_threshold = options_.part_size,
+                      .part_size = options_.part_size,
+                      .state_directory = options_.state_directory}) {}
 
 /// The catalogs tell who shows the version; else it is in an archive.
 Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wanted) {
@@ -88,14 +91,15 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wa
       continue;  // perhaps another one has it
     }
     const catalog::Offer& known = page->offers.front();
-    const auto* const shown = chosen(own_.options().policy, known.record.versions);
+    const auto* const shown = chosen(options_.policy, known.record.versions);
     if (shown == nullptr || shown->dot != wanted.version.dot) continue;
     sources.all.push_back({replica, row_of(wanted.key, known.stored)});
   }
   // A catalog that is out of date may not know that the key was removed. What once lost a conflict
   // stays in the archive then, unless it is a part of a merged value.
-  const bool may_be_removed = own_.is_renewed() && wanted.replaced.condition == Condition::absent;
-  if (may_be_removed && !is_for_archive && !own_.options().joiner) co_return sources;
+  const bool may_be_removed =
+      verifier_.is_renewed() && wanted.replaced.condition == Condition::absent;
+  if (may_be_removed && !is_for_archive && !options_.joiner) co_return sources;
   std::vector<Peer*> archives = peers_;
   if (!is_for_archive) archives.insert(archives.begin(), &own_);
   const std::string archived = archive_key(wanted.version.dot, wanted.key);
@@ -129,7 +133,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const Wanted&
     const bool is_over = last.code() == Code::precondition_failed;
     if (is_over || last.outcome() != Outcome::not_applied) break;
   }
-  co_return fail(std::move(last).at(location_of(own_.store(), "copy", wanted.key)));
+  co_return fail(std::move(last).at(location_of(store_, "copy", wanted.key)));
 }
 
 /// Failure also: not_found where the source does not have this version.
@@ -141,7 +145,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     GODWIT_CO_TRY(const ObjectInfo there, co_await from.head(context, row.key));
     row = godwit::row_of(there);
   }
-  const Owner owner = own_.owner_of(wanted.key);
+  const Owner owner = options_.owner_of(wanted.key);
   const auto is_stamped = [&](const ObjectInfo& info) {
     const auto stamp = stamp_of(info.metadata, owner);
     return stamp && stamp->dot == wanted.version.dot;
@@ -160,13 +164,13 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
         .epoch = 1, .time = wanted.version.time, .region = source.replica->region()};
     put_stamp(copy.metadata, owner, {.dot = wanted.version.dot, .version = version, .context = {}});
   };
-  const transfer::StorePair stores{from, own_.store()};
+  const transfer::StorePair stores{from, store_};
   auto copier = copies_.between(stores, &annotate);
   // Up to here through us also where a service could make the copy.
-  const bool is_small = row.size <= std::min(kStreamed, own_.options().part_size);
+  const bool is_small = row.size <= std::min(kStreamed, options_.part_size);
   const bool is_in_service = !is_small && transfer::same_service(stores);
   // Without a token it goes in parts, also where it was put whole: a failure costs one of them.
-  if (row.size > own_.options().part_size && !is_in_service) row.etag.clear();
+  if (row.size > options_.part_size && !is_in_service) row.etag.clear();
   Result<catalog::StoredObject> copied;
   if (is_in_service) {
     copied = co_await copy_in_service(context, copier, row, wanted);
@@ -186,8 +190,8 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
 Task<catalog::StoredObject> Fetcher::copy_with(const Context& context, transfer::Copier& copier,
                                                const ListEntry& row, const std::string& key,
                                                transfer::CopyGuard guard) {
-  if (!can_check(own_.store(), guard.target.condition)) {
-    GODWIT_CO_CHECK(co_await check_replaced(context, own_.store(), key, guard.target));
+  if (!can_check(store_, guard.target.condition)) {
+    GODWIT_CO_CHECK(co_await check_replaced(context, store_, key, guard.target));
     guard.target = {};
   }
   GODWIT_CO_TRY(transfer::Copied copied, co_await copier.copy_if(context, row, key, guard));
@@ -198,7 +202,7 @@ Task<catalog::StoredObject> Fetcher::copy_with(const Context& context, transfer:
 Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
                                                      transfer::Copier& copier, const ListEntry& row,
                                                      const Wanted& wanted) {
-  Store& to = own_.store();
+  Store& to = store_;
   const std::string& key = wanted.target_key;
   GODWIT_CO_CHECK(co_await check_replaced(context, to, key, wanted.replaced));
   GODWIT_CO_CHECK(co_await copier.copy(context, row, key));
@@ -206,11 +210,26 @@ Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
   co_return catalog::StoredObject{there.size, there.etag};
 }
 
+Task<void> Fetcher::archive(const Context& context, const std::string& key,
+                            const catalog::Version& loser) {
+  const std::string kept = archive_key(loser.dot, key);
+  GODWIT_CO_TRY(const auto there, co_await look(context, store_, kept));
+  const auto stamp = there ? stamp_of(there->metadata, options_.owner_of(key)) : std::nullopt;
+  if (stamp && stamp->dot == loser.dot) co_return Result<void>();
+  context.world().mark("a version that loses a conflict is kept");
+  const Wanted wanted{key, loser, kept, transfer::kAnything};
+  const Source anybody;
+  const auto fetched = co_await fetch(context, wanted, anybody);
+  const bool is_gone = !fetched && fetched.error().code() == Code::not_found;
+  if (!fetched && !is_gone) co_return std::unexpected(fetched.error());
+  co_return Result<void>();
+}
+
 Task<void> Fetcher::keep(const Context& context, const ObjectInfo& there, const catalog::Dot& dot) {
   const transfer::Annotate annotate = [&](const ObjectInfo& /*source*/, PutOptions& copy) {
     note_key(there.key, copy);
   };
-  auto copier = copies_.between({own_.store(), own_.store()}, &annotate);
+  auto copier = copies_.between({store_, store_}, &annotate);
   const ListEntry row = godwit::row_of(there);
   GODWIT_CO_CHECK(co_await copier.copy(context, row, archive_key(dot, there.key)));
   co_return Result<void>();
@@ -219,7 +238,7 @@ Task<void> Fetcher::keep(const Context& context, const ObjectInfo& there, const 
 Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& there,
                              const Source& source) {
   Store& peer = source.replica->store();
-  Store& own = own_.store();
+  Store& own = store_;
   GODWIT_CO_TRY(const auto theirs, co_await look(context, peer, there.key));
   const bool is_it = theirs && theirs->etag == source.row.etag && theirs->size == there.size;
   const Capabilities& from = peer.capabilities();

@@ -5,24 +5,18 @@
 #include <string>
 #include <vector>
 
-#include "replica/peer.h"
-#include "replica/stamp.h"
+#include "replica/verifier.h"
 #include "store/objects.h"
 #include "transfer/copies.h"
 
 namespace godwit::replica {
 
-class Replica;
-
 /// Brings the store of a replica the versions that other stores of the group have.
 /// Concurrency: engine executor; any number of calls at once.
 class Fetcher {
  public:
-  Fetcher(World& world, Replica& own);
-
-  /// Who else may have a version. They live as long as this.
-  void set_peers(std::vector<Peer*> peers) { peers_ = std::move(peers); }
-  [[nodiscard]] const std::vector<Peer*>& peers() const { return peers_; }
+  /// `own`: the replica as its peers see it. It and `verifier` outlive this.
+  Fetcher(World& world, const Parts& parts, Peer& own, const Verifier& verifier);
 
   /// What each peer knows of a key. Failure: unavailable where one of them does not answer.
   [[nodiscard]] Task<std::vector<catalog::Record>> ask_all(const Context& context,
@@ -48,6 +42,10 @@ class Fetcher {
   /// precondition_failed where `replaced` does not hold; the stores'.
   [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context, const Wanted& wanted,
                                                   const Source& first);
+  /// Copies a version of a key to the conflict archive, from whoever has it. Nobody may: then it is
+  /// not there after this.
+  [[nodiscard]] Task<void> archive(const Context& context, const std::string& key,
+                                   const catalog::Version& loser);
   /// Copies an object of the own store that others have written to the conflict archive, as `dot`.
   [[nodiscard]] Task<void> keep(const Context& context, const ObjectInfo& there,
                                 const catalog::Dot& dot);
@@ -76,8 +74,11 @@ class Fetcher {
                                                             const ListEntry& row,
                                                             const Wanted& wanted);
 
-  Replica& own_;
-  std::vector<Peer*> peers_;
+  Store& store_;
+  const ReplicaOptions& options_;
+  const std::vector<Peer*>& peers_;
+  Peer& own_;
+  const Verifier& verifier_;
   transfer::Copies copies_;
 };
 

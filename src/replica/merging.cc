@@ -24,22 +24,6 @@ Task<MergeSide> side_of(Got& got) {
   co_return side;
 }
 
-/// One that has lost a conflict, from the archive of the store, which gets it first where it lacks
-/// it. Absent: a person has dropped it.
-Task<std::optional<MergeSide>> read_archived(const Context& context, Replica& replica,
-                                             const std::string& key, const catalog::Version& one) {
-  GODWIT_CO_CHECK(co_await replica.archive(context, key, one));
-  const std::string kept = archive_key(one.dot, key);
-  const GetOptions whole;
-  auto found = co_await replica.store().get(context, kept, whole);
-  if (!found && found.error().code() == Code::not_found) co_return std::nullopt;
-  if (!found) co_return std::unexpected(std::move(found).error());
-  const auto stamp = stamp_of(found->info.metadata, replica.owner_of(key));
-  const Version version{.epoch = 1, .time = one.time, .region = stamp ? stamp->version.region : ""};
-  Got got{.object = *std::move(found), .version = version};
-  co_return co_await side_of(got);
-}
-
 Task<Got> part_of(const GetOptions& options, Got whole, std::string body) {
   whole.object.info.size = body.size();
   GODWIT_CO_TRY(const ByteRange range, resolve_range(options, body.size()));
@@ -47,50 +31,67 @@ Task<Got> part_of(const GetOptions& options, Got whole, std::string body) {
   co_return whole;
 }
 
-std::unexpected<Error> outrun() {
+std::unexpected<Error> superseded() {
   return fail(Code::not_found, "a version was replaced while it was read");
 }
 
 /// Without the others.
-Task<Got> alone(const Context& context, Replica& replica, const std::string& key,
+Task<Got> alone(const Context& context, Store& store, const std::string& key,
                 const GetOptions& options, Got shown) {
   if (!options.range) co_return shown;
   shown.object.body.reset();
-  GODWIT_CO_TRY(shown.object, co_await replica.store().get(context, key, options));
+  GODWIT_CO_TRY(shown.object, co_await store.get(context, key, options));
   co_return shown;
 }
 
 }  // namespace
 
-Task<Got> with_others(const Context& context, Replica& replica, const std::string& key,
-                      const GetOptions& options, Got shown, bool is_last) {
-  GODWIT_CO_TRY(const catalog::Known known, co_await replica.catalog().find(key));
+/// One that has lost a conflict, from the archive of the store, which gets it first where it lacks
+/// it. Absent: a person has dropped it.
+Task<std::optional<MergeSide>> Merging::read_archived(const Context& context,
+                                                      const std::string& key,
+                                                      const catalog::Version& one) {
+  GODWIT_CO_CHECK(co_await fetcher_.archive(context, key, one));
+  const std::string kept = archive_key(one.dot, key);
+  const GetOptions whole;
+  auto found = co_await store_.get(context, kept, whole);
+  if (!found && found.error().code() == Code::not_found) co_return std::nullopt;
+  if (!found) co_return std::unexpected(std::move(found).error());
+  const auto stamp = stamp_of(found->info.metadata, options_.owner_of(key));
+  const Version version{.epoch = 1, .time = one.time, .region = stamp ? stamp->version.region : ""};
+  Got got{.object = *std::move(found), .version = version};
+  co_return co_await side_of(got);
+}
+
+Task<Got> Merging::with_others(const Context& context, const std::string& key,
+                               const GetOptions& options, Got shown, bool is_last) {
+  GODWIT_CO_TRY(const catalog::Known known, co_await catalog_.find(key));
   std::vector<catalog::Version> others = known.record.versions;
-  const catalog::Version* const latest = chosen(replica.options().policy, others);
-  const auto stamp = stamp_of(shown.object.info.metadata, replica.owner_of(key));
+  const catalog::Version* const latest = chosen(options_.policy, others);
+  const auto stamp = stamp_of(shown.object.info.metadata, options_.owner_of(key));
   const catalog::Dot told = latest == nullptr ? catalog::Dot() : latest->dot;
   const catalog::Dot dot = stamp ? stamp->dot : told;
   const auto same = std::erase_if(others, [&](const auto& each) { return each.dot == dot; });
-  // The store is ahead of its catalog: it is in a moment what the other one does not know yet.
-  if (same == 0 && !is_last) co_return outrun();
+  // The store shows a version that the catalog has not recorded yet: try again.
+  if (same == 0 && !is_last) co_return superseded();
   if (others.empty() || shown.object.info.size > kLargestMergeBody) {
-    co_return co_await alone(context, replica, key, options, std::move(shown));
+    co_return co_await alone(context, store_, key, options, std::move(shown));
   }
   GODWIT_CO_TRY(MergeSide all, co_await side_of(shown));
   const std::string own = all.body;
   std::ranges::sort(others, {}, &catalog::Version::time);  // in one order everywhere
   for (const catalog::Version& each : others) {
-    auto other = co_await read_archived(context, replica, key, each);
+    auto other = co_await read_archived(context, key, each);
     const bool is_large = !other && other.error().code() == Code::limit_exceeded;
     if (!other && !is_large) co_return std::unexpected(std::move(other).error());
     if (other && !*other) {
       if (is_last) continue;
-      co_return outrun();
+      co_return superseded();
     }
     MergeInput input{.ours = std::move(all), .theirs = {}, .content_type = {}};
     input.content_type = shown.object.info.metadata.content_type;
     if (other) input.theirs = **std::move(other);
-    auto joined = replica.options().joiner(input);
+    auto joined = options_.joiner(input);
     if (is_large || !joined) co_return co_await part_of(options, std::move(shown), own);
     all = *std::move(joined);
   }
@@ -99,8 +100,7 @@ Task<Got> with_others(const Context& context, Replica& replica, const std::strin
   co_return co_await part_of(options, std::move(shown), std::move(all.body));
 }
 
-Task<void> join_into(const Replica& replica, Got there, transfer::BegunBody& body,
-                     Metadata& metadata) {
+Task<void> Merging::join_into(Got there, transfer::BegunBody& body, Metadata& metadata) const {
   if (!body.is_whole) {
     co_return fail(Code::limit_exceeded, "the body is too large to be merged");
   }
@@ -108,27 +108,27 @@ Task<void> join_into(const Replica& replica, Got there, transfer::BegunBody& bod
   GODWIT_CO_TRY(input.ours, co_await side_of(there));
   input.theirs = {.body = body.begun, .version = input.ours.version};
   ++input.theirs.version.time.value;
-  GODWIT_CO_TRY(MergeSide all, replica.options().joiner(input));
+  GODWIT_CO_TRY(MergeSide all, options_.joiner(input));
   metadata.user[kMergedMetadata] = to_record(all);
   body.begun = std::move(all.body);
   body.rest.size = body.begun.size();
   co_return Result<void>();
 }
 
-Task<void> drop_replaced(const Context& context, Replica& replica) {
+Task<void> Merging::drop_replaced(const Context& context) {
   const WallTime since = context.world().wall_now() - kYoung;
   std::string after;
   while (true) {
-    GODWIT_CO_TRY(const auto page, co_await list_archive(context, replica.store(), after, kPage));
+    GODWIT_CO_TRY(const auto page, co_await list_archive(context, store_, after, kPage));
     if (page.empty()) co_return Result<void>();
     after = page.back().name;
     for (const RescuedObject& kept : page) {
-      GODWIT_CO_TRY(const catalog::Known known, co_await replica.catalog().find(kept.key));
+      GODWIT_CO_TRY(const catalog::Known known, co_await catalog_.find(kept.key));
       const bool is_needed = std::ranges::any_of(known.record.versions, [&](const auto& each) {
         return archive_key(each.dot, kept.key).ends_with(kept.name);
       });
       if (is_needed || kept.kept_since > since) continue;
-      GODWIT_CO_CHECK(co_await drop_archived(context, replica.store(), kept.name));
+      GODWIT_CO_CHECK(co_await drop_archived(context, store_, kept.name));
     }
   }
 }

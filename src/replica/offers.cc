@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "replica/archive.h"
 #include "replica/details.h"
 
 namespace godwit::replica {
@@ -13,9 +12,6 @@ using catalog::Dot;
 using catalog::Offer;
 using catalog::Record;
 using catalog::StoredObject;
-
-/// So long a newcomer waits for its vote, before it answers without.
-constexpr Duration kFirstVote = std::chrono::milliseconds(200);
 
 Task<catalog::Page> Replica::read_feed(const Context& /*context*/, catalog::FeedPosition after,
                                        std::size_t most) {
@@ -32,45 +28,8 @@ Task<catalog::Page> Replica::read_settled_key(const Context& context, const std:
   co_return co_await catalog_->read_key(key);
 }
 
-std::string Replica::missing_for_vote() {
-  return self().may_vote ? "" : newcomer_.missing(self(), fetcher_.peers());
-}
-
-Task<void> Replica::begin_to_vote() {
-  if (self().may_vote) co_return Result<void>();
-  const std::string missing = missing_for_vote();
-  if (!missing.empty()) {
-    co_return fail(Code::unavailable,
-                   name() + " is being filled, and does not vote yet: " + missing);
-  }
-  auto step = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
-    tables.set_may_vote(true);
-    return {};
-  };
-  co_return co_await catalog_->write(step, kv::Durability::now);
-}
-
-Task<void> Replica::stop_voting() {
-  auto step = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
-    tables.set_may_vote(false);
-    return {};
-  };
-  co_return co_await catalog_->write(step, kv::Durability::later);
-}
-
-/// Replicas that begin together have soon read what there is.
-Task<void> Replica::until_voting(const Context& context) {
-  const Context patient = context.with_timeout(kFirstVote);
-  while (true) {
-    auto votes = co_await begin_to_vote();
-    if (votes) co_return votes;
-    const auto slept = co_await patient.sleep(kFirstVote / 20);
-    if (!slept) co_return votes;
-  }
-}
-
 Task<Vote> Replica::state_of(const Context& context, const std::string& key) {
-  const auto votes = co_await until_voting(context);
+  const auto votes = co_await verifier_.until_voting(context);
   const std::string missing = votes ? "" : votes.error().message();
   // Before the record: what is removed meanwhile may be told as there, never the other way.
   const catalog::Clock clock = self().clock;
@@ -80,7 +39,7 @@ Task<Vote> Replica::state_of(const Context& context, const std::string& key) {
   known.record.context = seen(known.record, clock);
   // The store may show what it was told last, and not have answered it.
   const std::optional<Stamp> stamp =
-      shown ? stamp_of(shown->info.metadata, owner_of(key)) : Stamp{.dot = kNothing};
+      shown ? stamp_of(shown->info.metadata, options_.owner_of(key)) : Stamp{.dot = kNothing};
   const bool has_landed = stamp && stamp->dot == known.pending;
   if (has_landed) known.record = join(known.record, known.change);
   co_return Vote{.record = std::move(known.record), .missing = missing};
@@ -88,7 +47,7 @@ Task<Vote> Replica::state_of(const Context& context, const std::string& key) {
 
 /// Takes what all peers know of a key, ahead of their feeds, as far as they answer.
 asio::awaitable<void> Replica::catch_up(const Context& context, const std::string& key) {
-  for (Peer* const peer : fetcher_.peers()) {
+  for (Peer* const peer : peers_) {
     auto told = co_await peer->read_key(context, key);
     if (!told) continue;
     Offer& offer = told->offers.front();
@@ -131,28 +90,21 @@ Task<void> Replica::set_paused(bool is_paused) {
   co_return co_await catalog_->write(step, kv::Durability::now);
 }
 
-Task<void> Replica::forget_all_but(const std::set<catalog::ReplicaId>& members) {
-  auto step = [&members](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+Task<void> Replica::forget_former_peers() {
+  const ReplicaIds peers = peer_ids();
+  auto step = [&peers](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
     const auto read_from = tables.self().read_from;
     for (const auto& [peer, position] : read_from) {
-      if (!members.contains(peer)) tables.forget(peer);
+      if (std::ranges::count(peers, peer) == 0) tables.forget(peer);
     }
     return {};
   };
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
-Task<void> Replica::collect_removals() {
-  const ReplicaIds peers = peer_ids();
-  auto step = [&peers](CatalogTables& tables, Changes& changes) {
-    return tables.collect(changes, peers);
-  };
-  co_return co_await catalog_->write(step, kv::Durability::later);
-}
-
 Replica::ReplicaIds Replica::peer_ids() const {
   ReplicaIds ids;
-  for (const Peer* const peer : fetcher_.peers()) ids.push_back(peer->self().id);
+  for (const Peer* const peer : peers_) ids.push_back(peer->self().id);
   return ids;
 }
 
@@ -182,7 +134,7 @@ Replica::Change Replica::compare(const catalog::Entry& old, const catalog::Clock
 
 Task<std::vector<Offer>> Replica::apply_metadata_only(const Context& context,
                                                       std::vector<Offer> offers) {
-  GODWIT_CO_CHECK(co_await until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
   const ReplicaIds peers = peer_ids();
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::vector<Offer>> {
     std::vector<Offer> left;
@@ -203,7 +155,7 @@ Task<std::vector<Offer>> Replica::apply_metadata_only(const Context& context,
 /// A version that was replaced while its offer waited cannot be copied any more. Its successor is
 /// taken under the same lock: behind the other offers of a busy key it would be out of date again.
 Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& offer) {
-  GODWIT_CO_CHECK(co_await until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, offer.key));
   std::optional<Offer> newer;
   for (int tries = 1;; ++tries) {
@@ -237,7 +189,7 @@ Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Of
         GODWIT_CO_CHECK(co_await take_equal(offer));
         co_return applied;
       }
-      GODWIT_CO_CHECK(co_await archive(context, key, *change.loser));
+      GODWIT_CO_CHECK(co_await fetcher_.archive(context, key, *change.loser));
       judged = change.loser;
       applied.has_lost = applied.has_lost || (!change.is_of_peer && !options_.joiner);
       continue;
@@ -298,6 +250,7 @@ Task<void> Replica::take_equal(const Offer& offer) {
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
+/// Copies what the store shows of a key to the conflict archive, before it is replaced.
 Task<void> Replica::archive_shown(const Context& context, const std::string& key) {
   const auto shown = co_await head(context, key);
   if (!shown && shown.error().code() == Code::not_found) co_return Result<void>();
@@ -306,20 +259,6 @@ Task<void> Replica::archive_shown(const Context& context, const std::string& key
   const catalog::Version* const version = chosen(options_.policy, known.record.versions);
   if (version == nullptr) co_return Result<void>();
   co_return co_await fetcher_.keep(context, shown->info, version->dot);
-}
-
-Task<void> Replica::archive(const Context& context, const std::string& key,
-                            const catalog::Version& loser) {
-  const std::string kept = archive_key(loser.dot, key);
-  GODWIT_CO_TRY(const auto there, co_await look(context, *store_, kept));
-  const auto stamp = there ? stamp_of(there->metadata, owner_of(key)) : std::nullopt;
-  if (stamp && stamp->dot == loser.dot) co_return Result<void>();
-  world_.mark("a version that loses a conflict is kept");
-  const Fetcher::Wanted wanted{key, loser, kept, transfer::kAnything};
-  const auto fetched = co_await fetcher_.fetch(context, wanted, kAnybody);
-  const bool is_gone = !fetched && fetched.error().code() == Code::not_found;
-  if (!fetched && !is_gone) co_return std::unexpected(fetched.error());
-  co_return Result<void>();
 }
 
 Task<void> Replica::show(const Context& context, const std::string& key,

@@ -64,7 +64,7 @@ Task<std::optional<Version>> Replica::matches_catalog(const std::string& key,
     const bool is_told = known.pending == kNothing || !known.stored.refusal.empty();
     co_return is_told || wanted == nullptr ? std::optional(Version()) : std::nullopt;
   }
-  const auto stamp = stamp_of(there->metadata, owner_of(key));
+  const auto stamp = stamp_of(there->metadata, options_.owner_of(key));
   if (stamp && known.pending == stamp->dot) co_return stamp->version;
   if (wanted == nullptr) co_return std::nullopt;
   const bool is_stamped = stamp && stamp->dot == wanted->dot;
@@ -108,9 +108,9 @@ Task<void> Replica::reconcile_locked(const Context& context, const std::string& 
 /// What to do about each finding of `classify`.
 Task<void> Replica::reconcile_object(const Context& context, const ObjectInfo& there,
                                      const KeyRecord& record) {
-  const auto stamp = stamp_of(there.metadata, owner_of(there.key));
+  const auto stamp = stamp_of(there.metadata, options_.owner_of(there.key));
   const FoundObject object{.stamp = stamp, .size = there.size, .modified = there.modified};
-  const Finding finding = classify(object, record, copy_);
+  const Finding finding = classify(object, record, verifier_.copy());
   if (finding == Finding::external) co_return co_await import_external(there.key, there);
   if (finding == Finding::unheard_write) co_return co_await adopt_version(context, *stamp, there);
   bool is_recorded = finding == Finding::recorded;
@@ -123,7 +123,7 @@ Task<void> Replica::reconcile_object(const Context& context, const ObjectInfo& t
   const std::uint64_t modified = HybridTime::at(there.modified).value;
   Dot as{.replica = catalog_->self().id, .counter = modified};
   if (finding == Finding::replaced_write) as = stamp->dot;
-  const bool is_known = finding == Finding::replaced_write && copy_;
+  const bool is_known = finding == Finding::replaced_write && verifier_.copy();
   if (!is_known) GODWIT_CO_CHECK(co_await fetcher_.keep(context, there, as));
   co_return co_await restore_expected(context, there.key, record.expected, &there);
 }
@@ -211,7 +211,7 @@ Task<void> Replica::replace_lost(const Context& context, const std::string& key,
   }
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
   std::vector<catalog::Version> left = survivors(answers, known.record, lost.dot);
-  const auto stamp = there ? stamp_of(there->metadata, owner_of(key)) : std::nullopt;
+  const auto stamp = there ? stamp_of(there->metadata, options_.owner_of(key)) : std::nullopt;
   const bool is_left = there != nullptr && !(stamp && is_replaced(answers, lost.dot, stamp->dot));
   HybridTime own_time;
   if (is_left) own_time = stamp ? stamp->version.time : HybridTime::at(there->modified);

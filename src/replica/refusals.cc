@@ -1,5 +1,4 @@
 // Objects that a store cannot hold under their keys.
-#include "replica/archive.h"
 #include "replica/details.h"
 
 namespace godwit::replica {
@@ -27,7 +26,7 @@ Task<StoredObject> Replica::take_refusal(const Context& context, const Fetcher::
     refusal = std::move(sent).error();
   }
   world_.mark("a store cannot hold an object");
-  const auto kept = co_await archive(context, wanted.key, wanted.version);
+  const auto kept = co_await fetcher_.archive(context, wanted.key, wanted.version);
   // A name that no file can have is none in the archive either: others have the object.
   if (!kept && !is_refused(*store_, kept.error())) co_return std::unexpected(kept.error());
   if (wanted.replaced.condition != Condition::absent) {
@@ -74,6 +73,10 @@ Task<void> Replica::set_aside(const Context& context, const std::string& key) {
   if (!removed) sent = std::unexpected(removed.error());
   end(key, sent);
   co_return removed;
+}
+
+Task<std::vector<catalog::Row>> Replica::refused(const std::string& after, std::size_t most) const {
+  return catalog_->refused(after, most);
 }
 
 Task<void> Replica::retry_refused(const Context& context, const std::string& key) {

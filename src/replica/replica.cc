@@ -5,7 +5,6 @@
 
 #include "replica/details.h"
 #include "replica/differences.h"
-#include "replica/merging.h"
 #include "store/etag.h"
 
 namespace godwit::replica {
@@ -20,8 +19,6 @@ using catalog::StoredObject;
 
 /// How often a write that waits for an earlier one looks what became of that.
 constexpr Duration kLook = std::chrono::milliseconds(500);
-/// How often a call looks whether the store is known by now, which hardly takes long.
-constexpr Duration kMeeting = std::chrono::milliseconds(20);
 /// What peers know comes hardly later; doubles with each try.
 constexpr Duration kSoon = std::chrono::milliseconds(5);
 /// Keys that are compared at once.
@@ -42,28 +39,33 @@ bool is_of_one_key(Code code) {
 
 }  // namespace
 
-Replica::Replica(World& world, LastMarkers& markers, std::unique_ptr<Store> store,
+Replica::Replica(World& world, const Shared& shared, std::unique_ptr<Store> store,
                  ReplicaOptions options, std::unique_ptr<catalog::Catalog> catalog)
     : world_(world),
       store_(std::move(store)),
       options_(std::move(options)),
       catalog_(std::move(catalog)),
-      identity_(*store_, markers, options_.group, options_.name),
-      // No version is later than the place that it has in the feed.
-      clock_(options_.max_clock_drift, HybridTime{catalog_->self().last}),
+      clock_(shared.clock),
+      verifier_(world, parts(), shared.markers,
+                [this](const Context& context) { return compare_all(context); }),
+      fetcher_(world, parts(), *this, verifier_),
+      merging_(parts(), fetcher_),
       locks_(world),
-      fetcher_(world, *this),
-      tasks_(world.executor()) {}
+      tasks_(world.executor()) {
+  // No version is later than the position that it has in the feed.
+  clock_.raise(HybridTime{catalog_->self().last});
+}
 
 Replica::~Replica() = default;
 
-Task<std::unique_ptr<Replica>> Replica::open(World& world, kv::Engine& engine, LastMarkers& markers,
+Task<std::unique_ptr<Replica>> Replica::open(World& world, const Shared& shared,
                                              std::unique_ptr<Store> store, ReplicaOptions options) {
-  GODWIT_CO_TRY(auto catalog, co_await catalog::Catalog::open(world, engine, options.directory));
+  GODWIT_CO_TRY(auto catalog,
+                co_await catalog::Catalog::open(world, shared.engine, options.directory));
   auto replica = std::unique_ptr<Replica>(
-      new Replica(world, markers, std::move(store), std::move(options), std::move(catalog)));
+      new Replica(world, shared, std::move(store), std::move(options), std::move(catalog)));
   const bool has_ended = replica->store().capabilities().ends_with_process;
-  for (const auto& [key, told] : replica->catalog().pending()) {
+  for (const auto& [key, write] : replica->catalog_->pending()) {
     replica->doubt(key);
     replica->unfinished_.insert(key);
     if (has_ended) replica->doubts_[key] = world.mono_now();
@@ -86,129 +88,17 @@ Task<void> Replica::close() {
 
 // The store and its catalog as a whole.
 
-bool Replica::is_outdated(Continuity continuity) const {
-  // A catalog that has taken writes has marked the store, if it is not a copy. One that has taken
-  // none may be older than the marker that the store has.
-  const bool has_begun = catalog_->self().counter > 0 || identity_.has_marker();
-  const bool is_copy = continuity == Continuity::unknown && has_begun;
-  return continuity == Continuity::ahead || is_copy;
-}
-
-Task<bool> Replica::is_outdated(const Context& context) {
-  const Context looking = context.with_timeout(options_.probe_timeout);
-  GODWIT_CO_TRY(const Continuity continuity, co_await identity_.check(looking));
-  co_return is_outdated(continuity);
-}
-
-Task<void> Replica::renew(Outdated outdated) {
-  world_.mark("a catalog that is out of date gets another id");
-  const catalog::ReplicaId id = catalog::random_id(world_);
-  auto step = [id, outdated](CatalogTables& tables, Changes& /*changes*/) {
-    tables.renew(id);
-    if (outdated == Outdated::yes) tables.set_may_vote(false);
-    return Result<void>();
-  };
-  GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
-  is_known_ = false;
-  renewed_ = world_.mono_now();
-  co_return Result<void>();
-}
-
-Task<void> Replica::verify_store(const Context& context) {
-  is_suspect_ = false;
-  const Context looking = context.with_timeout(options_.probe_timeout);
-  const auto checked = co_await identity_.check(looking);
-  refusal_.reset();
-  if (!checked && checked.error().code() == Code::precondition_failed) refusal_ = checked.error();
-  if (!checked) co_return std::unexpected(checked.error());
-  const Continuity continuity = *checked;
-  // Each marker tells a snapshot of the catalog that is older from one that is not: so there is a
-  // new one whenever something has changed.
-  const catalog::FeedPosition last = catalog_->self().last;
-  copy_ = identity_.copy();
-  // A copy that has a marker is of before the last change: all that was removed since is older.
-  const bool is_restored = continuity == Continuity::set_back && identity_.has_marker();
-  if (is_restored) copy_->made = std::max(copy_->made, HybridTime{last}.wall());
-  if (is_outdated(continuity)) {
-    copy_ = StoreCopy();
-    if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
-  }
-  const bool is_same = continuity == Continuity::same && catalog_->self().is_complete;
-  const bool is_itself = is_same && !copy_;
-  if (is_itself && is_known_ && last == marked_) co_return Result<void>();
-  // What the catalog knows puts right each answer of a store that was set back.
-  is_known_ = is_known_ || is_same || continuity == Continuity::set_back;
-  if (!is_itself) {
-    GODWIT_CO_TRY(const bool is_whole, co_await compare_copy(context, continuity));
-    if (!is_whole) co_return Result<void>();
-  }
-  newcomer_.note_compared(self());
-  is_known_ = true;
-  // Writes that the catalog has forgotten may land yet: until then the store is compared again.
-  const bool may_land = renewed_ && world_.mono_now() < *renewed_ + options_.late_write_window;
-  if (may_land) co_return Result<void>();
-  auto complete = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
-    tables.set_complete();
-    return {};
-  };
-  GODWIT_CO_CHECK(co_await catalog_->write(complete, kv::Durability::now));
-  const Context marking = context.with_timeout(options_.probe_timeout);
-  GODWIT_CO_CHECK(co_await identity_.mark(marking, std::nullopt));
-  copy_.reset();
-  incomplete_.clear();
-  marked_ = last;
-  renewed_.reset();
-  co_return Result<void>();
-}
-
-/// Whether the store has now all that its catalog knows. Who empties a store may be at it still,
-/// and have removed the marker first: so one that was set back is whole only if a later look finds
-/// the marker that it got then, and a comparison between two such looks finds nothing to bring
-/// back.
-Task<bool> Replica::compare_copy(const Context& context, Continuity continuity) {
-  const bool is_set_back = continuity == Continuity::set_back;
-  if (is_set_back) {
-    incomplete_ = "it was emptied or set back to an old copy, and is compared with its catalog";
-    const Context marking = context.with_timeout(options_.probe_timeout);
-    const std::optional<StoreCopy> copy = copy_;
-    GODWIT_CO_CHECK(co_await identity_.mark(marking, copy));
-  }
-  const std::uint64_t restored = restored_;
-  GODWIT_CO_TRY(Comparison compared, co_await compare_all(context));
-  is_known_ = true;
-  if (!compared.lacks.empty()) {
-    incomplete_ = std::move(compared.lacks);
-    co_return false;
-  }
-  if (continuity != Continuity::same || !copy_) co_return !is_set_back;
-  const Context looking = context.with_timeout(options_.probe_timeout);
-  GODWIT_CO_TRY(const Continuity now, co_await identity_.check(looking));
-  const bool is_whole = now == Continuity::same && restored == restored_;
-  co_return is_whole;
-}
-
-Task<void> Replica::until_known(const Context& context) {
-  const Context patient = context.with_timeout(options_.probe_timeout);
-  while (!is_known_ || refusal_) {
-    if (refusal_) co_return fail(Error(*refusal_));
-    const auto waited = co_await patient.sleep(kMeeting);
-    if (waited) continue;
-    co_return fail(Error(Code::unavailable, "the store has not answered yet, or is being compared")
-                       .at(location_of(*store_, "open", "")));
-  }
-  co_return Result<void>();
-}
-
 Task<ScanReport> Replica::scan(const Context& context) {
   GODWIT_CO_TRY(Comparison compared, co_await compare_all(context));
   co_return std::move(compared.report);
 }
 
-Task<Replica::Comparison> Replica::compare_all(const Context& context) {
+Task<Comparison> Replica::compare_all(const Context& context) {
   world_.mark("a store is compared with its catalog");
   Comparison compared;
   ScanReport& report = compared.report;
   const std::uint64_t imported = imported_;
+  const std::uint64_t restored = restored_;
   Differences differences(*store_, *catalog_);
   while (!report.error) {
     GODWIT_CO_TRY(std::vector<std::string> keys, co_await differences.next(context));
@@ -218,9 +108,10 @@ Task<Replica::Comparison> Replica::compare_all(const Context& context) {
     co_await workers.join();
   }
   if (report.error) co_return std::unexpected(*std::move(report.error));
-  if (options_.joiner) GODWIT_CO_CHECK(co_await drop_replaced(context, *this));
+  if (options_.joiner) GODWIT_CO_CHECK(co_await merging_.drop_replaced(context));
   report.total = differences.total();
   report.written = imported_ - imported;
+  compared.restored = restored_ - restored;
   co_return compared;
 }
 
@@ -250,7 +141,8 @@ asio::awaitable<void> Replica::compare(const Context& context, std::vector<std::
 Task<Written> Replica::put(const Context& context, const std::string& key,
                            const PutRequest& request) {
   GODWIT_CO_CHECK(check_user_key(key));
-  GODWIT_CO_CHECK(co_await until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
+  if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_shown(context, key));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await check_expected(context, key, request.expected));
   PutOptions options{.metadata = request.metadata};
@@ -267,7 +159,7 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
   }
   GODWIT_CO_TRY(const Intent intent, co_await begin(context, key, time, request.replaced, joined));
   Written written{.stamp = stamp_of_own(intent, intent.change.versions.front().time)};
-  put_stamp(options.metadata, owner_of(key), written.stamp);
+  put_stamp(options.metadata, options_.owner_of(key), written.stamp);
   transfer::BegunBody& body = request.body;
   const auto size = body.is_whole ? std::optional<Bytes>(body.begun.size()) : body.rest.size;
   auto put = co_await transfer::put_body(context, *store_, key, body, options);
@@ -285,7 +177,7 @@ Task<Written> Replica::remove(const Context& context, const std::string& key,
                               const std::optional<Expected>& expected,
                               const catalog::Clock& replaced) {
   GODWIT_CO_CHECK(check_user_key(key));
-  GODWIT_CO_CHECK(co_await until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await check_expected(context, key, expected));
   const HybridTime time = clock_.tick(world_.wall_now());
@@ -327,8 +219,9 @@ Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::s
   GODWIT_CO_TRY(auto version, co_await matches_catalog(key, &there->info));
   if (!version) co_return not_settled(*store_, key);
   Got shown{*std::move(there), *std::move(version)};
-  GODWIT_CO_TRY(Got all, co_await with_others(context, *this, key, whole, std::move(shown), true));
-  GODWIT_CO_CHECK(co_await join_into(*this, std::move(all), body, metadata));
+  GODWIT_CO_TRY(Got all,
+                co_await merging_.with_others(context, key, whole, std::move(shown), true));
+  GODWIT_CO_CHECK(co_await merging_.join_into(std::move(all), body, metadata));
   co_return joined;
 }
 
@@ -423,7 +316,7 @@ Task<bool> Replica::is_settled(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
   if (known.pending) {
     GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
-    const auto stamp = there ? stamp_of(there->metadata, owner_of(key)) : std::nullopt;
+    const auto stamp = there ? stamp_of(there->metadata, options_.owner_of(key)) : std::nullopt;
     const Dot shown = stamp ? stamp->dot : kNothing;
     const Dot& wanted = *known.pending;
     // That there is nothing proves no removal: there may have been nothing before.
@@ -447,7 +340,14 @@ Task<bool> Replica::is_settled(const Context& context, const std::string& key) {
   co_return std::unexpected(reconciled.error());
 }
 
-Task<void> Replica::settle(const Context& context) {
+Task<void> Replica::tidy(const Context& context) {
+  const ReplicaIds peers = peer_ids();
+  auto collect = [&peers](CatalogTables& tables, Changes& changes) {
+    return tables.collect(changes, peers);
+  };
+  const bool are_all_known = std::ranges::count(peers, 0U) == 0;
+  if (are_all_known) GODWIT_CO_CHECK(co_await catalog_->write(collect, kv::Durability::later));
+  (void)co_await verifier_.begin_to_vote();  // if it waits for somebody, `status` tells
   std::vector<std::string> keys;
   for (const auto& [key, until] : doubts_) keys.push_back(key);
   for (const std::string& key : keys) {
@@ -476,7 +376,7 @@ Task<void> Replica::check_expected(const Context& context, const std::string& ke
 // Reads.
 
 Task<Got> Replica::get(const Context& context, const std::string& key, const GetOptions& options) {
-  GODWIT_CO_CHECK(co_await until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
   GODWIT_CO_TRY(const bool is_joined, co_await has_several(key));
   const GetOptions whole{.range = {}, .if_match = options.if_match};
   for (int tries = 0; tries < kMostTries; ++tries) {
@@ -492,9 +392,9 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
       Got shown{*std::move(got), *std::move(version)};
       if (!is_joined) co_return shown;
       const bool is_last = tries + 1 == kMostTries;
-      auto all = co_await with_others(context, *this, key, options, std::move(shown), is_last);
-      const bool is_outrun = !all && all.error().code() == Code::not_found;
-      if (!is_outrun) co_return all;
+      auto all = co_await merging_.with_others(context, key, options, std::move(shown), is_last);
+      const bool is_superseded = !all && all.error().code() == Code::not_found;
+      if (!is_superseded) co_return all;
       co_await catch_up(context, key);
       (void)co_await context.sleep(kSoon * (1 << tries));
       continue;
@@ -506,7 +406,7 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
 }
 
 Task<Head> Replica::head(const Context& context, const std::string& key) {
-  GODWIT_CO_CHECK(co_await until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
   GODWIT_CO_TRY(const bool is_joined, co_await has_several(key));
   if (!is_joined) co_return co_await head_now(context, key);
   const GetOptions whole;

@@ -116,9 +116,9 @@ class ReplicaTest : public testing::Test {
     options.late_write_window = Duration();
     auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
     auto store = std::make_unique<SweptStore>(std::move(disk), is_emptied_);
+    const Shared shared{engine_, *region.markers, clock_};
     region.replica =
-        run(Replica::open(world_, engine_, *region.markers, std::move(store), std::move(options)))
-            .value();
+        run(Replica::open(world_, shared, std::move(store), std::move(options))).value();
     region.peer = std::make_unique<QuietPeer>(*region.replica);
   }
   void meet_each_other() {
@@ -130,11 +130,13 @@ class ReplicaTest : public testing::Test {
     EXPECT_TRUE(run(region.replica->close()));
     region.replica.reset();
   }
-  void verify_store(Region& region) { EXPECT_TRUE(run(region.replica->verify_store(context_))); }
+  void verify_store(Region& region) {
+    EXPECT_TRUE(run(region.replica->verifier().verify(context_)));
+  }
   /// As often as it takes to be sure of a store that was set back.
   void meet_until_whole(Region& region) {
     for (int i = 0; i < 3; ++i) verify_store(region);
-    EXPECT_EQ(region.replica->incomplete(), "");
+    EXPECT_EQ(region.replica->verifier().incomplete(), "");
   }
 
   void put(Region& region, const std::string& key, const std::string& text) {
@@ -206,6 +208,7 @@ class ReplicaTest : public testing::Test {
   SimWorld world_{1};
   Context context_{world_};
   kv::SimEngine engine_{[this] { return world_.random(); }};
+  HybridClock clock_{std::chrono::minutes(1), {}};
   bool is_emptied_ = false;  ///< whichever store is looked at next
   Region a_{.name = "a", .data_dir = "/a"};
   Region b_{.name = "b", .data_dir = "/b"};
@@ -214,7 +217,8 @@ class ReplicaTest : public testing::Test {
 TEST_F(ReplicaTest, a_store_that_is_emptied_right_after_a_look_at_it_is_filled_again) {
   put_everywhere("k", "1");
   is_emptied_ = true;
-  EXPECT_FALSE(run(a_.replica->verify_store(context_))) << "it has got the marker of a whole store";
+  EXPECT_FALSE(run(a_.replica->verifier().verify(context_)))
+      << "it has got the marker of a whole store";
   meet_until_whole(a_);
   EXPECT_TRUE(run(open("a")->head(context_, "k")));
 }
@@ -226,7 +230,7 @@ TEST_F(ReplicaTest, what_a_peer_may_have_that_does_not_answer_is_not_removed) {
   b_.peer->is_quiet = true;
   verify_store(a_);
   verify_store(a_);
-  EXPECT_NE(a_.replica->incomplete(), "") << "nobody knows whether it has everything";
+  EXPECT_NE(a_.replica->verifier().incomplete(), "") << "nobody knows whether it has everything";
   EXPECT_EQ(shown("k"), "unavailable|1");
   b_.peer->is_quiet = false;
   meet_until_whole(a_);
@@ -260,7 +264,7 @@ TEST_F(ReplicaTest, restored_catalogs_bring_no_loser_of_a_conflict_back_in_place
   // Both keys were removed, and the catalogs are of before that.
   for (Region* const region : {&a_, &b_}) {
     for (const char* key : {"settled", "open"}) empty(*region, key);
-    ASSERT_TRUE(run(region->replica->renew(Outdated::yes)));
+    ASSERT_TRUE(run(region->replica->verifier().renew(Outdated::yes)));
   }
   for (Region* const region : {&a_, &b_}) ASSERT_TRUE(run(region->replica->scan(context_)));
   for (Region* const region : {&a_, &b_}) verify_store(*region);
@@ -316,7 +320,7 @@ TEST_F(ReplicaTest, a_store_is_not_whole_while_somebody_goes_on_to_remove_its_ob
   empty(a_, kMarker);
   for (const char* const key : {"1", "2", "3"}) {
     verify_store(a_);
-    EXPECT_NE(a_.replica->incomplete(), "") << key;
+    EXPECT_NE(a_.replica->verifier().incomplete(), "") << key;
     empty(a_, key);
   }
   stop(a_);  // a restart makes it no better

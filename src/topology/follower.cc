@@ -45,7 +45,7 @@ Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& ev
       peer_(peer),
       events_(events),
       moving_(moving),
-      window_(member.replica->options().part_size),
+      window_(member.part_size),
       news_(world.executor()),
       tasks_(world.executor()) {}
 

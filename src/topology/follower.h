@@ -14,11 +14,12 @@ namespace godwit::topology {
 /// A replica of a group, and what is known of how it does.
 struct Member {
   std::unique_ptr<replica::Replica> replica;
+  Bytes part_size = 0;       ///< see replica::ReplicaOptions
   bool is_stopping = false;  ///< no further copy to it begins
   HealthTracker health = {};
   TargetCounts counts = {};  ///< of what others have brought there
 
-  [[nodiscard]] const std::string& name() const { return replica->options().name; }
+  [[nodiscard]] const std::string& name() const { return replica->name(); }
   /// It takes writes, and exchanges nothing with the others.
   [[nodiscard]] bool is_paused() const { return replica->self().is_paused; }
 };

@@ -1,7 +1,6 @@
 #include "topology/multi_primary.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "base/suggest.h"
@@ -33,6 +32,7 @@ Result<void> check_stores(const std::vector<ReplicaStore>& stores) {
 MultiPrimary::MultiPrimary(World& world, MultiPrimaryOptions options)
     : world_(world),
       options_(std::move(options)),
+      clock_(options_.max_clock_drift, {}),
       events_(world),
       watch_(events_),
       turns_(world),
@@ -51,6 +51,7 @@ Task<std::unique_ptr<MultiPrimary>> MultiPrimary::open(const Context& context, k
   LastMarkers::Options markers{
       .directory = how.data_dir, .group = how.group, .late_write_window = how.late_write_window};
   GODWIT_CO_TRY(group->markers_, co_await LastMarkers::open(world, std::move(markers)));
+  const replica::Shared shared{engine, *group->markers_, group->clock_};
   for (ReplicaStore& store : stores) {
     replica::ReplicaOptions each{
         .group = how.group,
@@ -62,16 +63,17 @@ Task<std::unique_ptr<MultiPrimary>> MultiPrimary::open(const Context& context, k
         .policy = how.policy,
         .joiner = how.joiner,
         .late_write_window = how.late_write_window,
-        .probe_timeout = how.health_check_timeout,
-        .max_clock_drift = how.max_clock_drift};
-    auto replica = co_await replica::Replica::open(world, engine, *group->markers_,
-                                                   std::move(store.store), std::move(each));
+        .probe_timeout = how.health_check_timeout};
+    auto replica =
+        co_await replica::Replica::open(world, shared, std::move(store.store), std::move(each));
     if (!replica) {
       (void)co_await group->close();
       co_return fail(std::move(replica).error().because_of(store.name));
     }
-    group->members_.push_back(std::make_unique<Member>(Member{.replica = *std::move(replica)}));
+    group->members_.push_back(std::make_unique<Member>(
+        Member{.replica = *std::move(replica), .part_size = how.part_size}));
   }
+  group->connect_members();
   auto forgotten = co_await group->forget_others();
   if (!forgotten) {
     (void)co_await group->close();
@@ -81,24 +83,15 @@ Task<std::unique_ptr<MultiPrimary>> MultiPrimary::open(const Context& context, k
   co_return group;
 }
 
-/// Of all replicas; absent while another node has not told its own.
-std::optional<std::set<catalog::ReplicaId>> MultiPrimary::ids() const {
-  std::set<catalog::ReplicaId> ids;
-  for (const auto& member : members_) ids.insert(member->replica->self().id);
-  for (const replica::Peer* const each : options_.remote) ids.insert(each->self().id);
-  if (ids.contains(0)) return std::nullopt;
-  return ids;
-}
-
 /// A store that returns to the group after a while may have what was removed since. So its feed is
 /// read from the start then.
 Task<void> MultiPrimary::forget_others() {
-  const auto known = ids();
-  if (has_forgotten_ || !known) co_return Result<void>();
+  const auto is_known = [](const replica::Peer* each) { return each->self().id != 0; };
+  if (has_forgotten_ || !std::ranges::all_of(options_.remote, is_known)) co_return Result<void>();
   has_forgotten_ = true;
   for (const auto& member : members_) {
-    if (was_away(*member)) GODWIT_CO_CHECK(co_await member->replica->stop_voting());
-    GODWIT_CO_CHECK(co_await member->replica->forget_all_but(*known));
+    if (was_away(*member)) GODWIT_CO_CHECK(co_await member->replica->verifier().stop_voting());
+    GODWIT_CO_CHECK(co_await member->replica->forget_former_peers());
   }
   co_return Result<void>();
 }
@@ -112,9 +105,8 @@ bool MultiPrimary::was_away(const Member& member) const {
   });
 }
 
-void MultiPrimary::start() {
-  const Context context =
-      Context(world_).with_cancel(stopped_.token()).with_request_id("replication");
+/// Each follows all others.
+void MultiPrimary::connect_members() {
   for (const auto& member : members_) {
     std::vector<replica::Peer*> others = peers();
     std::erase(others, member->replica.get());
@@ -124,6 +116,11 @@ void MultiPrimary::start() {
     }
     member->replica->set_peers(std::move(others));
   }
+}
+
+void MultiPrimary::start() {
+  const Context context =
+      Context(world_).with_cancel(stopped_.token()).with_request_id("replication");
   for (const auto& follower : followers_) tasks_.spawn(follower->run(context));
   tasks_.spawn(verify_catalogs(context));
   tasks_.spawn(watch(context));
@@ -154,21 +151,22 @@ asio::awaitable<void> MultiPrimary::verify_catalogs(Context context) {
 }
 
 asio::awaitable<void> MultiPrimary::ask(const Context& context, Member& member, bool& is_outdated) {
-  const auto answer = co_await member.replica->is_outdated(context);
+  const auto answer = co_await member.replica->verifier().is_outdated(context);
   is_outdated = is_outdated || (answer && *answer);
 }
 
 /// But of one that is renewed already.
 asio::awaitable<void> MultiPrimary::renew_all(const Member* renewed, replica::Outdated outdated) {
   for (const auto& member : members_) {
-    if (member.get() != renewed) (void)co_await member->replica->renew(outdated);
+    if (member.get() != renewed) (void)co_await member->replica->verifier().renew(outdated);
   }
 }
 
 asio::awaitable<void> MultiPrimary::finish_copies(const Context& context) {
   for (const auto& member : members_) member->is_stopping = true;
   const auto is_busy = [](const auto& each) {
-    return each->replica->catalog().pending().size() > each->replica->in_doubt();
+    const replica::ReplicaStatus status = each->replica->status();
+    return status.pending.size() > status.in_doubt;
   };
   const Context patient = context.with_timeout(std::chrono::seconds(2));
   while (true) {
@@ -244,11 +242,11 @@ std::vector<Member*> MultiPrimary::nearest(const std::string& region) const {
   const auto is_away = [is_bound](const Member& member) {
     const Health health = member.health.health();
     return health == Health::unhealthy ||
-           (!is_bound &&
-            (health == Health::degraded || member.replica->is_suspect() || member.is_paused()));
+           (!is_bound && (health == Health::degraded || member.replica->verifier().is_suspect() ||
+                          member.is_paused()));
   };
   std::ranges::stable_sort(order, {}, [&](const Member* each) {
-    return std::pair(is_away(*each), each->replica->options().region != home);
+    return std::pair(is_away(*each), each->replica->region() != home);
   });
   return order;
 }

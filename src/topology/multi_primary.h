@@ -2,7 +2,6 @@
 
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -118,6 +117,8 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] std::vector<replica::Peer*> peers() const;
   [[nodiscard]] TargetRole role_of(const std::string& store) const;
   [[nodiscard]] const MultiPrimaryOptions& options() const { return options_; }
+  /// That gives the writes of this node their times.
+  [[nodiscard]] HybridClock& clock() { return clock_; }
   /// Failure: unavailable where the others take another process for this node, or where half of the
   /// group has other settings: what it takes or shows is of no use then.
   [[nodiscard]] Result<void> check_membership() const;
@@ -127,8 +128,7 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Task<void> set_paused(const std::string& store, bool is_paused);
 
   /// Before `close`: begins no further copy, and waits a moment for those under way. One that is
-  /// cut
-  /// off would leave its key in doubt after the restart.
+  /// cut off would leave its key in doubt after the restart.
   [[nodiscard]] asio::awaitable<void> finish_copies(const Context& context);
 
   /// Objects that a store cannot hold under their keys, behind `start_after`. Only the node of a
@@ -171,7 +171,7 @@ class MultiPrimary final : public ReplicaGroup {
   class Walk;
 
   MultiPrimary(World& world, MultiPrimaryOptions options);
-  [[nodiscard]] std::optional<std::set<catalog::ReplicaId>> ids() const;
+  void connect_members();
   [[nodiscard]] Task<void> forget_others();
   [[nodiscard]] bool was_away(const Member& member) const;
   void start();
@@ -213,7 +213,6 @@ class MultiPrimary final : public ReplicaGroup {
                                                    const ReadOptions& options) const;
   [[nodiscard]] asio::awaitable<void> look_after(Context context, Member& member);
   [[nodiscard]] asio::awaitable<void> retry_refused(replica::Replica& replica, std::string key);
-  [[nodiscard]] Task<void> tidy(const Context& context, Member& member);
   [[nodiscard]] static asio::awaitable<void> scan(const Context& context, Member& member,
                                                   ScanReport& report);
   [[nodiscard]] asio::awaitable<void> drop_old_conflicts(Context context);
@@ -224,6 +223,7 @@ class MultiPrimary final : public ReplicaGroup {
 
   World& world_;
   MultiPrimaryOptions options_;
+  HybridClock clock_;
   Events events_;
   StatusWatch watch_;
   std::unique_ptr<LastMarkers> markers_;

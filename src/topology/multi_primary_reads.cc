@@ -82,7 +82,6 @@ Task<std::vector<Member*>> MultiPrimary::holders(const Context& context, const s
 Task<void> MultiPrimary::replicate_newest(const Context& context, const std::string& key,
                                           const quorum::Newest& newest, const Member& to) const {
   const auto& sources = newest.holders.empty() ? newest.answered : newest.holders;
-  const catalog::Catalog& catalog = to.replica->catalog();
   for (Duration pause = kFirstAgain;; pause *= 2) {
     for (const auto& follower : followers_) {
       const bool is_source = std::ranges::find(sources, &follower->peer()) != sources.end();
@@ -91,9 +90,9 @@ Task<void> MultiPrimary::replicate_newest(const Context& context, const std::str
       GODWIT_CO_CHECK(co_await follower->replicate_now(context, told));
     }
     // A source may show it already, and not have heard so from its store.
-    const catalog::Clock clock = catalog.self().clock;
-    GODWIT_CO_TRY(const catalog::Known known, co_await catalog.find(key));
-    if (seen(known.record, clock).covers(newest.version->dot)) co_return Result<void>();
+    GODWIT_CO_TRY(const auto record,
+                  co_await to.replica->record_of(key, replica::Pending::left_out));
+    if (record.context.covers(newest.version->dot)) co_return Result<void>();
     GODWIT_CO_CHECK(co_await context.sleep(pause));
   }
 }

@@ -16,21 +16,22 @@ const std::string kDuplicate =
 }  // namespace
 
 TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
+  replica::Verifier& verifier = member.replica->verifier();
   TargetStatus status{.name = member.name(),
-                      .region = member.replica->options().region,
+                      .region = member.replica->region(),
                       .health = member.health.health(),
                       .state = member.is_paused() ? State::paused : State::active,
                       .last_error = member.health.last_error(),
                       .counts = member.counts,
                       .counted_since = opened_,
                       .dead_letters = member.replica->self().refused,
-                      .in_doubt = member.replica->in_doubt(),
-                      .caught_up = member.replica->incomplete().empty()};
-  if (status.last_error.empty()) status.last_error = member.replica->incomplete();
+                      .in_doubt = member.replica->status().in_doubt,
+                      .caught_up = verifier.incomplete().empty()};
+  if (status.last_error.empty()) status.last_error = verifier.incomplete();
   if (status.dead_letters > 0) status.caught_up = false;
   // It may have been emptied while no process of ours ran.
   if (status.health == Health::unknown) status.caught_up = false;
-  status.counts.put_back = member.replica->put_back();
+  status.counts.put_back = member.replica->status().put_back;
   for (const auto& follower : followers_) {
     if (&follower->member() != &member) continue;
     const bool is_told = follower->peer().unrecorded() == 0;
@@ -43,7 +44,7 @@ TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
     if (trouble && trouble->code() == Code::no_space) status.is_full = true;
     status.lag = std::max(status.lag, follower->lag(now));
   }
-  const std::string missing = reads_see_all() ? member.replica->missing_for_vote() : "";
+  const std::string missing = reads_see_all() ? verifier.missing_for_vote() : "";
   if (!missing.empty()) {
     status.caught_up = false;
     status.last_error = kBeingFilled + ": " + missing;
@@ -125,7 +126,7 @@ GroupStatus MultiPrimary::status() const {
                      .read_quorum = options_.read_quorum};
   for (const auto& member : members_) {
     status.targets.push_back(status_of(*member, status.at));
-    status.unsettled += member->replica->in_doubt();
+    status.unsettled += member->replica->status().in_doubt;
   }
   for (const replica::RemoteReplica* const each : options_.remote) {
     status.targets.push_back(status_of(*each, status.at));

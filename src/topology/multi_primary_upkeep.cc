@@ -37,8 +37,7 @@ Task<std::vector<DeadLetter>> MultiPrimary::dead_letters(const std::string& stor
   const auto is_it = [&](const auto* remote) { return remote->name() == store; };
   if (std::ranges::any_of(options_.remote, is_it)) co_return std::vector<DeadLetter>();
   GODWIT_CO_TRY(const Member* const member, find(store));
-  replica::Replica& replica = *member->replica;
-  GODWIT_CO_TRY(const auto rows, co_await replica.catalog().refused(start_after, most));
+  GODWIT_CO_TRY(const auto rows, co_await member->replica->refused(start_after, most));
   std::vector<DeadLetter> letters;
   for (const catalog::Row& row : rows) {
     const catalog::Version* const lacks = chosen(options_.policy, row.entry.record.versions);
@@ -131,9 +130,9 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
   MonoTime next_scan = next_probe + kScan;
   bool is_well = false;
   while (context.check()) {
-    if (world_.mono_now() >= next_probe || member.replica->is_suspect()) {
+    if (world_.mono_now() >= next_probe || member.replica->verifier().is_suspect()) {
       const catalog::ReplicaId id = member.replica->self().id;
-      const Result<void> met = co_await member.replica->verify_store(context);
+      const Result<void> met = co_await member.replica->verifier().verify(context);
       const Health before = member.health.health();
       member.health.note(met);
       if (member.health.health() != before) tell_changes();
@@ -144,7 +143,8 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
       is_well = member.health.health() == Health::healthy;
       next_probe = world_.mono_now() + (is_well ? options_.health_check_interval : Duration());
     }
-    (void)co_await tidy(context, member);
+    (void)co_await forget_others();
+    (void)co_await member.replica->tidy(context);
     if (world_.mono_now() >= next_scan) {
       (void)co_await member.replica->scan(context);
       next_scan = world_.mono_now() + kScan;
@@ -152,13 +152,6 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
     const Duration pause = is_well ? kTidy : kProbeWhenDown;
     (void)co_await context.sleep(std::min(pause, options_.health_check_interval));
   }
-}
-
-Task<void> MultiPrimary::tidy(const Context& context, Member& member) {
-  GODWIT_CO_CHECK(co_await forget_others());
-  if (ids()) GODWIT_CO_CHECK(co_await member.replica->collect_removals());
-  (void)co_await member.replica->begin_to_vote();  // if it waits for somebody, `status` tells
-  co_return co_await member.replica->settle(context);
 }
 
 asio::awaitable<void> MultiPrimary::watch(Context context) {

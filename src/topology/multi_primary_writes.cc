@@ -39,9 +39,9 @@ Result<std::vector<Member*>> MultiPrimary::writers(const WriteOptions& options) 
   std::vector<Member*> order = nearest(options.region);
   if (options.region.empty()) return order;
   std::vector<std::string> regions;
-  for (const auto& each : members_) regions.push_back(each->replica->options().region);
-  const auto there = std::ranges::find(
-      order, options.region, [](const Member* each) { return each->replica->options().region; });
+  for (const auto& each : members_) regions.push_back(each->replica->region());
+  const auto there = std::ranges::find(order, options.region,
+                                       [](const Member* each) { return each->replica->region(); });
   const bool is_bound = options_.topology == Topology::multi_primary;
   if (there != order.end()) return is_bound ? std::vector{*there} : order;
   return fail(Error(Code::invalid_argument, "no store is in the region '" + options.region + "'")
@@ -105,8 +105,8 @@ Task<Receipt> MultiPrimary::put_to(const Context& context, const std::vector<Mem
     }
     const bool is_unknown = written.error().outcome() == Outcome::unknown;
     if (is_unknown && !options.merge) {
-      GODWIT_CO_TRY(const catalog::Known known, co_await replica.catalog().find(key));
-      if (known.pending) replaced.raise(*known.pending);
+      const auto& pending = replica.status().pending;
+      if (pending.contains(key)) replaced.raise(*pending.at(key).shows);
     }
     if (is_last || !goes_elsewhere(context, written.error(), options)) {
       co_return std::unexpected(written.error());
@@ -175,13 +175,10 @@ Task<replica::Written> MultiPrimary::remove_at(const Context& context, const Mem
   co_return co_await to.replica->remove(context, key, expected, replaced);
 }
 
-/// What the store writes next is later than all that the others have taken; and where there is a
-/// condition, it knows all that they do of the key. With the key's turn.
+/// Where there is a condition, has the store learn all that the others know of the key. With the
+/// key's turn.
 Task<void> MultiPrimary::prepare(const Context& context, const Member& to, const std::string& key,
                                  const std::optional<Expected>& expected) {
-  for (const auto& each : members_) {
-    (void)to.replica->clock().observe(each->replica->clock().last(), world_.wall_now());
-  }
   if (!expected) co_return Result<void>();
   std::vector<const Member*> others;
   for (const auto& each : members_) {
@@ -189,7 +186,7 @@ Task<void> MultiPrimary::prepare(const Context& context, const Member& to, const
   }
   // Who is busy with the key may be so with what one of the others has.
   std::ranges::stable_partition(others, [&key](const Member* each) {
-    return !each->replica->catalog().pending().contains(key);
+    return !each->replica->status().pending.contains(key);
   });
   for (const Member* const other : others) {
     GODWIT_CO_TRY(const bool is_behind, co_await has_news(*other, to, key));
@@ -224,11 +221,10 @@ Task<catalog::Clock> MultiPrimary::known_of(const Context& context, const std::s
   if (options_.topology == Topology::multi_primary) co_return all;
   std::vector<replica::Peer*> others;
   for (const auto& member : members_) {
-    const catalog::ReplicaState& self = member->replica->self();
-    if (!self.may_vote) others.push_back(member->replica.get());
-    const catalog::Clock clock = self.clock;
-    GODWIT_CO_TRY(const catalog::Known known, co_await member->replica->catalog().find(key));
-    all.join(seen(known.record, clock));
+    if (!member->replica->self().may_vote) others.push_back(member->replica.get());
+    GODWIT_CO_TRY(const auto record,
+                  co_await member->replica->record_of(key, replica::Pending::left_out));
+    all.join(record.context);
   }
   if (options_.topology == Topology::primary_replica) co_return all;
   const std::size_t asked = members_.size() - others.size();

@@ -52,9 +52,9 @@ Task<void> until_caught_up(const Context& context, replica::Peer& primary,
 /// Keys of the primary's feed behind what a target has read, and those that are being written; with
 /// the time of each change.
 Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replica::Replica& primary,
-                                                  const replica::Peer& target) {
+                                                  const replica::Peer& target, HybridTime now) {
   std::map<std::string, HybridTime> keys;
-  for (const auto& [key, write] : primary.catalog().pending()) keys[key] = primary.clock().last();
+  for (const auto& [key, write] : primary.status().pending) keys[key] = now;
   catalog::Page page{.end = catalog::position_of(primary.self().read_by, target.self().id)};
   while (!page.is_last) {
     GODWIT_CO_TRY(page, co_await primary.read_feed(context, page.end, kPage));
@@ -171,7 +171,8 @@ Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& t
   std::erase_if(others, [&](const replica::Peer* each) {
     return each == &primary || each == &to || silent.contains(each->name());
   });
-  GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to));
+  const HybridTime now = stores_->clock().last();
+  GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to, now));
   const Context patient = lease_ ? context.with_timeout(kPatienceWithOthers) : context;
   for (const auto& [key, changed] : unread) {
     GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));

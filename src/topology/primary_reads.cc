@@ -19,7 +19,7 @@ bool is_final(const Result<T>& got) {
 }
 
 Task<NewestRecord> settled_record(const replica::Replica& primary, const std::string& key) {
-  if (primary.catalog().pending().contains(key)) co_return std::nullopt;
+  if (primary.status().pending.contains(key)) co_return std::nullopt;
   co_return co_await primary.record_of(key, replica::Pending::left_out);
 }
 

@@ -89,7 +89,7 @@ Task<catalog::Clock> Takeover::known_of(const Context& context, const Member& pr
     const catalog::Record record = known->record();
     all.join(record.context);
     for (const catalog::Version& each : record.versions) {
-      (void)primary.replica->clock().observe(each.time, world_.wall_now());
+      (void)stores_.clock().observe(each.time, world_.wall_now());
     }
   }
   co_return all;

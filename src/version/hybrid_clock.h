@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+
 #include "base/duration.h"
 #include "base/result.h"
 #include "godwit/version.h"
@@ -26,6 +28,8 @@ class HybridClock {
   /// Failure: precondition_failed when it is more than `max_drift` ahead of `now`, and later than
   /// all that this clock has said or believed: what is no news leads nobody astray.
   [[nodiscard]] Result<void> observe(HybridTime remote, WallTime now);
+  /// Later ticks come after `floor`, a durable bound of our own, however far ahead that is.
+  void raise(HybridTime floor) { last_ = std::max(last_, floor); }
   [[nodiscard]] HybridTime last() const { return last_; }
 
  private:

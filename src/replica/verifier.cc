@@ -1,0 +1,182 @@
+#include "replica/verifier.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::replica {
+namespace {
+
+using catalog::CatalogTables;
+using catalog::Changes;
+
+/// How often a call looks whether the store is known by now, which hardly takes long.
+constexpr Duration kMeeting = std::chrono::milliseconds(20);
+/// So long a newcomer waits for its vote, before it answers without.
+constexpr Duration kFirstVote = std::chrono::milliseconds(200);
+
+}  // namespace
+
+Verifier::Verifier(World& world, const Parts& parts, LastMarkers& markers, Compare compare)
+    : world_(world),
+      store_(parts.store),
+      catalog_(parts.catalog),
+      options_(parts.options),
+      peers_(parts.peers),
+      compare_(std::move(compare)),
+      identity_(store_, markers, options_.group, options_.name) {}
+
+bool Verifier::is_outdated(Continuity continuity) const {
+  // A catalog that has taken writes has marked the store, if it is not a copy. One that has taken
+  // none may be older than the marker that the store has.
+  const bool has_begun = catalog_.self().counter > 0 || identity_.has_marker();
+  const bool is_copy = continuity == Continuity::unknown && has_begun;
+  return continuity == Continuity::ahead || is_copy;
+}
+
+Task<bool> Verifier::is_outdated(const Context& context) {
+  const Context looking = context.with_timeout(options_.probe_timeout);
+  GODWIT_CO_TRY(const Continuity continuity, co_await identity_.check(looking));
+  co_return is_outdated(continuity);
+}
+
+Task<void> Verifier::renew(Outdated outdated) {
+  world_.mark("a catalog that is out of date gets another id");
+  const catalog::ReplicaId id = catalog::random_id(world_);
+  auto step = [id, outdated](CatalogTables& tables, Changes& /*changes*/) {
+    tables.renew(id);
+    if (outdated == Outdated::yes) tables.set_may_vote(false);
+    return Result<void>();
+  };
+  GODWIT_CO_CHECK(co_await catalog_.write(step, kv::Durability::now));
+  is_known_ = false;
+  renewed_ = world_.mono_now();
+  co_return Result<void>();
+}
+
+Task<void> Verifier::verify(const Context& context) {
+  is_suspect_ = false;
+  const Context looking = context.with_timeout(options_.probe_timeout);
+  const auto checked = co_await identity_.check(looking);
+  refusal_.reset();
+  if (!checked && checked.error().code() == Code::precondition_failed) refusal_ = checked.error();
+  if (!checked) co_return std::unexpected(checked.error());
+  const Continuity continuity = *checked;
+  // Each marker tells a snapshot of the catalog that is older from one that is not: so there is a
+  // new one whenever something has changed.
+  const catalog::FeedPosition last = catalog_.self().last;
+  copy_ = identity_.copy();
+  // A copy that has a marker is of before the last change: all that was removed since is older.
+  const bool is_restored = continuity == Continuity::set_back && identity_.has_marker();
+  if (is_restored) copy_->made = std::max(copy_->made, HybridTime{last}.wall());
+  if (is_outdated(continuity)) {
+    copy_ = StoreCopy();
+    if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
+  }
+  const bool is_same = continuity == Continuity::same && catalog_.self().is_complete;
+  const bool is_itself = is_same && !copy_;
+  if (is_itself && is_known_ && last == marked_) co_return Result<void>();
+  // What the catalog knows puts right each answer of a store that was set back.
+  is_known_ = is_known_ || is_same || continuity == Continuity::set_back;
+  if (!is_itself) {
+    GODWIT_CO_TRY(const bool is_whole, co_await compare_copy(context, continuity));
+    if (!is_whole) co_return Result<void>();
+  }
+  newcomer_.note_compared(catalog_.self());
+  is_known_ = true;
+  // Writes that the catalog has forgotten may land yet: until then the store is compared again.
+  const bool may_land = renewed_ && world_.mono_now() < *renewed_ + options_.late_write_window;
+  if (may_land) co_return Result<void>();
+  auto complete = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    tables.set_complete();
+    return {};
+  };
+  GODWIT_CO_CHECK(co_await catalog_.write(complete, kv::Durability::now));
+  const Context marking = context.with_timeout(options_.probe_timeout);
+  GODWIT_CO_CHECK(co_await identity_.mark(marking, std::nullopt));
+  copy_.reset();
+  incomplete_.clear();
+  marked_ = last;
+  renewed_.reset();
+  co_return Result<void>();
+}
+
+/// Whether the store has now all that its catalog knows. Who empties a store may be at it still,
+/// and have removed the marker first: so one that was set back is whole only if a later look finds
+/// the marker that it got then, and a comparison between two such looks finds nothing to bring
+/// back.
+Task<bool> Verifier::compare_copy(const Context& context, Continuity continuity) {
+  const bool is_set_back = continuity == Continuity::set_back;
+  if (is_set_back) {
+    incomplete_ = "it was emptied or set back to an old copy, and is compared with its catalog";
+    lacks_objects_ = true;
+    const Context marking = context.with_timeout(options_.probe_timeout);
+    const std::optional<StoreCopy> copy = copy_;
+    GODWIT_CO_CHECK(co_await identity_.mark(marking, copy));
+  }
+  GODWIT_CO_TRY(Comparison compared, co_await compare_(context));
+  is_known_ = true;
+  if (!compared.lacks.empty()) {
+    incomplete_ = std::move(compared.lacks);
+    lacks_objects_ = true;
+    co_return false;
+  }
+  lacks_objects_ = false;
+  if (continuity != Continuity::same || !copy_) co_return !is_set_back;
+  const Context looking = context.with_timeout(options_.probe_timeout);
+  GODWIT_CO_TRY(const Continuity now, co_await identity_.check(looking));
+  const bool is_whole = now == Continuity::same && compared.restored == 0;
+  co_return is_whole;
+}
+
+Task<void> Verifier::until_known(const Context& context) {
+  const Context patient = context.with_timeout(options_.probe_timeout);
+  while (!is_known_ || refusal_) {
+    if (refusal_) co_return fail(Error(*refusal_));
+    const auto waited = co_await patient.sleep(kMeeting);
+    if (waited) continue;
+    co_return fail(Error(Code::unavailable, "the store has not answered yet, or is being compared")
+                       .at(location_of(store_, "open", "")));
+  }
+  co_return Result<void>();
+}
+
+// Votes.
+
+std::string Verifier::missing_for_vote() {
+  return catalog_.self().may_vote ? "" : newcomer_.missing(catalog_.self(), peers_);
+}
+
+Task<void> Verifier::begin_to_vote() {
+  if (catalog_.self().may_vote) co_return Result<void>();
+  const std::string missing = missing_for_vote();
+  if (!missing.empty()) {
+    co_return fail(Code::unavailable,
+                   options_.name + " is being filled, and does not vote yet: " + missing);
+  }
+  auto step = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    tables.set_may_vote(true);
+    return {};
+  };
+  co_return co_await catalog_.write(step, kv::Durability::now);
+}
+
+Task<void> Verifier::stop_voting() {
+  auto step = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    tables.set_may_vote(false);
+    return {};
+  };
+  co_return co_await catalog_.write(step, kv::Durability::later);
+}
+
+/// Replicas that begin together have soon read what there is.
+Task<void> Verifier::until_voting(const Context& context) {
+  const Context patient = context.with_timeout(kFirstVote);
+  while (true) {
+    auto votes = co_await begin_to_vote();
+    if (votes) co_return votes;
+    const auto slept = co_await patient.sleep(kFirstVote / 20);
+    if (!slept) co_return votes;
+  }
+}
+
+}  // namespace godwit::replica
