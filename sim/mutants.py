@@ -19,7 +19,7 @@ RECONCILE, CLASSIFY = "src/replica/reconcile.cc", "src/replica/classify.cc"
 OFFERS, DETAILS = "src/replica/offers.cc", "src/replica/details.h"
 IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
 GROUP, WRITES = "src/topology/multi_primary.cc", "src/topology/multi_primary_writes.cc"
-QUORUM = "src/quorum/quorum.cc"
+QUORUM, VERIFIER = "src/quorum/quorum.cc", "src/replica/verifier.cc"
 LEASE, TAKEOVER, ROLE, PRIMARY, READS, MOVES = OF_PRIMARY = [f"src/topology/{name}.cc" for name in (
     "primary_lease", "takeover", "primary_role", "primary_replica", "primary_reads", "primary_moves")]
 
@@ -45,12 +45,13 @@ MUTANTS = [
     ("no_window", REPLICA, "const bool is_over =", "const bool is_over = BUG ||"),
     ("absence_proves_removal", REPLICA, "(wanted != kNothing ||", "(BUG || wanted != kNothing ||"),
     ("answers_unchecked", RECONCILE, "if (!is_as_recorded && (", "if (!BUG && !is_as_recorded && ("),
-    ("losers_dropped", OFFERS, "GODWIT_CO_CHECK(co_await archive(", "if (!BUG) GODWIT_CO_CHECK(co_await archive("),
+    ("losers_dropped", OFFERS, "GODWIT_CO_CHECK(co_await fetcher_.archive(",
+     "if (!BUG) GODWIT_CO_CHECK(co_await fetcher_.archive("),
     ("late_write_believed", CLASSIFY, "return is_known ?", "return !BUG && is_known ?"),
     ("lost_is_removed", RECONCILE, "while (!left.empty()) {", "while (!BUG && !left.empty()) {"),
-    ("one_look_suffices", REPLICA, "if (continuity != Continuity::same || !copy_) co_return !is_set_back;",
+    ("one_look_suffices", VERIFIER, "if (continuity != Continuity::same || !copy_) co_return !is_set_back;",
      "if (BUG || continuity != Continuity::same || !copy_) co_return BUG || !is_set_back;"),
-    ("tokens_of_another_disk_trusted", REPLICA, "copy_ = StoreCopy();", "if (!BUG) copy_ = StoreCopy();"),
+    ("tokens_of_another_disk_trusted", VERIFIER, "copy_ = StoreCopy();", "if (!BUG) copy_ = StoreCopy();"),
     ("restored_without_stamps_is_new", CLASSIFY, "return object.modified <= copy->made ?",
      "return !BUG && object.modified <= copy->made ?"),
     ("unseen_is_replaced", DETAILS, "if (!is_there) return {", "if (BUG) return {}; if (!is_there) return {"),
@@ -63,21 +64,21 @@ MUTANTS = [
      "return !(BUG && !window_.empty()) && window_.wants_more("),
     ("set_back_trusted", IDENTITY, "judge(known, number);",
      "BUG ? Continuity::same : judge(known, number);"),
-    ("outdated_id_kept", REPLICA, "return continuity == Continuity::ahead || is_copy;",
+    ("outdated_id_kept", VERIFIER, "return continuity == Continuity::ahead || is_copy;",
      "return !BUG && (continuity == Continuity::ahead || is_copy);"),
     ("others_not_asked_what_is_replaced", WRITES, "if (enough == 1 || ", "if (BUG || enough == 1 || "),
     ("one_ack_too_few", QUORUM, ": wanted_(wanted), order_", ": wanted_(wanted - (BUG && wanted > 0 ? 1 : 0)), order_"),
     ("one_answer_too_few", QUORUM, "const std::size_t quorum = question.quorum;",
      "const std::size_t quorum = question.quorum - (BUG && question.quorum > 1 ? 1 : 0);"),
     ("last_report_lost", FOLLOWER, "|| now != acknowledged_position_", "|| (!BUG && now != acknowledged_position_)"),
-    ("restored_machine_unnoticed", GROUP, "is_outdated = is_outdated || was_restored.value_or(false);",
-     "is_outdated = is_outdated || (!BUG && was_restored.value_or(false));"),
+    ("restored_machine_unnoticed", GROUP, "|| was_restored.value_or(false);",
+     "|| (!BUG && was_restored.value_or(false));"),
     ("condition_of_one_store", WRITES, "if (!expected) co_return Result<void>();",
      "if (BUG || !expected) co_return Result<void>();"),
     ("conditions_side_by_side", WRITES, "if (!expected) co_return co_await turns_",
      "if (BUG || !expected) co_return co_await turns_"),
-    ("empty_node_votes", OFFERS, "if (self().may_vote) co_return Result<void>();",
-     "if (BUG || self().may_vote) co_return Result<void>();"),
+    ("empty_node_votes", VERIFIER, "if (catalog_.self().may_vote) co_return Result<void>();",
+     "if (BUG || catalog_.self().may_vote) co_return Result<void>();"),
     ("serves_without_lease", LEASE, "has_lease() && now < lease_until_",
      "has_lease() && (BUG || now < lease_until_)"),
     ("followed_for_ever", LEASE, "now < other.follows_until",

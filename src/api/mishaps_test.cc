@@ -1,4 +1,6 @@
 // What ordinary mishaps do to a store: a disk that is not mounted, a directory that is set back.
+#include <set>
+
 #include "support/store_fixture.h"
 
 namespace godwit {
@@ -100,10 +102,12 @@ TEST_F(Mishaps, a_primary_that_is_away_for_a_moment_loses_no_write) {
   open();
   ASSERT_TRUE(store_->put("k", "0"));
   std::atomic<bool> ended = false;
-  std::string last = "0";
+  std::set<std::string> may_be{"0"};  // the last that was acknowledged, and later ones in doubt
   std::thread writer([&] {
     for (int i = 1; !ended; ++i) {
-      if (store_->put("k", std::to_string(i))) last = std::to_string(i);
+      const auto put = store_->put("k", std::to_string(i));
+      if (put) may_be.clear();
+      if (put || put.error().outcome() == Outcome::unknown) may_be.insert(std::to_string(i));
     }
   });
   for (int i = 0; i < 5; ++i) {
@@ -117,7 +121,7 @@ TEST_F(Mishaps, a_primary_that_is_away_for_a_moment_loses_no_write) {
   }
   ended = true;
   writer.join();
-  ASSERT_TRUE(soon([&] { return get("k") == last; })) << get("k") << " in place of " << last;
+  ASSERT_TRUE(soon([&] { return may_be.contains(get("k")); })) << get("k");
 }
 
 }  // namespace

@@ -229,6 +229,17 @@ Result<topology::MultiPrimaryOptions> Session::catalog_options(
   if (config.topology == Topology::primary_replica) {
     options.roles[config.primary.name].sync_timeout = ReplicaTarget().sync_timeout;
   }
+  if (config.topology == Topology::primary_replica && options.remote.empty()) {
+    const FailoverConfig& checks = config.failover;
+    options.other_process_patience = 2 * (checks.check_interval + checks.check_timeout);
+    options.on_wait = [log = config.log](Duration longest) {
+      if (!log) return;
+      log->write(LogLevel::warning,
+                 "data_dir is new or was restored, and another node may serve the group: waiting "
+                 "for its answer",
+                 {{"at_most", format_duration(longest)}});
+    };
+  }
   if (config.topology == Topology::leaderless) {
     const Quorums quorums = quorums_of(config);
     options.mode = Mode::semi_sync;

@@ -134,6 +134,16 @@ Task<void> Identity::mark(const Context& context, const std::optional<StoreCopy>
   co_return Result<void>();
 }
 
+Task<void> Identity::claim(const Context& context) {
+  if (!has_marker()) co_return Result<void>();
+  const std::optional<StoreCopy> copy = copy_;
+  const bool was_marked = is_marked_;
+  const auto claimed = co_await put(context, there_ + 1, copy);
+  is_marked_ = was_marked;
+  if (!claimed) co_return std::unexpected(claimed.error());
+  co_return Result<void>();
+}
+
 /// Yields the name of the place where it is now.
 Task<std::string> Identity::put(const Context& context, std::uint64_t number,
                                 const std::optional<StoreCopy>& copy) {

@@ -34,6 +34,9 @@ class Identity {
   /// Puts the next marker: with `copy`, before a comparison; without, once the catalog knows what
   /// the store has. Failure also: precondition_failed where the last one is gone.
   [[nodiscard]] Task<void> mark(const Context& context, const std::optional<StoreCopy>& copy);
+  /// After `check`: tells whoever has put the store's marker that another process serves it now.
+  /// For this one it stays a marker of others, until `mark`.
+  [[nodiscard]] Task<void> claim(const Context& context);
 
  private:
   [[nodiscard]] Task<std::uint64_t> read(const Context& context);

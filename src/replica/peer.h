@@ -84,7 +84,7 @@ class RemoteReplica : public Peer {
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;
   /// Why nothing is exchanged, as it was heard last. precondition_failed: that node takes another
-  /// process for this one; else both have other settings.
+  /// process for this one; else both have other settings, or that node does not know this one.
   [[nodiscard]] virtual const std::optional<Error>& refusal() const = 0;
   /// Two processes call themselves like that node: the one that is not followed was refused.
   [[nodiscard]] virtual bool has_duplicate() const = 0;

@@ -38,6 +38,8 @@ class Verifier {
   /// Whether the store knows more of the catalog than the catalog itself: then `data_dir` is an old
   /// copy, and with it the catalogs of all other stores.
   [[nodiscard]] Task<bool> is_outdated(const Context& context);
+  /// After that, and long before the store is compared and marked: see Identity::claim.
+  [[nodiscard]] Task<void> claim(const Context& context) { return identity_.claim(context); }
   /// For a catalog that is out of date: it gets another id, so that no write number is used twice.
   [[nodiscard]] Task<void> renew(Outdated outdated);
   /// From then until the store has been compared, and marked.

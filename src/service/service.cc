@@ -32,7 +32,7 @@ void tell_closing(LineLog& log, const GroupClosing& closing) {
   for (const TargetBacklog& backlog : report.backlogs) {
     const std::array fields{LogField{"target", backlog.target}, LogField{"tasks", backlog.tasks},
                             LogField{"dead_letters", backlog.dead_letters}};
-    log.line(LogLevel::warning, "left in the journal; goes on at the next start", closing.name,
+    log.line(LogLevel::warning, "not delivered yet; goes on at the next start", closing.name,
              fields);
   }
   if (report.unsettled == 0) return;

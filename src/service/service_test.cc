@@ -98,7 +98,7 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
   EXPECT_EQ(short_of.json()["receipt"]["targets"][0]["ack"], "pending") << short_of.body;
   close();
   EXPECT_EQ(log_.str().find("HIDDEN"), std::string::npos);
-  EXPECT_NE(log_.str().find("left in the journal"), std::string::npos) << log_.str();
+  EXPECT_NE(log_.str().find("not delivered yet"), std::string::npos) << log_.str();
 }
 
 TEST_F(ServiceTest, a_target_that_was_away_at_the_start_gets_everything_once_it_is_back) {
@@ -121,7 +121,7 @@ TEST_F(ServiceTest, what_a_paused_target_missed_is_delivered_after_a_restart_and
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause").status, 204U);
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   close();
-  EXPECT_NE(log_.str().find("left in the journal; goes on at the next start group=g target=b "
+  EXPECT_NE(log_.str().find("not delivered yet; goes on at the next start group=g target=b "
                             "tasks=1"),
             std::string::npos)
       << log_.str();

@@ -18,6 +18,9 @@ constexpr Duration kPatience = std::chrono::minutes(10);
 constexpr Bytes kSlowest = 16 * kKiB;  // a second
 /// While keys are always under way, the position is made durable so often.
 constexpr Duration kSave = std::chrono::seconds(1);
+/// Between two pages that reach the feed's end. Each costs a sync here and one there, however few
+/// keys it has; a write after a quiet moment does not wait.
+constexpr Duration kBetweenPages = std::chrono::milliseconds(10);
 /// Doubles from one try to the next.
 constexpr Duration kFirstPause = std::chrono::milliseconds(1);
 
@@ -187,8 +190,13 @@ void Follower::begin_feed() {
 }
 
 Task<void> Follower::read_on(const Context& context) {
+  if (world_.mono_now() < next_page_) {
+    GODWIT_CO_CHECK(co_await world_.sleep_until(next_page_, context.cancel()));
+  }
   const catalog::ReplicaId peer = of_;
+  const MonoTime begun = world_.mono_now();
   GODWIT_CO_TRY(catalog::Page page, co_await peer_.read_feed(context, read_, kPage));
+  if (page.is_last) next_page_ = begun + kBetweenPages;
   for (catalog::Offer& each : page.offers) each.record.context = seen(each.record, page.clock);
   GODWIT_CO_TRY(page.offers,
                 co_await member_.replica->apply_metadata_only(context, std::move(page.offers)));

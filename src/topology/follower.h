@@ -97,6 +97,7 @@ class Follower {
   std::optional<FeedEnd> end_;      ///< its clock is taken over once all up to there is applied
   Reader acknowledged_position_;    ///< what the peer knows of that
   MonoTime next_save_{};
+  MonoTime next_page_{};
   std::optional<Error> trouble_;
   std::size_t urgent_ = 0;  ///< at this moment, by `replicate_now`
   bool is_reminded_ = false;

@@ -6,6 +6,7 @@
 #include "base/suggest.h"
 #include "replica/restored.h"
 #include "store/apart.h"
+#include "topology/store_check.h"
 
 namespace godwit::topology {
 namespace {
@@ -25,6 +26,12 @@ Result<void> check_stores(const std::vector<ReplicaStore>& stores) {
     }
   }
   return {};
+}
+
+asio::awaitable<void> note_if_outdated(const Context& context, Member& member,
+                                       std::vector<Member*>& stores) {
+  const auto is_outdated = co_await member.replica->verifier().is_outdated(context);
+  if (is_outdated.value_or(false)) stores.push_back(&member);
 }
 
 }  // namespace
@@ -74,13 +81,10 @@ Task<std::unique_ptr<MultiPrimary>> MultiPrimary::open(const Context& context, k
         Member{.replica = *std::move(replica), .part_size = how.part_size}));
   }
   group->connect_members();
-  auto forgotten = co_await group->forget_others();
-  if (!forgotten) {
-    (void)co_await group->close();
-    co_return std::unexpected(std::move(forgotten).error());
-  }
-  group->start();
-  co_return group;
+  auto started = co_await group->start(context);
+  if (started) co_return group;
+  (void)co_await group->close();
+  co_return std::unexpected(std::move(started).error());
 }
 
 /// A store that returns to the group after a while may have what was removed since. So its feed is
@@ -118,41 +122,67 @@ void MultiPrimary::connect_members() {
   }
 }
 
-void MultiPrimary::start() {
+Task<void> MultiPrimary::start(const Context& opening) {
+  std::optional<std::vector<Member*>> marked;
+  if (options_.other_process_patience > Duration::zero()) {
+    marked = co_await marked_by_others(opening);
+    if (!marked->empty()) GODWIT_CO_CHECK(co_await take_over(opening, *marked));
+  }
+  GODWIT_CO_CHECK(co_await forget_others());
   const Context context =
       Context(world_).with_cancel(stopped_.token()).with_request_id("replication");
   for (const auto& follower : followers_) tasks_.spawn(follower->run(context));
-  tasks_.spawn(verify_catalogs(context));
+  tasks_.spawn(verify_catalogs(context, std::move(marked)));
   tasks_.spawn(watch(context));
   tasks_.spawn(drop_old_conflicts(context));
+  co_return Result<void>();
+}
+
+/// The stores whose marker is later than this `data_dir` knows: that is new or was restored, or
+/// another process serves them. Asks all at once.
+asio::awaitable<std::vector<Member*>> MultiPrimary::marked_by_others(const Context& context) {
+  std::vector<Member*> marked;
+  TaskGroup looks(world_.executor());
+  for (const auto& member : members_) looks.spawn(note_if_outdated(context, *member, marked));
+  co_await looks.join();
+  co_return marked;
+}
+
+/// From the process that has marked these stores, unless it answers.
+Task<void> MultiPrimary::take_over(const Context& context,
+                                   const std::vector<Member*>& stores) const {
+  const Duration patience = options_.other_process_patience;
+  if (options_.on_wait) options_.on_wait(patience);
+  std::vector<Store*> asked;
+  for (const Member* const each : stores) asked.push_back(&each->replica->store());
+  GODWIT_CO_TRY(const bool is_taken, co_await is_served(context, asked, patience));
+  if (is_taken) {
+    co_return fail(Error(Code::precondition_failed, "the group is served by another node")
+                       .with_hint("use that one, or stop it first"));
+  }
+  // One that fails now is marked after its comparison.
+  const Context patient = context.with_timeout(options_.health_check_timeout);
+  for (const Member* const each : stores) (void)co_await each->replica->verifier().claim(patient);
+  co_return Result<void>();
 }
 
 /// A `data_dir` that was restored has old catalogs of all stores, and any of the stores may tell:
 /// so none takes writes before all have been asked. Where the stores were restored with it only
-/// other nodes can tell.
-asio::awaitable<void> MultiPrimary::verify_catalogs(Context context) {
-  TaskGroup looks(world_.executor());
+/// other nodes can tell. `marked`: absent if the stores were not asked yet.
+asio::awaitable<void> MultiPrimary::verify_catalogs(Context context,
+                                                    std::optional<std::vector<Member*>> marked) {
   std::vector<const replica::Peer*> own;
-  bool is_outdated = false;
-  for (const auto& member : members_) {
-    own.push_back(member->replica.get());
-    looks.spawn(ask(context, *member, is_outdated));
-  }
+  for (const auto& member : members_) own.push_back(member->replica.get());
+  if (!marked) marked = co_await marked_by_others(context);
   const Context patient = context.with_timeout(options_.health_check_timeout);
   const std::optional<bool> was_restored =
       co_await replica::was_restored_from_backup(patient, own, options_.remote);
-  co_await looks.join();
-  is_outdated = is_outdated || was_restored.value_or(false);
+  const bool is_outdated = !marked->empty() || was_restored.value_or(false);
   if (is_outdated) co_await renew_all(nullptr, replica::Outdated::yes);
   // It goes on voting: else, when all nodes begin anew, the first one would wait for all others.
   const bool is_unsure = !is_outdated && !was_restored;
   if (is_unsure) co_await renew_all(nullptr, replica::Outdated::maybe);
   for (const auto& member : members_) tasks_.spawn(look_after(context, *member));
-}
-
-asio::awaitable<void> MultiPrimary::ask(const Context& context, Member& member, bool& is_outdated) {
-  const auto answer = co_await member.replica->verifier().is_outdated(context);
-  is_outdated = is_outdated || (answer && *answer);
 }
 
 /// But of one that is renewed already.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -50,6 +51,10 @@ struct MultiPrimaryOptions {
   Duration archive_retention = std::chrono::days(30);      ///< of lost conflicts; 0: for ever
   std::vector<replica::RemoteReplica*> remote = {};        ///< they outlive the group
   std::map<std::string, TargetRole> roles = {};            ///< by store
+  /// Where one process serves all stores, and pings one of them (store_check.h): so long `open`
+  /// waits for such a process to answer, if one has marked the stores. 0: this one takes over.
+  Duration other_process_patience{};
+  std::function<void(Duration)> on_wait = {};  ///< is told when `open` begins to wait for that
 };
 
 /// Stores that all take writes, served by one process: each has a replica (replica/replica.h), and
@@ -67,7 +72,8 @@ struct MultiPrimaryOptions {
 /// there are some it is refused.
 class MultiPrimary final : public ReplicaGroup {
  public:
-  /// `engine` outlives the group. Failure: the catalogs'.
+  /// `engine` outlives the group. Failure: the catalogs'; precondition_failed where another process
+  /// answers.
   [[nodiscard]] static Task<std::unique_ptr<MultiPrimary>> open(const Context& context,
                                                                 kv::Engine& engine,
                                                                 MultiPrimaryOptions options,
@@ -174,10 +180,12 @@ class MultiPrimary final : public ReplicaGroup {
   void connect_members();
   [[nodiscard]] Task<void> forget_others();
   [[nodiscard]] bool was_away(const Member& member) const;
-  void start();
-  [[nodiscard]] asio::awaitable<void> verify_catalogs(Context context);
-  [[nodiscard]] static asio::awaitable<void> ask(const Context& context, Member& member,
-                                                 bool& is_outdated);
+  [[nodiscard]] Task<void> start(const Context& opening);
+  [[nodiscard]] asio::awaitable<std::vector<Member*>> marked_by_others(const Context& context);
+  [[nodiscard]] Task<void> take_over(const Context& context,
+                                     const std::vector<Member*>& stores) const;
+  [[nodiscard]] asio::awaitable<void> verify_catalogs(Context context,
+                                                      std::optional<std::vector<Member*>> marked);
   [[nodiscard]] asio::awaitable<void> renew_all(const Member* renewed, replica::Outdated outdated);
   [[nodiscard]] asio::awaitable<void> drop_copies(const Context& context, const std::string& name);
   [[nodiscard]] std::vector<Member*> nearest(const std::string& region) const;

@@ -140,8 +140,7 @@ class MultiPrimary::Walk final : public Listing {
   Task<std::vector<ListEntry>> next(const Context& context) override {
     if (!order_) co_return std::unexpected(order_.error());
     while (true) {
-      if (!listing_) listing_ = (*order_)[asked_]->replica->store().list(range_);
-      auto page = co_await listing_->next(context);
+      auto page = co_await next_of(context, *(*order_)[asked_]->replica);
       if (!page) {
         listing_.reset();
         if (asked_ + 1 == order_->size() || !goes_on(page.error())) co_return page;
@@ -156,6 +155,16 @@ class MultiPrimary::Walk final : public Listing {
   }
 
  private:
+  /// A short list would be taken for the whole one.
+  Task<std::vector<ListEntry>> next_of(const Context& context, replica::Replica& replica) {
+    GODWIT_CO_CHECK(co_await replica.verifier().until_known(context));
+    if (!listing_) listing_ = replica.store().list(range_);
+    auto page = co_await listing_->next(context);
+    if (!replica.verifier().lacks_objects()) co_return page;
+    co_return fail(Code::unavailable,
+                   replica.name() + " is being filled, and cannot be listed yet");
+  }
+
   Result<std::vector<Member*>> order_;
   ListOptions range_;  ///< what is left of it
   std::size_t asked_ = 0;

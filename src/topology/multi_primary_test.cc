@@ -163,7 +163,7 @@ TEST_F(MultiPrimaryTest, a_key_that_is_set_aside_is_not_lost_when_its_peer_gets_
   (void)put("sgp1", "free", "1");
   wait(std::chrono::seconds(5));
   replica::Replica& renewed = *group_->members().front()->replica;
-  EXPECT_TRUE(test::run_task(world_, renewed.renew(replica::Outdated::maybe)));
+  EXPECT_TRUE(test::run_task(world_, renewed.verifier().renew(replica::Outdated::maybe)));
   renewed.suspect();
   wait(std::chrono::seconds(5));
   locked_ = false;

@@ -155,7 +155,15 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
 }
 
 asio::awaitable<void> MultiPrimary::watch(Context context) {
-  for (Result<void> slept; slept; slept = co_await context.sleep(kLook)) tell_changes();
+  MonoTime last = world_.mono_now();
+  for (Result<void> slept; slept; slept = co_await context.sleep(kLook)) {
+    // A process that was frozen may have been replaced meanwhile: the markers tell.
+    const bool was_frozen = world_.mono_now() - std::exchange(last, world_.mono_now()) > 3 * kLook;
+    for (const auto& member : members_) {
+      if (was_frozen) member->replica->suspect();
+    }
+    tell_changes();
+  }
 }
 
 void MultiPrimary::tell_changes() {

@@ -197,6 +197,8 @@ class PrimaryReplica::Pages final : public Listing {
     for (Result<void> slept; slept && !group_.takeover_.is_done();) {
       slept = co_await patient.sleep(std::chrono::milliseconds(5));
     }
+    if (primary.replica->verifier().lacks_objects())
+      options_.preference = ReadPreference::secondary;
     std::vector<Member*> order = group_.in_order(options_);
     std::erase_if(order, [&](const Member* each) {
       if (each == &primary) return false;

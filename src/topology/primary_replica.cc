@@ -266,9 +266,11 @@ GroupStatus PrimaryReplica::status() const {
   const bool has_answered = !lease_ && check_.answered() != MonoTime();
   if (health_.health() == Health::unknown && has_answered) status.primary_health = Health::healthy;
   status.primary_error = health_.last_error();
-  // The primary may lack what a former one has; and what a silent one takes, nobody knows.
+  // The primary may lack what a former one has. What it has before its store was compared, and what
+  // a silent one takes, nobody knows.
   const Member* const here = locate().here;
-  const bool is_known = here != nullptr || check_serving();
+  const bool is_known =
+      here != nullptr ? here->health.health() != Health::unknown : check_serving().has_value();
   status.targets.erase(primary);
   for (replica::Peer* const peer : stores_->peers()) {
     const auto target = std::ranges::find(status.targets, peer->name(), &TargetStatus::name);

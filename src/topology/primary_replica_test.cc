@@ -69,7 +69,7 @@ class PrimaryReplicaTest : public testing::Test {
     if (group_) (void)run(group_->close());
     (void)run(coordinator_->close());
   }
-  void open() {
+  Result<std::unique_ptr<MultiPrimary>> open_stores(const std::string& data_dir) {
     std::vector<ReplicaStore> stores;
     for (const std::string& name : kStores) {
       auto store = registry_.open(world_, {.scheme = "memory", .name = name}).value();
@@ -77,14 +77,18 @@ class PrimaryReplicaTest : public testing::Test {
       stores.push_back({.name = name, .region = name, .store = std::move(store)});
     }
     MultiPrimaryOptions all{.group = "g",
-                            .data_dir = "/data",
+                            .data_dir = data_dir,
                             .topology = Topology::primary_replica,
                             .mode = mode_,
                             .late_write_window = 1s,
                             .health_check_interval = 1s,
                             .health_check_timeout = 1s,
-                            .roles = roles_};
-    auto opened = run(MultiPrimary::open(context_, engine_, std::move(all), std::move(stores)));
+                            .roles = roles_,
+                            .other_process_patience = 4s};
+    return run(MultiPrimary::open(context_, engine_, std::move(all), std::move(stores)));
+  }
+  void open(const std::string& data_dir = "/data") {
+    auto opened = open_stores(data_dir);
     group_ =
         run(PrimaryReplica::open(context_, *coordinator_, options_, *std::move(opened))).value();
     wait(3s);
@@ -124,6 +128,15 @@ class PrimaryReplicaTest : public testing::Test {
   }
   std::string get(const std::string& key, const ReadOptions& options = {}) {
     return run(read(key, options)).value();
+  }
+  /// The keys of the first page, or the code of the failure.
+  std::string list() {
+    const auto listing = group_->list({}, {});
+    const auto page = run(listing->next(context_));
+    if (!page) return std::string(to_string(page.error().code()));
+    std::string keys;
+    for (const ListEntry& each : *page) keys += each.key;
+    return keys;
   }
   Result<MoveReport> move(const MoveOptions& options) {
     return run(group_->move_primary(context_, options));
@@ -314,6 +327,36 @@ TEST_F(PrimaryReplicaTest, a_second_failover_waits_for_the_cooldown_or_an_operat
   ASSERT_TRUE(run(group_->pause_failover(context_, false)));
   wait(5s);
   EXPECT_NE(group_->primary(), second);
+}
+
+TEST_F(PrimaryReplicaTest, a_second_process_is_refused_while_the_first_one_lives) {
+  open();
+  ASSERT_TRUE(put("k", "1"));
+  const auto second = open_stores("/second");
+  ASSERT_FALSE(second);
+  EXPECT_THAT(second.error().message(), HasSubstr("served by another node"));
+  wait(1min);
+  ASSERT_TRUE(put("k", "2"));
+  ASSERT_TRUE(run(group_->close()));
+  open("/second");
+  EXPECT_EQ(get("k"), "2");
+}
+
+TEST_F(PrimaryReplicaTest, no_list_is_short_while_an_emptied_primary_is_filled) {
+  options_.failover.automatic = false;
+  open();
+  for (const char* key : {"a", "b"}) ASSERT_TRUE(put(key, "1"));
+  wait(3s);
+  // What it lacks cannot be fetched for a while.
+  outages_["nyc3"] = outages_["fra1"] = Outage::refuses;
+  const auto primary = registry_.open(world_, {.scheme = "memory", .name = "sgp1"}).value();
+  for (const char* key : {".godwit/group", "a"})
+    ASSERT_TRUE(run(remove_one(context_, *primary, key)));
+  wait(3s);
+  EXPECT_EQ(list(), "unavailable");
+  only_fails("");
+  wait(10s);
+  EXPECT_EQ(list(), "ab");
 }
 
 TEST_F(PrimaryReplicaTest, writes_that_must_wait_for_targets_do) {

@@ -70,6 +70,7 @@ class PrimaryRole {
   /// timed_out.
   [[nodiscard]] Task<void> hold_writes(const Context& context);
   void release_writes();
+  [[nodiscard]] bool has_writes() const { return writes_ > 0; }
   [[nodiscard]] bool is_held() const { return is_held_; }
   /// Cancelled by `give_up`, and by a failover: what was sent to the primary is not waited for.
   [[nodiscard]] const CancelToken& given_up() const { return given_up_.token(); }

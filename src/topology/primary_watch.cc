@@ -28,6 +28,7 @@ asio::awaitable<void> PrimaryReplica::watch(Context context) {
     const MonoTime next = world_.mono_now() + options_.failover.check_interval / kTicks;
     if (!is_moving_) note_move("from " + watched_.primary);
     const Member* const here = locate().here;
+    if (role_.has_writes()) check_.note_use();  // one may hang, and no further one begins
     check_.tick(context, (here != nullptr ? *here : *stores_->members().front()).replica->store());
     note_health();
     if (options_.has_etcd) note_etcd();
@@ -78,6 +79,10 @@ void PrimaryReplica::note_health() {
   if (well && other == nullptr) {
     if (!own) return;
     well = *own;
+    // It answers, but is not the store that it was, or takes no marker.
+    const HealthTracker& store = locate().here->health;
+    if (well && store.health() == Health::unhealthy)
+      well = fail(Code::unavailable, store.last_error());
   } else if (well && !(other->heard.store_answers && other->heard.is_serving)) {
     const std::string why =
         other->heard.is_serving ? "its store is not healthy" : "it has no lease";

@@ -3,15 +3,47 @@
 #include <utility>
 
 #include "store/objects.h"
-#include "version/version.h"
 
 namespace godwit::topology {
+namespace {
+
+const std::string kCandidateKey = std::string(kOwnKeys) + "candidate";
+
+/// Removes its object again, if nobody else has.
+asio::awaitable<void> ask_if_served(const Context& context, Store& store, Duration patience,
+                                    CancelSource& answered) {
+  constexpr Duration kBetweenLooks = std::chrono::milliseconds(100);
+  const CancelScope until_answered(context.with_timeout(patience), answered.token());
+  const Context& patient = until_answered.context();
+  MemoryBody nothing("");
+  const Upload upload{.body = &nothing, .size = 0};
+  const PutOptions plainly;
+  const auto put = co_await store.put(patient, kCandidateKey, upload, plainly);
+  for (Result<void> slept; put && slept; slept = co_await patient.sleep(kBetweenLooks)) {
+    const auto there = co_await look(patient, store, kCandidateKey);
+    if (there && !*there) answered.cancel();
+  }
+  const Context tidying = context.with_timeout(patience);
+  (void)co_await remove_one(tidying, store, kCandidateKey);
+}
+
+}  // namespace
 
 Task<void> ping(const Context& context, Store& store, Duration timeout) {
   const Context patient = context.with_timeout(timeout);
-  const std::string key = std::string(kOwnKeys) + "group";
-  GODWIT_CO_CHECK(co_await look(patient, store, key));
+  GODWIT_CO_TRY(const auto candidate, co_await look(patient, store, kCandidateKey));
+  if (candidate) (void)co_await remove_one(patient, store, kCandidateKey);
   co_return Result<void>();
+}
+
+Task<bool> is_served(const Context& context, const std::vector<Store*>& stores, Duration patience) {
+  CancelSource answered;
+  TaskGroup questions(context.world().executor());
+  for (Store* const each : stores)
+    questions.spawn(ask_if_served(context, *each, patience, answered));
+  co_await questions.join();
+  GODWIT_CO_CHECK(context.check());
+  co_return answered.token().cancelled();
 }
 
 void StoreCheck::tick(const Context& context, Store& store) {

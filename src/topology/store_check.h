@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <vector>
 
 #include "godwit/types.h"
 #include "store/store.h"
@@ -8,8 +9,14 @@
 
 namespace godwit::topology {
 
-/// One request to a store. Whatever it has under that key: that it answers counts.
+/// One request to a store: that it answers counts. It also answers a process that asks `is_served`.
 [[nodiscard]] Task<void> ping(const Context& context, Store& store, Duration timeout);
+
+/// Whether a living process pings one of these stores. Puts `.godwit/candidate` into each, which a
+/// ping removes, and waits for that so long. A store that fails tells nothing. Failure: cancelled,
+/// timed_out.
+[[nodiscard]] Task<bool> is_served(const Context& context, const std::vector<Store*>& stores,
+                                   Duration patience);
 
 /// Finds out soon that a store is lost: when at least three checks in a row, over the whole
 /// detection window, had no answer. A check does not wait for the one before it, so a store that

@@ -268,7 +268,7 @@ class Writes(EndToEnd):
         for key, body in load.acknowledged.items():
             for name in "abc":
                 self.assertIn(self.read(name, key), [body, *load.maybe[key]], key)
-        self.assertNotIn("left in the journal", daemon.log())
+        self.assertNotIn("not delivered yet", daemon.log())
 
     def test_a_stop_says_what_is_left_and_a_resume_after_the_next_start_delivers_it(self):
         self.config()
@@ -277,7 +277,7 @@ class Writes(EndToEnd):
         for i in range(5):
             self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/{i}", b"x")[0], 200)
         self.assertEqual(daemon.stop(signal.SIGINT), 0)
-        self.assertIn("left in the journal; goes on at the next start group=g target=b tasks=5",
+        self.assertIn("not delivered yet; goes on at the next start group=g target=b tasks=5",
                       daemon.log())
         daemon = self.start().wait_ready()
         self.assertEqual(daemon.get(GROUP)["targets"][0]["state"], "paused")
@@ -308,7 +308,7 @@ class Writes(EndToEnd):
             self.assertEqual(daemon.stop(), 0, daemon.log())
             self.assertLess(time.monotonic() - began, 12)
             writer.join()
-            self.assertIn("left in the journal", daemon.log())
+            self.assertIn("not delivered yet", daemon.log())
             error = json.loads(answers[0][1])["error"]
             self.assertEqual(error["outcome"], "applied", answers)
 

@@ -88,7 +88,7 @@ class TwoNodes(Faults):
         self.assertEqual(first.stop(), 0, first.log())
         second = self.second().wait_ready()
         self.assertEqual(self.put(second, "k", b"3")[0], 200)
-        self.check_refused(self.start(), "the group has been served since by another node")
+        self.check_refused(self.start(), "by another node")
         self.wait_settled(second)
         self.assertEqual(self.read("c", "k"), b"3")
 
@@ -99,6 +99,26 @@ class TwoNodes(Faults):
         self.wait_for(lambda: "waiting for its answer" in second.log())
         second.process.terminate()
         second.process.wait(timeout=5)
+
+    def test_one_that_slept_through_its_replacement_stops_and_all_that_both_took_stays(self):
+        self.config(group='late_write_window = "1s"\n')
+        first = self.start().wait_ready()
+        self.wait_settled(first)
+        first.process.send_signal(signal.SIGSTOP)
+        second = self.second().wait_ready()
+        self.wait_settled(second)
+        self.assertEqual(self.put(second, "second", b"1")[0], 200)
+        first.process.send_signal(signal.SIGCONT)
+        taken = ["second"]
+
+        def is_refused():
+            key = f"first-{len(taken)}"
+            status, _ = self.put(first, key, b"1")
+            taken.extend([key] * (status == 200))
+            return status == 409
+        self.wait_for(is_refused, 15)
+        self.assertEqual([second.ask("GET", f"{GROUP}/objects/{key}") for key in taken], [(200, b"1")] * len(taken))
+        self.wait_for(lambda: all(self.read(name, key) == b"1" for name in "abc" for key in taken))
 
     def test_one_that_slept_through_its_replacement_acknowledges_nothing_more(self):
         self.config(group='late_write_window = "1s"\n')

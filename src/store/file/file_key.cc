@@ -11,8 +11,10 @@ std::unexpected<Error> refused(std::string_view why) {
   return fail(Code::invalid_argument, "no file can have this key: " + std::string(why));
 }
 
-/// What the layers above keep with the objects of a group: who the store is, losers of conflicts.
+/// What the layers above keep with the objects of a group: who the store is, who wants to serve
+/// it, losers of conflicts.
 constexpr std::string_view kMark = "group";
+constexpr std::string_view kCandidate = "candidate";
 constexpr std::string_view kRescued = "rescue";
 constexpr std::string_view kConflicts = "conflicts";
 
@@ -22,7 +24,8 @@ bool is_taken(std::string_view key) {
   const std::string_view rest = key.substr(kOwnDirectory.size());
   if (!rest.starts_with('/')) return rest.empty();
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
-  return name != kRescued && name != kConflicts && rest.substr(1) != kMark;
+  if (rest.substr(1) == kMark || rest.substr(1) == kCandidate) return false;
+  return name != kRescued && name != kConflicts;
 }
 
 }  // namespace
