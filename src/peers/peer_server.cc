@@ -96,7 +96,14 @@ Task<void> PeerServer::recognize(const Context& context, const http::RequestHead
   const std::size_t space = from.find(' ');
   const auto& others = options_.known.others;
   const auto caller = std::ranges::find(others, from.substr(0, space), &RemotePeer::name);
-  if (caller == others.end() || space == std::string::npos) co_return Result<void>();
+  if (space == std::string::npos) co_return Result<void>();
+  if (caller == others.end()) {
+    // Nobody would wait for it, and it could make itself the primary.
+    if (served_.with_primary == nullptr) co_return Result<void>();
+    co_return fail(
+        Error(Code::invalid_argument, "its config does not name '" + from.substr(0, space) + "'")
+            .with_hint("add it to `targets` on all nodes, and restart them"));
+  }
   // A node with other settings is to learn so by `self`, and to change nothing here.
   const auto& refusal = (*caller)->refusal();
   if (is_counted_on && refusal && refusal->code() == Code::invalid_argument) {

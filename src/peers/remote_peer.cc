@@ -130,6 +130,8 @@ Task<catalog::Page> RemotePeer::read_feed(const Context& context, catalog::FeedP
 }
 
 Task<catalog::Page> RemotePeer::read_key(const Context& context, const std::string& key) {
+  // Whoever asks may hold the key's lock, and writes of the key would wait as long.
+  if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
   GODWIT_CO_TRY(const std::string answer, co_await call(context, "key", key));
   GODWIT_CO_TRY(catalog::Page page, decode_page(answer));
   if (page.offers.size() == 1) co_return page;

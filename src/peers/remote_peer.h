@@ -67,7 +67,8 @@ class RemotePeer final : public replica::RemoteReplica {
 
   /// Keeps a failure by which that node refuses this process.
   void note_failure(const Error& error) {
-    if (error.code() == Code::precondition_failed) refusal_ = error;
+    const Code code = error.code();
+    if (code == Code::precondition_failed || code == Code::invalid_argument) refusal_ = error;
   }
 
  private:

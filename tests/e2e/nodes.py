@@ -225,7 +225,7 @@ class Nodes(unittest.TestCase):
 
     def test_a_quorum_read_shows_the_last_write_of_any_region_while_one_node_is_away(self):
         self.start("leaderless")
-        chance, answered = random.Random(7), 0
+        chance, answered, given_up = random.Random(7), 0, set()
         for turn in range(6):
             away = chance.choice(self.nodes)
             is_killed = chance.random() < 0.5
@@ -241,9 +241,11 @@ class Nodes(unittest.TestCase):
                 status, body = writer.ask("PUT", f"/api/v1/groups/g/objects/{key}", value.encode())
                 if status != 200:  # the one that is away was not known to be so yet
                     self.assertIn(status, (None, 503), body)
+                    if status is None:  # the daemon goes on with it, and it may land after a later write
+                        given_up.add((key, value.encode()))
                     continue
                 answered += 1
-                self.assertEqual(reader.get(key), value.encode())
+                self.assertIn((key, reader.get(key)), {(key, value.encode()), *given_up})
             if is_killed:
                 away.start()
             else:
