@@ -7,6 +7,7 @@ services in GODWIT_TEST_S3_A and _B (tests/rgw/with_rgw.sh starts them). Nothing
 """
 import contextlib
 import glob
+import itertools
 import json
 import multiprocessing
 import os
@@ -333,7 +334,7 @@ def lag_case():
     with relayed(B, 100, 100) as far:
         for bucket, exclusive in (("lag", ""), ("lag-exclusive", "exclusive")):
             print(f"a target to which {'nobody else writes' if exclusive else 'others may write'}:")
-            group_bench("lag", f"file://{LAB}/{bucket}", f"s3://{bucket}?endpoint={far}", "150",
+            group_bench("lag", f"file://{LAB}/{bucket}", f"s3://{bucket}?endpoint={far}", "150", "64",
                         exclusive)
 
 
@@ -366,20 +367,34 @@ def failover_case():
 
 
 def cores_case():
-    """A group with a primary on each core: puts, lag and failovers."""
-    case = S3Case()
-    for core in ("journal", "catalog"):
-        if core == "catalog":
-            os.environ["GODWIT_ON_CATALOG"] = "1"
+    """A group with a primary on each core, in turn: puts, lag and failovers."""
+    case, names = S3Case(), (f"cores-{number}" for number in itertools.count())
+
+    def buckets():
+        name = next(names)
         for client in case.clients:
-            for what in ("put", "lag", "failover"):
-                client.create_bucket(Bucket=f"{core}-{what}")
-        print(f"== {core}: puts on rocksdb, then on RGW; lag of 20 puts a second; failovers", flush=True)
-        group_bench("put", *(f"rocksdb://{LAB}/{core}-{side}" for side in ("p", "t")))
-        group_bench("put", case.url(0, f"{core}-put"), case.url(1, f"{core}-put"))
-        group_bench("lag", case.url(0, f"{core}-lag"), case.url(1, f"{core}-lag"), "20")
-        trouble_bench("failover", case.url(0, f"{core}-failover"), tempfile.mkdtemp(dir=LAB), ROUNDS)
-    del os.environ["GODWIT_ON_CATALOG"]
+            client.create_bucket(Bucket=name)
+        return case.url(0, name), case.url(1, name)
+
+    def on_each_core(what, measure, rounds=1):
+        for core in ("journal", "catalog") * rounds:
+            print(f"== {what}: {core}", flush=True)
+            if core == "catalog":
+                os.environ["GODWIT_ON_CATALOG"] = "1"
+            measure()
+            os.environ.pop("GODWIT_ON_CATALOG", None)
+
+    def far_lag(how):
+        with relayed(B, 0, 150) as far:
+            group_bench("lag", f"file://{LAB}/{next(names)}", buckets()[1].replace(B, far), "20", "4", how)
+
+    on_each_core("puts on rocksdb", lambda: group_bench(
+        "put", *(f"rocksdb://{LAB}/{next(names)}" for _ in "pt")), 2 * ROUNDS)
+    on_each_core("puts on RGW", lambda: group_bench("put", *buckets(), "2000"), ROUNDS)
+    on_each_core("lag of single puts between two RGW regions", lambda: group_bench("lag", *buckets(), "20", "4"))
+    on_each_core("lag over 150 Mbit/s", lambda: far_lag(""))
+    on_each_core("the same beside a large object", lambda: far_lag("large"))
+    on_each_core("failovers", lambda: trouble_bench("failover", buckets()[0], tempfile.mkdtemp(dir=LAB), ROUNDS))
 
 
 class Service:

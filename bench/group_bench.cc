@@ -1,12 +1,12 @@
-// What a group adds to a store: `group_bench put PRIMARY TARGET DIR` and
-// `group_bench lag PRIMARY TARGET DIR [RATE [exclusive]]`. PRIMARY and TARGET are URLs of empty
-// places, DIR an empty directory.
+// What a group adds to a store: `group_bench put PRIMARY TARGET DIR [PUTS]` and
+// `group_bench lag PRIMARY TARGET DIR [RATE [KIB [exclusive|large]]]`. PRIMARY and TARGET are URLs
+// of empty places, DIR an empty directory.
 //
-// put: durable puts of 4 KiB to PRIMARY alone, then through a group that has TARGET, which gets
-// them at the same time, then through one whose target is paused, then to PRIMARY alone once more;
-// the same number of writers each time. lag: RATE (150) puts of 64 KiB a second, and a tenth as
-// many removals; from the acknowledgement of each to its arrival at TARGET, to which nobody else
-// writes if it is exclusive.
+// put: PUTS (4,000) durable puts of 4 KiB to PRIMARY alone, then through a group that has TARGET,
+// which gets them at the same time, then through one whose target is paused, then to PRIMARY alone
+// once more; the same number of writers each time. lag: RATE (150) puts of KIB (64) a second, and a
+// tenth as many removals; from the acknowledgement of each to its arrival at TARGET. exclusive:
+// nobody else writes there. large: an object of 512 MiB is on its way there meanwhile.
 #include <array>
 #include <atomic>
 #include <condition_variable>
@@ -39,9 +39,9 @@ using test::must;
 using test::seconds_since;
 
 constexpr int kWriters = 16;
-constexpr int kPuts = 4000;
 constexpr std::size_t kSmall = 4096;
-constexpr std::size_t kLarge = 65536;
+
+int all_puts = 4000;  // of one run; set once, by main
 
 std::string key_of(int number) {
   std::array<char, 32> text{};
@@ -58,10 +58,10 @@ struct Measured {
 
 Measured print(const char* what, Clock::time_point begin, double cpu, const Latencies& latencies,
                const Measured* bare) {
-  Measured now{.per_second = kPuts / seconds_since(begin),
+  Measured now{.per_second = all_puts / seconds_since(begin),
                .p50 = latencies.milliseconds(0.5),
                .p99 = latencies.milliseconds(0.99),
-               .cpu = (cpu_seconds() - cpu) / kPuts * 1e3};
+               .cpu = (cpu_seconds() - cpu) / all_puts * 1e3};
   std::printf("%-26s %8.0f puts/s  p50 %6.2f  p99 %6.2f ms  %.3f cpu-ms each", what, now.per_second,
               now.p50, now.p99, now.cpu);
   if (bare != nullptr) {
@@ -86,7 +86,7 @@ struct Bare {
 asio::awaitable<void> put_bare(Bare& bare) {
   const std::string bytes(kSmall, 'b');
   const Context context(bare.world);
-  while (bare.next < kPuts) {
+  while (bare.next < all_puts) {
     const std::string key = bare.prefix + key_of(bare.next++);
     ViewBody body(as_bytes(bytes));
     const Upload upload{.body = &body, .size = bytes.size()};
@@ -132,7 +132,8 @@ std::unique_ptr<ReplicatedStore> open_group(const std::array<std::string, 3>& pl
   config.on_catalog = std::getenv("GODWIT_ON_CATALOG") != nullptr;
   config.data_dir = places[2] + "/data";
   config.primary = {.name = "primary", .url = places[0], .region = "here"};
-  config.targets = {{.name = "target", .url = places[1], .region = "there", .workers = 64}};
+  config.targets = {{.name = "target", .url = places[1], .region = "there"}};
+  if (!config.on_catalog) config.targets.front().workers = 64;
   config.targets.front().is_exclusive = exclusive;
   return must(ReplicatedStore::open(config));
 }
@@ -158,7 +159,7 @@ class Chains {
  private:
   void put_next() {
     const int number = next_++;
-    if (number >= kPuts) {
+    if (number >= all_puts) {
       ended_.release();
       return;
     }
@@ -237,9 +238,10 @@ class Arrivals {
   int count_ = 0;
 };
 
-void measure_lag(const std::array<std::string, 3>& places, double rate, bool exclusive) {
+void measure_lag(const std::array<std::string, 3>& places, double rate, Bytes size,
+                 const std::string& how) {
   constexpr double kSeconds = 20;
-  const auto store = open_group(places, exclusive);
+  const auto store = open_group(places, how == "exclusive");
   wait_until_caught_up(*store);
   Arrivals puts;
   Arrivals removals;
@@ -247,10 +249,11 @@ void measure_lag(const std::array<std::string, 3>& places, double rate, bool exc
     if (event.type != EventType::write_replicated) return;
     (event.key.starts_with("gone/") ? removals : puts).arrived(event.key);
   }));
-  const std::string bytes(kLarge, 'l');
+  const std::string bytes(size, 'l');
   constexpr int kBefore = 200;
   for (int i = 0; i < kBefore; ++i) must(store->put("gone/" + key_of(i), "x"));
   wait_until_caught_up(*store);
+  if (how == "large") must(store->put("large", std::string(512 * kMiB, 'L')));
   const auto begin = Clock::now();
   const int count = static_cast<int>(rate * kSeconds);
   for (int i = 0; i < count; ++i) {
@@ -267,9 +270,13 @@ void measure_lag(const std::array<std::string, 3>& places, double rate, bool exc
       removals.acknowledged(old);
     }));
   }
+  if (how == "large" && store->head("large", {.from = "target"})) {
+    std::printf("the large object has arrived too soon: choose a slower way to the target\n");
+  }
+  std::this_thread::sleep_for(std::chrono::seconds(1));  // until the last calls are answered
   wait_until_caught_up(*store);
   store->remove_handler(handler);
-  puts.print("puts of 64 KiB");
+  puts.print(("puts of " + std::to_string(size / kKiB) + " KiB").c_str());
   removals.print("removals");
   must(store->close(std::chrono::seconds(0)));
 }
@@ -280,12 +287,20 @@ void measure_lag(const std::array<std::string, 3>& places, double rate, bool exc
 int main(int count, char** words) {
   const std::vector<std::string> arguments(words + 1, words + count);
   if (arguments.size() < 4) {
-    std::fprintf(stderr, "usage: group_bench put|lag PRIMARY TARGET DIR [RATE [exclusive]]\n");
+    std::fprintf(
+        stderr,
+        "usage: group_bench put|lag PRIMARY TARGET DIR [PUTS | RATE [KIB [exclusive|large]]]\n");
     return 2;
   }
   const std::array<std::string, 3> places{arguments[1], arguments[2], arguments[3]};
-  if (arguments[0] == "put") godwit::measure_puts(places);
-  const double rate = arguments.size() > 4 ? std::atof(arguments[4].c_str()) : 150;
-  const bool exclusive = arguments.size() > 5 && arguments[5] == "exclusive";
-  if (arguments[0] == "lag") godwit::measure_lag(places, rate, exclusive);
+  const auto number = [&](std::size_t at, int otherwise) {
+    return arguments.size() > at ? std::stoi(arguments[at]) : otherwise;
+  };
+  if (arguments[0] == "put") {
+    godwit::all_puts = number(4, godwit::all_puts);
+    godwit::measure_puts(places);
+  } else {
+    const godwit::Bytes size = static_cast<godwit::Bytes>(number(5, 64)) * godwit::kKiB;
+    godwit::measure_lag(places, number(4, 150), size, arguments.size() > 6 ? arguments[6] : "");
+  }
 }
