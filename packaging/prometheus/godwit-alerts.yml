@@ -29,6 +29,13 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: writes are refused"
           action: "`godwit status` says where: a disk is full, or may not be written to."
+      - alert: GodwitEtcdFailing
+        expr: godwit_etcd_failing == 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.group }}: no failover is possible while etcd fails"
+          action: "`godwit status` says why. Writes stop if a daemon is lost too."
       - alert: GodwitFailover
         expr: increase(godwit_failovers_total[15m]) > 0
         labels: {severity: page}

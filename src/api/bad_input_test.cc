@@ -49,6 +49,14 @@ class BadInput : public StoreTest {
   }
 };
 
+TEST_F(BadInput, a_setting_that_the_catalog_would_ignore_is_refused) {
+  config_.on_catalog = true;
+  config_.targets[1].workers = 3;
+  EXPECT_EQ(refused().message(), "targets.b.workers: it would have no effect in this group");
+  config_.max_backlog = 5;
+  EXPECT_EQ(refused().message(), "max_backlog: it would have no effect in this group");
+}
+
 TEST_F(BadInput, a_data_dir_that_cannot_be_written_is_refused) {
   fs::create_directories(path("data"));
   make_writable("data", false);

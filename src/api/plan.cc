@@ -223,6 +223,35 @@ Result<void> check_replicas(const ReplicationConfig& config) {
                   .with_hint("several primaries know last_write_wins, first_write_wins and merge"));
 }
 
+/// Settings of the journal, which would do nothing on the catalog.
+Result<void> check_no_journal(const ReplicationConfig& config) {
+  const ReplicationConfig group;
+  std::vector<std::pair<std::string, bool>> are_set = {
+      {"journal_payload", config.payload.keep != group.payload.keep},
+      {"journal_payload_max_body", config.payload.max_body != group.payload.max_body},
+      {"journal_payload_limit", config.payload.limit != group.payload.limit},
+      {"max_backlog", config.max_backlog != group.max_backlog}};
+  const ReplicaTarget usual;
+  for (const ReplicaTarget& each : config.targets) {
+    const std::string of = "targets." + each.name + ".";
+    are_set.insert(
+        are_set.end(),
+        {{of + "workers", each.workers != usual.workers},
+         {of + "most_workers", each.most_workers != usual.most_workers},
+         {of + "is_exclusive", each.is_exclusive},
+         {of + "read_weight", each.read_weight > 1},
+         {of + "max_retry_attempts", each.max_retry_attempts != usual.max_retry_attempts},
+         {of + "retry_delay", each.retry_delay != usual.retry_delay},
+         {of + "longest_retry_delay", each.longest_retry_delay != usual.longest_retry_delay}});
+  }
+  for (const auto& [name, is_set] : are_set) {
+    if (!is_set) continue;
+    return wrong(name + ": it would have no effect in this group",
+                 "leave it out: it needs a primary, one daemon for all stores, and no on_catalog");
+  }
+  return {};
+}
+
 /// What groups with a primary cannot do there yet.
 Result<void> check_catalog_can(const ReplicationConfig& config) {
   const std::string hint = "that needs one daemon for all stores, and no on_catalog";
@@ -237,7 +266,7 @@ Result<void> check_catalog_can(const ReplicationConfig& config) {
     return wrong("detect_changes: this group cannot follow what others do at the primary yet",
                  hint);
   }
-  return {};
+  return check_no_journal(config);
 }
 
 }  // namespace
@@ -291,6 +320,7 @@ Result<Plan> make_plan(const ReplicationConfig& config) {
   GODWIT_CHECK(check_numbers(config));
   if (config.topology != Topology::primary_replica) {
     GODWIT_CHECK(check_replicas(config));
+    GODWIT_CHECK(check_no_journal(config));
     for (const PrimaryStore& store : config.replicas) {
       if (!store.node.empty()) continue;
       GODWIT_TRY(Member member, make_member("replicas." + store.name, store));

@@ -179,6 +179,15 @@ class Drill {
       }
       report_.stores.push_back(std::move(store));
     }
+    // At the primary's node no target can be read, and the primary alone proves no replication.
+    if (all_write || report_.stores.size() > 1) return {};
+    for (const TargetStatus& target : status.targets) {
+      report_.stores.push_back({.store = target.name,
+                                .region = target.region,
+                                .role = "target",
+                                .why = "another daemon serves it",
+                                .hint = "run the drill at the daemon of " + target.name});
+    }
     return {};
   }
 

@@ -179,6 +179,7 @@ class WithAPrimary(Regions):
         time.sleep(4)  # longer than a lease
         self.assertEqual(self.put("nyc3", "k"), 200)
         self.wait(lambda: "etcd fails" in self.godwit("sgp1", "status"))
+        self.wait(lambda: b'godwit_etcd_failing{group="documents"} 1' in self.daemons["sgp1"].ask("GET", "/metrics")[1])
         self.end("sgp1")
         self.wait(lambda: "no other store takes over" in self.godwit("nyc3", "status"))
         self.assertEqual(self.put("nyc3", "k"), 503)
@@ -208,6 +209,20 @@ class WithAPrimary(Regions):
         self.start("fra1", lambda text: text.replace("semi_sync", "async"))
         self.wait(lambda: b"mode is 'async' here, and 'semi_sync' there" in self.ask("fra1", "PUT", "/objects/k", b"1")[1])
         self.assertEqual(self.put("nyc3", "k"), 200)
+
+    def test_a_node_that_the_others_do_not_name_is_refused(self):
+        self.begin(etcd=False)
+        for region in REGIONS[:2]:
+            self.end(region)
+            self.start(region, lambda text: re.sub(r'.*name = "fra1".*\n', "", text))
+        self.wait(lambda: "does not name 'fra1'" in self.godwit("fra1", "status"))
+        self.wait(lambda: self.put("nyc3", "k") == 200)
+        self.assertEqual(self.put("fra1", "k"), 503)
+
+    def test_a_drill_proves_a_target_and_never_the_primary_alone(self):
+        self.begin(etcd=False)
+        self.assertRegex(self.godwit("nyc3", "drill"), r"nyc3 +target +proven")
+        self.assertIn("run the drill at the daemon of nyc3", self.godwit("sgp1", "drill"))
 
 
 if __name__ == "__main__":

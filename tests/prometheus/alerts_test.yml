@@ -237,3 +237,17 @@ tests:
             exp_annotations:
               summary: "orders: b:5432 lags by 1m 30s"
               action: "`godwit pg doctor`: is a long query in the way, or the network?"
+  - name: etcd fails for longer than it takes to replace its leader
+    interval: 1m
+    input_series:
+      - {series: 'godwit_build_info', values: '1x15'}
+      - {series: 'godwit_etcd_failing{group="g"}', values: '0 1 0 0 1x10'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: GodwitEtcdFailing, exp_alerts: []}
+      - eval_time: 8m
+        alertname: GodwitEtcdFailing
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: no failover is possible while etcd fails"
+              action: "`godwit status` says why. Writes stop if a daemon is lost too."
