@@ -221,7 +221,7 @@ class WithAPrimary(Regions):
 
     def test_a_drill_proves_a_target_and_never_the_primary_alone(self):
         self.begin(etcd=False)
-        self.assertRegex(self.godwit("nyc3", "drill"), r"nyc3 +target +proven")
+        self.assertRegex(self.godwit("nyc3", "drill"), r"nyc3 +target .* all .* proven")
         self.assertIn("run the drill at the daemon of nyc3", self.godwit("sgp1", "drill"))
 
 
