@@ -577,9 +577,13 @@ ReadOptions Session::from_here(const ReadOptions& options) const {
 /// For calls that are about a primary and its targets.
 Result<void> Session::check_topology() const {
   if (primary_replica_ != nullptr) return {};
+  if (with_primary_ != nullptr && multi_primary_->options().remote.empty()) {
+    return fail(Error(Code::unsupported, "a group with on_catalog cannot do that yet")
+                    .with_hint("to add or remove a target, change the config and restart"));
+  }
   if (with_primary_ != nullptr) {
-    return fail(Error(Code::unsupported, "this group cannot do that yet")
-                    .with_hint("that needs one daemon for all stores, and no on_catalog"));
+    return fail(Error(Code::unsupported, "a group with a daemon in each region cannot do that yet")
+                    .with_hint("to add or remove a target, change all configs and restart"));
   }
   return fail(
       Error(Code::unsupported, "a group of several primaries has no targets")

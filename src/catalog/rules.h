@@ -11,10 +11,11 @@
 
 /// How replicas that all take writes agree, removals included, without tombstones that must be
 /// kept. These are the rules alone, as pure functions; tests/model/catalog.py is the same with a
-/// checker, and docs/internals/catalog.md explains them with a timeline.
+/// checker, and docs/multi-primary.md ("How the stores agree") explains them with a timeline.
 ///
-/// The one invariant: a replica's clock covers a dot => the replica holds that write, or something
-/// that replaced it.
+/// Each write has a unique id, its Dot. A replica's catalog is a durable table of one Record for
+/// each key, and one Clock, a version vector. The one invariant: if the clock covers a dot, the
+/// replica holds that write, or one that has replaced it.
 /// Source: Goncalves, Almeida, Baquero, Fonte: "DottedDB: Anti-Entropy without Merkle Trees,
 /// Deletes without Tombstones", SRDS 2017.
 namespace godwit::catalog {
@@ -89,8 +90,8 @@ struct Merged {
 /// The version that readers get, the same at every replica; null where there is none.
 /// last_write_wins: the latest, of equal times the greater dot. first_write_wins: the other end of
 /// that order. The others (`primary_wins`, `merge`, `manual`) show the latest too.
-/// A rule for reading only: a loser that is dropped from a record takes the winner with it where
-/// times and contexts disagree.
+/// A rule for reading only: losers stay in the record. A write that has seen only the winner may
+/// replace it, and then the loser is all that is left of the key.
 [[nodiscard]] const Version* chosen(ConflictPolicy policy, std::span<const Version> versions);
 
 }  // namespace godwit::catalog

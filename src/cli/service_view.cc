@@ -271,7 +271,8 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
   }
   if (failover && !report.value("exact", true) && list_of(report, "at_risk").empty()) {
     return text + "  NOT EXACT: nobody here knows which writes " + from +
-           " alone has. They are at risk until it is back.\n";
+           " alone has. They are at risk until it is back.\n"
+           "  Writes that were acknowledged as semi_sync or sync are on a target too.\n";
   }
   text += lacks_of(report, dry) + risk_of(report, group);
   if (!report.value("exact", true)) {

@@ -19,10 +19,10 @@ namespace godwit::replica {
 ///
 /// Four rules keep it right over a store that knows nothing of versions and loses answers
 /// (tests/model/replica.py):
-/// 1. What is sent to the store is durable in the catalog before.
+/// 1. The catalog records a write durably before the store gets it.
 /// 2. A key in doubt takes no other write until it is known what became of the last one.
 /// 3. Each answer of the store is checked against the catalog; what differs is put right first.
-/// 4. A write that was sent twice counts as two.
+/// 4. A write that was sent twice may land twice: no layer below repeats one in silence.
 ///
 /// Failure of all calls: the store's and the catalog's; unavailable for a key in doubt.
 /// Concurrency: engine executor; any number of calls at once.

@@ -22,6 +22,8 @@ constexpr std::size_t kMostLeftovers = 1000;
 constexpr Bytes kMostRecord = kMiB;
 /// How often is looked though nothing was heard: events may have been dropped.
 constexpr Duration kLook = std::chrono::seconds(1);
+/// The same where another daemon serves a target: no event of this one tells what arrives there.
+constexpr Duration kLookAtRemote = std::chrono::milliseconds(10);
 /// Of a store that hangs, so that it does not hold up the others.
 constexpr Duration kRead = std::chrono::seconds(10);
 
@@ -167,7 +169,8 @@ class Drill {
                               .takes_write = true});
     if (all_write) region_ = region;
     for (const TargetStatus& target : status.targets) {
-      if (target.name == writer || target.is_remote) continue;
+      if (target.name == writer || (all_write && target.is_remote)) continue;
+      if (target.is_remote) between_looks_ = kLookAtRemote;
       StoreDrill store{
           .store = target.name, .region = target.region, .role = all_write ? "replica" : "target"};
       const bool served = target.state == State::active || target.state == State::syncing;
@@ -178,15 +181,6 @@ class Drill {
         ++tried_;
       }
       report_.stores.push_back(std::move(store));
-    }
-    // At the primary's node no target can be read, and the primary alone proves no replication.
-    if (all_write || report_.stores.size() > 1) return {};
-    for (const TargetStatus& target : status.targets) {
-      report_.stores.push_back({.store = target.name,
-                                .region = target.region,
-                                .role = "target",
-                                .why = "another daemon serves it",
-                                .hint = "run the drill at the daemon of " + target.name});
     }
     return {};
   }
@@ -232,12 +226,12 @@ class Drill {
   template <class Ended>
   Waiting await_all(Waiting waiting, Ended ended) {
     const MonoTime deadline = world_.mono_now() + options_.patience;
-    MonoTime next_look = world_.mono_now() + kLook;
+    MonoTime next_look = world_.mono_now() + between_looks_;
     for (;;) {
       const std::uint64_t count = arrivals_.count();
       const MonoTime now = world_.mono_now();
       const bool at_all = now >= std::min(next_look, deadline);
-      if (at_all) next_look = now + kLook;
+      if (at_all) next_look = now + between_looks_;
       std::erase_if(waiting, [&](StoreDrill* store) {
         const bool over = (at_all || arrivals_.heard_of(store->store)) && ended(*store);
         if (over) step();
@@ -351,6 +345,7 @@ class Drill {
   std::string region_;  ///< whose store takes the write; "": the primary does
   DrillReport report_;
   MonoTime acknowledged_{};
+  Duration between_looks_ = kLook;
   std::uint64_t tried_ = 0;  // targets
   std::uint64_t done_ = 0;
 };

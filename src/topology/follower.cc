@@ -138,6 +138,11 @@ bool Follower::has_all() const {
   return window_.empty() && position() >= peer_.self().last && knows_clock();
 }
 
+bool Follower::has_all_up_to(catalog::FeedPosition end) const {
+  if (of_ != peer_.self().id) return saved() >= end;
+  return (window_.empty() ? last_end_ : applied_end_) >= end;
+}
+
 bool Follower::knows_clock() const {
   return member_.replica->self().clock.covers(peer_.self().clock);
 }
@@ -182,7 +187,7 @@ catalog::FeedPosition Follower::position() const {
 /// A peer that has another id than before is read from the start.
 void Follower::begin_feed() {
   of_ = peer_.self().id;
-  read_ = saved();
+  read_ = last_end_ = applied_end_ = saved();
   window_.clear();
   end_.reset();
   // After a restart once more: the last report may have been lost.
@@ -203,6 +208,7 @@ Task<void> Follower::read_on(const Context& context) {
   if (peer != peer_.self().id) co_return Result<void>();
   for (catalog::Offer& each : page.offers) window_.add(std::move(each));
   read_ = page.end;
+  if (page.is_last) last_end_ = page.end;
   // An earlier end stays: where there is always news, the latest would never be reached.
   if (page.is_last && !end_) end_ = {.position = page.end, .clock = std::move(page.clock)};
   co_return Result<void>();
@@ -220,7 +226,7 @@ Task<void> Follower::save(const Context& context) {
     const replica::FeedProgress progress{
         .reader = now.first, .feed = peer, .position = now.second, .clock = clock};
     GODWIT_CO_CHECK(co_await member_.replica->save_progress(progress));
-    if (is_end) end_.reset();
+    if (is_end) applied_end_ = std::exchange(end_, std::nullopt)->position;
   }
   GODWIT_CO_CHECK(co_await peer_.note_read(context, now.first, now.second));
   acknowledged_position_ = now;

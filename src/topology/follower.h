@@ -47,6 +47,10 @@ class Follower {
   [[nodiscard]] replica::Peer& peer() const { return peer_; }
   /// The member knows all that the peer does.
   [[nodiscard]] bool has_all() const;
+  /// The member knows all that the peer did when its feed ended at `end`, which was after this
+  /// process began. A position behind `end` does not prove that: a key that has changed again since
+  /// has moved on in the feed.
+  [[nodiscard]] bool has_all_up_to(catalog::FeedPosition end) const;
   /// The age of the peer's oldest change that is not there yet; 0 where there is none.
   [[nodiscard]] Duration lag(WallTime now) const;
   /// Writes that the peer has and the member lacks, as their clocks tell: at most so many.
@@ -92,10 +96,12 @@ class Follower {
   Events& events_;
   BusyTime& moving_;
   Window window_;
-  catalog::ReplicaId of_ = 0;       ///< whose feed that is
-  catalog::FeedPosition read_ = 0;  ///< up to where
-  std::optional<FeedEnd> end_;      ///< its clock is taken over once all up to there is applied
-  Reader acknowledged_position_;    ///< what the peer knows of that
+  catalog::ReplicaId of_ = 0;           ///< whose feed that is
+  catalog::FeedPosition read_ = 0;      ///< up to where
+  std::optional<FeedEnd> end_;          ///< its clock is taken over once all up to there is applied
+  catalog::FeedPosition last_end_ = 0;  ///< of the feed, as it was read
+  catalog::FeedPosition applied_end_ = 0;  ///< the last one up to which all is applied
+  Reader acknowledged_position_;           ///< what the peer knows of that
   MonoTime next_save_{};
   MonoTime next_page_{};
   std::optional<Error> trouble_;

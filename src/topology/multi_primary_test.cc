@@ -172,6 +172,27 @@ TEST_F(MultiPrimaryTest, a_key_that_is_set_aside_is_not_lost_when_its_peer_gets_
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
+TEST_F(MultiPrimaryTest, a_feed_is_not_taken_for_read_while_a_key_is_missing_that_has_moved_on) {
+  open();
+  locked_ = true;
+  ASSERT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
+  (void)put("sgp1", "locked", "1");
+  (void)put("sgp1", "free", "1");
+  wait(std::chrono::seconds(1));
+  const replica::Replica& sgp1 = *group_->find("sgp1").value()->replica;
+  const catalog::FeedPosition end = sgp1.self().last;
+  (void)put("sgp1", "locked", "2");
+  ASSERT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
+  wait(std::chrono::seconds(5));
+  const Member& fra1 = *group_->find("fra1").value();
+  ASSERT_GE(catalog::position_of(fra1.replica->self().read_from, sgp1.self().id), end);
+  EXPECT_FALSE(group_->follower(fra1, sgp1).has_all_up_to(end));
+  locked_ = false;
+  wait(std::chrono::minutes(1));
+  EXPECT_TRUE(group_->follower(fra1, sgp1).has_all_up_to(end));
+  EXPECT_TRUE(test::run_task(world_, group_->close()));
+}
+
 TEST_F(MultiPrimaryTest, what_a_store_has_lost_is_not_absent_for_a_conditional_write) {
   open();
   (void)put("sgp1", "a", "1");

@@ -117,13 +117,15 @@ template <class T, class From, class There>
 Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
                              const ReadOptions& options, const From& from, const There& there) {
   std::vector<Member*> order;
-  const bool names_other_node = options.from == role_.primary() && locate().there != nullptr;
-  if (!options.from.empty() && !names_other_node) {
+  const bool names_remote_primary = options.from == role_.primary() && locate().there != nullptr;
+  if (!options.from.empty() && !names_remote_primary) {
+    const auto* const target = lease_ ? lease_->find(options.from) : nullptr;
+    if (target != nullptr) co_return co_await there(context, *target->node);
     GODWIT_CO_TRY(order, named(options.from));
     co_return co_await from(order);
   }
   const bool spares_primary =
-      !names_other_node &&
+      !names_remote_primary &&
       options.preference.value_or(options_.read_preference) == ReadPreference::secondary_only;
   const std::vector<Member*> allowed = in_order(options);
   NewestRecord wanted;

@@ -19,10 +19,11 @@ struct PrimaryReplicaOptions {
   FailoverConfig failover = {};
   /// Where each store has a node of its own: those of the others. They outlive the group.
   std::vector<OtherNode*> nodes = {};
-  bool has_etcd = false;  ///< all nodes have the same coordinator: else none fails over by itself
+  bool has_etcd = false;  ///< without it no node fails over by itself
 };
 
-/// One store takes the writes, the others follow it: several primaries of which one is written to.
+/// One store takes the writes, the others follow it. Below, this is a MultiPrimary: every store
+/// could take writes, and this class leads all clients to one.
 ///
 /// So another one can take its place at any moment. What the former one alone has stays there, and
 /// when it comes back it follows like any other: its writes of then are merged as those of several
@@ -139,7 +140,7 @@ class PrimaryReplica final : public ReplicaGroup {
   std::unique_ptr<PrimaryLease> lease_;  ///< null: this node serves all stores
   Takeover takeover_;
   StoreCheck check_;    ///< of the primary; with several nodes of this node's store
-  GroupState watched_;  ///< the next four are of its primary
+  GroupState watched_;  ///< `health_`, `is_lost_`, `hold_` and `refusal_` are of its primary
   HealthTracker health_;
   bool is_lost_ = false;
   std::optional<FailoverHold> hold_;  ///< why nobody takes the place of one that is lost

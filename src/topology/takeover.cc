@@ -121,8 +121,7 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
     source = {.peer = &peer, .feed = feed, .end = end.end};
   }
   GODWIT_CO_TRY(const Member* const primary, stores_.find(role_.primary()));
-  if (catalog::position_of(primary->replica->self().read_from, feed) < source.end)
-    co_return Result<void>();
+  if (!stores_.follower(*primary, peer).has_all_up_to(source.end)) co_return Result<void>();
   const PrimaryRole::Edit rejoin = [&](GroupState& state) -> Result<void> {
     if (state.epoch == epoch) state.fenced.erase(peer.name());
     return {};

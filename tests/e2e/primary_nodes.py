@@ -219,10 +219,12 @@ class WithAPrimary(Regions):
         self.wait(lambda: self.put("nyc3", "k") == 200)
         self.assertEqual(self.put("fra1", "k"), 503)
 
-    def test_a_drill_proves_a_target_and_never_the_primary_alone(self):
+    def test_a_drill_at_any_daemon_tries_every_store(self):
         self.begin(etcd=False)
-        self.assertRegex(self.godwit("nyc3", "drill"), r"nyc3 +target .* all .* proven")
-        self.assertIn("run the drill at the daemon of nyc3", self.godwit("sgp1", "drill"))
+        for region in REGIONS[:2]:
+            self.assertEqual(self.godwit(region, "drill").count(" proven\n"), 3)
+        self.godwit("fra1", "targets", "pause", "fra1")
+        self.wait(lambda: "fra1: paused by an operator" in self.godwit("sgp1", "drill"))
 
 
 if __name__ == "__main__":
