@@ -163,6 +163,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
                                     .region = node.name,
                                     .data_dir = directory,
                                     .topology = Topology::primary_replica,
+                                    .primary = kStores.front(),
                                     .mode = options_.mode,
                                     .late_write_window = kLateWrites,
                                     .health_check_interval = 2s,

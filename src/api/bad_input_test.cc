@@ -57,6 +57,14 @@ TEST_F(BadInput, a_setting_that_the_catalog_would_ignore_is_refused) {
   EXPECT_EQ(refused().message(), "max_backlog: it would have no effect in this group");
 }
 
+TEST_F(BadInput, the_catalog_refuses_a_data_dir_that_has_a_journal) {
+  config_.on_catalog = false;
+  open();
+  ASSERT_TRUE(store_->close());
+  config_.on_catalog = true;
+  EXPECT_EQ(refused().message(), "data_dir has the journal of a group without on_catalog");
+}
+
 TEST_F(BadInput, a_data_dir_that_cannot_be_written_is_refused) {
   fs::create_directories(path("data"));
   make_writable("data", false);

@@ -42,6 +42,12 @@ Result<void> take_data_dir(Disk& disk, const Plan& plan) {
   for (const Member& member : plan.members) {
     GODWIT_CHECK(check_data_dir(disk, member, plan.data_dir));
   }
+  // What that still has to deliver would be forgotten, and removed objects would come back.
+  if (plan.on_catalog && !plan.group.targets.empty() && disk.stat(plan.journal_directory())) {
+    return fail(
+        Error(Code::invalid_argument, "data_dir has the journal of a group without on_catalog")
+            .with_hint("let all targets catch up without it, then remove " + plan.data_dir));
+  }
   const std::array known{plan.data_dir + "/coordinator"};
   auto taken = make_private_directory(disk, plan.data_dir, known);
   if (taken) return taken;
@@ -227,11 +233,12 @@ Result<topology::MultiPrimaryOptions> Session::catalog_options(
                                 .sync_timeout = each.sync_timeout};
   }
   if (config.topology == Topology::primary_replica) {
+    options.primary = config.primary.name;
     options.roles[config.primary.name].sync_timeout = ReplicaTarget().sync_timeout;
   }
   if (config.topology == Topology::primary_replica && options.remote.empty()) {
     const FailoverConfig& checks = config.failover;
-    options.other_process_patience = 2 * (checks.check_interval + checks.check_timeout);
+    options.other_process_patience = 3 * checks.check_interval + checks.check_timeout;
     options.on_wait = [log = config.log](Duration longest) {
       if (!log) return;
       log->write(LogLevel::warning,

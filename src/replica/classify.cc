@@ -11,7 +11,8 @@ Finding classify(const FoundObject& object, const KeyRecord& record,
     return is_known ? Finding::replaced_write : Finding::unheard_write;
   }
   // A file that others have changed in place has its stamp still.
-  if (!copy) return Finding::external;
+  if (!copy)
+    return record.is_of_target && expected ? Finding::possibly_recorded : Finding::external;
   if (is_expected) {
     const bool is_whole = record.stored.etag.empty() || record.stored.size == object.size;
     return is_whole ? Finding::recorded : Finding::possibly_recorded;

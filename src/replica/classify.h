@@ -32,6 +32,7 @@ struct KeyRecord {
   std::optional<catalog::Version> expected;  ///< what the store should show; absent: nothing
   catalog::StoredObject stored;              ///< of that version
   catalog::Clock seen;                       ///< all writes that are known, or were replaced
+  bool is_of_target = false;  ///< another store is the primary: nobody may replace a version here
 };
 
 /// A store whose files are another copy than those that the catalog speaks of: it was emptied,

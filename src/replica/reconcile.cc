@@ -93,7 +93,8 @@ Task<void> Replica::reconcile_locked(const Context& context, const std::string& 
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
   const KeyRecord record{.expected = copy_of(chosen(options_.policy, known.record.versions)),
                          .stored = known.stored,
-                         .seen = seen(known.record, catalog_->self().clock)};
+                         .seen = seen(known.record, catalog_->self().clock),
+                         .is_of_target = is_target()};
   Result<void> done;
   if (there) {
     done = co_await reconcile_object(context, *there, record);
@@ -111,7 +112,8 @@ Task<void> Replica::reconcile_object(const Context& context, const ObjectInfo& t
   const auto stamp = stamp_of(there.metadata, options_.owner_of(there.key));
   const FoundObject object{.stamp = stamp, .size = there.size, .modified = there.modified};
   const Finding finding = classify(object, record, verifier_.copy());
-  if (finding == Finding::external) co_return co_await import_external(there.key, there);
+  if (finding == Finding::external)
+    co_return co_await import_external(there, time_of_external(there));
   if (finding == Finding::unheard_write) co_return co_await adopt_version(context, *stamp, there);
   bool is_recorded = finding == Finding::recorded;
   if (finding == Finding::possibly_recorded) {
@@ -160,13 +162,21 @@ Task<void> Replica::adopt_version(const Context& context, const Stamp& stamp,
   co_return Result<void>();
 }
 
+/// At a target it loses against every version that the primary has: the store may have been filled
+/// from an old backup, whose files are new.
+HybridTime Replica::time_of_external(const ObjectInfo& there) const {
+  if (!is_target()) return HybridTime::at(there.modified);
+  const bool is_first_kept = options_.policy == ConflictPolicy::first_write_wins;
+  return is_first_kept ? HybridTime::at(world_.wall_now()) : HybridTime{1};
+}
+
 /// An object that others have put, or changed in place, becomes a write of this replica.
-Task<void> Replica::import_external(const std::string& key, const ObjectInfo& there) {
+Task<void> Replica::import_external(const ObjectInfo& there, HybridTime time) {
+  const std::string& key = there.key;
   world_.mark("what others have written is taken in");
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<bool> {
     if (tables.intents().contains(key)) return false;
-    GODWIT_TRY(const HybridTime time,
-               later_than_known(changes, key, HybridTime::at(there.modified)));
+    GODWIT_TRY(time, later_than_known(changes, key, time));
     GODWIT_CHECK(tables.begin(changes, key, time, std::nullopt));
     GODWIT_CHECK(tables.finish(changes, key, StoredObject{there.size, there.etag}));
     return true;
@@ -222,7 +232,7 @@ Task<void> Replica::replace_lost(const Context& context, const std::string& key,
     const auto restored = co_await restore_survivor(context, key, {newest, lost.dot}, there);
     if (!is_nowhere(restored)) co_return restored;
   }
-  if (is_left) co_return co_await import_external(key, *there);
+  if (is_left) co_return co_await import_external(*there, HybridTime::at(there->modified));
   world_.mark("what no store has any more is taken for removed");
   GODWIT_CO_CHECK(co_await begin(context, key, std::nullopt));
   const auto removed = co_await remove_replaced(context, *store_, key, precondition_of(there));

@@ -46,6 +46,7 @@ Replica::Replica(World& world, const Shared& shared, std::unique_ptr<Store> stor
       options_(std::move(options)),
       catalog_(std::move(catalog)),
       clock_(shared.clock),
+      primary_(shared.primary),
       verifier_(world, parts(), shared.markers,
                 [this](const Context& context) { return compare_all(context); }),
       fetcher_(world, parts(), *this, verifier_),

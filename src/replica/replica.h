@@ -126,6 +126,7 @@ class Replica final : public Peer {
 
   Replica(World& world, const Shared& shared, std::unique_ptr<Store> store, ReplicaOptions options,
           std::unique_ptr<catalog::Catalog> catalog);
+  [[nodiscard]] bool is_target() const { return !primary_.empty() && primary_ != options_.name; }
   [[nodiscard]] Parts parts() { return {*store_, *catalog_, options_, peers_}; }
   [[nodiscard]] Task<Comparison> compare_all(const Context& context);
   [[nodiscard]] asio::awaitable<void> compare(const Context& context,
@@ -157,7 +158,8 @@ class Replica final : public Peer {
   [[nodiscard]] Task<void> record_etag(const std::string& key, const ObjectInfo& there);
   [[nodiscard]] Task<void> adopt_version(const Context& context, const Stamp& stamp,
                                          const ObjectInfo& there);
-  [[nodiscard]] Task<void> import_external(const std::string& key, const ObjectInfo& there);
+  [[nodiscard]] Task<void> import_external(const ObjectInfo& there, HybridTime time);
+  [[nodiscard]] HybridTime time_of_external(const ObjectInfo& there) const;
   [[nodiscard]] Task<void> restore_expected(const Context& context, const std::string& key,
                                             const std::optional<catalog::Version>& expected,
                                             const ObjectInfo* there);
@@ -209,6 +211,7 @@ class Replica final : public Peer {
   std::unique_ptr<catalog::Catalog> catalog_;
   std::vector<Peer*> peers_;
   HybridClock& clock_;
+  const std::string& primary_;
   Verifier verifier_;
   Fetcher fetcher_;
   Merging merging_;

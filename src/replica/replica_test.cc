@@ -116,7 +116,7 @@ class ReplicaTest : public testing::Test {
     options.late_write_window = Duration();
     auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
     auto store = std::make_unique<SweptStore>(std::move(disk), is_emptied_);
-    const Shared shared{engine_, *region.markers, clock_};
+    const Shared shared{engine_, *region.markers, clock_, primary_};
     region.replica =
         run(Replica::open(world_, shared, std::move(store), std::move(options))).value();
     region.peer = std::make_unique<QuietPeer>(*region.replica);
@@ -209,6 +209,7 @@ class ReplicaTest : public testing::Test {
   Context context_{world_};
   kv::SimEngine engine_{[this] { return world_.random(); }};
   HybridClock clock_{std::chrono::minutes(1), {}};
+  const std::string primary_ = {};
   bool is_emptied_ = false;  ///< whichever store is looked at next
   Region a_{.name = "a", .data_dir = "/a"};
   Region b_{.name = "b", .data_dir = "/b"};

@@ -38,6 +38,7 @@ struct Shared {
   kv::Engine& engine;
   LastMarkers& markers;
   HybridClock& clock;  ///< so a write is later than all that any store of the node has taken
+  const std::string& primary;  ///< the store that takes the writes now; "": all do
 };
 
 /// Whether a write counts that was sent to the store, and whose end is not recorded yet.

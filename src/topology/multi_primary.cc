@@ -58,7 +58,7 @@ Task<std::unique_ptr<MultiPrimary>> MultiPrimary::open(const Context& context, k
   LastMarkers::Options markers{
       .directory = how.data_dir, .group = how.group, .late_write_window = how.late_write_window};
   GODWIT_CO_TRY(group->markers_, co_await LastMarkers::open(world, std::move(markers)));
-  const replica::Shared shared{engine, *group->markers_, group->clock_};
+  const replica::Shared shared{engine, *group->markers_, group->clock_, how.primary};
   for (ReplicaStore& store : stores) {
     replica::ReplicaOptions each{
         .group = how.group,

@@ -35,7 +35,8 @@ struct MultiPrimaryOptions {
   std::string region;    ///< of this node; "": that of the first store
   std::string data_dir;  ///< catalogs are kept there
   Topology topology = Topology::multi_primary;
-  Mode mode = Mode::async;  ///< of writes that name none
+  std::string primary = {};  ///< of primary_replica: see `set_primary`
+  Mode mode = Mode::async;   ///< of writes that name none
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   std::size_t min_sync_replicas = 1;  ///< stores beside the first one that semi_sync waits for
   std::size_t read_quorum = 1;        ///< stores that must answer a read
@@ -51,7 +52,7 @@ struct MultiPrimaryOptions {
   Duration archive_retention = std::chrono::days(30);      ///< of lost conflicts; 0: for ever
   std::vector<replica::RemoteReplica*> remote = {};        ///< they outlive the group
   std::map<std::string, TargetRole> roles = {};            ///< by store
-  /// Where one process serves all stores, and pings one of them (store_check.h): so long `open`
+  /// Where one process serves all stores, and pings them (store_check.h): so long `open`
   /// waits for such a process to answer, if one has marked the stores. 0: this one takes over.
   Duration other_process_patience{};
   std::function<void(Duration)> on_wait = {};  ///< is told when `open` begins to wait for that
@@ -123,6 +124,8 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] std::vector<replica::Peer*> peers() const;
   [[nodiscard]] TargetRole role_of(const std::string& store) const;
   [[nodiscard]] const MultiPrimaryOptions& options() const { return options_; }
+  /// From now on what others put into the other stores replaces no version of the group.
+  void set_primary(const std::string& store) { options_.primary = store; }
   /// That gives the writes of this node their times.
   [[nodiscard]] HybridClock& clock() { return clock_; }
   /// Failure: unavailable where the others take another process for this node, or where half of the

@@ -199,7 +199,12 @@ class PrimaryReplica::Pages final : public Listing {
     for (Result<void> slept; slept && !group_.takeover_.is_done();) {
       slept = co_await patient.sleep(std::chrono::milliseconds(5));
     }
-    if (primary.replica->verifier().lacks_objects())
+    GODWIT_CO_CHECK(co_await primary.replica->verifier().until_known(context));
+    if (group_.takeover_.is_rebuilding()) {
+      co_return fail(Code::unavailable,
+                     "data_dir was lost, and the stores are still being compared");
+    }
+    if (!primary.replica->verifier().incomplete().empty())
       options_.preference = ReadPreference::secondary;
     std::vector<Member*> order = group_.in_order(options_);
     std::erase_if(order, [&](const Member* each) {

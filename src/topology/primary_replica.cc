@@ -73,6 +73,7 @@ Task<std::unique_ptr<PrimaryReplica>> PrimaryReplica::open(const Context& contex
   const Context background =
       Context(world).with_cancel(group->stopped_.token()).with_request_id("watch");
   if (group->lease_) group->tasks_.spawn(group->lease_->run(background));
+  if (!group->lease_) group->tasks_.spawn(group->ping_targets(background));
   group->tasks_.spawn(group->takeover_.run(background));
   group->tasks_.spawn(group->watch(background));
   co_return group;

@@ -127,6 +127,7 @@ class PrimaryReplica final : public ReplicaGroup {
 
   // primary_watch.cc
   [[nodiscard]] asio::awaitable<void> watch(Context context);
+  [[nodiscard]] asio::awaitable<void> ping_targets(Context context);
   void note_move(const std::string& story);
   void note_health();
   void note_etcd();

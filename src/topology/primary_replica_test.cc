@@ -20,7 +20,7 @@ using testing::IsEmpty;
 
 const std::vector<std::string> kStores = {"sgp1", "nyc3", "fra1"};
 
-enum class Outage : std::uint8_t { none, refuses, hangs };
+enum class Outage : std::uint8_t { none, is_slow, refuses, hangs };
 
 /// Answers nothing during an outage.
 class FailingStore final : public ForwardingStore {
@@ -52,6 +52,7 @@ class FailingStore final : public ForwardingStore {
     if (outage_ == Outage::hangs) {
       GODWIT_CO_CHECK(co_await context.sleep(std::chrono::hours(24)));
     }
+    if (outage_ == Outage::is_slow) co_return co_await context.sleep(200ms);
     if (outage_ == Outage::none) co_return Result<void>();
     co_return fail(Error(Code::unavailable, "refused").with(Outcome::not_applied));
   }
@@ -73,12 +74,15 @@ class PrimaryReplicaTest : public testing::Test {
     std::vector<ReplicaStore> stores;
     for (const std::string& name : kStores) {
       auto store = registry_.open(world_, {.scheme = "memory", .name = name}).value();
-      store = std::make_unique<FailingStore>(std::move(store), outages_[name]);
+      static const Outage hidden = Outage::refuses;
+      const bool is_hidden = is_primary_hidden_ && name == options_.first;
+      store = std::make_unique<FailingStore>(std::move(store), is_hidden ? hidden : outages_[name]);
       stores.push_back({.name = name, .region = name, .store = std::move(store)});
     }
     MultiPrimaryOptions all{.group = "g",
                             .data_dir = data_dir,
                             .topology = Topology::primary_replica,
+                            .primary = options_.first,
                             .mode = mode_,
                             .late_write_window = 1s,
                             .health_check_interval = 1s,
@@ -91,7 +95,7 @@ class PrimaryReplicaTest : public testing::Test {
     auto opened = open_stores(data_dir);
     group_ =
         run(PrimaryReplica::open(context_, *coordinator_, options_, *std::move(opened))).value();
-    wait(3s);
+    wait(settling_);
   }
   void reopen() {
     ASSERT_TRUE(run(group_->close()));
@@ -138,6 +142,14 @@ class PrimaryReplicaTest : public testing::Test {
     for (const ListEntry& each : *page) keys += each.key;
     return keys;
   }
+  /// Behind the back of the group.
+  void scribble(const std::string& store, const std::string& key, const std::string& text) {
+    MemoryBody body(text);
+    const Upload upload{.body = &body, .size = text.size()};
+    const PutOptions plainly;
+    const auto there = registry_.open(world_, {.scheme = "memory", .name = store}).value();
+    ASSERT_TRUE(run(there->put(context_, key, upload, plainly)));
+  }
   Result<MoveReport> move(const MoveOptions& options) {
     return run(group_->move_primary(context_, options));
   }
@@ -158,6 +170,8 @@ class PrimaryReplicaTest : public testing::Test {
   std::map<std::string, Outage> outages_;
   PrimaryReplicaOptions options_;
   std::map<std::string, TargetRole> roles_;
+  bool is_primary_hidden_ = false;  ///< from the process that is opened next
+  Duration settling_ = 3s;          ///< after each opening
   Mode mode_ = Mode::async;
   std::unique_ptr<LocalCoordinator> coordinator_;
   std::unique_ptr<PrimaryReplica> group_;
@@ -335,11 +349,52 @@ TEST_F(PrimaryReplicaTest, a_second_process_is_refused_while_the_first_one_lives
   const auto second = open_stores("/second");
   ASSERT_FALSE(second);
   EXPECT_THAT(second.error().message(), HasSubstr("served by another node"));
+  is_primary_hidden_ = true;
+  EXPECT_FALSE(open_stores("/third")) << "it has asked at the targets alone";
+  is_primary_hidden_ = false;
   wait(1min);
   ASSERT_TRUE(put("k", "2"));
   ASSERT_TRUE(run(group_->close()));
   open("/second");
   EXPECT_EQ(get("k"), "2");
+}
+
+TEST_F(PrimaryReplicaTest,
+       an_object_that_was_damaged_at_a_target_is_put_right_and_spreads_nowhere) {
+  open();
+  ASSERT_TRUE(put("k", "good"));
+  wait(3s);
+  scribble("nyc3", "k", "bad");
+  EXPECT_EQ(get("k", {.from = "nyc3"}), "good");
+  wait(3s);
+  for (const std::string& store : kStores) EXPECT_EQ(get("k", {.from = store}), "good");
+  EXPECT_EQ(run(group_->stores().conflicts(context_, "nyc3", "", 10))->size(), 1U);
+}
+
+TEST_F(PrimaryReplicaTest, a_target_that_was_filled_from_an_old_backup_rolls_nothing_back) {
+  scribble("sgp1", "k", "new");
+  wait(1min);
+  scribble("nyc3", "k", "old");
+  open();
+  for (const std::string& store : kStores) EXPECT_EQ(get("k", {.from = store}), "new");
+}
+
+TEST_F(PrimaryReplicaTest, no_read_is_stale_when_the_data_dir_that_knew_of_a_failover_is_lost) {
+  open();
+  ASSERT_TRUE(put("a", "old"));
+  wait(3s);
+  only_fails("sgp1");
+  for (const char* key : {"a", "b"}) ASSERT_TRUE(put(key, "new"));
+  ASSERT_TRUE(run(group_->close()));
+  ASSERT_TRUE(run(coordinator_->close()));
+  coordinator_ = run(LocalCoordinator::open(context_, "/new-coordinator")).value();
+  outages_ = {{"sgp1", Outage::none}, {"nyc3", Outage::is_slow}, {"fra1", Outage::is_slow}};
+  settling_ = 0s;
+  open("/new");
+  EXPECT_EQ(get("a"), "new");
+  EXPECT_THAT(list(), testing::AnyOf("ab", "unavailable"));
+  wait(10s);
+  EXPECT_EQ(list(), "ab");
 }
 
 TEST_F(PrimaryReplicaTest, no_list_is_short_while_an_emptied_primary_is_filled) {

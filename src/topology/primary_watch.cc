@@ -47,10 +47,20 @@ asio::awaitable<void> PrimaryReplica::watch(Context context) {
   co_await check_.join();
 }
 
+/// A second daemon may reach only those: see `is_served`.
+asio::awaitable<void> PrimaryReplica::ping_targets(Context context) {
+  while (context.check()) {
+    const MonoTime next = world_.mono_now() + 2 * options_.failover.check_interval;
+    (void)co_await silent_targets(context);
+    (void)co_await world_.sleep_until(next, context.cancel());
+  }
+}
+
 /// If the primary has moved, whichever node did that.
 void PrimaryReplica::note_move(const std::string& story) {
   if (watched_.epoch == role_.epoch()) return;
   const GroupState before = std::exchange(watched_, role_.state());
+  stores_->set_primary(watched_.primary);
   health_ = {};
   is_lost_ = false;
   refusal_.reset();

@@ -24,6 +24,13 @@ std::vector<Takeover::Source>& Takeover::sources() {
   return sources_;
 }
 
+/// Null for a store of another node.
+const Member* Takeover::member_of(const Source& source) const {
+  const auto& members = stores_.members();
+  const auto found = std::ranges::find(members, source.peer->name(), &Member::name);
+  return found == members.end() ? nullptr : found->get();
+}
+
 bool Takeover::counts(const Source& source) const {
   return !source.is_read && !role_.state().fenced.contains(source.peer->name());
 }
@@ -40,10 +47,35 @@ bool Takeover::is_done() {
   });
 }
 
+bool Takeover::is_rebuilding() {
+  return std::ranges::any_of(sources(), [this](const Source& each) {
+    const Member* const member = member_of(each);
+    return counts(each) && member != nullptr && member->replica->verifier().is_renewed() &&
+           member->health.health() != Health::unhealthy;
+  });
+}
+
+/// A catalog that was lost with `data_dir` knows nothing until its store has been compared.
+Task<void> Takeover::until_compared(const Context& context, const Member& primary,
+                                    const Source& source) const {
+  const Member* const member = member_of(source);
+  if (!counts(source) || member == nullptr) co_return Result<void>();
+  // All catalogs of this node are renewed before any store is known.
+  GODWIT_CO_CHECK(co_await primary.replica->verifier().until_known(context));
+  replica::Verifier& verifier = member->replica->verifier();
+  if (!verifier.is_renewed() || member->health.health() != Health::unknown)
+    co_return Result<void>();
+  auto known = co_await verifier.until_known(context);
+  // A store that does not answer is left out.
+  if (member->health.health() != Health::unknown) co_return Result<void>();
+  co_return known;
+}
+
 /// Absent: it does not count; or it is silent, and its feed has told nothing new of the key.
 Task<std::optional<catalog::Page>> Takeover::ask(const Context& context, const Member& primary,
                                                  const Source& source,
                                                  const std::string& key) const {
+  GODWIT_CO_CHECK(co_await until_compared(context, primary, source));
   while (is_asked(source)) {
     const MonoTime begun = world_.mono_now();
     const Context patient = context.with_timeout(kSourceTimeout);
@@ -109,6 +141,9 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   replica::Peer& peer = *source.peer;
   const catalog::ReplicaId feed = peer.self().id;
   if (epoch_ != epoch || source.is_read || feed == 0) co_return Result<void>();
+  // Its feed tells what its store has only after the first look at that.
+  const Member* const member = member_of(source);
+  if (member != nullptr && member->health.health() == Health::unknown) co_return Result<void>();
   const Context patient = context.with_timeout(kSourceTimeout);
   if (source.feed != feed) {
     // Until a node knows of this epoch, it may acknowledge writes of the former primary.

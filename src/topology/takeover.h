@@ -29,6 +29,9 @@ class Takeover {
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Whether no other store may have what the primary lacks.
   [[nodiscard]] bool is_done();
+  /// Whether the primary has yet to read a store of this node whose catalog was lost: then it may
+  /// lack any number of objects.
+  [[nodiscard]] bool is_rebuilding();
   /// Before a read: brings the primary what the others have of the key.
   [[nodiscard]] Task<void> fetch(const Context& context, const Member& primary,
                                  const std::string& key);
@@ -44,6 +47,9 @@ class Takeover {
     bool is_read = false;
   };
   [[nodiscard]] std::vector<Source>& sources();
+  [[nodiscard]] const Member* member_of(const Source& source) const;
+  [[nodiscard]] Task<void> until_compared(const Context& context, const Member& primary,
+                                          const Source& source) const;
   [[nodiscard]] bool counts(const Source& source) const;
   [[nodiscard]] bool is_asked(const Source& source) const;
   [[nodiscard]] Task<std::optional<catalog::Page>> ask(const Context& context,
