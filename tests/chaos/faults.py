@@ -83,7 +83,7 @@ def store_fault(kinds, sides=("target", "primary"), fits=always, replaces=False,
 
 
 def choose_store(cluster, chance, side, kinds):
-    if without_primary(cluster.options):
+    if side == "store" or without_primary(cluster.options):
         return chance.choice([store.name for store in cluster.stores.values() if store.kind in kinds])
     cluster.status()  # tells who is primary
     targets = [name for name in cluster.stores if name != cluster.primary]
