@@ -356,6 +356,23 @@ TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_machine_is_copied_to_anothe
   EXPECT_EQ(shown("gone"), "not_found|not_found");
 }
 
+TEST_F(ReplicaTest, a_machine_that_is_moved_before_its_store_has_a_marker_writes_nothing_anew) {
+  put_everywhere("k", "1");
+  const auto versions = [this] {
+    return run(a_.replica->record_of("k", Pending::left_out))->versions;
+  };
+  const auto before = versions();
+  stop(a_);
+  empty(a_, kMarker);
+  a_.data_dir = "/copy";
+  a_.disk = 2;
+  start(a_);
+  meet_each_other();
+  ASSERT_TRUE(run(a_.replica->verifier().renew(Outdated::yes)));
+  meet_until_whole(a_);
+  EXPECT_EQ(versions(), before);
+}
+
 TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_store_is_restored_without_its_metadata) {
   for (const char* const key : {"kept", "changed", "gone"}) put_everywhere(key, "1");
   wait(std::chrono::minutes(1));

@@ -26,9 +26,10 @@ Verifier::Verifier(World& world, const Parts& parts, LastMarkers& markers, Compa
       identity_(store_, markers, options_.group, options_.name) {}
 
 bool Verifier::is_outdated(Continuity continuity) const {
-  // A catalog that has taken writes has marked the store, if it is not a copy. One that has taken
-  // none may be older than the marker that the store has.
-  const bool has_begun = catalog_.self().counter > 0 || identity_.has_marker();
+  // A catalog that knows writes has marked the store, if it is not a copy. One that knows none may
+  // be older than the marker that the store has. The counter begins anew with each id.
+  const catalog::ReplicaState& self = catalog_.self();
+  const bool has_begun = self.counter > 0 || self.last > 0 || identity_.has_marker();
   const bool is_copy = continuity == Continuity::unknown && has_begun;
   return continuity == Continuity::ahead || is_copy;
 }
