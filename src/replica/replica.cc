@@ -14,7 +14,6 @@ using catalog::CatalogTables;
 using catalog::Changes;
 using catalog::Dot;
 using catalog::Intent;
-using catalog::Record;
 using catalog::StoredObject;
 
 /// How often a write that waits for an earlier one looks what became of that.
