@@ -2,11 +2,11 @@
 // `group_bench lag PRIMARY TARGET DIR [RATE [KIB [exclusive|large]]]`. PRIMARY and TARGET are URLs
 // of empty places, DIR an empty directory.
 //
-// put: PUTS (4,000) durable puts of 4 KiB to PRIMARY alone, then through a group that has TARGET,
-// which gets them at the same time, then through one whose target is paused, then to PRIMARY alone
-// once more; the same number of writers each time. lag: RATE (150) puts of KIB (64) a second, and a
-// tenth as many removals; from the acknowledgement of each to its arrival at TARGET. exclusive:
-// nobody else writes there. large: an object of 512 MiB is on its way there meanwhile.
+// put: PUTS (4,000) durable puts of 4 KiB to PRIMARY alone, then through a group whose TARGET is
+// paused, then while that gets them at the same time, then to PRIMARY alone once more; the same
+// number of writers each time. lag: RATE (150) puts of KIB (64) a second, and a tenth as many
+// removals; from the acknowledgement of each to its arrival at TARGET. exclusive: nobody else
+// writes there. large: an object of 512 MiB is on its way there meanwhile.
 #include <array>
 #include <atomic>
 #include <condition_variable>
@@ -197,15 +197,23 @@ Measured put_bare_into(const std::string& place, const std::string& prefix,
   return bare;
 }
 
+/// A store goes on working for a while after the last put.
+void rest() { std::this_thread::sleep_for(std::chrono::seconds(2)); }
+
 void measure_puts(const std::array<std::string, 3>& places) {
   const Measured bare = put_bare_into(places[0], "bare/", nullptr);
   const auto store = open_group(places);
   wait_until_caught_up(*store);
+  must(store->pause("target"));
+  rest();
+  put_through(*store, "a group, its target paused", "paused/", bare);
+  must(store->resume("target"));
+  wait_until_caught_up(*store);
+  rest();
   put_through(*store, "a group, its target live", "live/", bare);
   wait_until_caught_up(*store);
-  must(store->pause("target"));
-  put_through(*store, "a group, its target paused", "paused/", bare);
   must(store->close(std::chrono::seconds(0)));
+  rest();
   // A store may have become slower by all that it holds now.
   (void)put_bare_into(places[0], "again/", &bare);
 }

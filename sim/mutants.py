@@ -160,11 +160,11 @@ def found(number, limit):
     while time.monotonic() - begun < limit:
         for scenario in scenarios:
             done = subprocess.run(
-                ["build/release/sim/godwit_sim", "--scenario", "sim/scenarios/" + scenario, "--seeds", str(first),
-                 str(first + seeds - 1)], cwd=CLONE, env=environment,
-                capture_output=True, text=True)
+                ["timeout", str(limit), "build/release/sim/godwit_sim", "--scenario", "sim/scenarios/" + scenario,
+                 "--seeds", str(first), str(first + seeds - 1)],
+                cwd=CLONE, env=environment, capture_output=True, text=True)
             if done.returncode != 0:
-                line = next((each for each in done.stdout.splitlines() if "seed" in each), "it crashed")
+                line = next((each for each in done.stdout.splitlines() if "seed" in each), " it has crashed, or hangs")
                 return f"{time.monotonic() - begun:.0f} s, {scenario},{line}"
         first += seeds
     return None
