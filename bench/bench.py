@@ -7,7 +7,6 @@ services in GODWIT_TEST_S3_A and _B (tests/rgw/with_rgw.sh starts them). Nothing
 """
 import contextlib
 import glob
-import itertools
 import json
 import multiprocessing
 import os
@@ -130,7 +129,7 @@ class S3Case:
         subprocess.run([GODWIT, "-q", "rm", "-r", "--yes", self.url(1, bucket)], check=True)
 
     def forget_group(self, *buckets):
-        """Takes the marks of a group from its bucket in each region, so that the next one begins anew."""
+        """Takes the markers of a group from its bucket in each region, so that the next one begins anew."""
         for client, bucket in zip(self.clients, buckets):
             found = client.list_objects_v2(Bucket=bucket, Prefix=".godwit/")
             for each in found.get("Contents", []):
@@ -328,14 +327,19 @@ def group_case():
 def lag_case():
     """From the acknowledgement of a write to its arrival 100 ms and 100 Mbit/s away."""
     case = S3Case()
-    for bucket in ("lag", "lag-exclusive"):
+    for bucket in ("lag", "lag-small", "lag-large"):
         case.clients[1].create_bucket(Bucket=bucket)
+
+    def lag(bucket, far, *load):
+        group_bench("lag", f"file://{LAB}/{bucket}", f"s3://{bucket}?endpoint={far}", *load)
+
     print("150 puts of 64 KiB a second (79 Mbit/s), 15 removals, to RGW, 100 ms and 100 Mbit/s away")
     with relayed(B, 100, 100) as far:
-        for bucket, exclusive in (("lag", ""), ("lag-exclusive", "exclusive")):
-            print(f"a target to which {'nobody else writes' if exclusive else 'others may write'}:")
-            group_bench("lag", f"file://{LAB}/{bucket}", f"s3://{bucket}?endpoint={far}", "150", "64",
-                        exclusive)
+        lag("lag", far, "150", "64")
+    print("20 puts of 4 KiB a second over 150 Mbit/s; then the same beside a large object")
+    with relayed(B, 0, 150) as far:
+        lag("lag-small", far, "20", "4")
+        lag("lag-large", far, "20", "4", "large")
 
 
 def trouble_bench(*arguments):
@@ -364,37 +368,6 @@ def failover_case():
     case = S3Case()
     case.clients[0].create_bucket(Bucket="failover")
     trouble_bench("failover", case.url(0, "failover"), tempfile.mkdtemp(dir=LAB), ROUNDS)
-
-
-def cores_case():
-    """A group with a primary on each core, in turn: puts, lag and failovers."""
-    case, names = S3Case(), (f"cores-{number}" for number in itertools.count())
-
-    def buckets():
-        name = next(names)
-        for client in case.clients:
-            client.create_bucket(Bucket=name)
-        return case.url(0, name), case.url(1, name)
-
-    def on_each_core(what, measure, rounds=1):
-        for core in ("journal", "catalog") * rounds:
-            print(f"== {what}: {core}", flush=True)
-            if core == "catalog":
-                os.environ["GODWIT_ON_CATALOG"] = "1"
-            measure()
-            os.environ.pop("GODWIT_ON_CATALOG", None)
-
-    def far_lag(how):
-        with relayed(B, 0, 150) as far:
-            group_bench("lag", f"file://{LAB}/{next(names)}", buckets()[1].replace(B, far), "20", "4", how)
-
-    on_each_core("puts on rocksdb", lambda: group_bench(
-        "put", *(f"rocksdb://{LAB}/{next(names)}" for _ in "pt")), 2 * ROUNDS)
-    on_each_core("puts on RGW", lambda: group_bench("put", *buckets(), "2000"), ROUNDS)
-    on_each_core("lag of single puts between two RGW regions", lambda: group_bench("lag", *buckets(), "20", "4"))
-    on_each_core("lag over 150 Mbit/s", lambda: far_lag(""))
-    on_each_core("the same beside a large object", lambda: far_lag("large"))
-    on_each_core("failovers", lambda: trouble_bench("failover", buckets()[0], tempfile.mkdtemp(dir=LAB), ROUNDS))
 
 
 class Service:
@@ -734,7 +707,6 @@ CASES = {
     "tiny": lambda: tiny_case(20_000),
     "wan": lambda: wan_case(2_000, True),
     "wan-10k": lambda: wan_case(10_000, True),
-    "cores": cores_case,
     "group": group_case,
     "lag": lag_case,
     "outage": outage_case,

@@ -1,12 +1,12 @@
 // What a group adds to a store: `group_bench put PRIMARY TARGET DIR [PUTS]` and
-// `group_bench lag PRIMARY TARGET DIR [RATE [KIB [exclusive|large]]]`. PRIMARY and TARGET are URLs
+// `group_bench lag PRIMARY TARGET DIR [RATE [KIB [large]]]`. PRIMARY and TARGET are URLs
 // of empty places, DIR an empty directory.
 //
 // put: PUTS (4,000) durable puts of 4 KiB to PRIMARY alone, then through a group whose TARGET is
 // paused, then while that gets them at the same time, then to PRIMARY alone once more; the same
 // number of writers each time. lag: RATE (150) puts of KIB (64) a second, and a tenth as many
-// removals; from the acknowledgement of each to its arrival at TARGET. exclusive: nobody else
-// writes there. large: an object of 512 MiB is on its way there meanwhile.
+// removals; from the acknowledgement of each to its arrival at TARGET. large: an object of 512 MiB
+// is on its way there meanwhile.
 #include <array>
 #include <atomic>
 #include <condition_variable>
@@ -125,16 +125,12 @@ asio::awaitable<void> put_all_bare(World& world, std::string url, std::string pr
 
 // Through a group.
 
-std::unique_ptr<ReplicatedStore> open_group(const std::array<std::string, 3>& places,
-                                            bool exclusive = false) {
+std::unique_ptr<ReplicatedStore> open_group(const std::array<std::string, 3>& places) {
   ReplicationConfig config;
   config.name = "bench";
-  config.on_catalog = std::getenv("GODWIT_ON_CATALOG") != nullptr;
   config.data_dir = places[2] + "/data";
   config.primary = {.name = "primary", .url = places[0], .region = "here"};
   config.targets = {{.name = "target", .url = places[1], .region = "there"}};
-  if (!config.on_catalog) config.targets.front().workers = 64;
-  config.targets.front().is_exclusive = exclusive;
   return must(ReplicatedStore::open(config));
 }
 
@@ -249,7 +245,7 @@ class Arrivals {
 void measure_lag(const std::array<std::string, 3>& places, double rate, Bytes size,
                  const std::string& how) {
   constexpr double kSeconds = 20;
-  const auto store = open_group(places, how == "exclusive");
+  const auto store = open_group(places);
   wait_until_caught_up(*store);
   Arrivals puts;
   Arrivals removals;
@@ -295,9 +291,8 @@ void measure_lag(const std::array<std::string, 3>& places, double rate, Bytes si
 int main(int count, char** words) {
   const std::vector<std::string> arguments(words + 1, words + count);
   if (arguments.size() < 4) {
-    std::fprintf(
-        stderr,
-        "usage: group_bench put|lag PRIMARY TARGET DIR [PUTS | RATE [KIB [exclusive|large]]]\n");
+    std::fprintf(stderr,
+                 "usage: group_bench put|lag PRIMARY TARGET DIR [PUTS | RATE [KIB [large]]]\n");
     return 2;
   }
   const std::array<std::string, 3> places{arguments[1], arguments[2], arguments[3]};

@@ -112,6 +112,7 @@ void measure_catalog(const std::string& directory, std::uint64_t count) {
     (void)must(CatalogTables::find(none, key_of(i * 104'729 % count)));
   }
   looking.print("looks at random keys", kLooks);
+  std::printf("%-34s %10.1f MiB\n", "resident at most", test::peak_resident_mib());
 }
 
 /// What many writers do at once, with one key after the other.

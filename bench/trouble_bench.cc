@@ -267,9 +267,6 @@ double fail_over(const std::string& url, const std::string& place, bool refuses)
   config.name = "bench";
   config.data_dir = place + "/data";
   config.primary = {.name = "primary", .url = way.url(), .region = "here"};
-  // As the daemon has it.
-  config.on_catalog = std::getenv("GODWIT_ON_CATALOG") != nullptr;
-  if (config.on_catalog) config.failover.detection_window = 1500ms;
   config.targets = {{.name = "one", .url = "file://" + place + "/one", .region = "there"},
                     {.name = "two", .url = "rocksdb://" + place + "/two", .region = "far"}};
   const auto store = must(ReplicatedStore::open(config));

@@ -1,5 +1,5 @@
 # Programs of users: each sees include/godwit alone, and is a test of its own.
-foreach(example first_store quick_start failover lost_region conflicts callbacks backups)
+foreach(example first_store quick_start failover lost_region conflicts older_versions callbacks backups)
   add_executable(example_${example} ${example}.cc)
   target_link_libraries(example_${example} PRIVATE godwit::godwit)
   add_test(NAME example_${example} COMMAND example_${example} ${CMAKE_CURRENT_BINARY_DIR}/lab_${example})

@@ -16,11 +16,9 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
   config.name = "backups";
   config.data_dir = lab + "/data";
   config.primary = {.name = "sgp1", .url = "file://" + lab + "/sgp1", .region = "sgp1"};
-  config.targets = {{.name = "nyc3",
-                     .url = "file://" + lab + "/nyc3",
-                     .region = "nyc3",
-                     .workers = 3,
-                     .most_workers = 10}};
+  config.targets = {
+      {.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3", .workers = 3}};
+  config.detection.others_write = true;
   config.alerts.lag = std::chrono::minutes(5);
   config.alerts.queue = 100;
   return config;
@@ -59,8 +57,8 @@ bool check_and_repair(godwit::ReplicationManager& manager) {
 
 void measure(godwit::ReplicationManager& manager) {
   const auto status = manager.status().value();
-  // More hands for a long queue, by hand; `most_workers` does it by itself.
-  if (status.queue_size > 100) (void)manager.set_workers("nyc3", {.least = 10}).value();
+  // More copies at once for a long queue.
+  if (status.queue_size > 100) (void)manager.set_workers("nyc3", 10).value();
 
   const auto kpis = manager.kpis({.queue = 10, .bytes_per_second = 10e6}).value();
   std::printf("lag %.1f s (%s), %s\n", kpis.lag_seconds.value,
@@ -73,7 +71,7 @@ int run(const std::string& lab) {
   godwit::ReplicationManager manager(*store);
   make_backup(lab + "/sgp1/monday.bak");
   make_backup(lab + "/sgp1/tuesday.bak");
-  (void)store->full_sync("nyc3").value();  // a target that is new is compared as a whole first
+  (void)store->full_sync("nyc3").value();
   make_backup(lab + "/sgp1/wednesday.bak");
   bring(manager, "wednesday.bak");
   bring_over(manager);

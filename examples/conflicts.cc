@@ -1,12 +1,14 @@
-// Somebody writes to a target behind the group's back; a callback makes one body of both.
+// Two regions write the same key while they do not see each other. First the later write wins, and
+// the other one is brought back; then a callback makes one body of both.
+#include <algorithm>
 #include <cstdio>
 #include <exception>
 #include <filesystem>
-#include <fstream>
 #include <semaphore>
 #include <set>
 #include <sstream>
 #include <string>
+#include <thread>
 
 #include "godwit/replicated_store.h"
 
@@ -33,11 +35,10 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
   godwit::ReplicationConfig config;
   config.name = "lists";
   config.data_dir = lab + "/data";
-  config.primary = {.name = "sgp1", .url = "rocksdb://" + lab + "/sgp1", .region = "sgp1"};
-  config.targets = {{.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"}};
-  config.conflict_resolution = godwit::ConflictPolicy::merge;
-  config.merger = "lines";
-  config.mergers["lines"] = merge_lines;
+  config.region = "sgp1";
+  config.topology = godwit::Topology::multi_primary;
+  config.replicas = {{.name = "sgp1", .url = "rocksdb://" + lab + "/sgp1", .region = "sgp1"},
+                     {.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"}};
   return config;
 }
 
@@ -49,34 +50,53 @@ bool keeps_the_laws() {
   return !godwit::check_merger(merge_lines, samples, "text/plain");
 }
 
+/// Returns when each region has the write of the other.
+void write_in_both(godwit::ReplicatedStore& store) {
+  std::counting_semaphore<> seen(0);
+  const auto handler = store.on_event([&](const godwit::Event& event) {
+    if (event.type == godwit::EventType::write_replicated && event.key == "list") seen.release();
+  });
+  store.pause("nyc3").value();
+  (void)store.put("list", "bread\nsalt\n", {.region = "nyc3"}).value();
+  (void)store.put("list", "bread\nwine\n", {.region = "sgp1"}).value();
+  store.resume("nyc3").value();
+  seen.acquire();
+  store.remove_handler(handler.value());
+  const auto have_all = [&store] {
+    const godwit::GroupStatus status = store.status().value();
+    return std::ranges::all_of(status.targets, &godwit::TargetStatus::caught_up);
+  };
+  while (!have_all()) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+}
+
+std::string restore_loser(const std::string& lab) {
+  const auto store = godwit::ReplicatedStore::open(make_config(lab)).value();
+  write_in_both(*store);
+  const auto page = store->review({.kind = godwit::ReviewKind::conflict}).value();
+  const godwit::ReviewItem& lost = page.items.at(0);
+  std::printf("%s of %s: %s\n", lost.key.c_str(), lost.region.c_str(), lost.reason.c_str());
+  store->resolve(lost.id, godwit::ReviewAction::restore).value();
+  return store->get("list", {.from = lost.store}).value().body;
+}
+
+std::string merge_both(const std::string& lab) {
+  godwit::ReplicationConfig config = make_config(lab);
+  config.conflict_resolution = godwit::ConflictPolicy::merge;
+  config.merger = "lines";
+  config.mergers["lines"] = merge_lines;
+  const auto store = godwit::ReplicatedStore::open(std::move(config)).value();
+  write_in_both(*store);
+  return store->get("list").value().body;
+}
+
 int run(const std::string& lab) {
   if (!keeps_the_laws()) return 1;
   std::filesystem::remove_all(lab);
-  std::filesystem::create_directories(lab + "/nyc3");
-  std::ofstream(lab + "/nyc3/list") << "bread\nsalt\n";
-
-  const auto store = godwit::ReplicatedStore::open(make_config(lab)).value();
-  std::counting_semaphore<> seen(0);
-  const auto handler = store->on_event([&](const godwit::Event& event) {
-    if (event.type == godwit::EventType::write_replicated && event.key == "list") seen.release();
-  });
-  (void)store->put("list", "bread\nwine\n").value();
-  seen.acquire();
-  store->remove_handler(handler.value());
-
-  const std::string merged = store->get("list").value().body;
-  // What the other side had is kept for a while, and can come back.
-  const auto kept = store->rescued("nyc3").value();
-  (void)store->restore_rescued("nyc3", kept.at(0).name).value();
-  const std::string restored = store->get("list").value().body;
-
-  const auto metrics = store->metrics().value();
-  std::printf("%s%llu conflicts, %llu resolved\n", merged.c_str(),
-              static_cast<unsigned long long>(metrics.conflicts_detected),
-              static_cast<unsigned long long>(metrics.conflicts_resolved));
-  (void)store->close(std::chrono::seconds(10));
+  const std::string restored = restore_loser(lab + "/restored");
+  const std::string merged = merge_both(lab + "/merged");
+  std::printf("restored:\n%smerged:\n%s", restored.c_str(), merged.c_str());
   std::filesystem::remove_all(lab);
-  return merged == "bread\nsalt\nwine\n" && restored == "bread\nsalt\n" ? 0 : 1;
+  return restored == "bread\nsalt\n" && merged == "bread\nsalt\nwine\n" ? 0 : 1;
 }
 
 }  // namespace

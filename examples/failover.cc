@@ -17,7 +17,7 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
   config.targets = {{.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"},
                     {.name = "ams3", .url = "file://" + lab + "/ams3", .region = "ams3"}};
   config.mode = godwit::Mode::sync;
-  // A write to a lost primary may still land there for so long; only then is it compared.
+  // A write to a lost primary may still land there for so long.
   config.late_write_window = std::chrono::seconds(1);
   return config;
 }

@@ -9,7 +9,7 @@ int main(int argc, char** argv) {
 
   godwit::ReplicationConfig config;
   config.name = "backups";
-  config.data_dir = home + "/data";  // the journal: what each target still lacks
+  config.data_dir = home + "/data";  // the catalogs: what each target still lacks
   config.primary = {.name = "sgp1", .url = "file://" + home + "/sgp1", .region = "sgp1"};
   config.targets = {{.name = "nyc3", .url = "file://" + home + "/nyc3", .region = "nyc3"}};
   config.mode = godwit::Mode::sync;  // a put returns when both have the object

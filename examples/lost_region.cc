@@ -1,6 +1,6 @@
 // A region is lost in the midst of the writes, another takes its place by itself, and the lost one
-// is given what it missed when it is back. `scripts/demo` runs this. `.value()` throws where a call
-// fails, which ends this program.
+// is given what it missed when it is back. `.value()` throws where a call fails, which ends
+// this program.
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -35,7 +35,7 @@ class Lab {
         {.name = "anchorage", .url = url_of("anchorage"), .region = "anchorage", .priority = 2}};
     config.late_write_window = 2s;  // how long a write to the lost region may still land there
     store_ = godwit::ReplicatedStore::open(std::move(config)).value();
-    store_->on_event([](const godwit::Event& event) { tell(event); }).value();
+    store_->on_event([](const godwit::Event& event) { print(event); }).value();
   }
   ~Lab() { fs::remove_all(directory_); }
   Lab(Lab&&) = delete;
@@ -68,11 +68,11 @@ class Lab {
   }
 
  private:
-  static void tell(const godwit::Event& event) {
+  static void print(const godwit::Event& event) {
     const bool is_news = event.type == godwit::EventType::primary_moved ||
                          event.type == godwit::EventType::failover_triggered ||
                          event.type == godwit::EventType::target_unhealthy ||
-                         event.type == godwit::EventType::sync_completed;
+                         event.type == godwit::EventType::target_healthy;
     if (is_news) std::printf("  %s\n", to_json(event).c_str());
   }
   [[nodiscard]] std::string path_of(const std::string& region) const {
@@ -86,7 +86,10 @@ class Lab {
   void put(int number, const std::string& body) { (void)store_->put(key_of(number), body).value(); }
   [[nodiscard]] bool caught_up() const {
     const godwit::GroupStatus status = store_->status().value();
-    return std::ranges::all_of(status.targets, &godwit::TargetStatus::caught_up);
+    // One that is back may have everything before it has answered often enough to be healthy.
+    return std::ranges::all_of(status.targets, [](const godwit::TargetStatus& target) {
+      return target.caught_up && target.health == godwit::Health::healthy;
+    });
   }
   /// For at most two minutes.
   static void wait(const std::function<bool()>& holds) {

@@ -12,7 +12,7 @@ namespace {
 godwit::ReplicationConfig make_config(const std::string& lab) {
   godwit::ReplicationConfig config;
   config.name = "backups";
-  config.data_dir = lab + "/data";  // the journal, and who is primary
+  config.data_dir = lab + "/data";  // the catalogs, and who is primary
   config.region = "sgp1";           // where this program runs
   config.primary = {.name = "sgp1", .url = "rocksdb://" + lab + "/sgp1", .region = "sgp1"};
   config.targets = {{.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"},
@@ -61,7 +61,7 @@ int main(int argc, char** argv) {
   }
   const int failed = use(**store);
 
-  // Up to ten seconds for what is on its way. The rest stays in the journal for the next time.
+  // Up to ten seconds for what is on its way. The rest goes on after the next opening.
   const auto left = (*store)->close(10s);
   if (!left) return 1;
   std::printf("%s\n", left->drained ? "all is everywhere" : "to be continued");

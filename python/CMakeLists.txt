@@ -45,7 +45,7 @@ if(GODWIT_TESTS)
                     OUTPUT_VARIABLE stdcxx OUTPUT_STRIP_TRAILING_WHITESPACE)
     list(APPEND environment "LD_PRELOAD=${asan} ${stdcxx}" ASAN_OPTIONS=detect_leaks=0)
   endif()
-  add_test(NAME python_module COMMAND /usr/bin/python3 -m unittest test_native test_stores test_surprises test_multi_primary test_quorum test_crdt
+  add_test(NAME python_module COMMAND /usr/bin/python3 -m unittest test_native test_stores test_review test_versions test_surprises test_multi_primary test_quorum test_crdt
            WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/tests)
   set_tests_properties(python_module PROPERTIES ENVIRONMENT "${environment}" TIMEOUT 300)
 endif()

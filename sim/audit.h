@@ -56,7 +56,7 @@ struct Known {
 [[nodiscard]] std::vector<std::string> judge(const Audit& audit, const Sides& sides,
                                              const Known& known);
 
-/// Uploads and drafts before and after a gc.
+/// Uploads and temporary files before and after a gc.
 struct Sweep {
   transfer::Run run = transfer::Run::real;
   WallTime surely_old{};    ///< what was begun then, or earlier, is old

@@ -77,6 +77,12 @@ Cluster::Node& Cluster::node_of(const std::string& store) {
   return options_.nodes ? *std::ranges::find(nodes_, store, &Node::name) : nodes_.front();
 }
 
+std::vector<Store*> Cluster::stores() {
+  std::vector<Store*> all;
+  for (const auto& [name, store] : stores_) all.push_back(store.get());
+  return all;
+}
+
 void Cluster::lose(double share) {
   lost_ = share;
   network_.lose(share);
@@ -119,9 +125,6 @@ std::unique_ptr<Store> Cluster::reach(const std::string& store) {
     return up_to(world_, kLateWrites / 2);
   };
   Border border{.away = &away_[store],
-                .on_call = [](const std::string&) {},
-                .on_new = [](const std::string&, const Metadata&) {},
-                .on_put = [](const std::string&, const Metadata&, Arrival) {},
                 .lateness = lateness,
                 .land = [this](asio::awaitable<void> late) { landings_.spawn(std::move(late)); },
                 .region = stores_.at(store).get()};
@@ -168,6 +171,8 @@ asio::awaitable<void> Cluster::start(Node& node) {
                                     .late_write_window = kLateWrites,
                                     .health_check_interval = 2s,
                                     .remote = node.links->peers()};
+  all.keep_versions = options_.keep_versions;
+  all.detection = options_.detection;
   auto stores =
       co_await topology::MultiPrimary::open(context_, node.engine, std::move(all), std::move(own));
   topology::PrimaryReplicaOptions roles{

@@ -27,6 +27,8 @@ class Cluster {
     bool etcd = true;  ///< of those
     Mode mode = Mode::semi_sync;
     double late = 0;  ///< share of writes to stores that get no answer, and land later
+    Duration keep_versions{};
+    Detection detection = {};
   };
 
   /// A machine, and the process that runs there.
@@ -65,6 +67,7 @@ class Cluster {
   [[nodiscard]] Node& node_of(const std::string& store);
   /// Behind the back of its node.
   [[nodiscard]] Store& store(const std::string& name) { return *stores_.at(name); }
+  [[nodiscard]] std::vector<Store*> stores();
   /// Of the latest epoch that a node knows.
   [[nodiscard]] std::string primary() const;
   /// Nodes that would take a write at this moment, each as the primary.

@@ -12,7 +12,7 @@ constexpr const char* kVersion = "version";
 
 std::string type_of(std::uint64_t number) { return "version/" + std::to_string(number); }
 
-std::string told(const std::string& key, std::uint64_t number) {
+std::string describe(const std::string& key, std::uint64_t number) {
   return key + " claims to be version " + std::to_string(number);
 }
 
@@ -85,22 +85,22 @@ std::optional<std::string> History::judge(const std::string& key, const Found& f
   if (!claimed && forgiving_ && found.bytes.empty()) return std::nullopt;
   if (!claimed) return key + " has lost its metadata";
   const auto version = known->second.find(*claimed);
-  if (version == known->second.end()) return told(key, *claimed) + ", which there never was";
+  if (version == known->second.end()) return describe(key, *claimed) + ", which there never was";
   if (found.metadata.content_type != type_of(*claimed)) {
-    return told(key, *claimed) + ", but its type is of another";
+    return describe(key, *claimed) + ", but its type is of another";
   }
   if (found.bytes.size() != version->second.size) {
-    return told(key, *claimed) + ", but has " + std::to_string(found.bytes.size()) +
+    return describe(key, *claimed) + ", but has " + std::to_string(found.bytes.size()) +
            " bytes instead of " + std::to_string(version->second.size);
   }
   if (times == Times::kept && !forgiving_ && found.modified != version->second.modified) {
-    return told(key, *claimed) + ", but has the time of another";
+    return describe(key, *claimed) + ", but has the time of another";
   }
   const std::string body = body_of(version->second);
   if (found.bytes == body) return std::nullopt;
   std::size_t at = 0;
   while (found.bytes[at] == body[at]) ++at;
-  return told(key, *claimed) + ", but differs from byte " + std::to_string(at) + " on";
+  return describe(key, *claimed) + ", but differs from byte " + std::to_string(at) + " on";
 }
 
 void Acknowledged::put_done(const std::string& key, std::optional<std::uint64_t> version) {

@@ -10,7 +10,7 @@
 
 namespace godwit::sim {
 
-/// One state that an object had at the source (or that was planted at the target).
+/// One state that an object had at the source (or that others have put at the target).
 struct ObjectState {
   std::uint64_t number = 0;
   Bytes size = 0;
@@ -103,7 +103,7 @@ class Parts {
   void part_done(const std::string& id, std::uint32_t number);
   /// Completed or aborted: what was sent counts no more.
   void upload_ends(const std::string& id);
-  /// Objects of which more was sent again than was under way at once when earlier runs ended:
+  /// Objects of which more was sent again than was under way at once when earlier syncs ended:
   /// a part may have arrived whose note was not written any more.
   [[nodiscard]] std::vector<std::string> sent_too_often() const;
 

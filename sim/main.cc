@@ -1,4 +1,4 @@
-// Simulated lives from seeds. See sim/README.md.
+// Simulation runs from seeds. See sim/README.md.
 #include <algorithm>
 #include <charconv>
 #include <filesystem>
@@ -11,29 +11,26 @@
 #include <string>
 #include <vector>
 
-#include "sim/failover_life.h"
-#include "sim/group_life.h"
-#include "sim/life.h"
-#include "sim/primaries_life.h"
+#include "sim/failover_run.h"
+#include "sim/mover_run.h"
+#include "sim/primaries_run.h"
 
 namespace {
 
 using godwit::Result;
 using godwit::sim::Outcome;
-using Marks = std::map<std::string, std::uint64_t>;
+using CoverageMarks = std::map<std::string, std::uint64_t>;
 
 constexpr const char* kUsage =
-    "usage: godwit_sim [--scenario FILE]... [--marks FILE] (--seed N | --seeds FIRST LAST)\n"
-    "       godwit_sim --scenario FILE --seed N --follow KEY\n"
+    "usage: godwit_sim [--scenario FILE]... [--coverage-marks FILE]\n"
+    "                  (--seed N | --seeds FIRST LAST)\n"
     "Without --scenario: every file in " GODWIT_SCENARIOS
     "\n"
-    "--marks: rare paths, one a line, each of which must have been taken\n"
-    "--follow: tells what becomes of a key; of groups\n";
+    "--coverage-marks: rare paths, one a line, each of which must have been taken\n";
 
 struct Arguments {
   std::vector<std::string> files;
   std::string marks;
-  std::string follow;
   std::uint64_t first = 0;
   std::uint64_t last = 0;
 };
@@ -62,10 +59,8 @@ std::optional<Arguments> parse(const std::vector<std::string>& words) {
     const bool range = words[i] == "--seeds";
     if (words[i] == "--scenario" && left >= 1) {
       arguments.files.push_back(words[++i]);
-    } else if (words[i] == "--marks" && left >= 1) {
+    } else if (words[i] == "--coverage-marks" && left >= 1) {
       arguments.marks = words[++i];
-    } else if (words[i] == "--follow" && left >= 1) {
-      arguments.follow = words[++i];
     } else if ((range && left >= 2) || (words[i] == "--seed" && left >= 1)) {
       const auto first = number(words[++i]);
       const auto last = range ? number(words[++i]) : first;
@@ -77,50 +72,39 @@ std::optional<Arguments> parse(const std::vector<std::string>& words) {
       return std::nullopt;
     }
   }
-  const bool one_life = arguments.files.size() == 1 && arguments.first == arguments.last;
-  if (!seeded || (!arguments.follow.empty() && !one_life)) return std::nullopt;
+  if (!seeded) return std::nullopt;
   if (arguments.files.empty()) arguments.files = all_scenarios();
   return arguments;
 }
 
-/// A scenario of either kind, ready to be lived.
-struct Lives {
+/// A scenario of any kind, ready to run.
+struct Runnable {
   std::string name;
-  std::function<Outcome(std::uint64_t seed)> live;
+  std::function<Outcome(std::uint64_t seed)> run;
 };
 
 template <class S>
-Result<Lives> lives_of(Result<S> scenario) {
+Result<Runnable> runnable(Result<S> scenario) {
   if (!scenario) return std::unexpected(std::move(scenario).error());
   const std::string name = scenario->name;
-  return Lives{.name = name, .live = [scenario = *std::move(scenario)](std::uint64_t seed) {
-                 return godwit::sim::live(scenario, seed);
-               }};
+  return Runnable{.name = name, .run = [scenario = *std::move(scenario)](std::uint64_t seed) {
+                    return godwit::sim::simulate(scenario, seed);
+                  }};
 }
 
-Result<Lives> load(const std::string& file, const std::string& follow) {
+Result<Runnable> load(const std::string& file) {
   std::ifstream stream(file);
   if (!stream) return godwit::fail(godwit::Code::not_found, file + " cannot be read");
   std::ostringstream text;
   text << stream.rdbuf();
-  // What a life is of is told by its table.
-  const bool of_group = text.str().find("[group]") != std::string::npos;
-  if (!follow.empty() && !of_group) {
-    return godwit::fail(godwit::Code::unsupported,
-                        file + ": --follow tells of groups, and this is a life of the mover");
-  }
-  if (of_group) {
-    auto scenario = godwit::sim::parse_group_scenario(text.str(), file);
-    if (scenario) scenario->follow = follow;
-    return lives_of(std::move(scenario));
-  }
+  // Its table says what kind it is.
   if (text.str().find("[primaries]") != std::string::npos) {
-    return lives_of(godwit::sim::parse_primaries_scenario(text.str(), file));
+    return runnable(godwit::sim::parse_primaries_scenario(text.str(), file));
   }
   if (text.str().find("[failovers]") != std::string::npos) {
-    return lives_of(godwit::sim::parse_failover_scenario(text.str(), file));
+    return runnable(godwit::sim::parse_failover_scenario(text.str(), file));
   }
-  return lives_of(godwit::sim::parse_scenario(text.str(), file));
+  return runnable(godwit::sim::parse_scenario(text.str(), file));
 }
 
 void add(Outcome& total, const Outcome& outcome) {
@@ -132,21 +116,20 @@ void add(Outcome& total, const Outcome& outcome) {
   total.audits += outcome.audits;
   total.doubts += outcome.doubts;
   total.resumed += outcome.resumed;
-  for (const auto& [path, times] : outcome.marks) total.marks[path] += times;
+  for (const auto& [path, times] : outcome.coverage_marks) total.coverage_marks[path] += times;
 }
 
-/// How many lives broke a promise.
-std::uint64_t run_scenario(const Lives& scenario, const std::string& file,
-                           const Arguments& arguments, Marks& marks) {
+/// How many runs broke a promise.
+std::uint64_t run_scenario(const Runnable& scenario, const std::string& file,
+                           const Arguments& arguments, CoverageMarks& marks) {
   Outcome total;
   std::uint64_t bad = 0;
   for (std::uint64_t seed = arguments.first; seed <= arguments.last; ++seed) {
-    const Outcome outcome = scenario.live(seed);
+    const Outcome outcome = scenario.run(seed);
     add(total, outcome);
     std::vector<std::string> broken = outcome.violations;
     // One of the seeds is enough to see that chance comes from nowhere else.
-    if (seed == arguments.first && arguments.follow.empty() &&
-        scenario.live(seed).trace != outcome.trace) {
+    if (seed == arguments.first && scenario.run(seed).trace != outcome.trace) {
       broken.emplace_back("a second run goes another way");
     }
     for (const std::string& what : broken) std::cout << "  seed " << seed << ": " << what << "\n";
@@ -154,20 +137,20 @@ std::uint64_t run_scenario(const Lives& scenario, const std::string& file,
     ++bad;
     std::cout << "  replay: godwit_sim --scenario " << file << " --seed " << seed << "\n";
   }
-  for (const auto& [path, times] : total.marks) marks[path] += times;
-  const std::uint64_t lives = arguments.last - arguments.first + 1;
+  for (const auto& [path, times] : total.coverage_marks) marks[path] += times;
+  const std::uint64_t runs = arguments.last - arguments.first + 1;
   const auto hours = std::chrono::duration_cast<std::chrono::hours>(total.simulated).count();
-  std::cout << scenario.name << ": " << lives << " lives, " << hours << " simulated hours, "
+  std::cout << scenario.name << ": " << runs << " runs, " << hours << " simulated hours, "
             << total.copies << " copies, " << total.failures << " failures met, " << total.crashes
             << " crashes, " << total.moves << " moves, " << total.audits << " audits, "
             << total.doubts << " doubts, " << total.resumed << " resumed, " << bad << " broken\n";
   // A simulation in which nothing happened has shown nothing.
-  const bool idle = lives > 1 && total.copies == 0;
+  const bool idle = runs > 1 && total.copies == 0;
   return bad + (idle ? 1 : 0);
 }
 
 /// How many paths of the file nobody has taken.
-std::uint64_t check_marks(const Marks& marks, const std::string& file) {
+std::uint64_t count_untaken(const CoverageMarks& marks, const std::string& file) {
   std::ifstream stream(file);
   std::uint64_t missing = stream ? 0 : 1;
   if (!stream) std::cout << file << " cannot be read\n";
@@ -188,9 +171,9 @@ int main(int argc, char** argv) {
     return 2;
   }
   std::uint64_t bad = 0;
-  Marks marks;
+  CoverageMarks marks;
   for (const std::string& file : arguments->files) {
-    const Result<Lives> scenario = load(file, arguments->follow);
+    const Result<Runnable> scenario = load(file);
     if (!scenario) {
       std::cerr << scenario.error().to_string() << "\n";
       return 2;
@@ -198,6 +181,6 @@ int main(int argc, char** argv) {
     bad += run_scenario(*scenario, file, *arguments, marks);
   }
   for (const auto& [path, times] : marks) std::cout << path << ": " << times << " times\n";
-  if (!arguments->marks.empty()) bad += check_marks(marks, arguments->marks);
+  if (!arguments->marks.empty()) bad += count_untaken(marks, arguments->marks);
   return bad == 0 ? 0 : 1;
 }

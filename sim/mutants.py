@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Shows that mistakes in src/catalog, src/replica and src/topology are seen: plants them in a clone, all in one build,
-and with each of them replays the histories of the model, and runs the simulation, until something breaks.
+"""Shows that the simulation finds mistakes. All mutants go into one build of a clone, and an environment variable
+chooses one. With each of them the histories of the model are replayed, and the simulation runs, until something breaks.
 
     sim/mutants.py [NAME]...     only these, e.g. no_intent
-    LIMIT=300                    seconds for each
-By hand or at night, not in CI. What is planted is the last commit; the clone stays in build/mutants.
+    sim/mutants.py --check       only whether each row still fits the working tree
+    LIMIT=600                    seconds for each
+By hand or at night, not in CI. The last commit is mutated; the clone stays in build/mutants.
 """
 import os
 import subprocess
@@ -19,11 +20,16 @@ RECONCILE, CLASSIFY = "src/replica/reconcile.cc", "src/replica/classify.cc"
 OFFERS, DETAILS = "src/replica/offers.cc", "src/replica/details.h"
 IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
 GROUP, WRITES = "src/topology/multi_primary.cc", "src/topology/multi_primary_writes.cc"
+VERSIONS = "src/replica/older_versions.cc"
 QUORUM, VERIFIER = "src/quorum/quorum.cc", "src/replica/verifier.cc"
 LEASE, TAKEOVER, ROLE, PRIMARY, READS, MOVES = OF_PRIMARY = [f"src/topology/{name}.cc" for name in (
     "primary_lease", "takeover", "primary_role", "primary_replica", "primary_reads", "primary_moves")]
+TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
+    "tree", "uploads", "listing", "records", "unflushed", "store")]
+EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
 
-# name, file, what is there once, what takes its place; BUG is true when this one is chosen
+# Name, file, what is there once, what takes its place. BUG is true when this mutant is chosen.
+# Rows of the same name are one mutant.
 MUTANTS = [
     ("write_replaces_all", RULES, "return context.covers(each.dot);", "return BUG || context.covers(each.dot);"),
     ("stale_offer_unheard", RULES, "merged.is_stale = true;", "merged.is_stale = !BUG;"),
@@ -79,6 +85,10 @@ MUTANTS = [
      "if (BUG || !expected) co_return co_await turns_"),
     ("empty_node_votes", VERIFIER, "if (catalog_.self().may_vote) co_return Result<void>();",
      "if (BUG || catalog_.self().may_vote) co_return Result<void>();"),
+    ("replaced_is_not_kept", VERSIONS, "return options_.keep_versions > Duration::zero() &&",
+     "return !BUG && options_.keep_versions > Duration::zero() &&"),
+    ("versions_expire_early", VERSIONS, "return replaced.wall() +", "return BUG || replaced.wall() +"),
+    ("versions_never_expire", VERSIONS, "if (rows.empty() || is_target())", "if (BUG || rows.empty() || is_target())"),
     ("serves_without_lease", LEASE, "has_lease() && now < lease_until_",
      "has_lease() && (BUG || now < lease_until_)"),
     ("followed_for_ever", LEASE, "now < other.follows_until",
@@ -115,7 +125,89 @@ MUTANTS = [
      "report.exact = BUG;"),
     ("stops_without_handing_over", MOVES, "if (is_wanted &&",
      "if (!BUG && is_wanted &&"),
+
+    # Of the mover and its stores.
+    ("attribute_error_ignored", TREE, "if (!attribute && attribute.error()", "if (!BUG && !attribute && attribute.error()"),
+    ("record_by_name", TREE, "auto attribute = opened.file->attribute(kAttribute);",
+     "auto attribute = opened.file->attribute(kAttribute); if (BUG) { attribute = std::nullopt;"
+     " if (auto again = disk_.open(path_of(key), OpenMode::read)) attribute = (*again)->attribute(kAttribute); }"),
+    ("temporary_file_in_sight", TREE, "staged.spare_path = own_path(name.data());",
+     "staged.spare_path = BUG ? path_of(std::string(name.data()).substr(4)) : own_path(name.data());"),
+    ("temporary_file_left_behind", TREE, "if (!path.empty()) (void)disk->remove_file(path);",
+     "if (!BUG && !path.empty()) (void)disk->remove_file(path);"),
+    ("no_ancestor_sync", TREE, 'if (directory == "/") break;', 'if (BUG || directory == "/") break;'),
+    ("no_directory_sync", TREE, "Result<void> sure = sync_names(", "Result<void> sure = BUG ? Result<void>() : sync_names("),
+    ("no_file_sync", TREE, "if (durable) GODWIT_CHECK(staged.file->sync());",
+     "if (!BUG) if (durable) GODWIT_CHECK(staged.file->sync());"),
+    ("sync_error_ignored", TREE, "if (durable) GODWIT_CHECK(staged.file->sync());",
+     "if (durable) { const auto synced = staged.file->sync(); if (!BUG) GODWIT_CHECK(Result<void>(synced)); }"),
+    ("not_atomic", TREE, "  if (staged.path.empty()) {\n    Result<void> linked",
+     "  if (BUG && on_existing == OnExisting::replace) (void)disk_.remove_file(to);\n"
+     "  if (staged.path.empty()) {\n    Result<void> linked"),
+    ("put_claims_to_be_synced", TREE, "staged.synced};\n  if (worth_keeping", "BUG || staged.synced};\n  if (worth_keeping"),
+    ("put_claims_to_be_synced", TREE, "staged.synced};\n  if (!worth_keeping", "BUG || staged.synced};\n  if (!worth_keeping"),
+    ("sidecar_forgotten_at_once", TREE, "const bool sure = options_.fsync", "const bool sure = BUG || options_.fsync"),
+    ("time_not_kept", TREE, "if (options.modified) GODWIT_CHECK(staged.file->set_modified(",
+     "if (!BUG && options.modified) GODWIT_CHECK(staged.file->set_modified("),
+    ("sidecar_of_any_version", RECORDS, "return of_this_version ?", "return BUG || of_this_version ?"),
+    ("sidecar_of_any_version", RECORDS, "+ suffix.data();", '+ (BUG ? "" : suffix.data());'),
+    ("change_not_seen", FILES, "if (now->size <= reading_->stat.size) co_return changed();",
+     "if (BUG) co_return Result<void>(); if (now->size <= reading_->stat.size) co_return changed();"),
+    ("no_space_ignored", FILES, "GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));",
+     "const auto written = staged.file->write_at(0, as_bytes(bytes)); if (!BUG) GODWIT_CHECK(Result<void>(written));"),
+    ("listing_drops_entries", LISTING, "if (page.empty()) return fail(Error(stepped.error()));",
+     "if (BUG || page.empty()) return fail(Error(stepped.error()));"),
+    ("listing_error_is_the_end", LISTING,
+     "GODWIT_TRY(const std::vector<DirectoryEntry> entries, tree_->disk().list(path));",
+     "auto listed = tree_->disk().list(path); if (BUG && !listed) listed = std::vector<DirectoryEntry>();"
+     " GODWIT_TRY(const std::vector<DirectoryEntry> entries, std::move(listed));"),
+    ("gc_by_the_time_of_the_source", UPLOADS, "std::string(kStagedId) + entry.name, stat->changed",
+     "std::string(kStagedId) + entry.name, BUG ? stat->modified : stat->changed"),
+    ("gc_misses_half_removed", UPLOADS, "if (stat) found.push_back({place,", "if (!BUG && stat) found.push_back({place,"),
+    ("part_noted_too_early", UPLOADS, "!= Fsync::never) GODWIT_CHECK(file.sync());",
+     "!= Fsync::never && !BUG) GODWIT_CHECK(file.sync());"),
+    ("upload_not_durable", UPLOADS, "Fsync::never)\n    GODWIT_CHECK(tree_->sync_names(path_of(id.data()",
+     "Fsync::never && !BUG)\n    GODWIT_CHECK(tree_->sync_names(path_of(id.data()"),
+    ("unflushed_doubt_forgotten", UNFLUSHED, "GODWIT_CHECK(replace_file(disk_, doubt.path, as_bytes(text)));",
+     "GODWIT_CHECK(replace_file(disk_, doubt.path, as_bytes(text))); if (BUG) (void)disk_.remove_file(doubt.path);"),
+    ("unflushed_failure_is_flushed", UNFLUSHED, "  condemn(notes);\n  return fail(", "  if (!BUG) condemn(notes);\n  return fail("),
+    ("unflushed_note_not_durable", UNFLUSHED, "    GODWIT_CHECK(replace_file(disk_, path, as_bytes(text)));\n    GODWIT_TRY(",
+     "if (BUG) { GODWIT_TRY(const auto file, disk_.open(path, OpenMode::write_new));\n"
+     " GODWIT_CHECK(file->write_at(0, as_bytes(text))); }"
+     " else { GODWIT_CHECK(replace_file(disk_, path, as_bytes(text))); }\n    GODWIT_TRY("),
+    ("unflushed_note_not_durable", UNFLUSHED, "GODWIT_CHECK(sync_names_());\n    notes_.push_back(",
+     "if (!BUG) GODWIT_CHECK(sync_names_());\n    notes_.push_back("),
+    ("unflushed_note_removed_early", UNFLUSHED, "const Result<void> synced = disk_.sync_all(root);",
+     "if (BUG) GODWIT_CHECK(remove(notes));"
+     " const Result<void> synced = disk_.sync_all(root); if (BUG && synced) return {};"),
+    ("bytes_not_proven", "src/store/memory/memory_store.cc", "promised->md5_hex != etag)", "promised->md5_hex != etag && !BUG)"),
+    ("bytes_not_proven", "src/transfer/bodies.cc", "etag_ != expected_)", "etag_ != expected_ && !BUG)"),
+    ("doubt_not_copied", "src/transfer/comparison.cc", "|| is_doubtful(target.etag)) return Decision::copy;",
+     "|| (!BUG && is_doubtful(target.etag))) return Decision::copy;"),
+    ("delete_after_failed_copies", EXTRAS, "if (resources_.progress.failed > 0)", "if (!BUG && resources_.progress.failed > 0)"),
+    ("delete_after_failed_listing", EXTRAS, "saw_all = !run.listing_error &&", "saw_all = (BUG || !run.listing_error) &&"),
+    ("gc_for_real_in_a_dry_run", GC, "if (run == Run::real) aborted", "if (BUG || run == Run::real) aborted"),
+    ("gc_takes_the_young", GC, "if (upload.started > before)", "if (!BUG && upload.started > before)"),
+    ("parts_of_two_versions", PARTS, "GODWIT_CO_CHECK(co_await prove_source(md5s));",
+     "if (!BUG) GODWIT_CO_CHECK(co_await prove_source(md5s));"),
+    ("parts_of_two_versions", PARTS, "if (!may_be_appended_to()) options.if_match",
+     "if (!BUG && !may_be_appended_to()) options.if_match"),
+    ("parts_of_two_versions", PARTS, "&& !appended) co_return replaced();", "&& !appended && !BUG) co_return replaced();"),
+    ("resume_of_another_version", PARTS, "return left.source_etag == source_.etag &&",
+     "if (BUG) return left.part_size == plan_.layout.part_size; return left.source_etag == source_.etag &&"),
+    ("resume_with_nothing", PARTS, "&& !was_proven(part)) continue;", "&& (BUG || !was_proven(part))) continue;"),
+    ("repair_counts_each_try", VERIFY, "if (bad && mends_) push_copy(job.source);",
+     "if (BUG && bad && mends_) co_return co_await mend_one(job); if (bad && mends_) push_copy(job.source);"),
+    ("repair_copies_what_is_same", VERIFY, "if (bad && mends_) push_copy(", "if ((bad || (BUG && read > 0)) && mends_) push_copy("),
+    ("verify_listing_error_is_the_end", VERIFY, "repair_.found.listing_error = std::move(",
+     "if (!BUG) repair_.found.listing_error = std::move("),
+    ("verify_unreadable_is_same", VERIFY, "++repair_.found.unreadable;\n      tell(EventKind::unreadable, job.source",
+     "if (BUG) { ++repair_.found.same; return true; }"
+     " ++repair_.found.unreadable;\n      tell(EventKind::unreadable, job.source"),
+    ("verify_metadata_not_compared", "src/transfer/content_check.cc", "if (!source.user_metadata ||",
+     "if (BUG || !source.user_metadata ||"),
 ]
+NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))
 SWITCH = """#pragma once
 #pragma GCC diagnostic ignored "-Wmisleading-indentation"
 #include <cstdlib>
@@ -130,39 +222,60 @@ def run(*command, **options):
     return subprocess.run(command, check=True, cwd=CLONE, **options)
 
 
-def plant():
+def mutate(root):
+    """The new text of each file. Ends the program if a row does not fit."""
+    texts, stale = {}, []
+    for name, file, old, new in MUTANTS:
+        if file not in texts:
+            with open(os.path.join(root, file), encoding="utf-8") as source:
+                texts[file] = '#include "base/mutant.h"\n' + source.read()
+        if texts[file].count(old) != 1:
+            stale.append(f"{name}: {file} has changed; this is not there once: {old}")
+        texts[file] = texts[file].replace(old, new.replace("BUG", f"mutant({NAMES.index(name)})"))
+    if stale:
+        sys.exit("\n".join(stale))
+    return {**texts, "src/base/mutant.h": SWITCH}
+
+
+def build():
     os.makedirs(CLONE, exist_ok=True)
     if not os.path.isdir(CLONE + "/.git"):
         run("git", "clone", "-q", ROOT, ".")
     run("git", "fetch", "-q", "origin", "HEAD")
     run("git", "checkout", "-q", "--force", "--detach", "FETCH_HEAD")
-    texts = {}
-    for number, (name, file, old, new) in enumerate(MUTANTS, 1):
-        text = texts.setdefault(file, open(os.path.join(CLONE, file), encoding="utf-8").read())
-        if text.count(old) != 1:
-            sys.exit(f"{name}: {file} has changed; this is not there once: {old}")
-        texts[file] = text.replace(old, new.replace("BUG", f"mutant({number})"))
-    texts["src/base/mutant.h"] = SWITCH
-    for file, text in texts.items():
+    for file, text in mutate(CLONE).items():
         with open(os.path.join(CLONE, file), "w", encoding="utf-8") as out:
-            out.write(text if text == SWITCH else '#include "base/mutant.h"\n' + text)
+            out.write(text)
+    run("cmake", "--preset", "release", "-DGODWIT_TESTS=ON", stdout=subprocess.DEVNULL)
+    run("ninja", "-C", "build/release", "godwit_sim", "catalog_trace", stdout=subprocess.DEVNULL)
 
 
-def found(number, limit):
-    kind = "failover_" if MUTANTS[number - 1][1] in OF_PRIMARY else "primaries_"
-    scenarios = sorted(each for each in os.listdir(CLONE + "/sim/scenarios") if each.startswith(kind))
-    begun, first, seeds = time.monotonic(), 1, 4 if kind == "failover_" else 20
-    environment = {**os.environ, "MUTANT": str(number)}
-    replayed = subprocess.run(["tests/model/run.sh", "build/release/tests/catalog_trace", "200"], cwd=CLONE,
-                              env=environment, capture_output=True, text=True)
-    if replayed.returncode != 0:
+def kind_of(scenario):
+    kind = scenario.partition("_")[0]
+    return kind if kind in ("failover", "primaries") else "mover"
+
+
+def kind_that_finds(name):
+    file = next(file for each, file, *_ in MUTANTS if each == name)
+    if file.startswith(("src/store/", "src/transfer/")):
+        return "mover"
+    return "failover" if file in OF_PRIMARY else "primaries"
+
+
+def found(name, limit):
+    """How long it took, and what broke. None: nothing did."""
+    kind = kind_that_finds(name)
+    scenarios = sorted(each for each in os.listdir(CLONE + "/sim/scenarios") if kind_of(each) == kind)
+    begun, first, seeds = time.monotonic(), 1, 4 if kind == "failover" else 20
+    options = {"cwd": CLONE, "env": {**os.environ, "MUTANT": str(NAMES.index(name))}, "capture_output": True, "text": True}
+    replay = ["tests/model/run.sh", "build/release/tests/catalog_trace", "200"]
+    if kind == "primaries" and subprocess.run(replay, **options).returncode != 0:
         return f"{time.monotonic() - begun:.0f} s, histories of the model"
     while time.monotonic() - begun < limit:
         for scenario in scenarios:
             done = subprocess.run(
                 ["timeout", str(limit), "build/release/sim/godwit_sim", "--scenario", "sim/scenarios/" + scenario,
-                 "--seeds", str(first), str(first + seeds - 1)],
-                cwd=CLONE, env=environment, capture_output=True, text=True)
+                 "--seeds", str(first), str(first + seeds - 1)], **options)
             if done.returncode != 0:
                 line = next((each for each in done.stdout.splitlines() if "seed" in each), " it has crashed, or hangs")
                 return f"{time.monotonic() - begun:.0f} s, {scenario},{line}"
@@ -171,16 +284,19 @@ def found(number, limit):
 
 
 def main():
-    wanted = sys.argv[1:] or [name for name, *_ in MUTANTS]
-    plant()
-    run("cmake", "--preset", "release", "-DGODWIT_TESTS=ON", stdout=subprocess.DEVNULL)
-    run("ninja", "-C", "build/release", "godwit_sim", "catalog_trace", stdout=subprocess.DEVNULL)
+    if sys.argv[1:] == ["--check"]:
+        mutate(ROOT)
+        print(f"all {len(NAMES)} mutants fit")
+        return
+    wanted = sys.argv[1:] or NAMES
+    for name in set(wanted) - set(NAMES):
+        sys.exit(f"there is no mutant '{name}'")
+    build()
     missed = 0
-    for number, (name, *_) in enumerate(MUTANTS, 1):
-        if name in wanted:
-            where = found(number, int(os.environ.get("LIMIT", "300")))
-            missed += where is None
-            print(f"{name}: {where or 'NOT FOUND'}", flush=True)
+    for name in wanted:
+        where = found(name, int(os.environ.get("LIMIT", "600")))
+        missed += where is None
+        print(f"{name}: {where or 'NOT FOUND'}", flush=True)
     sys.exit(1 if missed else 0)
 
 

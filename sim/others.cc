@@ -111,20 +111,20 @@ Task<void> Others::begin_upload(Store& store) {
   GODWIT_CO_CHECK(co_await multipart.put_part(context_, upload, place, part));
   begun_[upload.id] = world_.wall_now();
   if (kind_ == Kind::memory) co_return Result<void>();
-  GODWIT_CO_CHECK(leave_draft());
+  GODWIT_CO_CHECK(leave_temporary_file());
   co_return world_.disk().sync_all("/");
 }
 
 /// About to be put in its place, with the time of its source.
-Result<void> Others::leave_draft() {
+Result<void> Others::leave_temporary_file() {
   std::array<char, 32> name{};
   std::snprintf(name.data(), name.size(), "%016llx",
                 static_cast<unsigned long long>(world_.random()));
-  const std::string drafts = "/target/.godwit/tmp/";
-  GODWIT_CHECK(world_.disk().make_directory(drafts, Access::owner_only));
-  GODWIT_TRY(const auto file, world_.disk().open(drafts + name.data(), OpenMode::write_new));
+  const std::string temporary = "/target/.godwit/tmp/";
+  GODWIT_CHECK(world_.disk().make_directory(temporary, Access::owner_only));
+  GODWIT_TRY(const auto file, world_.disk().open(temporary + name.data(), OpenMode::write_new));
   GODWIT_CHECK(file->set_modified(world_.wall_now() - 24h * 365));
-  begun_[std::string("draft-") + name.data()] = world_.wall_now();
+  begun_[std::string("staged-") + name.data()] = world_.wall_now();
   return {};
 }
 

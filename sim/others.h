@@ -12,8 +12,8 @@
 
 namespace godwit::sim {
 
-/// Those who spoil the target between two syncs, and leave uploads and drafts there. They know what
-/// they did, so that the oracles can tell it from what a sync did.
+/// Those who spoil the target between two syncs, and leave uploads and temporary files there. They
+/// know what they did, so that the oracles can tell it from what a sync did.
 ///
 /// The store that a call is given is the target itself, with no layer around it. What they do goes
 /// wrong at no call, and is on the platter at once.
@@ -32,8 +32,8 @@ class Others {
   /// The same, and nothing but its bytes tells.
   [[nodiscard]] bool have_hidden(const std::string& key, const Found& found) const;
 
-  /// Begins an upload that nobody finishes and, in a directory, leaves a draft that was about to be
-  /// an object.
+  /// Begins an upload that nobody finishes and, in a directory, leaves a temporary file that was
+  /// about to be an object.
   [[nodiscard]] Task<void> begin_upload(Store& store);
   [[nodiscard]] bool have_begun_any() const { return !begun_.empty(); }
   [[nodiscard]] bool have_begun(const UploadId& upload) const { return begun_.contains(upload.id); }
@@ -46,14 +46,14 @@ class Others {
   Task<void> damage_put(Store& store, std::string key, Found found);
   Result<void> damage_in_place(const std::string& key, const Found& found);
   Task<void> remove(Store& store, std::string key);
-  Result<void> leave_draft();
+  Result<void> leave_temporary_file();
 
   SimWorld& world_;
   Kind kind_;
   Context context_;
   Contents damaged_;                       // as they left it
   std::set<std::string> rotten_;           // so that only the bytes tell
-  std::map<std::string, WallTime> begun_;  // uploads and drafts, by id
+  std::map<std::string, WallTime> begun_;  // uploads and temporary files, by id
 };
 
 }  // namespace godwit::sim

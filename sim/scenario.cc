@@ -33,7 +33,7 @@ Taker workload(Workload& into, const std::string& file) {
                 {"target", choice(into.target, kinds)},
                 {"keys", count(into.keys)},
                 {"largest", bytes(into.largest)},
-                {"runs", count(into.runs)},
+                {"syncs", count(into.syncs)},
                 {"writer", choice<Writer>(into.writer, {{"nobody", Writer::nobody},
                                                         {"beside", Writer::beside},
                                                         {"between_calls", Writer::between_calls}})},

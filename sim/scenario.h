@@ -24,7 +24,7 @@ struct Workload {
   Kind target = Kind::memory;
   std::uint64_t keys = 40;
   Bytes largest = 40'000;
-  std::uint64_t runs = 4;  ///< before the world is healed
+  std::uint64_t syncs = 4;  ///< before the faults end
   Writer writer = Writer::beside;
   double removals = 0.25;  ///< share of changes that remove an object
   double edits = 0;        ///< share of changes of a file that are made in place
@@ -41,33 +41,33 @@ struct Call {
   bool keeps_state = true;
 };
 
-/// The most that goes wrong at one place; each run draws shares up to these.
+/// The most that goes wrong at one place; each sync draws shares up to these.
 struct Trouble {
   Faults calls;
   DiskFaults disk;
 };
 
 struct CrashPlan {
-  double share = 0;  ///< of runs
+  double share = 0;  ///< of syncs
   std::optional<Crash> kind;
   sim_storage::Losses losses = sim_storage::Losses::any_subset;
 };
 
-/// What is done to the target between two syncs, and with it: shares of runs after which it is.
+/// What is done to the target between two syncs, and with it: shares of syncs after which it is.
 struct Audits {
-  double damage = 0;  ///< of runs: others spoil, change and remove objects of the target
+  double damage = 0;  ///< of syncs: others spoil, change and remove objects of the target
   double verify = 0;
   double repair = 0;
   double gc = 0;             ///< beside uploads of others; half of them beside a sync
-  Duration longest_pause{};  ///< between two runs, so that uploads get old
+  Duration longest_pause{};  ///< between two syncs, so that uploads get old
 };
 
 /// What holds beyond the promises that hold always.
 struct Expectations {
-  bool resume = false;  ///< a second run sends again no more than what was under way
+  bool resume = false;  ///< a second sync sends again no more than what was under way
 };
 
-/// One kind of life to simulate; a seed makes it a certain one.
+/// One kind of run to simulate; a seed makes it a certain one.
 struct Scenario {
   std::string name;
   std::string about;
@@ -77,7 +77,7 @@ struct Scenario {
   Trouble target;
   Trouble state;
   CrashPlan crash;
-  double cancel_share = 0;  ///< of runs
+  double cancel_share = 0;  ///< of syncs
   Audits audits;
   Expectations expect;
 };

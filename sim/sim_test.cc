@@ -2,10 +2,13 @@
 #include <gtest/gtest.h>
 
 #include "sim/audit.h"
-#include "sim/group_life.h"
 #include "sim/history.h"
-#include "sim/life.h"
+#include "sim/mover_run.h"
+#include "sim/older_versions.h"
 #include "sim/scenario.h"
+#include "store/memory/memory_store.h"
+#include "support/run_task.h"
+#include "world/sim/sim_world.h"
 
 namespace godwit::sim {
 namespace {
@@ -53,24 +56,6 @@ TEST(Scenario, a_value_of_another_kind_is_an_error) {
             std::string::npos);
   EXPECT_NE(refusal("target = 1\n").find("must be a table"), std::string::npos);
   EXPECT_NE(refusal("x = = y").find("a.toml:1"), std::string::npos);
-}
-
-TEST(GroupScenario, what_is_said_holds_and_the_rest_is_as_usual) {
-  const GroupScenario scenario =
-      parse_group_scenario(
-          "[group]\nmode = \"sync\"\nmax_attempts = 2\n[workload]\nforeign = 0.1\nredrives = 0.2\n"
-          "[late]\nprimary = 0.3\nlongest = \"9s\"\n[clock]\nshare = 0.5\nlongest = \"1h\"\n",
-          "scenarios/group_a.toml")
-          .value();
-  EXPECT_EQ(scenario.mode, replication::Mode::sync);
-  EXPECT_EQ(scenario.max_attempts, 2);
-  EXPECT_EQ(scenario.foreign, 0.1);
-  EXPECT_EQ(scenario.redrives, 0.2);
-  EXPECT_EQ(scenario.late.primary, 0.3);
-  EXPECT_EQ(scenario.late.target, 0);
-  EXPECT_EQ(scenario.late.longest, std::chrono::seconds(9));
-  EXPECT_EQ(scenario.clock.share, 0.5);
-  EXPECT_EQ(scenario.clock.longest, std::chrono::hours(1));
 }
 
 Found found_of(const ObjectState& bytes, const ObjectState& metadata) {
@@ -220,12 +205,59 @@ TEST(Sweep, takes_what_is_old_and_nothing_else) {
   EXPECT_EQ(judge(sweep, nobody).size(), 1) << "in a dry run";
 }
 
-TEST(Life, goes_the_same_way_from_the_same_seed_only) {
+class OlderVersionsTest : public testing::Test {
+ protected:
+  OlderVersionsTest() {
+    registry_.add(memory_scheme());
+    a_ = registry_.open(world_, {.scheme = "memory", .name = "a"}).value();
+    b_ = registry_.open(world_, {.scheme = "memory", .name = "b"}).value();
+    oracle_.note("k", "old", world_.mono_now());
+  }
+  void put(Store& store, const std::string& key) {
+    MemoryBody body("old");
+    const Upload upload{.body = &body, .size = 3};
+    ASSERT_TRUE(test::run_task(world_, store.put(context_, key, upload, {})));
+  }
+  static Task<std::size_t> count(asio::awaitable<OlderVersions::Broken> check) {
+    const auto broken = co_await std::move(check);
+    co_return broken.size();
+  }
+  std::size_t lost() {
+    return test::run_task(world_, count(oracle_.check_kept({a_.get(), b_.get()}))).value();
+  }
+  std::size_t overdue() {
+    return test::run_task(world_, count(oracle_.check_expiry({a_.get(), b_.get()}))).value();
+  }
+
+  SimWorld world_{1};
+  Context context_{world_};
+  StoreRegistry registry_;
+  std::unique_ptr<Store> a_;
+  std::unique_ptr<Store> b_;
+  OlderVersions oracle_{world_, std::chrono::hours(1)};
+};
+
+TEST_F(OlderVersionsTest, every_store_keeps_one_until_its_time_is_over) {
+  EXPECT_EQ(lost(), 1);
+  put(*a_, ".godwit/versions/k/~1");
+  EXPECT_EQ(lost(), 1);
+  put(*b_, ".godwit/versions/k/~1");
+  EXPECT_EQ(lost(), 0);
+  EXPECT_EQ(overdue(), 2);
+}
+
+TEST_F(OlderVersionsTest, one_archive_suffices_for_the_loser_of_a_conflict) {
+  put(*b_, ".godwit/conflicts/1.2/k");
+  EXPECT_EQ(lost(), 0);
+  EXPECT_EQ(overdue(), 0);
+}
+
+TEST(MoverRun, goes_the_same_way_from_the_same_seed_only) {
   Scenario scenario;
   scenario.workload.target = Kind::file;
   scenario.crash.share = 0.5;
-  EXPECT_EQ(live(scenario, 1).trace, live(scenario, 1).trace);
-  EXPECT_NE(live(scenario, 1).trace, live(scenario, 2).trace);
+  EXPECT_EQ(simulate(scenario, 1).trace, simulate(scenario, 1).trace);
+  EXPECT_NE(simulate(scenario, 1).trace, simulate(scenario, 2).trace);
 }
 
 }  // namespace

@@ -128,12 +128,12 @@ Result<void> SourceWriter::remove(const std::string& key) {
 Result<void> SourceWriter::replace(const std::string& key, const ObjectState& version) {
   SimDisk& disk = world_.disk();
   const std::string path = root_ + "/" + key;
-  const std::string draft = root_ + "/.godwit/tmp/of-others";
+  const std::string temporary = root_ + "/.godwit/tmp/of-others";
   GODWIT_CHECK(disk.make_directory(root_ + "/.godwit/tmp", Access::owner_only));
   GODWIT_CHECK(disk.make_directory(path.substr(0, path.find_last_of('/')), Access::shared));
-  GODWIT_TRY(const std::unique_ptr<File> file, disk.open(draft, OpenMode::write_new));
+  GODWIT_TRY(const std::unique_ptr<File> file, disk.open(temporary, OpenMode::write_new));
   GODWIT_CHECK(fill(*file, version));
-  GODWIT_CHECK(disk.rename(draft, path, OnExisting::replace));
+  GODWIT_CHECK(disk.rename(temporary, path, OnExisting::replace));
   return sync_names(key);
 }
 

@@ -36,13 +36,6 @@ target_precompile_headers(rocksdb_kill REUSE_FROM godwit_base)
 add_test(NAME rocksdb_kill COMMAND rocksdb_kill)
 set_tests_properties(rocksdb_kill PROPERTIES TIMEOUT 300)
 
-add_executable(group_kill kill/group_kill.cc)
-target_link_libraries(group_kill PRIVATE godwit_simulation godwit_store_rocksdb godwit_store_file)
-target_include_directories(group_kill PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR})
-target_precompile_headers(group_kill REUSE_FROM godwit_base)
-add_test(NAME group_kill COMMAND group_kill)
-set_tests_properties(group_kill PROPERTIES TIMEOUT 600)
-
 add_executable(catalog_trace model/catalog_trace.cc)
 target_link_libraries(catalog_trace PRIVATE godwit_catalog nlohmann_json::nlohmann_json)
 target_precompile_headers(catalog_trace REUSE_FROM godwit_base)
@@ -77,14 +70,6 @@ add_test(NAME command_line_tls COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/t
                                        $<TARGET_FILE:godwit>)
 add_test(NAME daemon COMMAND ${WITH_RGW} python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/daemon.py
                              $<TARGET_FILE:godwit>)
-add_test(NAME daemon_on_catalog COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/daemon.py
-                                        $<TARGET_FILE:godwit> Writes Callers Commands Process)
-add_test(NAME faults_on_catalog COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/faults.py
-                                        $<TARGET_FILE:godwit> TwoNodes FullDisk FewDescriptors Unprivileged)
-add_test(NAME dashboard_on_catalog COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/dashboard.py
-                                           $<TARGET_FILE:godwit> Acted)
-set_tests_properties(daemon_on_catalog faults_on_catalog dashboard_on_catalog
-                     PROPERTIES ENVIRONMENT GODWIT_ON_CATALOG=1)
 add_test(NAME faults COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/faults.py
                              $<TARGET_FILE:godwit>)
 add_test(NAME dashboard COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/dashboard.py
@@ -110,8 +95,7 @@ add_test(NAME chaos COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/chaos $
 set_tests_properties(chaos PROPERTIES LABELS e2e TIMEOUT 600)
 add_test(NAME demo COMMAND ${CMAKE_SOURCE_DIR}/scripts/demo)
 add_test(NAME demo_primaries COMMAND ${CMAKE_SOURCE_DIR}/scripts/demo-primaries)
-add_test(NAME demo_on_catalog COMMAND ${CMAKE_COMMAND} -E env GODWIT_ON_CATALOG=1 ${CMAKE_SOURCE_DIR}/scripts/demo)
-set_tests_properties(demo demo_primaries demo_on_catalog
+set_tests_properties(demo demo_primaries
                      PROPERTIES LABELS e2e TIMEOUT 300 RESOURCE_LOCK port_7070 ENVIRONMENT GODWIT=$<TARGET_FILE:godwit>)
 # These wait for leases, each in a network of its own.
 foreach(part failover_test.Proof failover_test.Lease failover_test.Pool failover_test.Asynchronous setup_test.Setup)
@@ -121,7 +105,7 @@ foreach(part failover_test.Proof failover_test.Lease failover_test.Pool failover
                                 /usr/bin/python3 -W error::ResourceWarning -m unittest ${part})
   set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 600 SKIP_RETURN_CODE 77)
 endforeach()
-set_tests_properties(conformance_rgw conformance_databases databases regions command_line command_line_tls daemon daemon_on_catalog faults_on_catalog dashboard_on_catalog primary_nodes faults dashboard monitoring comparisons documents installed_library python postgres PROPERTIES LABELS e2e TIMEOUT 600 RUN_SERIAL ON)
+set_tests_properties(conformance_rgw conformance_databases databases regions command_line command_line_tls daemon primary_nodes faults dashboard monitoring comparisons documents installed_library python postgres PROPERTIES LABELS e2e TIMEOUT 600 RUN_SERIAL ON)
 
 # What those need, so that the release build of scripts/test makes nothing else.
 add_custom_target(e2e_programs DEPENDS godwit godwit_sim conformance_test regions_test relay

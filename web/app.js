@@ -1,4 +1,4 @@
-// The dashboard of `godwit run`. It asks the API that everybody has, and draws what it is told.
+// The dashboard of `godwit run`. It asks the API that everybody has, and draws the answers.
 //
 // live.js knows how things stand; each panel makes elements of that, which dom.js fits into the
 // page; buttons name an action (actions.js), which calls the API.
@@ -7,17 +7,16 @@ import {actions, listen} from './actions.js';
 import {token} from './api.js';
 import {showAttention, showConnection, showGroups} from './attention.js';
 import {showCharts} from './charts.js';
-import {conflictsPanel} from './conflicts.js';
 import {listenToDialog} from './dialog.js';
 import {byId, fill, h} from './dom.js';
 import {eventsPanel} from './events.js';
 import {jobsPanel} from './jobs.js';
-import {lettersPanel} from './letters.js';
 import {choose, chosenGroup, hurry, live, state} from './live.js';
 import {movesPanel} from './moves.js';
 import {postgresPanel} from './postgres.js';
-import {rescuedPanel} from './rescued.js';
+import {reviewPanel} from './review.js';
 import {targetsPanel} from './targets.js';
+import {versionsPanel} from './versions.js';
 
 function show() {
   showConnection(state);
@@ -33,10 +32,8 @@ function show() {
   fill(byId('targets'), targetsPanel(group, state));
   showCharts(group, state.detail.history, colours());
   fill(byId('moves'), movesPanel(group, state));
-  fill(byId('conflicts'), conflictsPanel(group, state));
-  fill(byId('rescued'), rescuedPanel(group, state));
-  byId('rescued-panel').hidden = state.detail.rescued.length === 0;
-  fill(byId('letters'), lettersPanel(group, state));
+  fill(byId('review'), reviewPanel(state, byId('review-kind').value));
+  fill(byId('versions'), versionsPanel(state));
   fill(byId('jobs'), jobsPanel(group, state));
   fill(byId('events'), eventsPanel(state, byId('writes').checked));
   if (performance.getEntriesByName('shown').length === 0) performance.mark('shown');
@@ -58,6 +55,7 @@ function colours() {
 }
 
 actions.set('range', async () => show());
+actions.set('review-kind', async () => show());
 actions.set('writes', async () => show());
 
 byId('host').textContent = location.host;

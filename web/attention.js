@@ -3,12 +3,16 @@
 import {actions} from './actions.js';
 import {byId, fill, h} from './dom.js';
 import {clock, plural} from './format.js';
+import {redraw} from './live.js';
+
+/** The kinds of attention that "To review" is about, and what they are called there. */
+const kToReview = {dead_letters: 'dead_letter', conflicts: 'conflict', removals_held: 'removal'};
 
 export function showAttention(state) {
   const found = [...state.groups ?? [], ...state.clusters].flatMap((group) =>
     (group.attention ?? []).map((each) => ({group: group.name, ...each})));
   const title = titleOf(state, found.length);
-  // Told only when it has changed, and without figures that change all the time.
+  // Announced only when it has changed, and without figures that change all the time.
   if (byId('attention-title').textContent !== title) byId('attention-title').textContent = title;
   byId('attention-title').className = state.away || found.length ? 'bad' : 'good';
   document.title = `${found.length ? `(${found.length}) ` : ''}godwit`;
@@ -26,20 +30,19 @@ function row({group, target, kind, message, todo}, state) {
   return h('li', {'data-key': `${group}/${target ?? ''}/${kind}`},
            h('a', {href: `#${group}`}, group), ': ',
            target ? h('strong', null, target, ' ') : null, message,
-           (kind === 'dead_letters' || kind === 'conflicts') && group === state.chosen ? goButton(target, state) : null,
+           kind in kToReview && group === state.chosen ? reviewButton(kToReview[kind]) : null,
            todo ? h('p', {class: 'todo'}, 'What helps: ', todo) : null);
 }
 
-function goButton(target, state) {
-  const conflict = state.detail.conflicts.some((each) => each.target === target);
-  const to = conflict ? 'conflicts' : 'letters';
-  return [' ', h('button', {type: 'button', 'data-action': 'go', 'data-to': `${to}-title`},
-                 conflict ? 'Show the conflict' : 'Show')];
+function reviewButton(kind) {
+  return [' ', h('button', {type: 'button', 'data-action': 'review', 'data-kind': kind}, 'Review')];
 }
 
-actions.set('go', async ({to}) => {
-  byId(to).scrollIntoView();
-  byId(to).focus();
+actions.set('review', async ({kind}) => {
+  byId('review-kind').value = kind;
+  redraw();
+  byId('review-title').scrollIntoView();
+  byId('review-title').focus();
 });
 
 export function showGroups(state) {

@@ -20,6 +20,14 @@ export function ask({title, body, choices}) {
   return new Promise((resolve) => { closed = resolve; });
 }
 
+/** Asks whether to do one thing. Where that is wanted it stays open, as after `ask`. */
+export async function confirm({title, body, label, kind}) {
+  const choices = [{value: 'do', label, kind}, {value: '', label: 'Change nothing'}];
+  if (await ask({title, body, choices}) === 'do') return true;
+  close();
+  return false;
+}
+
 /** What happens now, in place of the buttons. */
 export function busy(text) {
   fill(byId('dialog'), h('h2', {id: 'dialog-title', tabindex: '-1'}, text),

@@ -12,22 +12,24 @@ const kCounts = ['total', 'same', 'missing', 'different', 'extra', 'metadata_onl
 
 export function jobsPanel(group, state) {
   const jobs = state.jobs.filter((job) => job.group === group.name).slice(0, kMostShown);
-  const no = group.primary ? whyNot(state)
-    : 'All stores take writes, and compare themselves with one another: there is nothing to begin here.';
+  // Each daemon compares the stores that it serves itself; without a primary, two of them.
+  const own = group.targets.filter((target) => !target.remote);
+  const canCompare = own.length >= (group.primary ? 1 : 2);
+  const no = canCompare ? whyNot(state) : 'This daemon serves no store to compare: there is nothing to begin here.';
   return [
-    no ? h('p', {class: 'quiet'}, no) : form(group),
+    no ? h('p', {class: 'quiet'}, no) : form(group, own),
     jobs.length === 0 ? h('p', {class: 'quiet'}, 'None since the daemon began.')
       : h('ul', {class: 'rows'}, jobs.map(row)),
   ];
 }
 
-function form(group) {
+function form(group, targets) {
   return h('form', {class: 'row', 'data-submit': 'job', 'data-group': group.name, 'data-key': 'form'},
            h('label', null, 'Job ', h('select', {id: 'job-kind'},
              h('option', {value: 'verify'}, 'verify'), h('option', {value: 'repair'}, 'repair'),
              h('option', {value: 'sync'}, 'sync'))),
            h('label', null, 'of ', h('select', {id: 'job-target'},
-             group.targets.map((target) => h('option', {value: target.name}, target.name)))),
+             targets.map((target) => h('option', {value: target.name}, target.name)))),
            h('button', {type: 'submit'}, 'Begin'));
 }
 

@@ -1,7 +1,7 @@
 // What the page knows of the daemon, and how it stays so: asks again and again, follows events,
 // and when the daemon goes says so at once and tries until it is back.
 
-import {Away, Refused, follow, get, groupPath, targetPath} from './api.js';
+import {Away, Refused, follow, get, groupPath} from './api.js';
 import {none, merge} from './history.js';
 import {askToken} from './login.js';
 
@@ -10,10 +10,12 @@ const kFirstPause = 500;
 const kLongestPause = 5000;
 /** Of writes that arrive, and of all others: so those never push these out. */
 const kMostEvents = 200;
-/** What stores keep is asked for rarely: it is a listing of each, which costs something there. */
-const kRescuedInterval = 60_000;
-/** Of conflicts, of the dead letters of a target, and of what a store keeps. */
-export const kMostLetters = 100;
+/** While no count changes, what is to review is asked for rarely: it takes a listing of each store. */
+const kReviewInterval = 60_000;
+/** Of each kind. */
+export const kMostToReview = 100;
+/** In the order in which they are shown: a write that a region lacks comes first. */
+const kReviewKinds = ['dead_letter', 'removal', 'conflict'];
 
 export const state = {
   groups: null,   // as /api/v1/groups has them; null: never heard of any
@@ -27,8 +29,12 @@ export const state = {
 };
 
 function fresh() {
-  return {history: none(), kpis: null, metrics: null, conflicts: [], letters: [], moreLetters: false,
-          rescued: [], moreRescued: false, rescuedAt: -Infinity, events: null, arrivals: []};
+  return {
+    history: none(), kpis: null, metrics: null, events: null, arrivals: [],
+    review: null,    // {items, skipped, error?}; null: not known yet
+    reviewed: null,  // {at, counts, isOver} of the last look for it
+    versions: null,  // {key, found} of the key that was looked up
+  };
 }
 
 let render = () => {};
@@ -37,6 +43,11 @@ let wake = () => {};
 /** Asks anew at once. */
 export function hurry() {
   wake();
+}
+
+/** Shows what is known, at once. */
+export function redraw() {
+  render();
 }
 
 export function chosenGroup() {
@@ -70,55 +81,48 @@ function pause(ms, signal) {
 
 async function refreshGroup(group, detail) {
   const path = (rest) => groupPath(group.name, rest);
-  const dead = group.targets.filter((target) => target.dead_letters > 0);
-  const [kpis, metrics, told, found, letters, events] = await Promise.all([
+  const [kpis, metrics, history, events] = await Promise.all([
     get(path('/kpis')),
     get(path('/metrics')),
     get(path(`/history?after=${detail.history.last}`)),
-    dead.length ? get(path(`/conflicts?limit=${kMostLetters}`)) : {conflicts: []},
-    Promise.all(dead.map((target) => lettersOf(group, target))),
     detail.events ?? get(path('/events?writes=false')).then((answer) => answer.events),
   ]);
   detail.kpis = kpis;
   detail.metrics = metrics;
-  detail.history = merge(detail.history, told);
-  detail.conflicts = found.conflicts;
-  // What a conflict needs is another answer.
-  detail.letters = letters.flat().filter((letter) => letter.code !== 'precondition_failed');
-  detail.moreLetters = letters.some((some) => some.length === kMostLetters);
+  detail.history = merge(detail.history, history);
   detail.events ??= events.slice(-kMostEvents);
 }
 
-/** Asks the stores that answer what they keep of lost conflicts, and shows it. Never fails. */
-export async function findRescued() {
+/** Changes when there is more to review, or less. */
+function reviewCounts(group, detail) {
+  return String([group.conflicts, group.removals_held, detail.metrics?.conflicts_detected,
+                 group.targets.map((target) => target.dead_letters)]);
+}
+
+function isReviewDue(group, detail) {
+  if (detail.reviewed === null) return true;
+  const {at, counts, isOver} = detail.reviewed;
+  return isOver && (counts !== reviewCounts(group, detail) || Date.now() - at > kReviewInterval);
+}
+
+/** Asks what a person should look at, and shows it. Never fails. */
+export async function findReview() {
   const {detail} = state;
   const group = chosenGroup();
-  const began = detail.rescuedAt = Date.now();
-  // The daemon of another region tells what its store keeps.
-  const asked = group.targets.filter((each) => !each.remote && each.state !== 'paused' &&
-                                               each.health !== 'unhealthy');
-  const stores = [group.primary, ...asked.map((target) => target.name)].filter(Boolean);
-  const found = await Promise.all(stores.map((store) => rescuedOf(group, store, detail)));
-  if (detail.rescuedAt !== began) return;  // a later look knows better
-  detail.rescued = found.flat();
-  detail.moreRescued = found.some((some) => some.length === kMostLetters);
+  if (!group?.open) return;
+  const look = detail.reviewed = {at: Date.now(), counts: reviewCounts(group, detail), isOver: false};
+  // Each kind by itself, so that many of one hide none of another.
+  const pages = await Promise.allSettled(kReviewKinds.map((kind) =>
+    get(groupPath(group.name, `/review?kind=${kind}&limit=${kMostToReview}`))));
+  if (detail.reviewed !== look) return;  // a later look knows better
+  look.isOver = true;
+  const before = (kind) => detail.review?.items.filter((item) => item.kind === kind) ?? [];
+  detail.review = {
+    items: pages.flatMap((page, i) => page.value?.items ?? before(kReviewKinds[i])),
+    skipped: [...new Set(pages.flatMap((page) => page.value?.skipped ?? []))],
+    error: pages.find((page) => page.reason)?.reason.message,
+  };
   render();
-}
-
-async function rescuedOf(group, store, detail) {
-  try {
-    const {rescued} = await get(targetPath(group.name, store, `/rescued?limit=${kMostLetters}`));
-    return rescued.map((object) => ({store, ...object}));
-  } catch {
-    // That it does not answer is told elsewhere.
-    return detail.rescued.filter((object) => object.store === store);
-  }
-}
-
-async function lettersOf(group, target) {
-  const path = targetPath(group.name, target.name, `/dead-letters?limit=${kMostLetters}`);
-  const {dead_letters: letters} = await get(path);
-  return letters.map((letter) => ({target: target.name, ...letter}));
 }
 
 async function refresh() {
@@ -132,7 +136,7 @@ async function refresh() {
     const group = chosenGroup();
     if (group?.open) await refreshGroup(group, state.detail);
     // Not waited for: a store may take long to answer.
-    if (group?.open && Date.now() - state.detail.rescuedAt > kRescuedInterval) findRescued();
+    if (group?.open && isReviewDue(group, state.detail)) findReview();
     state.trouble = '';
   } catch (error) {
     // Not ready yet, too many calls: it says so, and is asked again.

@@ -2,7 +2,7 @@
 
 import {groupPath, order} from './api.js';
 import {actions, explain, whyNot} from './actions.js';
-import {ask, busy, close, tell} from './dialog.js';
+import {busy, confirm, tell} from './dialog.js';
 import {byId, h} from './dom.js';
 import {plural} from './format.js';
 import {chosenGroup} from './live.js';
@@ -44,18 +44,13 @@ actions.set('move', async ({kind, group}) => {
   const plan = await order(path, {...to, dry_run: true});
   const {verb, doing} = kWords[kind];
   const differ = differingAt(chosenGroup(), plan.to);
-  const choice = await ask({
+  const isWanted = await confirm({
     title: `${verb} from ${plan.from} to ${plan.to}?`,
     body: planOf(kind, plan, differ),
-    choices: [
-      {value: 'do', label: `${verb} to ${plan.to} now`, kind: isSafe(kind, plan) && differ === 0 ? 'primary' : 'danger'},
-      {value: '', label: 'Change nothing'},
-    ],
+    label: `${verb} to ${plan.to} now`,
+    kind: isSafe(kind, plan) && differ === 0 ? 'primary' : 'danger',
   });
-  if (choice !== 'do') {
-    close();
-    return;
-  }
+  if (!isWanted) return;
   busy(`${doing} to ${plan.to} …`);
   // What was shown, not what is best by now.
   const certain = kind === 'failback' ? {} : {to: plan.to};
@@ -87,7 +82,7 @@ function planOf(kind, plan, differ) {
   ];
 }
 
-/** Objects at the new primary that its last comparison has found to differ: no journal knows of them. */
+/** Objects at the new primary that its last comparison has found to differ: no catalog knows of them. */
 function differingAt(group, name) {
   return group?.targets.find((each) => each.name === name)?.last_comparison?.differ ?? 0;
 }
@@ -103,7 +98,7 @@ function facts(report, lacks, given, differ) {
     h('ul', null,
       h('li', null, report.lacking === 0 ? `${report.to} has every write made through godwit.`
         : `${report.to} ${lacks} ${plural(report.lacking, 'key', 'keys')}; ` +
-          `${report.healed} of them ${given}.`),
+          `${report.backfilled} of them ${given}.`),
       differ > 0 && h('li', {class: 'bad'}, `At risk: ${plural(differ, 'object', 'objects')} that ` +
         `differed at ${report.to} when it was last compared.`),
       risk.length > 0 && h('li', {class: 'bad'}, `At risk: ${plural(risk.length, 'write', 'writes')}.`),
@@ -112,7 +107,6 @@ function facts(report, lacks, given, differ) {
       risk.slice(0, kMostNamed).map((write) =>
         h('li', null, h('code', null, write.key), write.removal ? ' (removal)' : null)),
       risk.length > kMostNamed && h('li', null, `and ${risk.length - kMostNamed} more`)),
-    !report.exact && h('p', {class: 'notice bad'}, 'Not exact: more or less may be lost than is ' +
-      'named. All stores are compared after the move.'),
+    !report.exact && h('p', {class: 'notice bad'}, 'Not exact: more or less may be lost than is named.'),
   ];
 }

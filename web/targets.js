@@ -40,7 +40,7 @@ function primaryCard(group, metrics) {
              metrics?.writes_replicated > 0 &&
                ['On the way, on average', duration(metrics.average_replication_time_ms)],
              metrics?.failovers > 0 && ['Failovers', count(metrics.failovers)],
-             group.unsettled > 0 && ['Being settled', plural(group.unsettled, 'write', 'writes')],
+             group.in_doubt > 0 && ['In doubt', plural(group.in_doubt, 'write', 'writes')],
            ]));
 }
 
@@ -52,23 +52,16 @@ function targetCard(group, target, may) {
            h('p', null, sentence(target.note)),
            pairs([
              ['Lag', target.lag_ms === null ? 'unknown' : duration(target.lag_ms)],
-             ['Queue', queueOf(target)],
+             ['Queue', target.tasks === null ? 'unknown' : plural(target.tasks, 'write', 'writes')],
              target.workers > 0 && ['Workers', `${target.active} of ${target.workers} busy`],
              target.counted_since_ms > 0 &&
                ['Delivered', `${count(target.replicated)} since ${clock(target.counted_since_ms)}`],
-             target.dead_letters > target.conflicts && ['Dead letters', count(target.dead_letters - target.conflicts)],
-             target.conflicts > 0 && ['Conflicts', count(target.conflicts)],
+             target.dead_letters > 0 && ['Dead letters', count(target.dead_letters)],
              target.in_doubt > 0 && ['In doubt', plural(target.in_doubt, 'key', 'keys')],
-             group.primary && ['Compared', target.compared],
+             (group.primary || target.last_comparison) && ['Compared', target.compared],
              target.round_trip_ms !== undefined && ['Round trip', duration(target.round_trip_ms)],
            ]),
            actionsOf(group, target, may));
-}
-
-function queueOf(target) {
-  if (target.tasks === null) return 'unknown';
-  const writes = plural(target.tasks, 'write', 'writes');
-  return target.bytes > 0 ? `${writes}, ${bytes(target.bytes)}` : writes;
 }
 
 /** Each daemon acts on the stores that it serves itself. */

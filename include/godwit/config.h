@@ -60,21 +60,14 @@ struct ReplicaTarget {
   int priority = 1;              ///< of candidates in a failover: lower first
   bool is_read_replica = false;  ///< never primary, does not count for `min_sync_replicas`
   Duration sync_timeout = std::chrono::seconds(30);  ///< that a write waits for its ack
-  /// Then the write is a dead letter, unless the target is out of reach: then it waits.
+  /// After so many tries a write is a dead letter (godwit/review.h), and is tried again after each
+  /// `longest_retry_delay`. Tries at a target that is out of reach do not count.
   std::uint32_t max_retry_attempts = 8;
-  Duration retry_delay = std::chrono::seconds(1);  ///< doubles per attempt, with jitter
+  Duration retry_delay = std::chrono::seconds(1);  ///< doubles with each try
   Duration longest_retry_delay = std::chrono::seconds(60);
-  /// Its share of the reads of ReadPreference::secondary, beside the weights of the others; at most
-  /// 1000. 0: no read goes there.
-  std::uint32_t read_weight = 1;
-  /// Nobody else writes there: a removal of what this process has put need not look first what
-  /// others have put in its place, which takes one way there and back instead of two.
-  bool is_exclusive = false;
-  std::size_t workers = 8;  ///< deliveries at once, 1 to 128
-  /// Above `workers`: so many at once, where a backlog moves faster by it; down to `workers` when
-  /// the store asks to slow down, or fails. 0: always `workers`. What lies far away needs many:
-  /// 64 deliveries at once to a store 100 ms away are 640 a second.
-  std::size_t most_workers = 64;
+  /// Copies at once from each other store, 1 to 128. What lies far away needs many: 64 to a store
+  /// 100 ms away are 640 a second.
+  std::size_t workers = 64;
   StoreSecrets secrets;
   std::shared_ptr<ItemStore> store;  ///< as of PrimaryStore
   std::string node = {};             ///< the same
@@ -83,14 +76,11 @@ struct ReplicaTarget {
 /// What a ReplicatedStore is opened from.
 struct ReplicationConfig {
   std::string name;  ///< of the group; as those of regions
-  /// A directory of this machine for the journal and for who is primary; made if it is not there.
+  /// A directory of this machine for the catalogs and for who is primary; made if it is not there.
   /// One open store at a time.
   std::string data_dir;
   std::string region;  ///< where this process runs, for ReadPreference::nearest; may be empty
   Topology topology = Topology::primary_replica;
-  /// Of primary_replica, for now: it stands on the catalog, as the other topologies do. What it
-  /// cannot do there yet is in docs/known-limits.md. With several nodes it always does.
-  bool on_catalog = false;
   PrimaryStore primary;                ///< of primary_replica
   std::vector<ReplicaTarget> targets;  ///< the same
   std::vector<PrimaryStore> replicas;  ///< of the other topologies: all of their stores
@@ -112,8 +102,11 @@ struct ReplicationConfig {
   /// For ConflictPolicy::merge: `json`, `counter`, `set`, `max`, `min`, or one of `mergers`.
   std::string merger = "json";
   std::map<std::string, Merger> mergers;  ///< the caller's own, by names that are not taken
-  /// For so long what has lost a conflict is kept, and can be restored; 0: for ever.
-  Duration rescue_retention = std::chrono::days(30);
+  /// For so long what has lost a conflict is kept, and can be restored; 0: for ever, as under
+  /// ConflictPolicy::manual.
+  Duration conflict_retention = std::chrono::days(30);
+  /// For so long what is overwritten or removed is kept (godwit/versions.h); 0: it is not.
+  Duration keep_versions{};
   Duration max_replication_lag = std::chrono::seconds(5);  ///< who lags more is not read
   AlertLimits alerts;
   Duration max_clock_drift = std::chrono::minutes(1);  ///< of other clocks that is believed
@@ -123,10 +116,8 @@ struct ReplicationConfig {
   FailoverConfig failover;
   Detection detection;
   /// For so long a write whose answer was lost may still appear at a store. Longer is safer, and
-  /// holds up longer what must wait for that: the next write of the key, a node that takes over.
+  /// holds up longer what must wait for that: the next write of the key.
   Duration late_write_window = std::chrono::minutes(1);
-  std::uint64_t max_backlog = 100'000'000;  ///< tasks of one target; more become one comparison
-  PayloadConfig payload;                    ///< what the journal keeps of bodies
 
   Duration call_timeout = std::chrono::minutes(5);  ///< of calls that name none; 0: none
   std::size_t max_pending_calls = 10'000;           ///< at once; further ones are refused
@@ -143,7 +134,7 @@ struct ReplicationConfig {
 };
 
 /// Whether groups that one process is to open share no object: what one of them removes, or writes,
-/// would be another's; nor with the places where journals are kept. Looks where links lead, and
+/// would be another's; nor with the places where catalogs are kept. Looks where links lead, and
 /// does no other I/O. `data_dir`: a directory that holds those of all groups; empty: there is none.
 /// Failure: invalid_argument for two places that are one, or of which one lies inside the other;
 /// and as `validate`.

@@ -17,19 +17,19 @@ enum class EventType : std::uint8_t {
   lag_exceeded,        ///< a target lags more than `lag_alert`, and did not before
   queue_exceeded,      ///< more waits for a target than `queue_alert`, and did not before
   write_replicated,    ///< a write, or a removal, has arrived at a target
-  write_failed,        ///< a write became a dead letter of `target`; without one: no store has it
+  write_failed,        ///< `target` has not taken a write; `message` says why
   insufficient_acks,   ///< too few targets acknowledged a write in time; it stays
-  conflict_detected,   ///< a target has an object of others, or of a primary that was deposed
-  sync_started,        ///< a target is being compared with the primary as a whole
-  sync_completed,      ///< that has ended; `failed` says that it will be tried again
-  removals_undone,     ///< what others removed at one of several primaries was put back
-  removals_held,       ///< others removed too much at the primary: the targets keep the rest
+  conflict_detected,   ///< a version at `target` has lost a conflict, and is kept for review
+  sync_started,        ///< somebody has asked for a sync of `target`
+  sync_completed,      ///< that has ended; `failed` says that it has broken off
+  removals_undone,     ///< what others removed at `target` was put back
+  removals_held,       ///< others removed too much at `target`: the rest waits for a person
   primary_healthy,     ///< the primary, `target`, answers again
-  primary_unhealthy,   ///< it does not answer, or is another place than it was
+  primary_unhealthy,   ///< it does not answer, or its identity does not match
   failover_triggered,  ///< another primary is wanted, since this one does not answer
   failover_failed,     ///< none takes its place; `message` says why
   primary_moved,       ///< `target` is the primary now; `message` names writes that it lacks
-  taken_over           ///< another node serves the group now: `message` names it
+  taken_over           ///< another process serves the store `target` now
 };
 
 /// The name used in logs and JSON: "target_healthy".

@@ -15,9 +15,11 @@
 #include "godwit/error.h"
 #include "godwit/events.h"
 #include "godwit/object.h"
+#include "godwit/review.h"
 #include "godwit/status.h"
 #include "godwit/types.h"
 #include "godwit/verification.h"
+#include "godwit/versions.h"
 
 namespace godwit {
 
@@ -41,7 +43,7 @@ struct WriteOptions {
   /// what the store has, instead of one replacing the other. So no change that others make at the
   /// same time is lost. Failure: unsupported; invalid_argument for bodies that it refuses.
   bool merge = false;
-  Priority priority = Priority::normal;  ///< of its deliveries
+  Priority priority = Priority::normal;
   /// Of the whole call, acks included. 0: `ReplicationConfig::call_timeout`.
   Duration timeout{};
   /// Filled when the write is known to have taken effect, also when the call fails for want of
@@ -85,17 +87,6 @@ struct ListRange {
   std::string start_after;  ///< exclusive; "": from the start
 };
 
-/// A write that a target will not get unless somebody acts.
-struct DeadLetter {
-  std::string key;
-  Version version;
-  bool is_removal = false;
-  Code code = Code::internal;  ///< precondition_failed: a conflict that waits for `resolve`
-  std::string message;
-  WallTime written{};  ///< when the oldest write was acknowledged that the target lacks
-  WallTime buried{};
-};
-
 /// What `full_sync` did. Deliveries of other writes meanwhile are counted too.
 struct SyncReport {
   std::uint64_t items_synced = 0;  ///< that were copied, or removed
@@ -103,7 +94,7 @@ struct SyncReport {
   Duration duration{};
 };
 
-/// What the journal holds for one target.
+/// What one target lacks.
 struct TargetBacklog {
   std::string target;
   std::uint64_t tasks = 0;
@@ -112,25 +103,25 @@ struct TargetBacklog {
 
 /// What was left when a store was closed. It is kept, and goes on when the store is opened again.
 struct CloseReport {
-  bool drained = false;  ///< nothing is left
-  std::uint64_t unsettled = 0;
+  bool drained = false;                 ///< nothing is left
+  std::uint64_t in_doubt = 0;           ///< see GroupStatus
   std::vector<TargetBacklog> backlogs;  ///< of targets that lack something
 };
 
-/// One replicated store: a primary that takes the writes, and targets that get all of them.
+/// One replicated store: a primary that takes the writes and targets that get all of them, or
+/// several stores that all take writes (Topology).
 ///
-/// A write is promised to every target before it is acknowledged, and the promise is kept over
-/// crashes (docs/write-path.md). Reads are never older than what was acknowledged before them,
+/// A write is in the catalog before it is acknowledged, so that every store gets it, also after a
+/// crash (docs/how-it-works.md). Reads are never older than what was acknowledged before them,
 /// unless `ReadOptions::from` asks for that.
 ///
 /// Effect, failure and cost are those of the stores, and in common:
 /// - invalid_argument for keys under ".godwit/", bad names and bad options, with the nearest match;
 /// - timed_out with Outcome::applied when too few targets have acknowledged a write in time
 ///   (cancelled, when the store is closed first): it stays, and will be delivered;
-/// - what the journal said (no_space) when a write could not be promised: then nothing was written;
+/// - what the catalog said (no_space) when a write could not be recorded: then nothing was written;
 /// - unavailable for a write of which nobody knows whether a primary that was lost has taken it.
-/// One
-///   that it certainly has not taken waits for the next primary, unless its body is larger than
+///   One that it certainly has not taken waits for the next primary, unless its body is larger than
 ///   8 MiB: then it fails too;
 /// - precondition_failed, from then on, once another node serves the group (`taken_over`), and once
 ///   the store is closed; and for blocking calls on the engine's thread (in a callback, a merger),
@@ -138,7 +129,7 @@ struct CloseReport {
 /// - limit_exceeded beyond `max_pending_calls`.
 /// Whether a write that failed took effect says `outcome()`, whatever the code. Where it is
 /// unknown, as with precondition_failed when another node took over meanwhile, read before you
-/// decide. The next write of the key waits until that is settled: hardly longer than
+/// decide. The next write of the key waits until that is known: hardly longer than
 /// `late_write_window`, if the primary answers.
 ///
 /// Waiting: a call gives up at its timeout; where it takes none, or 0, at
@@ -153,27 +144,19 @@ struct CloseReport {
 /// Cost of a blocking call: that of the operation and two changes of threads.
 class ReplicatedStore {
  public:
-  /// Opens the stores, the journal in `config.data_dir` and who is primary there; what was promised
-  /// before is delivered from now on. A directory or database that does not exist is made, but for
-  /// that of a primary that was there before: it would be a lost one. A store that cannot be
-  /// reached is no failure: it is unhealthy.
+  /// Opens the stores, their catalogs in `config.data_dir` and who is primary there; what was not
+  /// delivered before is from now on. A directory or database that does not exist is made, unless
+  /// the group has used it before: it would be a lost one. A store that cannot be reached is no
+  /// failure: it is unhealthy.
   ///
-  /// Takes up to twice `health_check_timeout` for each store that does not answer. Where a node
-  /// with another data_dir has served the group, and has not closed it well, it waits for that
-  /// one's answer, 10 seconds and `late_write_window` at most; the log tells.
+  /// Takes up to `health_check_timeout` where a store does not answer. Where a process with another
+  /// data_dir has served the group, it waits some seconds for that one's answer; the log tells.
   ///
   /// Failure: invalid_argument as `ReplicationConfig::validate`, and for two stores that are one
   /// place, or of which one lies inside the other, or a store that keeps no user metadata;
   /// not_found when the config does not name the store that is primary by now; what the disk fails
-  /// with; unsupported for what a newer release has left; corrupted. And precondition_failed, with
-  /// what to do, when
-  /// - another process has the data_dir;
-  /// - another node serves the group, or has served it since this data_dir did;
-  /// - a store belongs to another group, or has another name in this one;
-  /// - data_dir is new, and the primary was emptied, or is another place than the targets know, or
-  ///   another store was primary last;
-  /// - data_dir is an older copy of itself; or the primary of today is a read replica in the
-  ///   config.
+  /// with; unsupported for what a newer release has left; corrupted; precondition_failed, with what
+  /// to do, when another process has the data_dir, or serves the group.
   [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> open(ReplicationConfig config);
 
   ReplicatedStore(ReplicatedStore&&) = delete;
@@ -183,8 +166,8 @@ class ReplicatedStore {
 
   /// Refuses further calls, waits up to `drain_for` until those under way have ended and every
   /// target that is not paused and answers has everything, cancels the rest, and lets go of stores
-  /// and data_dir. What is not delivered stays in the journal and is in the report.
-  /// Failure: precondition_failed when it was closed already; the journal's: then perhaps work of
+  /// and data_dir. What is not delivered is in the report, and goes on after the next opening.
+  /// Failure: precondition_failed when it was closed already; the catalog's: then perhaps work of
   /// before is done twice after the next opening. Either way the store is closed.
   [[nodiscard]] Result<CloseReport> close(Duration drain_for = {});
 
@@ -198,11 +181,8 @@ class ReplicatedStore {
   /// put.
   using Source = std::function<Result<std::size_t>(std::span<std::byte> into)>;
   /// The same of a body that is made piece by piece, on the caller's thread and at its pace; it may
-  /// be of any size. Without `options.timeout` it may take as long as it likes: nothing waits for
-  /// it, also no other write of the key. Its version is that of its beginning: when another write
-  /// of the key was acknowledged meanwhile, that one stays, and the receipt says `superseded`.
-  /// Beyond 8 MiB the body goes to the targets too while it comes in. What `source` throws comes
-  /// out here.
+  /// be of any size. Without `options.timeout` it may take as long as it likes; beyond 8 MiB other
+  /// writes of the key wait for it. What `source` throws comes out here.
   /// `size`: of the body, where it is known; then another one is refused (invalid_argument), and
   /// the body may be of up to 10,000 parts of 64 MiB in S3, else of 16 MiB.
   /// Failure also: that of `source`; unavailable when the primary moved meanwhile. Nothing was
@@ -259,88 +239,77 @@ class ReplicatedStore {
 
   // What others write to the primary without us; see Detection.
 
-  /// Looks at a key of the primary, and promises what is new there to every target, as of now. For
-  /// whoever hears of a change; may be called any number of times, in any order, also for keys of
-  /// which nothing is to be told. The primary's object is not touched. Of an object that only its
-  /// metadata have changed nothing is told.
-  /// Whoever was told of a write, which the primary may not show yet, says that it is no removal:
-  /// then a key that is not there is `kept`.
-  /// Failure: unavailable while a write of that key is under way, for what is younger than
-  /// `Detection::settle`, or when the primary does not answer: call it again later;
-  /// precondition_failed for a removal where the primary has lost its marker (.godwit/group), as
-  /// one that was emptied or is not mounted, or was set back to an old copy.
-  [[nodiscard]] Result<Notice> notice(std::string_view key, const NoticeOptions& options = {});
+  /// Looks at a key of the primary, or of each of several, and makes what is new there a write of
+  /// the group, durably. For whoever hears of a change; may be called any number of times, in any
+  /// order, also for keys that have not changed. The object is not touched. A change of metadata
+  /// alone is not found. At a node that serves only a target it does nothing.
+  /// Failure: unavailable while a write of that key is in doubt, for what is younger than
+  /// `Detection::settle`, or when the store does not answer: call it again later.
+  [[nodiscard]] Result<ExternalChange> import_change(std::string_view key,
+                                                     const ChangeHint& hint = {});
   /// The same with a callback, as those of objects.
-  [[nodiscard]] Result<void> notice_async(std::string key, const NoticeOptions& options,
-                                          Callback<Notice> callback);
-  /// The same for all keys that differ, by the listings of the primary and of the targets that can
-  /// be asked; for what nobody has told of. Cost: two listings per target, and what differs.
-  /// What breaks it off, timed_out after `timeout` too, is in the report.
+  [[nodiscard]] Result<void> import_change_async(std::string key, const ChangeHint& hint,
+                                                 Callback<ExternalChange> callback);
+  /// The same for all keys, for what nobody has heard of: each store of this node is compared with
+  /// its catalog, and a target gets back what it has lost. Cost: a listing of each, and a HEAD of
+  /// what differs. What breaks it off, timed_out after `timeout` too, is in the report.
   [[nodiscard]] Result<ScanReport> scan(Duration timeout = std::chrono::hours(1));
 
   // Targets. All fail with not_found for a name that is none, with the nearest one.
 
-  /// A target more, from now on: it is compared as a whole, while writes go on. Name it in the
-  /// config too, for the next opening. Failure: as `open`, of this target; precondition_failed
-  /// while the primary is being moved.
+  /// A target more, from now on: it is filled while writes go on. Name it in the config too, for
+  /// the next opening. Failure: as `open`, of this target; precondition_failed while the primary is
+  /// being moved, and for a name that was removed with another URL since the opening; unsupported
+  /// where several nodes serve the group, or it has no primary.
   [[nodiscard]] Result<void> add_target(const ReplicaTarget& target);
   /// A target less: what waits for it is forgotten, its objects stay. Take it out of the config
   /// too.
   /// Failure: precondition_failed while the primary is being moved; invalid_argument where those
   /// that remain are too few for `min_sync_replicas`.
   [[nodiscard]] Result<void> remove_target(std::string_view target);
-  /// Nothing is sent to it, nor read from it, but for what a failover finds nowhere else; what it
-  /// misses waits in the journal. Also after a restart. Failure: the journal's, and it is not
-  /// paused.
+  /// Nothing is sent to it, nor read from it; what it
+  /// misses waits. Also after a restart. Failure: the catalog's, and it is not paused.
   [[nodiscard]] Result<void> pause(std::string_view target);
-  /// Failure: the same; precondition_failed for one that is not paused.
+  /// Failure: the same.
   [[nodiscard]] Result<void> resume(std::string_view target);
-  /// Compares a target with the primary as a whole and copies what differs, removes what the
-  /// primary has not. Objects that others put there stay. Live writes go on beside it.
-  /// Failure: precondition_failed while it is paused or failed, or was primary and is being
-  /// compared anyway; unavailable when it does not answer, timed_out after `timeout`, cancelled
-  /// when `stop` asks for it: then it goes on by itself.
+  /// Scans the primary and a target, and waits until that has everything. Objects that others put
+  /// there stay. Live writes go on beside it.
+  /// Failure: precondition_failed while it is paused, or another node serves it; unavailable when
+  /// it does not answer, timed_out after `timeout`, cancelled when `stop` asks for it: what was
+  /// found by then is delivered by itself.
   /// `progress` is called on this thread. Cost: two listings, and what differs.
   [[nodiscard]] Result<SyncReport> full_sync(std::string_view target,
                                              Duration timeout = std::chrono::hours(1),
                                              const std::stop_token& stop = {},
                                              const ProgressSink& progress = {});
-  /// Those after the key `start_after`, in the order of keys.
-  [[nodiscard]] Result<std::vector<DeadLetter>> dead_letters(std::string_view target,
-                                                             std::string_view start_after = {},
-                                                             std::size_t most = 1000);
-  /// Has a dead letter tried again, and does not wait for that; nothing happens when there is none.
-  [[nodiscard]] Result<void> redrive(std::string_view target, std::string_view key);
-  /// Ends a conflict that waits for a person (ConflictPolicy::manual): the primary's object stays,
-  /// or the target's becomes a new write. The other one stays where it was, under
-  /// ".godwit/rescue/", see `rescued`. Failure: not_found where the target's is to stay, and it has
-  /// none; precondition_failed when the key is written meanwhile.
-  [[nodiscard]] Result<void> resolve(std::string_view target, std::string_view key, Standing keep);
   /// Of a group without a primary: takes another `token`, and reads the files of the certificate
   /// anew; where it listens stays. Of other groups it does nothing. Failure: invalid_argument
   /// naming the file; precondition_failed for a certificate where there was none. Then all is as
   /// before.
   [[nodiscard]] Result<void> renew_nodes(const NodeLink& nodes);
-  /// A merger of the caller's, to be named in `ReplicationConfig::merger`. Prefer
-  /// `ReplicationConfig::mergers`: there it is known before the first conflict.
-  /// Failure: precondition_failed if the name is taken.
-  [[nodiscard]] Result<void> add_merger(const std::string& name, Merger merger);
 
-  // What has lost a conflict, and is kept for `ReplicationConfig::rescue_retention` in the store
-  // where it was: a target or the primary. All fail with not_found for other names, and with
-  // precondition_failed for a target that is paused.
+  // What a person should look at: godwit/review.h.
 
-  /// Those after the name `start_after`, in the order of names, which is that of versions.
-  [[nodiscard]] Result<std::vector<RescuedObject>> rescued(std::string_view store,
-                                                           std::string_view start_after = {},
-                                                           std::size_t most = 1000);
-  /// Makes one a new write of its key, as `put`; it may take as long as bytes move. What the
-  /// primary had there is kept in its turn.
-  /// Failure also: not_found; precondition_failed when the key is written meanwhile. Whatever
-  /// fails, what was to be restored is kept.
-  [[nodiscard]] Result<Receipt> restore_rescued(std::string_view store, std::string_view name);
-  /// Removes one for good. Failure also: not_found.
-  [[nodiscard]] Result<void> drop_rescued(std::string_view store, std::string_view name);
+  /// One page of it, of the stores that this node serves. Cost: a listing of each conflict archive,
+  /// and a HEAD for each conflict. Failure: not_found for a store that is none.
+  [[nodiscard]] Result<ReviewPage> review(const ReviewQuery& query = {});
+  /// Takes one item off that list. What a restored version replaces is kept as a conflict in its
+  /// turn. It may take as long as bytes move.
+  /// Failure: not_found where it is not on the list, or no more; invalid_argument for an action
+  /// that is not of its kind; those of `put`; why a retry has failed too.
+  [[nodiscard]] Result<void> resolve(std::string_view id, ReviewAction action);
+
+  // Older versions: godwit/versions.h.
+
+  /// All that are kept of a key, the newest first; the current one too, if there is one. Asks this
+  /// node's catalog, and no store: with several nodes it may lag as that node's store does.
+  [[nodiscard]] Result<std::vector<ObjectVersion>> versions(std::string_view key);
+  /// Makes keys what they were, each by a new write: what they have now is kept in its turn. Call
+  /// it again with the report's `next` until that is empty. It may take as long as bytes move.
+  /// Failure: invalid_argument for the options, and for `remove_newer` with a time that is longer
+  /// ago than versions are kept; not_found where one key is named that has no such version, or had
+  /// no object then; unsupported without `keep_versions`. That of a single step is in the report.
+  [[nodiscard]] Result<RestoreReport> restore(const RestoreOptions& options);
 
   // The primary.
 
@@ -350,9 +319,8 @@ class ReplicatedStore {
   /// `dry_run` nothing changes.
   /// Gives up after twice `options.patience` and `call_timeout`.
   /// Failure: not_found, precondition_failed, unavailable for a target that cannot be primary, or
-  /// while another move is under way; precondition_failed for a switchover to one with dead
-  /// letters; timed_out where it did not catch up. Then nothing has changed, unless the outcome is
-  /// unknown: then writes wait until a later call has found out.
+  /// while another move is under way; timed_out where it did not catch up. Then nothing has
+  /// changed, unless the outcome is unknown: then writes wait until a later call has found out.
   [[nodiscard]] Result<MoveReport> move_primary(const MoveOptions& options);
   /// Until `resume_failover`, also after a restart, the primary moves only when somebody asks for
   /// it: for work on its region. `status` says so. Failure: unsupported in a group without a

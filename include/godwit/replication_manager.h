@@ -23,7 +23,7 @@ struct ReplicationStatus {
   std::vector<std::string> secondary_regions;  ///< of the targets, in order, each once
   std::uint64_t queue_size = 0;                ///< tasks of all targets, those under way included
   std::uint64_t active_replications = 0;       ///< deliveries under way
-  std::uint64_t workers = 0;                   ///< that live
+  std::uint64_t workers = 0;                   ///< of all targets
   std::uint64_t total_replicated = 0;
   std::uint64_t total_failed = 0;  ///< that became dead letters
   Bytes total_bytes = 0;
@@ -97,7 +97,9 @@ class ReplicationJob {
 ///
 /// It has no state of its own: any number of them may stand on one store, and all they do goes the
 /// way of the store's own deliveries.
-/// Failure of all calls: as those of ReplicatedStore; not_found for a name that is no target's.
+/// Failure of all calls: as those of ReplicatedStore; not_found for a name that is no target's;
+/// precondition_failed for a target that another node serves: ask that one. Where all stores take
+/// writes, the first other one of this node stands for the primary.
 /// Concurrency: any thread but the engine's (see ReplicatedStore). The store outlives it.
 class ReplicationManager {
  public:
@@ -107,30 +109,29 @@ class ReplicationManager {
   using FindingSink = std::function<Result<void>(const Finding&)>;
 
   /// Compares a target with the primary, and gives `sink` all that differs and that nothing on its
-  /// way will mend: what is being written, or still owed by the journal, counts as `in_flight`.
+  /// way will mend: what is being written, or what the feed still brings, counts as `in_flight`.
   /// Changes nothing; also of a target that is paused. Objects under ".godwit/" take no part.
   /// Memory: some pages of listings, whatever the number of objects.
   /// Cost by level: listing: LIST only. checksum: and a HEAD of both sides per object, and a read
   /// of sides whose content has no stored checksum that compares. content: and a GET of both sides.
   /// Failure: that of `sink`; of a primary that does not answer; precondition_failed for one that
-  /// was emptied, or is another place than it was. What breaks a comparison off later, timed_out
+  /// was emptied, or whose identity does not match. What breaks a comparison off later, timed_out
   /// and cancelled too, is in the report.
   [[nodiscard]] Result<VerifyReport> verify(std::string_view target,
                                             const VerifyOptions& options = {},
                                             const FindingSink& sink = {});
   /// Verifies, and delivers anew just what was found; the primary's object is believed. One of the
-  /// target's that is replaced though it carried the right version is kept under
-  /// ".godwit/rescue/", since nobody knows which of both was damaged.
-  /// Failure: as `verify`; precondition_failed for a target that is paused or is being compared as
-  /// a whole; unavailable for one that does not answer. What breaks it off later is in the report.
+  /// target's that is replaced though it carried the right version is kept in its
+  /// conflict archive (godwit/review.h), since nobody knows which of both was damaged.
+  /// Failure: as `verify`; precondition_failed for a target that is paused;
+  /// unavailable for one that does not answer. What breaks it off later is in the report.
   [[nodiscard]] Result<RepairReport> repair(std::string_view target,
                                             const RepairOptions& options = {},
                                             const FindingSink& sink = {});
   /// Compares all targets with the primary, or just `target` if it is named, and delivers what they
   /// lack, whoever wrote it; returns when that is done. Two of them at once share the deliveries.
   /// `progress` is called on this thread; its total is known once that of each target is.
-  /// Cost: two listings for each target, a HEAD of both sides of each object that the listings
-  /// cannot prove to be the same, and what differs.
+  /// Cost: a listing of each store, and what differs.
   /// Failure: none of a single target's: that is in its part of the report, `cancelled` too where
   /// `stop` asked for it.
   [[nodiscard]] Result<SyncAllReport> sync_all(Duration timeout = std::chrono::hours(1),
@@ -146,9 +147,9 @@ class ReplicationManager {
   [[nodiscard]] Result<ReplicationJob> replicate(std::string_view key,
                                                  Priority priority = Priority::normal);
 
-  /// So many deliveries at once, from now on and until the store is closed. Who is under way goes
+  /// So many copies at once, from now on and until the store is closed. Who is under way goes
   /// on until it is done. Failure: invalid_argument, as `ReplicaTarget::workers`.
-  [[nodiscard]] Result<void> set_workers(std::string_view target, const WorkerBounds& bounds);
+  [[nodiscard]] Result<void> set_workers(std::string_view target, std::size_t workers);
   /// From now on and until the store is closed. Failure: invalid_argument.
   [[nodiscard]] Result<void> set_alerts(const AlertLimits& alerts);
 

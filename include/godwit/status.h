@@ -19,8 +19,7 @@ struct TargetCounts {
   std::uint64_t failed = 0;      ///< writes that became dead letters
   std::uint64_t attempts = 0;    ///< tries of deliveries
   std::uint64_t conflicts = 0;   ///< that were found there, each once
-  std::uint64_t left_alone = 0;  ///< objects of others, found by comparisons
-  std::uint64_t put_back = 0;    ///< objects that others had removed there; of several primaries
+  std::uint64_t put_back = 0;    ///< objects that it had lost, or others had removed there
   Bytes bytes = 0;               ///< of bodies that arrived
   /// Of the writes that arrived, each from its acknowledgement.
   DurationHistogram replication_time;
@@ -30,7 +29,6 @@ struct TargetCounts {
     failed += other.failed;
     attempts += other.attempts;
     conflicts += other.conflicts;
-    left_alone += other.left_alone;
     put_back += other.put_back;
     bytes += other.bytes;
     replication_time += other.replication_time;
@@ -52,7 +50,7 @@ struct LastComparison {
   std::uint64_t compared = 0;  ///< keys on either side
   /// Objects that the target lacks, or has otherwise, though nothing is on its way there.
   std::uint64_t differ = 0;
-  /// Objects that only the target has; 0 where the group keeps what others remove at the primary.
+  /// Objects that others have put to the target, under keys that the group does not have.
   std::uint64_t extra = 0;
   std::string prefix;  ///< only keys that begin so were compared; "": all
   /// How closely one must look to see the differences.
@@ -75,24 +73,20 @@ struct TargetStatus {
   bool is_full = false;    ///< it has no room: writes wait until it takes one, removals go on
   TargetCounts counts;
   WallTime counted_since{};  ///< when `counts` began: the group was opened, or it became a target
-  std::uint64_t tasks = 0;   ///< keys that it lacks, or that are to be compared
-  Bytes bytes = 0;           ///< of their bodies
-  std::uint64_t dead_letters = 0;  ///< conflicts that wait for a person included
-  /// Keys that it has, but at which an older write, whose answer was lost, may still land: they are
-  /// delivered once more after `ReplicationConfig::late_write_window`. Not among `tasks`.
+  std::uint64_t tasks = 0;   ///< writes that it lacks; several of one key may count as one
+  std::uint64_t dead_letters = 0;  ///< see ReviewKind
+  /// Keys at which a write, whose answer was lost, may still land: they take no other one until
+  /// `ReplicationConfig::late_write_window` is over.
   std::uint64_t in_doubt = 0;
-  /// Keys that nobody can read until they are written anew, or found: since a failover only targets
-  /// that are away may have their newest write, this one among them.
-  std::uint64_t unreadable = 0;
   bool caught_up = false;  ///< it has every write that was made through godwit, for good
-  /// Absent: it was never compared since it became a target.
+  /// Absent: it was never compared.
   std::optional<LastComparison> last_comparison;
   /// The age of the oldest acknowledged write that is not there, or of a change that others have
   /// made at the primary and that was seen; 0 when there is none.
   Duration lag{};
   Duration round_trip{};      ///< of a probe, smoothed; 0: not measured yet
-  std::uint64_t workers = 0;  ///< that deliver, or wait for something to deliver
-  std::uint64_t active = 0;   ///< deliveries under way
+  std::uint64_t workers = 0;  ///< copies that may be under way at once
+  std::uint64_t active = 0;   ///< those that are
 
   /// When the last comparison of all keys ended, if the target lacks nothing that it has found.
   [[nodiscard]] std::optional<WallTime> last_sync_time() const;
@@ -101,7 +95,7 @@ struct TargetStatus {
 /// Writes are refused: a disk is full, or may not be written to.
 struct Refusal {
   WallTime since{};
-  std::string store;  ///< the primary; "": it is the journal's disk
+  std::string store;  ///< the primary; "": it is the disk of `data_dir`
   std::string why;    ///< the error of the last write that was refused
 };
 
@@ -126,13 +120,17 @@ struct GroupStatus {
   std::size_t write_quorum = 0;
   std::size_t read_quorum = 0;
   /// Writes whose answer was lost, so that nobody knows yet what became of them.
-  std::uint64_t unsettled = 0;
+  std::uint64_t in_doubt = 0;
+  // What waits for a person, beside the dead letters of each store: see ReviewKind.
+  std::uint64_t conflicts = 0;  ///< under ConflictPolicy::manual, up to 1000 a store; else 0
+  std::uint64_t removals_held = 0;
   /// Objects that others are writing to the primary, which are taken when they rest, or after
   /// `Detection::longest_settle`.
   std::uint64_t being_written = 0;
   std::uint64_t writes_degraded = 0;          ///< see ReplicationMetrics
   std::optional<Refusal> refusal;             ///< until an object is put again
   std::optional<FailoverHold> failover_hold;  ///< while the primary is lost
+  std::optional<WallTime> last_failover;      ///< absent: there was none
   bool failover_is_paused = false;  ///< by an operator: the primary does not move by itself
   std::string etcd_error;  ///< why this node cannot use etcd; "": it can, or the group has none
   std::vector<TargetStatus> targets;
@@ -187,9 +185,7 @@ struct ReplicationMetrics {
   /// From the acknowledgement of a write to its arrival at a target; 0 while none has arrived.
   Duration average_replication_time{};
   Bytes bytes_replicated = 0;
-  Duration moving_time{};               ///< in which at least one body was on its way to a target
-  Bytes journal_payload{};              ///< of bodies that the journal keeps now, see PayloadConfig
-  std::uint64_t payloads_left_out = 0;  ///< for which there was no room
+  Duration moving_time{};  ///< in which at least one body was on its way to a target
   std::vector<TargetMetrics> targets;
 };
 

@@ -68,7 +68,7 @@ struct VerifyReport {
   std::uint64_t total = 0;      ///< keys on either side
   std::uint64_t same = 0;       ///< proven at the level that was asked
   std::uint64_t unproven = 0;   ///< same size, and no more can be told at this level
-  std::uint64_t in_flight = 0;  ///< differ, or did, but are being written, or are still owed
+  std::uint64_t in_flight = 0;  ///< differ, or did, but are being written, or the feed brings them
   std::uint64_t missing = 0;
   std::uint64_t extra = 0;
   std::uint64_t different = 0;
@@ -88,23 +88,23 @@ struct VerifyReport {
   [[nodiscard]] bool is_consistent() const { return findings() + in_flight == 0 && !error; }
 };
 
-/// What a scan of the primary has found, for what others did there. Keys that were known are not
-/// counted, nor what a target was owed anyway.
+/// What a scan has found of what others did. Keys that were known are not counted.
 struct ScanReport {
   std::uint64_t total = 0;    ///< keys on either side
-  std::uint64_t written = 0;  ///< are news, and promised to every target
+  std::uint64_t written = 0;  ///< are writes of the group now
   std::uint64_t removed = 0;
   std::uint64_t kept = 0;            ///< are gone, and stay at the targets
   std::uint64_t held = 0;            ///< are gone, and too many
   std::uint64_t failed = 0;          ///< could not be looked at; the next scan finds them again
-  std::vector<std::string> skipped;  ///< targets that could not be asked
+  std::vector<std::string> skipped;  ///< stores that could not be asked
   Duration duration{};
   std::optional<Error> error;  ///< why it broke off
 };
 
 struct RepairOptions {
   VerifyLevel level = VerifyLevel::checksum;
-  /// With Extra::remove those go that the group had written. Objects of others stay either way.
+  /// With Extra::remove what others have removed at the primary goes everywhere; what they have put
+  /// to the target goes to its conflict archive (godwit/review.h).
   Extra extra = Extra::keep;
   /// None go where there are more of them than this. Absent: than half of what the target holds,
   /// for then it is the primary that may have lost them.
@@ -121,7 +121,7 @@ struct RepairReport {
   VerifyReport found;
   std::uint64_t repaired = 0;   ///< delivered anew, or removed
   std::uint64_t unchanged = 0;  ///< extras that stay; and what was found to be right by then
-  std::uint64_t failed = 0;     ///< dead letters now; `dead_letters` says why
+  std::uint64_t failed = 0;     ///< could not be mended
   std::uint64_t pending = 0;    ///< not done when it broke off; 0 where `error` is empty
   std::optional<Error> error;   ///< why it broke off; what is pending goes on by itself
   /// True when all that was found has been mended.
@@ -134,8 +134,8 @@ struct RepairReport {
 struct TargetSync {
   std::string target;
   std::uint64_t total = 0;       ///< keys on either side
-  std::uint64_t replicated = 0;  ///< copied; or removed, since the primary had it no more
-  std::uint64_t skipped = 0;     ///< the same already, not ours to touch, or too many to remove
+  std::uint64_t replicated = 0;  ///< copied, or removed
+  std::uint64_t skipped = 0;     ///< the same already, or not ours to touch
   std::uint64_t failed = 0;      ///< dead letters now
   std::uint64_t pending = 0;     ///< not done when it broke off; 0 where `error` is empty
   Bytes bytes = 0;

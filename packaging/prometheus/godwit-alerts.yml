@@ -14,7 +14,7 @@ groups:
           summary: "{{ with $labels.instance }}{{ . }}: {{ end }}godwit does not serve"
           action: >-
             `systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it
-            waits in the journal.
+            is delivered after the next start.
       - alert: GodwitPrimaryUnhealthy
         expr: godwit_primary_health{state="unhealthy"} == 1
         for: 1m
@@ -58,17 +58,17 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: {{ $labels.target }} does not answer"
           action: >-
-            Its writes wait in the journal, and are delivered when it is back. One that was primary is
-            compared first: it may have writes that nobody else has.
+            Its writes wait, and are delivered when it is back. A former primary may have
+            writes that nobody else has.
       - alert: GodwitTargetFailed
-        # A primary that was lost is failed too, until it is seen again: GodwitTargetUnhealthy.
+        # Of one that does not answer GodwitTargetUnhealthy tells.
         expr: >-
           godwit_target_state{state="failed"} == 1
           and ignoring(state) godwit_target_health{state="healthy"} == 1
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.group }}: {{ $labels.target }} answers, but is not the place that it was, and gets nothing"
+          summary: "{{ $labels.group }}: {{ $labels.target }} answers, but belongs to another group or process, and gets nothing"
           action: "`godwit status` says what was found there."
       - alert: GodwitQueueGrows
         expr: godwit_queue_tasks > 1000 and deriv(godwit_queue_tasks[15m]) > 0
@@ -83,7 +83,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.group }}: {{ $labels.target }} will not get {{ $value }} writes unless somebody acts"
-          action: "`godwit dead-letters list --group {{ $labels.group }} {{ $labels.target }}` says why; `redrive` tries again."
+          action: "`godwit review --group {{ $labels.group }} --kind dead_letter --store {{ $labels.target }}` says why; once that is mended, `godwit review retry --all --group {{ $labels.group }}`."
       - alert: GodwitDiffers
         expr: godwit_differing_objects > 0
         for: 5m
@@ -98,17 +98,25 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: {{ $labels.target }} has {{ $value }} objects that the primary does not have"
+          summary: "{{ $labels.group }}: {{ $labels.target }} has {{ $value }} objects that the group does not have"
           action: >-
-            Others have removed them at the primary, more than `most_removals` at once perhaps, or have put them to
-            the target. `godwit status` says what helps.
+            Others have put them there; nobody reads them, and they go nowhere. `godwit status` says what helps.
       - alert: GodwitConflicts
         expr: godwit_conflicts > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: {{ $value }} conflicts at {{ $labels.target }} wait for a person"
-          action: "`godwit conflicts --group {{ $labels.group }}` lists them; `resolve` says which side stays."
+          summary: "{{ $labels.group }}: {{ $value }} conflicts wait for a person"
+          action: "`godwit review --group {{ $labels.group }} --kind conflict` lists the versions that have lost; `restore` or `drop` each."
+      - alert: GodwitRemovalsHeld
+        expr: godwit_removals_held > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.group }}: others have removed more than `most_removals`; {{ $value }} removals wait for a person"
+          action: >-
+            The other stores still have these objects. `godwit review --group {{ $labels.group }} --kind removal` lists
+            them; `restore` puts them back, `drop` removes them everywhere.
       - alert: GodwitSuccessRate
         expr: >-
           rate(godwit_failed_total[15m])
@@ -117,14 +125,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.group }}: of the writes to {{ $labels.target }} {{ $value | humanizePercentage }} fail"
-          action: "`godwit dead-letters list --group {{ $labels.group }} {{ $labels.target }}` says why."
-      - alert: GodwitUnsettled
-        expr: godwit_unsettled_writes > 0
+          action: "`godwit review --group {{ $labels.group }} --kind dead_letter --store {{ $labels.target }}` says why."
+      - alert: GodwitWritesInDoubt
+        expr: godwit_in_doubt_writes > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.group }}: nobody knows what became of {{ $value }} writes"
-          action: They are settled when the primary answers; `godwit status` says whether it does.
+          action: That is found out when the primary answers; `godwit status` says whether it does.
       - alert: GodwitPostgresWithoutLeader
         expr: max by (cluster) (godwit_postgres_writable) == 0
         for: 30s

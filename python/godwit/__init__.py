@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
+from datetime import timedelta
 from typing import Any, Literal
 
 from .errors import GodwitError, InvalidArgumentError, NetworkError, NotFoundError, TimedOutError
@@ -55,11 +56,13 @@ def open(
     mode: ReplicationMode | Literal["async", "semi_sync", "sync"] = "async",
     min_sync_replicas: int = 1,
     read_preference: ReadPreference | Literal["primary", "secondary", "nearest", "any"] = "primary",
+    keep_versions: timedelta | None = None,
 ) -> ReplicatedStore:
     """A replicated store: `primary` takes the writes, `targets` get all of them.
 
     A store is a URL, a path, or what `get_store` returns. Targets have names, which they keep for good;
-    the first store is called "primary". What else can be chosen is in `ReplicationConfig`.
+    the first store is called "primary". For `keep_versions` what is overwritten or deleted can be restored.
+    What else can be chosen is in `ReplicationConfig`.
     """
     if not isinstance(targets or {}, Mapping):
         raise InvalidArgumentError('targets have names: {"west": store}')
@@ -67,6 +70,7 @@ def open(
         mode=ReplicationMode(mode),
         min_sync_replicas=min_sync_replicas,
         read_preference=ReadPreference(read_preference),
+        keep_versions=keep_versions,
         targets=[
             ReplicaTarget(target, store, getattr(store, "region", ""))
             for target, store in (targets or {}).items()

@@ -20,7 +20,7 @@ T = TypeVar("T")
 
 
 def state_dir(name: str) -> str:
-    """Where a group keeps its journal if nobody says where."""
+    """Where a group keeps its catalogs if nobody says where."""
     state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
     return str(Path(state, "godwit", name))
 

@@ -67,8 +67,8 @@ def _marked(url: str) -> str:
 
 
 def _is_copy(name: str, urls: Sequence[str]) -> bool:
-    """The directories were copied, not moved: those that the notes are of are still in their place, and have
-    a life of their own."""
+    """The directories were copied, not moved: those that the notes are of are still in their place, and are
+    a group of their own."""
     try:
         noted = json.loads(Path(state_dir(name), _URLS).read_bytes())
     except (OSError, ValueError):

@@ -33,15 +33,50 @@ class Receipt(TypedDict):
     superseded: bool
     targets: dict[str, str]  # name: "acknowledged", "pending" or "excluded"
 
-class Rescued(TypedDict):
-    """What has lost a conflict. Times are seconds since 1970."""
+# As in godwit/review.h and godwit/versions.h. Moments are seconds since 1970.
 
-    name: str
+class ReviewItem(TypedDict):
+    id: str
+    kind: str
     key: str
+    store: str
+    reason: str
+    size: int
+    region: str
+    written: float
+    since: float
+    tries: int
+    next_try: float | None
+
+class ReviewPage(TypedDict):
+    items: list[ReviewItem]
+    skipped: list[str]
+
+class ObjectVersion(TypedDict):
+    key: str
+    id: str
     size: int
     written: float
-    region: str  # where
-    kept_since: float
+    replaced: float | None
+
+class RestoreOptions(TypedDict, total=False):
+    key: str
+    is_prefix: bool
+    at: float | None
+    version: str
+    remove_newer: bool
+    dry_run: bool
+    start_after: str
+    most: int
+
+class RestoreStep(TypedDict):
+    key: str
+    version: ObjectVersion | None
+    error: GodwitError | None
+
+class RestoreReport(TypedDict):
+    steps: list[RestoreStep]
+    next: str
 
 class PrimarySpec(TypedDict, total=False):
     name: str
@@ -78,6 +113,7 @@ class GroupSpec(TypedDict, total=False):
     conflict_resolution: str
     merger: str
     mergers: dict[str, Callable[[bytes, bytes], bytes]]  # (primary's body, target's body) -> merged
+    keep_versions: float
     max_replication_lag: float
     health_check_interval: float
     health_check_timeout: float
@@ -155,17 +191,20 @@ class ReplicatedStore:
     def add_target(self, target: TargetSpec) -> None: ...
     def remove_target(self, target: str) -> None: ...
     def full_sync(self, target: str, timeout: float = 3600) -> dict[str, Any]: ...  # SyncReport
-    def set_workers(self, target: str, least: int, most: int = 0) -> None: ...
+    def set_workers(self, target: str, workers: int) -> None: ...
 
     # The primary. Gives the fields of MoveReport.
     def move_primary(
         self, kind: Literal["switchover", "failover"], to: str = "", dry_run: bool = False
     ) -> dict[str, Any]: ...
 
-    # What has lost a conflict, in the store that keeps it.
-    def rescued(self, store: str, start_after: str = "", most: int = 1000) -> builtins.list[Rescued]: ...
-    def restore_rescued(self, store: str, name: str) -> Receipt: ...
-    def drop_rescued(self, store: str, name: str) -> None: ...
+    # What a person should look at. `kind`, `store`: "" is all.
+    def review(self, kind: str = "", store: str = "", start_after: str = "", most: int = 1000) -> ReviewPage: ...
+    def resolve(self, id: str, action: str) -> None: ...
+
+    # Older versions.
+    def versions(self, key: str) -> builtins.list[ObjectVersion]: ...
+    def restore(self, options: RestoreOptions) -> RestoreReport: ...
 
     # What others wrote to the primary.
     def replicate(self, key: str, urgent: bool = False) -> Job: ...

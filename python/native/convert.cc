@@ -119,7 +119,8 @@ WallTime to_wall_time(double seconds) {
   constexpr double kLast = 9e9;  // of a WallTime: in the year 2255
   if (!(seconds >= 0)) raise(Error(Code::invalid_argument, "a time must not be before 1970"));
   const std::chrono::duration<double> since(std::min(seconds, kLast));
-  return WallTime(std::chrono::duration_cast<Duration>(since));
+  // A double may fall short of the moment that it stands for, by less than a microsecond.
+  return WallTime(std::chrono::round<std::chrono::microseconds>(since));
 }
 
 py::dict to_dict(const ObjectInfo& info) {
@@ -151,15 +152,46 @@ py::dict to_dict(const Receipt& receipt) {
   return dict;
 }
 
-py::dict to_dict(const RescuedObject& object) {
+py::dict to_dict(const ReviewPage& page) {
+  py::list items;
+  for (const ReviewItem& item : page.items) {
+    py::dict dict;
+    dict["id"] = item.id;
+    dict["kind"] = to_string(item.kind);
+    dict["key"] = item.key;
+    dict["store"] = item.store;
+    dict["reason"] = item.reason;
+    dict["size"] = item.size;
+    dict["region"] = item.region;
+    dict["written"] = to_seconds(item.written);
+    dict["since"] = to_seconds(item.since);
+    dict["tries"] = item.tries;
+    dict["next_try"] = item.next_try.transform(to_seconds);
+    items.append(std::move(dict));
+  }
+  return py::dict(py::arg("items") = items, py::arg("skipped") = page.skipped);
+}
+
+py::dict to_dict(const ObjectVersion& version) {
   py::dict dict;
-  dict["name"] = object.name;
-  dict["key"] = object.key;
-  dict["size"] = object.size;
-  dict["written"] = to_seconds(object.version.time.wall());
-  dict["region"] = object.version.region;
-  dict["kept_since"] = to_seconds(object.kept_since);
+  dict["key"] = version.key;
+  dict["id"] = version.id;
+  dict["size"] = version.size;
+  dict["written"] = to_seconds(version.written);
+  dict["replaced"] = version.replaced.transform(to_seconds);
   return dict;
+}
+
+py::dict to_dict(const RestoreReport& report) {
+  py::list steps;
+  for (const RestoreStep& step : report.steps) {
+    py::dict dict;
+    dict["key"] = step.key;
+    dict["version"] = step.version ? py::object(to_dict(*step.version)) : py::none();
+    dict["error"] = step.error ? exception_of(*step.error) : py::none();
+    steps.append(std::move(dict));
+  }
+  return py::dict(py::arg("steps") = steps, py::arg("next") = report.next);
 }
 
 py::dict to_dict(const MoveReport& report) {
@@ -170,7 +202,7 @@ py::dict to_dict(const MoveReport& report) {
   dict["to"] = report.to;
   dict["epoch"] = report.epoch;
   dict["lacking"] = report.lacking;
-  dict["healed"] = report.healed;
+  dict["backfilled"] = report.backfilled;
   dict["at_risk"] = std::move(at_risk);
   dict["exact"] = report.exact;
   return dict;
@@ -232,6 +264,7 @@ ReplicationConfig config_of(const py::dict& spec) {
   for (const auto& [name, merge] : mergers) {
     config.mergers[name.cast<std::string>()] = merger_of(py::reinterpret_borrow<py::object>(merge));
   }
+  from.take_seconds("keep_versions", config.keep_versions);
   from.take_seconds("max_replication_lag", config.max_replication_lag);
   from.take_seconds("health_check_interval", config.health_check_interval);
   from.take_seconds("health_check_timeout", config.health_check_timeout);
@@ -241,6 +274,23 @@ ReplicationConfig config_of(const py::dict& spec) {
   from.take_seconds("late_write_window", config.late_write_window);
   from.end();
   return config;
+}
+
+RestoreOptions restore_options_of(const py::dict& spec) {
+  RestoreOptions options;
+  Fields from("", spec);
+  from.take("key", options.key);
+  from.take("is_prefix", options.is_prefix);
+  std::optional<double> at;
+  from.take("at", at);
+  options.at = at.transform(to_wall_time);
+  from.take("version", options.version);
+  from.take("remove_newer", options.remove_newer);
+  from.take("dry_run", options.dry_run);
+  from.take("start_after", options.start_after);
+  from.take("most", options.most);
+  from.end();
+  return options;
 }
 
 }  // namespace godwit::python

@@ -60,7 +60,9 @@ class CallsPython {
 [[nodiscard]] py::dict to_dict(const ObjectInfo& info);
 [[nodiscard]] py::dict to_dict(const ListEntry& entry);
 [[nodiscard]] py::dict to_dict(const Receipt& receipt);
-[[nodiscard]] py::dict to_dict(const RescuedObject& object);
+[[nodiscard]] py::dict to_dict(const ReviewPage& page);
+[[nodiscard]] py::dict to_dict(const ObjectVersion& version);
+[[nodiscard]] py::dict to_dict(const RestoreReport& report);
 [[nodiscard]] py::dict to_dict(const MoveReport& report);
 [[nodiscard]] py::dict to_dict(const SyncReport& report);
 
@@ -68,5 +70,6 @@ class CallsPython {
 // another type.
 [[nodiscard]] ReplicaTarget target_of(const py::dict& spec);
 [[nodiscard]] ReplicationConfig config_of(const py::dict& spec);
+[[nodiscard]] RestoreOptions restore_options_of(const py::dict& spec);
 
 }  // namespace godwit::python

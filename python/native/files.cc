@@ -35,7 +35,7 @@ std::unexpected<Error> changes(const std::string& path) {
 
 }  // namespace
 
-void Teller::note(Bytes bytes) {
+void ProgressReporter::note(Bytes bytes) {
   const auto now = std::chrono::steady_clock::now();
   if (now < next_) return;
   next_ = now + kPause;
@@ -44,13 +44,13 @@ void Teller::note(Bytes bytes) {
   if (!progress_.is_none()) progress_(bytes);
 }
 
-void Teller::end(Bytes bytes) {
+void ProgressReporter::end(Bytes bytes) {
   next_ = {};
   note(bytes);
 }
 
 Result<Receipt> put_file(ReplicatedStore& store, const std::string& path, const std::string& key,
-                         const WriteOptions& options, Teller& teller) {
+                         const WriteOptions& options, ProgressReporter& reporter) {
   const File file(std::fopen(path.c_str(), "rbe"));
   if (!file) return failed(path);
   std::error_code error;
@@ -58,21 +58,21 @@ Result<Receipt> put_file(ReplicatedStore& store, const std::string& path, const 
   if (error) return std::unexpected(Error(Code::invalid_argument, path + " is no file"));
   Bytes moved = 0;
   const auto read = [&](std::span<std::byte> into) -> Result<std::size_t> {
-    teller.note(moved);
+    reporter.note(moved);
     const std::size_t count = std::fread(into.data(), 1, into.size(), file.get());
     if (std::ferror(file.get()) != 0) return failed(path);
     moved += count;
     return count;
   };
   auto receipt = store.put(key, read, size, options);
-  if (receipt) teller.end(moved);
+  if (receipt) reporter.end(moved);
   const bool has_changed = !receipt && fs::file_size(path, error) != size;
   if (has_changed) return std::unexpected(changes(path));
   return receipt;
 }
 
 Result<void> get_file(ReplicatedStore& store, const std::string& key, const std::string& path,
-                      Teller& teller) {
+                      ProgressReporter& reporter) {
   const std::string beside = path + ".godwit-part";
   File file(std::fopen(beside.c_str(), "wbe"));
   if (!file) return failed(path);
@@ -80,7 +80,7 @@ Result<void> get_file(ReplicatedStore& store, const std::string& key, const std:
       &beside, [](const std::string* left) { (void)std::remove(left->c_str()); });
   Bytes moved = 0;
   const auto write = [&](std::span<const std::byte> piece) -> Result<void> {
-    teller.note(moved);
+    reporter.note(moved);
     if (std::fwrite(piece.data(), 1, piece.size(), file.get()) < piece.size()) return failed(path);
     moved += piece.size();
     return {};
@@ -89,7 +89,7 @@ Result<void> get_file(ReplicatedStore& store, const std::string& key, const std:
   if (!got) return std::unexpected(std::move(got).error());
   if (std::fclose(file.release()) != 0) return failed(path);
   if (std::rename(beside.c_str(), path.c_str()) != 0) return failed(path);
-  teller.end(moved);
+  reporter.end(moved);
   return {};
 }
 

@@ -11,15 +11,15 @@ namespace godwit::python {
 
 /// Tells Python now and then how far a copy is, and looks for Ctrl-C. What Python raises then comes
 /// out of `note`. Made with the GIL, used without.
-class Teller {
+class ProgressReporter {
  public:
   /// `progress`: None for nobody.
-  explicit Teller(pybind11::object progress) : progress_(std::move(progress)) {}
-  Teller(Teller&&) = delete;
+  explicit ProgressReporter(pybind11::object progress) : progress_(std::move(progress)) {}
+  ProgressReporter(ProgressReporter&&) = delete;
 
   /// So many bytes have been moved in all.
   void note(Bytes bytes);
-  /// The same, at the end: this is told for certain.
+  /// The same, at the end: this one is always reported.
   void end(Bytes bytes);
 
  private:
@@ -31,9 +31,9 @@ class Teller {
 
 [[nodiscard]] Result<Receipt> put_file(ReplicatedStore& store, const std::string& path,
                                        const std::string& key, const WriteOptions& options,
-                                       Teller& teller);
+                                       ProgressReporter& reporter);
 /// The file is replaced as a whole, or not at all.
 [[nodiscard]] Result<void> get_file(ReplicatedStore& store, const std::string& key,
-                                    const std::string& path, Teller& teller);
+                                    const std::string& path, ProgressReporter& reporter);
 
 }  // namespace godwit::python

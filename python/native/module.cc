@@ -24,7 +24,7 @@
 namespace godwit::python {
 namespace {
 
-/// How often a call that waits looks for a Ctrl-C that another thread was told of.
+/// How often a call that waits looks for a Ctrl-C that has reached another thread.
 constexpr PY_TIMEOUT_T kLookForSignals = 50'000;  // microseconds
 
 /// Something with threads, which a fork does not copy.
@@ -177,19 +177,19 @@ class NativeStore {
   void upload(const std::string& path, const std::string& key, const UserMetadata& metadata,
               const py::object& progress) {
     const auto store = this->store();
-    Teller teller(progress);
+    ProgressReporter reporter(progress);
     Bytes moved = 0;
-    const auto tell = [&](Bytes bytes) { teller.note(moved = bytes); };
+    const auto tell = [&](Bytes bytes) { reporter.note(moved = bytes); };
     without_gil([&] { return store->upload(path, key, {.user = metadata}, tell); });
-    teller.end(moved);
+    reporter.end(moved);
   }
   void download(const std::string& key, const std::string& path, const py::object& progress) {
     const auto store = this->store();
-    Teller teller(progress);
+    ProgressReporter reporter(progress);
     Bytes moved = 0;
-    const auto tell = [&](Bytes bytes) { teller.note(moved = bytes); };
+    const auto tell = [&](Bytes bytes) { reporter.note(moved = bytes); };
     without_gil([&] { return store->download(key, path, tell); });
-    teller.end(moved);
+    reporter.end(moved);
   }
   void remove(const std::string& key) {
     const auto store = this->store();
@@ -323,9 +323,9 @@ class NativeReplicatedStore {
     ReplicatedStore& store = this->store();
     const ReadOptions options{.from = from, .timeout = to_duration(timeout)};
     std::vector<ListEntry> found;
-    Teller teller(py::none{});
+    ProgressReporter reporter(py::none{});
     const auto take = [&](const ListEntry& entry) {
-      teller.note(0);  // for Ctrl-C
+      reporter.note(0);  // for Ctrl-C
       if (found.size() < most) found.push_back(entry);
       return found.size() < most;
     };
@@ -339,14 +339,14 @@ class NativeReplicatedStore {
   py::dict upload(const std::string& path, const std::string& key, const UserMetadata& metadata,
                   const py::object& progress) {
     ReplicatedStore& store = this->store();
-    Teller teller(progress);
+    ProgressReporter reporter(progress);
     const WriteOptions options{.metadata = {.user = metadata}};
-    return to_dict(without_gil([&] { return put_file(store, path, key, options, teller); }));
+    return to_dict(without_gil([&] { return put_file(store, path, key, options, reporter); }));
   }
   void download(const std::string& key, const std::string& path, const py::object& progress) {
     ReplicatedStore& store = this->store();
-    Teller teller(progress);
-    without_gil([&] { return get_file(store, key, path, teller); });
+    ProgressReporter reporter(progress);
+    without_gil([&] { return get_file(store, key, path, reporter); });
   }
 
   void put_async(const std::string& key, const py::bytes& body, const py::object& done,
@@ -355,15 +355,15 @@ class NativeReplicatedStore {
     options.metadata.user = metadata;
     const std::string_view bytes(body);
     value_of(store().put_async(key, std::as_bytes(std::span(bytes)), std::move(options),
-                               teller<Receipt>(done, hold(body))));
+                               callback_of<Receipt>(done, hold(body))));
   }
   void get_async(const std::string& key, const py::object& done, const std::string& preference,
                  double timeout) {
-    value_of(store().get_async(key, read_options(preference, timeout), teller<Object>(done)));
+    value_of(store().get_async(key, read_options(preference, timeout), callback_of<Object>(done)));
   }
   void remove_async(const std::string& key, const py::object& done, const std::string& mode,
                     double timeout) {
-    value_of(store().remove_async(key, write_options(mode, timeout), teller<Receipt>(done)));
+    value_of(store().remove_async(key, write_options(mode, timeout), callback_of<Receipt>(done)));
   }
 
   // Targets and the primary.
@@ -402,31 +402,39 @@ class NativeReplicatedStore {
     return to_dict(without_gil([&] { return store.move_primary(options); }));
   }
 
-  // What has lost a conflict.
+  // What a person should look at, and older versions.
 
-  py::list rescued(const std::string& name, const std::string& start_after, std::size_t most) {
+  py::dict review(const std::string& kind, const std::string& at_store,
+                  const std::string& start_after, std::size_t most) {
     ReplicatedStore& store = this->store();
-    py::list objects;
-    for (const RescuedObject& object :
-         without_gil([&] { return store.rescued(name, start_after, most); })) {
-      objects.append(to_dict(object));
+    ReviewQuery query{.store = at_store, .start_after = start_after, .most = most};
+    if (!kind.empty()) query.kind = value_of(parse_review_kind(kind));
+    return to_dict(without_gil([&] { return store.review(query); }));
+  }
+  void resolve(const std::string& id, const std::string& action) {
+    ReplicatedStore& store = this->store();
+    const ReviewAction parsed = value_of(parse_review_action(action));
+    without_gil([&] { return store.resolve(id, parsed); });
+  }
+  py::list versions(const std::string& key) {
+    ReplicatedStore& store = this->store();
+    py::list found;
+    for (const ObjectVersion& version : without_gil([&] { return store.versions(key); })) {
+      found.append(to_dict(version));
     }
-    return objects;
+    return found;
   }
-  py::dict restore_rescued(const std::string& name, const std::string& object) {
+  py::dict restore(const py::dict& spec) {
     ReplicatedStore& store = this->store();
-    return to_dict(without_gil([&] { return store.restore_rescued(name, object); }));
-  }
-  void drop_rescued(const std::string& name, const std::string& object) {
-    ReplicatedStore& store = this->store();
-    without_gil([&] { return store.drop_rescued(name, object); });
+    const RestoreOptions options = restore_options_of(spec);
+    return to_dict(without_gil([&] { return store.restore(options); }));
   }
 
   // What a ReplicationManager does.
 
-  void set_workers(const std::string& target, std::size_t least, std::size_t most) {
+  void set_workers(const std::string& target, std::size_t workers) {
     ReplicationManager manager(store());
-    without_gil([&] { return manager.set_workers(target, {.least = least, .most = most}); });
+    without_gil([&] { return manager.set_workers(target, workers); });
   }
   NativeJob replicate(const std::string& key, bool urgent) {
     ReplicationManager manager(store());
@@ -584,8 +592,8 @@ class NativeReplicatedStore {
   }
   /// `used`: what must live until the call has ended.
   template <class T>
-  ReplicatedStore::Callback<T> teller(const py::object& done,
-                                      std::shared_ptr<py::object> used = nullptr) {
+  ReplicatedStore::Callback<T> callback_of(const py::object& done,
+                                           std::shared_ptr<py::object> used = nullptr) {
     return [this, held = hold(done), used = std::move(used)](Result<T> result) mutable {
       answers_->add(
           [held = std::move(held), used = std::move(used), result = std::move(result)]() mutable {
@@ -651,11 +659,13 @@ PYBIND11_MODULE(_native, module) {
       .def("add_target", &Group::add_target, "target"_a)
       .def("remove_target", &Group::remove_target, "target"_a)
       .def("full_sync", &Group::full_sync, "target"_a, "timeout"_a = kHour)
-      .def("set_workers", &Group::set_workers, "target"_a, "least"_a, "most"_a = 0)
+      .def("set_workers", &Group::set_workers, "target"_a, "workers"_a)
       .def("move_primary", &Group::move_primary, "kind"_a, "to"_a = "", "dry_run"_a = false)
-      .def("rescued", &Group::rescued, "store"_a, "start_after"_a = "", "most"_a = 1000)
-      .def("restore_rescued", &Group::restore_rescued, "store"_a, "name"_a)
-      .def("drop_rescued", &Group::drop_rescued, "store"_a, "name"_a)
+      .def("review", &Group::review, "kind"_a = "", "store"_a = "", "start_after"_a = "",
+           "most"_a = 1000)
+      .def("resolve", &Group::resolve, "id"_a, "action"_a)
+      .def("versions", &Group::versions, "key"_a)
+      .def("restore", &Group::restore, "options"_a)
       .def("replicate", &Group::replicate, "key"_a, "urgent"_a = false, py::keep_alive<0, 1>())
       .def("sync_all", &Group::sync_all, "timeout"_a = kHour)
       .def("verify", &Group::verify, "target"_a, "level"_a = "checksum", "timeout"_a = kHour)

@@ -1,6 +1,7 @@
 """A user's program: it must pass `mypy --strict`."""
 
 import asyncio
+from datetime import timedelta
 
 import godwit
 from godwit import postgres
@@ -29,6 +30,14 @@ def save_everywhere(items: list[dict[str, object]]) -> list[str]:
             if target.health is ReplicaHealth.UNHEALTHY:
                 print(target.name, target.replication_lag_ms)
         return ids
+
+
+def undo(folder: str) -> list[str]:
+    with godwit.open("one", {"two": "two"}, keep_versions=timedelta(days=30)) as store:
+        for item in store.review("dead_letter"):
+            store.resolve(item, "retry")
+        store.restore("plan", version=store.versions("plan")[1])
+        return [step.key for step in store.restore(prefix=folder, at=timedelta(hours=2))]
 
 
 def write_late(nodes: dict[str, str]) -> list[str]:

@@ -4,11 +4,10 @@ import asyncio
 import contextlib
 import json
 import os
-import shutil
 import tempfile
 import time
 import unittest
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from unittest import mock
 from urllib.parse import urlsplit
@@ -124,9 +123,35 @@ class BackupTest(TwoRegions):
         self.file.write_bytes(b"all orders")
 
     async def target_answers(self):
-        """Whether the manager has noticed that the other region is back."""
+        """Whether the manager has seen that the other region is back."""
         (target,) = json.loads(await self.manager._ask(lambda store: store.status()))["targets"]
         return target["health"] == "healthy"
+
+    async def test_a_deleted_backup_is_brought_back_to_both_regions(self):
+        manager = ReplicationManager(self.sgp1, self.nyc3, keep_versions=timedelta(days=7))
+        self.addAsyncCleanup(manager.stop)
+        backup = await BackupManager(self.sgp1).create_backup(self.file, {"database": "orders"})
+        await (await manager.replicate_backup(backup))
+        before = datetime.now(timezone.utc)
+        await asyncio.sleep(0.01)
+        await manager.delete_backup(backup)
+        self.assertEqual((await self.sgp1.list_backups(), await self.nyc3.list_backups()), ([], []))
+        (deleted,) = await manager.versions(backup.key)
+        (step,) = await manager.restore(prefix="", at=before)
+        self.assertEqual(step.version, deleted)
+        await manager.sync_all_backups()
+        for region in REGIONS:
+            self.assertEqual(self.contents(region), {backup.key: b"all orders"})
+            self.assertEqual(self.buckets[region].Object(backup.key).metadata["database"], "orders")
+
+    async def test_what_a_backup_replaces_in_the_other_region_waits_for_review(self):
+        await self.manager.sync_all_backups()
+        self.buckets["nyc3"].put_object(Key="dump", Body=b"theirs")
+        await (await self.manager.replicate_backup(await self.sgp1.upload(b"ours", "dump")))
+        (item,) = await self.manager.review()
+        self.assertEqual((item.kind, item.key, item.region), ("conflict", "dump", "nyc3"))
+        await self.manager.resolve(item, "drop")
+        self.assertEqual((await self.manager.review(), self.contents("nyc3")), ([], {"dump": b"ours"}))
 
     async def test_a_backup_is_restored_as_it_was(self):
         backups = BackupManager(self.sgp1)
@@ -160,8 +185,8 @@ class BackupTest(TwoRegions):
         self.assertEqual(self.contents("nyc3"), {backup.key: b"all orders"})
 
     async def test_what_is_queued_arrives_after_a_restart(self):
+        self.links["nyc3"].cut()  # first: a put that breaks off would be in doubt for a minute
         await self.manager.start()
-        self.links["nyc3"].cut()
         backup = await self.sgp1.upload(b"1", "one")
         status = await self.manager.replicate_backup(backup)
         with self.assertRaises(TimedOutError):
@@ -210,22 +235,16 @@ class BackupTest(TwoRegions):
         status = await manager.replicate_backup(await self.sgp1.upload(b"1", "one"))
         while not manager.get_replication_status()["last_error"]:
             await asyncio.sleep(0.1)
-        with self.assertRaisesRegex(TimedOutError, "nyc3: NoSuchBucket"):
+        with self.assertRaisesRegex(TimedOutError, "nyc3: .*NoSuchBucket"):
             await status.wait(timeout=0.1)
         self.assertIn("NoSuchBucket", manager.get_replication_status()["last_error"])
 
-    async def test_buckets_that_were_made_anew_are_told_with_what_to_do(self):
+    async def test_buckets_that_were_made_anew_are_used(self):
         await self.manager.sync_all_backups()
         await self.manager.stop()
         for bucket in self.buckets.values():
             bucket.objects.delete()
-        backup = await self.sgp1.upload(b"1", "one")
-        for call in (self.manager.sync_all_backups, lambda: self.manager.replicate_backup(backup)):
-            with self.assertRaisesRegex(GodwitError, f"made anew, move {self.home}/godwit/backups-[^ ]+ away"):
-                await call()
-        await self.manager.stop()
-        shutil.rmtree(f"{self.home}/godwit")
-        await (await self.manager.replicate_backup(backup))
+        await (await self.manager.replicate_backup(await self.sgp1.upload(b"1", "one")))
         self.assertEqual(self.contents("nyc3"), {"one": b"1"})
 
     async def test_a_damaged_copy_is_found_and_mended(self):
@@ -289,7 +308,9 @@ class BackupTest(TwoRegions):
         start = time.monotonic()
         await self.manager.failover()
         self.assertLess(time.monotonic() - start, 5)
-        await asking  # the new primary has it
+        with self.assertRaises(TimedOutError):
+            await asking
+        await self.manager.replicate_backup(backup)  # the new primary has it
 
     async def test_the_loss_of_the_primary_is_told(self):
         await self.manager.sync_all_backups()

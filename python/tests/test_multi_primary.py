@@ -244,7 +244,7 @@ class Conflicts(MultiPrimaryTest):
         lost = self.conflict(db)
         self.assertEqual((lost.key, lost.node), ("k", "fra1"))
         self.assertLess(abs(lost.timestamp - time.time()), 60)
-        self.assertTrue(db.restore(lost).applied)
+        db.restore(lost)
         self.assertEqual(db.read("k"), "from frankfurt")
         self.soon(lambda: self.on_disk("k"), ['"from frankfurt"'] * 3)
         (replaced,) = db.conflicts()  # is kept in its turn

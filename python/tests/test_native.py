@@ -74,12 +74,12 @@ class NativeTest(unittest.TestCase):
         self.assertEqual(answers.get(timeout=60)[0][0], body)
         self.assertEqual(sys.getrefcount(body), holders)
 
-    def test_answers_come_while_python_is_busy_and_what_they_raise_is_told(self):
+    def test_answers_come_while_python_is_busy_and_what_they_raise_is_heard(self):
         store = self.open()
         store.put("k", b"body")
-        told = []
+        heard = []
         self.addCleanup(setattr, sys, "unraisablehook", sys.unraisablehook)
-        sys.unraisablehook = lambda raised: told.append(str(raised.exc_value))
+        sys.unraisablehook = lambda raised: heard.append(str(raised.exc_value))
         all_there = threading.Event()
         answers = []
 
@@ -97,7 +97,7 @@ class NativeTest(unittest.TestCase):
         self.assertTrue(all_there.wait(30))
         store.close()
         self.assertEqual(set(answers), {b"body"})
-        self.assertEqual(told, ["a bug of the program"])
+        self.assertEqual(heard, ["a bug of the program"])
 
     def test_mistakes_name_the_field(self):
         for spec, field in (

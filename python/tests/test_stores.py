@@ -309,13 +309,13 @@ class Replication(StoresTest):
 
     def test_events_are_told(self):
         store = self.open(self.directory("copy"))
-        told = []
+        heard = []
         store.monitor.on_event(unittest.mock.Mock(side_effect=ValueError))
-        store.monitor.on_event(told.append)
+        store.monitor.on_event(heard.append)
         with self.assertLogs("godwit"):
             store.save({"id": "x"})
             arrived = ReplicationEventType.REPLICATION_SUCCESS
-            self.wait_for(lambda: any(event.event_type is arrived for event in told))
+            self.wait_for(lambda: any(event.event_type is arrived for event in heard))
         kept = [event.to_dict() for event in store.monitor.events]
         self.assertIn("replication_success", [event["event_type"] for event in kept])
 
@@ -371,8 +371,10 @@ class Replication(StoresTest):
         name = store.config.targets[0].name
         store.remove_target(name)
         self.assertNotIn(name, [target.name for target in store.config.targets])
-        store.add_target(ReplicaTarget(name, f"{self.home}/new", "here"))
-        self.assertTrue(store.full_sync(name)[name]["success"])
+        self.assert_says("give it another name", store.add_target, ReplicaTarget(name, f"{self.home}/new", "here"),
+                         error=GodwitError)
+        store.add_target(ReplicaTarget("new", f"{self.home}/new", "here"))
+        self.assertTrue(store.full_sync("new")["new"]["success"])
         self.assertTrue(os.path.exists(f"{self.home}/new/r1"))
 
     def test_mistakes_are_answered_with_what_to_do(self):

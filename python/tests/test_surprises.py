@@ -35,14 +35,14 @@ class Surprises(StoresTest):
         self.assertEqual((ended.returncode, ended.stderr), (0, ""))
         self.assertLess(time.monotonic() - began, 20)
 
-    def test_stores_that_were_made_anew_are_told_where_the_old_notes_are(self):
+    def test_stores_that_were_made_anew_are_refused_with_what_to_do(self):
         with self.open(self.directory("copy")) as store:
             store.save({"id": "x"})
             store.full_sync("t0")  # a copy that was never reached is new, and may take over
         for name in ("primary", "copy"):
             shutil.rmtree(f"{self.home}/{name}")
         store = self.open(self.directory("copy"))
-        self.assert_says(f"made anew, move {self.home}/state/godwit/items-", store.save, {"id": "x"}, error=GodwitError)
+        self.assert_says("made anew, move data_dir away", store.save, {"id": "x"}, error=GodwitError)
 
     def test_items_of_one_run_stay_two_in_stores_that_go_by_run_id(self):
         primary, copy = OwnStore(), OwnStore()
@@ -86,7 +86,7 @@ class Surprises(StoresTest):
         save = own.save
         own.save = lambda item: save(item) if item.run_id.startswith(".godwit") else 1 / 0
         store = self.open(ReplicaTarget("t", own, "r", sync_timeout_seconds=1), mode=ReplicationMode.SYNC)
-        self.assert_says("t: ZeroDivisionError", store.save, {"id": "x"}, error=GodwitError)
+        self.assert_says("put 'x': ZeroDivisionError", store.save, {"id": "x"}, error=GodwitError)
 
     def test_a_wait_for_a_process_that_was_killed_is_logged_and_ends_with_ctrl_c(self):
         began = time.monotonic()
@@ -105,7 +105,7 @@ class Surprises(StoresTest):
             logging.getLogger("godwit").addHandler(Interrupt())
             godwit.open("a", {"copy": "b"}, data_dir="two").save({"id": "y"})
         """)
-        self.assertIn("another node has served the group", ended.stdout)
+        self.assertIn("another node may serve the group", ended.stdout)
         self.assertIn("KeyboardInterrupt", ended.stderr)
         self.assertLess(time.monotonic() - began, 20)
 

@@ -282,15 +282,15 @@ TEST_F(StoreTest, says_what_is_wrong_with_a_config_by_its_field_and_the_nearest_
   config_.targets[0].sync_timeout = -1s;
   EXPECT_EQ(refusal(), "targets.a.sync_timeout must be > 0");
   EXPECT_EQ(parse_mode("semisync").error().hint(), "did you mean 'semi_sync'?");
-  EXPECT_FALSE(fs::exists(path("data/journal-g"))) << "nothing was begun";
+  EXPECT_FALSE(fs::exists(path("data/catalog-g-p"))) << "nothing was begun";
 }
 
 TEST_F(StoreTest, names_of_targets_are_checked_with_the_nearest_match) {
   config_.targets[0].name = "nyc3";
   open();
   for (const auto& refused :
-       {store_->pause("nyc"), store_->resume("nyc"), store_->redrive("nyc", "k"),
-        store_->resolve("nyc", "k", Standing::primary)}) {
+       {store_->pause("nyc"), store_->resume("nyc"), store_->remove_target("nyc"),
+        store_->resolve("dead_letter/nyc/k", ReviewAction::retry)}) {
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code(), Code::not_found);
     EXPECT_EQ(refused.error().hint(), "did you mean 'nyc3'?");
@@ -298,7 +298,7 @@ TEST_F(StoreTest, names_of_targets_are_checked_with_the_nearest_match) {
   EXPECT_EQ(store_->full_sync("p").error().message(), "'p' is no target: it is the primary");
 }
 
-TEST_F(StoreTest, a_full_sync_copies_what_differs_and_takes_away_what_the_primary_lacks) {
+TEST_F(StoreTest, a_full_sync_copies_what_a_target_has_lost) {
   open();
   for (const char* key : {"k1", "k2", "k3"}) ASSERT_TRUE(store_->put(key, "x"));
   ASSERT_TRUE(soon([&] { return settled(); }));
@@ -315,7 +315,7 @@ TEST_F(StoreTest, a_full_sync_copies_what_differs_and_takes_away_what_the_primar
 TEST_F(StoreTest, a_full_sync_ends_when_its_target_is_paused_or_removed) {
   open();
   // So many that it does not end before.
-  for (int i = 0; i < 3000; ++i) behind_our_back("x" + std::to_string(i), "");
+  for (int i = 0; i < 3000; ++i) std::ofstream(path("p/x" + std::to_string(i))) << "";
   std::atomic<int> begun = 0;
   ASSERT_TRUE(store_->on_event([&](const Event& event) {
     if (event.type == EventType::sync_started && event.target == "b") ++begun;
@@ -420,7 +420,7 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_kept_in_its_directory) {
   ASSERT_TRUE(store_->put("k", "ours"));
   ASSERT_TRUE(soon([&] { return settled() && held("k") == "ours"; })) << what_is_known();
   std::vector<std::string> kept;
-  for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/rescue"))) {
+  for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/conflicts"))) {
     if (entry.is_regular_file()) kept.push_back(fs::relative(entry.path(), path("b")).string());
   }
   ASSERT_EQ(kept.size(), 1U);
@@ -435,36 +435,35 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_restored_or_dropped) {
   fs::last_write_time(path("b/k"), fs::file_time_type::clock::now() - 1000h);
   ASSERT_TRUE(store_->put("k", "ours"));
   ASSERT_TRUE(soon([&] { return settled() && held("k") == "ours"; })) << what_is_known();
-  const auto kept = store_->rescued("b");
-  ASSERT_TRUE(kept) << kept.error().to_string();
-  ASSERT_EQ(kept->size(), 1U);
-  EXPECT_EQ(kept->at(0).key, "k");
-  EXPECT_GE(kept->at(0).kept_since, begun - 1s) << "not as old as the loser";
-  EXPECT_TRUE(store_->rescued("b", kept->at(0).name)->empty());
-  ASSERT_TRUE(store_->restore_rescued("b", kept->at(0).name));
+  const auto kept = review("b");
+  ASSERT_EQ(kept.size(), 1U);
+  EXPECT_EQ(kept[0].key, "k");
+  EXPECT_GE(kept[0].since, begun - 1s) << "not as old as the loser";
+  EXPECT_TRUE(store_->review({.start_after = kept[0].id})->items.empty());
+  ASSERT_TRUE(store_->resolve(kept[0].id, ReviewAction::restore));
   EXPECT_EQ(get("k"), "theirs");
-  EXPECT_TRUE(store_->rescued("b")->empty());
-  const auto ours = store_->rescued("p");
-  ASSERT_EQ(ours->size(), 1U);
-  EXPECT_TRUE(store_->drop_rescued("p", ours->at(0).name));
-  EXPECT_EQ(store_->drop_rescued("p", ours->at(0).name).error().code(), Code::not_found);
-  EXPECT_EQ(store_->rescued("c").error().code(), Code::not_found);
+  const auto ours = review();
+  ASSERT_EQ(ours.size(), 1U);
+  EXPECT_EQ(ours[0].store, "p");
+  EXPECT_TRUE(store_->resolve(ours[0].id, ReviewAction::drop));
+  EXPECT_EQ(store_->resolve(ours[0].id, ReviewAction::drop).error().code(), Code::not_found);
+  EXPECT_EQ(store_->review({.store = "c"}).error().code(), Code::not_found);
 }
 
-TEST_F(StoreTest, a_conflict_waits_for_a_person_under_manual) {
-  config_.conflict_resolution = ConflictPolicy::manual;
+TEST_F(StoreTest, an_overwritten_object_is_brought_back_in_directories_and_databases) {
+  config_.keep_versions = 24h;
   open();
-  behind_our_back("k", "theirs");
-  ASSERT_TRUE(store_->put("k", "ours"));
-  ASSERT_TRUE(soon([&] { return status("b").dead_letters == 1; })) << what_is_known();
-  const auto letters = store_->dead_letters("b");
-  ASSERT_TRUE(letters);
-  EXPECT_EQ(letters->at(0).key, "k");
-  EXPECT_EQ(letters->at(0).code, Code::precondition_failed);
-  ASSERT_TRUE(store_->resolve("b", "k", Standing::other));
-  EXPECT_EQ(get("k"), "theirs");
-  ASSERT_TRUE(soon([&] { return settled(); }));
-  EXPECT_EQ(store_->metrics()->conflicts_resolved, 1U);
+  for (const char* body : {"first", "second"}) ASSERT_TRUE(store_->put("dir/k", body));
+  const auto versions = store_->versions("dir/k").value();
+  ASSERT_EQ(versions.size(), 2U);
+  EXPECT_EQ(versions[1].size, 5U);
+  ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+  EXPECT_EQ(held(".godwit/versions/dir/k/~" + versions[1].id), "first");
+  ASSERT_TRUE(store_->move_primary({.to = "a"}));
+  const auto restored = store_->restore({.key = "dir/k", .version = versions[1].id}).value();
+  EXPECT_FALSE(restored.steps.at(0).error);
+  EXPECT_EQ(get("dir/k"), "first");
+  EXPECT_EQ(store_->versions("dir/k")->size(), 3U);
 }
 
 TEST_F(StoreTest, conflicts_are_merged_by_a_merger_of_the_callers) {
@@ -497,10 +496,10 @@ TEST_F(StoreTest, callbacks_are_called_once_and_may_call_on) {
   ASSERT_TRUE(store_->remove_async(
       "k", {}, [&](Result<Receipt> done) { removed.set_value(done.has_value()); }));
   EXPECT_TRUE(removed.get_future().get());
-  std::promise<Notice> noticed;
-  ASSERT_TRUE(store_->notice_async(
-      "k", {}, [&](const Result<Notice>& notice) { noticed.set_value(notice.value()); }));
-  EXPECT_EQ(noticed.get_future().get(), Notice::known);
+  std::promise<ExternalChange> imported;
+  ASSERT_TRUE(store_->import_change_async(
+      "k", {}, [&](const Result<ExternalChange>& change) { imported.set_value(change.value()); }));
+  EXPECT_EQ(imported.get_future().get(), ExternalChange::none);
 }
 
 TEST_F(StoreTest, a_callback_that_throws_is_logged_and_counted) {

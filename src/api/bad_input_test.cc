@@ -8,8 +8,8 @@
 #include <cstdlib>
 #include <map>
 
+#include "catalog/rows.h"
 #include "godwit/replication_manager.h"
-#include "journal/rows.h"
 #include "kv/rocks_engine.h"
 #include "support/http_peer.h"
 #include "support/store_fixture.h"
@@ -49,22 +49,6 @@ class BadInput : public StoreTest {
   }
 };
 
-TEST_F(BadInput, a_setting_that_the_catalog_would_ignore_is_refused) {
-  config_.on_catalog = true;
-  config_.targets[1].workers = 3;
-  EXPECT_EQ(refused().message(), "targets.b.workers: it would have no effect in this group");
-  config_.max_backlog = 5;
-  EXPECT_EQ(refused().message(), "max_backlog: it would have no effect in this group");
-}
-
-TEST_F(BadInput, the_catalog_refuses_a_data_dir_that_has_a_journal) {
-  config_.on_catalog = false;
-  open();
-  ASSERT_TRUE(store_->close());
-  config_.on_catalog = true;
-  EXPECT_EQ(refused().message(), "data_dir has the journal of a group without on_catalog");
-}
-
 TEST_F(BadInput, a_data_dir_that_cannot_be_written_is_refused) {
   fs::create_directories(path("data"));
   make_writable("data", false);
@@ -76,7 +60,7 @@ TEST_F(BadInput, a_data_dir_that_cannot_be_written_is_refused) {
   EXPECT_TRUE(store_->put("k", "1"));
 }
 
-TEST_F(BadInput, a_journal_that_cannot_be_written_is_refused_and_left_as_it_is) {
+TEST_F(BadInput, a_catalog_that_cannot_be_written_is_refused_and_left_as_it_is) {
   open();
   ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("k", "1"));
@@ -89,11 +73,11 @@ TEST_F(BadInput, a_journal_that_cannot_be_written_is_refused_and_left_as_it_is) 
   for (const auto& entry : fs::recursive_directory_iterator(path("data"))) {
     fs::permissions(entry.path(), fs::perms::all);
   }
-  make_writable("data/journal-g", false);
+  make_writable("data/catalog-g-p", false);
   const Error error = refused_to_nobody();
   EXPECT_EQ(error.code(), Code::permission_denied) << error.to_string();
-  EXPECT_NE(error.to_string().find("data/journal-g"), std::string::npos) << error.to_string();
-  make_writable("data/journal-g", true);
+  EXPECT_NE(error.to_string().find("data/catalog-g-p"), std::string::npos) << error.to_string();
+  make_writable("data/catalog-g-p", true);
   open();
   resume("b");
   EXPECT_EQ(held("k"), "1") << "what was owed to the target is delivered";
@@ -128,7 +112,7 @@ class SmallDisk {
 };
 
 TEST_F(BadInput,
-       a_full_journal_refuses_writes_keeps_what_it_promised_and_goes_on_when_there_is_room) {
+       a_full_catalog_refuses_writes_keeps_what_it_promised_and_goes_on_when_there_is_room) {
   const SmallDisk disk(path("data"));
   if (!disk.is_there()) GTEST_SKIP() << "needs the right to mount a tmpfs";
   open();
@@ -174,7 +158,7 @@ TEST_F(BadInput, only_several_primaries_take_the_region_and_the_time_of_a_write)
   }
 }
 
-TEST_F(BadInput, a_journal_of_a_newer_format_is_refused_and_left_as_it_is) {
+TEST_F(BadInput, a_catalog_of_a_newer_format_is_refused_and_left_as_it_is) {
   open();
   ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("k", "1"));
@@ -183,18 +167,18 @@ TEST_F(BadInput, a_journal_of_a_newer_format_is_refused_and_left_as_it_is) {
   kv::RocksEngine engine;
   std::string before;
   {
-    auto database = engine.open(path("data/journal-g"), {}).value();
-    before = *database->get(journal::head_key()).value();
+    auto database = engine.open(path("data/catalog-g-p"), {}).value();
+    before = *database->get(catalog::kSelfKey).value();
     kv::Batch batch;
-    batch.put(journal::head_key(), journal::encode(journal::Head{.format = journal::kFormat + 1}));
+    batch.put(catalog::kSelfKey, static_cast<char>(catalog::kFormat + 1) + before.substr(1));
     ASSERT_TRUE(database->write(batch, kv::Durability::now));
   }
   const Error error = refused();
   EXPECT_EQ(error.code(), Code::unsupported) << error.to_string();
   {
-    auto database = engine.open(path("data/journal-g"), {}).value();
+    auto database = engine.open(path("data/catalog-g-p"), {}).value();
     kv::Batch batch;
-    batch.put(journal::head_key(), before);
+    batch.put(catalog::kSelfKey, before);
     ASSERT_TRUE(database->write(batch, kv::Durability::now));
   }
   open();
@@ -315,7 +299,7 @@ TEST_F(BadTarget, one_that_answers_200_and_stores_nothing_is_found_by_verify) {
     ASSERT_TRUE(store_->put("k" + std::to_string(i), "body")) << "it says that it has it";
   }
   EXPECT_GE(forgetful.forgotten(), 5);
-  EXPECT_TRUE(settled());
+  EXPECT_TRUE(soon([&] { return settled(); }));
   ReplicationManager manager(*store_);
   std::map<std::string, FindingKind> found;
   const auto note = [&](const Finding& finding) -> Result<void> {

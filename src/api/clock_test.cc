@@ -39,6 +39,7 @@ class WrongClock : public StoreTest {
     ::setenv(kBody, body.c_str(), 1);
     ::setenv("LD_PRELOAD", kLibrary, 1);
     ::setenv("FAKETIME", offset.c_str(), 1);
+    ::setenv("NO_FAKE_STAT", "1", 1);  // the files were not written in another time
     ::setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1", 1);
     std::string program = "/proc/self/exe";
     std::string filter = "--gtest_filter=WrongClock.DISABLED_another_process";

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "godwit/verification.h"
-#include "replication/verification.h"
+#include "topology/comparison.h"
 #include "world/context.h"
 #include "world/signal.h"
 
@@ -19,7 +19,7 @@ class Examination {
   static constexpr std::size_t kMostWaiting = 1000;
   /// What the work tells while it goes on.
   struct Sinks {
-    replication::FindingSink finding;
+    topology::FindingSink finding;
     ProgressSink progress;
   };
   /// Of a verification it fills `found` alone, of a sync nothing.

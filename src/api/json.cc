@@ -62,18 +62,15 @@ std::string to_json(const GroupStatus& status) {
                  {"in_doubt", target.in_doubt},
                  {"lag_ms", known(target, milliseconds(target.lag))},
                  {"tasks", known(target, target.tasks)},
-                 {"bytes", target.bytes},
                  {"dead_letters", target.dead_letters},
                  {"replicated", target.counts.replicated},
                  {"failed", target.counts.failed},
                  {"attempts", target.counts.attempts},
                  {"conflicts", target.counts.conflicts},
-                 {"left_alone", target.counts.left_alone},
                  {"put_back", target.counts.put_back},
                  {"counted_since_ms", since_1970(target.counted_since)},
                  {"workers", target.workers},
                  {"active", target.active}};
-    if (target.unreadable > 0) json["unreadable"] = target.unreadable;
     if (target.is_full) json["is_full"] = true;
     if (target.last_comparison) json["last_comparison"] = json_of(*target.last_comparison);
     add_time(json, "last_sync_time", target.last_sync_time());
@@ -93,7 +90,9 @@ std::string to_json(const GroupStatus& status) {
             {"epoch", status.epoch},
             {"write_quorum", status.write_quorum},
             {"read_quorum", status.read_quorum},
-            {"unsettled", status.unsettled},
+            {"in_doubt", status.in_doubt},
+            {"conflicts", status.conflicts},
+            {"removals_held", status.removals_held},
             {"being_written", status.being_written},
             {"writes_degraded", status.writes_degraded},
             {"failover_paused", status.failover_is_paused},
@@ -109,6 +108,7 @@ std::string to_json(const GroupStatus& status) {
     json["failover_hold"] = {{"why", status.failover_hold->why}};
     add_time(json["failover_hold"], "until", status.failover_hold->until);
   }
+  add_time(json, "last_failover", status.last_failover);
   add_time(json, "last_sync_time", status.last_sync_time());
   return dump(json);
 }
@@ -142,8 +142,6 @@ std::string to_json(const ReplicationMetrics& metrics) {
                   {"average_replication_time_ms", milliseconds(metrics.average_replication_time)},
                   {"bytes_replicated", metrics.bytes_replicated},
                   {"moving_time_ms", milliseconds(metrics.moving_time)},
-                  {"journal_payload", metrics.journal_payload},
-                  {"payloads_left_out", metrics.payloads_left_out},
                   {"replica_success_rates", rates},
                   {"targets", targets}};
   return dump(json);

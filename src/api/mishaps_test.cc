@@ -20,11 +20,6 @@ class Mishaps : public StoreTest {
     ASSERT_TRUE(store_->close());
     store_.reset();
   }
-  bool was_put_aside() {
-    return std::ranges::any_of(fs::directory_iterator(path("data")), [](const auto& entry) {
-      return entry.path().filename().string().starts_with("outdated-");
-    });
-  }
 };
 
 TEST_F(Mishaps, a_restored_data_dir_is_not_believed_and_every_target_is_compared) {
@@ -36,8 +31,8 @@ TEST_F(Mishaps, a_restored_data_dir_is_not_believed_and_every_target_is_compared
   fs::remove_all(path("data"));
   fs::rename(path("snapshot"), path("data"));
   open();
-  EXPECT_TRUE(was_put_aside());
-  EXPECT_TRUE(soon([&] { return held("k") == "missed by b"; }));
+  resume("b");
+  EXPECT_EQ(held("k"), "missed by b");
 }
 
 TEST_F(Mishaps, a_data_dir_that_was_removed_is_told) {

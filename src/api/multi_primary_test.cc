@@ -88,19 +88,15 @@ TEST_F(MultiPrimary, what_loses_a_conflict_is_kept_and_can_be_restored) {
   EXPECT_TRUE(soon([&] { return shown("k") == "late|late|early"; })) << shown("k");
   ASSERT_TRUE(store_->resume("fra1"));
   EXPECT_TRUE(soon([&] { return shown("k") == "late|late|late"; })) << shown("k");
-  const auto kept = store_->rescued("fra1");
-  ASSERT_TRUE(kept) << kept.error().to_string();
-  ASSERT_EQ(kept->size(), 1U);
-  EXPECT_EQ(kept->front().key, "k");
-  EXPECT_EQ(kept->front().version.region, "fra1");
-  ASSERT_TRUE(store_->restore_rescued("fra1", kept->front().name));
+  const auto kept = review("fra1");
+  ASSERT_EQ(kept.size(), 1U);
+  EXPECT_EQ(kept.front().key, "k");
+  EXPECT_EQ(kept.front().region, "fra1");
+  ASSERT_TRUE(store_->resolve(kept.front().id, ReviewAction::restore));
   EXPECT_TRUE(soon([&] { return shown("k") == "early|early|early"; })) << shown("k");
-  const auto replaced = store_->rescued("fra1");
-  ASSERT_EQ(replaced->size(), 1U) << "what it has replaced is kept in its turn";
-  EXPECT_EQ(replaced->front().version.region, "sgp1");
-  for (const std::string region : {"sgp1", "nyc3"}) {
-    EXPECT_TRUE(store_->rescued(region)->empty()) << "what is restored is kept no longer";
-  }
+  const auto replaced = review();
+  ASSERT_EQ(replaced.size(), 1U) << "what it has replaced is kept in its place";
+  EXPECT_EQ(replaced.front().region, "sgp1");
 }
 
 TEST_F(MultiPrimary, a_write_that_was_made_earlier_does_not_replace_a_newer_one) {
@@ -147,9 +143,7 @@ TEST_F(MultiPrimary, stores_that_have_the_same_objects_already_copy_nothing) {
   EXPECT_TRUE(soon([&] { return is_equal(); }));
   EXPECT_EQ(shown("same"), "1|1|1");
   EXPECT_EQ(std::filesystem::last_write_time(path("nyc3/same")), written);
-  for (const std::string region : {"sgp1", "nyc3", "fra1"}) {
-    EXPECT_TRUE(store_->rescued(region)->empty());
-  }
+  EXPECT_TRUE(review().empty());
 }
 
 TEST_F(MultiPrimary, a_scan_finds_what_others_have_written_also_in_place) {
@@ -167,6 +161,16 @@ TEST_F(MultiPrimary, a_scan_finds_what_others_have_written_also_in_place) {
   EXPECT_TRUE(soon([&] { return held("fra1/fresh") == "2"; }));
   EXPECT_TRUE(soon([&] { return held("fra1/edited") == "12"; }));
   EXPECT_EQ(store_->scan()->written, 0);
+}
+
+TEST_F(MultiPrimary, what_an_expiry_rule_removes_in_one_region_goes_everywhere_if_that_is_wanted) {
+  config_.detection.propagate_removals = true;
+  open();
+  put("sgp1", "k", "1");
+  ASSERT_TRUE(soon([&] { return shown("k") == "1|1|1" && is_equal(); }));
+  std::filesystem::remove(path("nyc3/k"));
+  EXPECT_EQ(store_->import_change("k"), ExternalChange::removed);
+  EXPECT_TRUE(soon([&] { return !fs::exists(path("sgp1/k")) && !fs::exists(path("fra1/k")); }));
 }
 
 // What ordinary mishaps do.

@@ -123,7 +123,7 @@ TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
     EXPECT_TRUE(soon([&] { return shown(*node, "both") == "late"; })) << shown(*node, "both");
     EXPECT_TRUE(soon([&] { return shown(*node, "removed") == "not_found"; }));
   }
-  EXPECT_TRUE(soon([&] { return sgp1->rescued("sgp1")->size() == 1; })) << "what lost is kept";
+  EXPECT_TRUE(soon([&] { return sgp1->review()->items.size() == 1; })) << "what lost is kept";
 }
 
 TEST_F(Nodes, each_tells_of_a_region_that_goes_how_much_waits_for_it_and_when_it_is_back) {

@@ -39,31 +39,6 @@ Result<Member> make_member(const std::string& field, const S& store) {
   return Member{.name = store.name, .spec = *std::move(spec)};
 }
 
-replication::GroupConfig group_of(const ReplicationConfig& config) {
-  replication::GroupConfig group{.name = config.name,
-                                 .primary = config.primary.name,
-                                 .primary_region = config.primary.region,
-                                 .mode = config.mode,
-                                 .min_sync_replicas = config.min_sync_replicas,
-                                 .on_insufficient_acks = config.on_insufficient_acks,
-                                 .read_preference = config.read_preference,
-                                 .conflict_resolution = config.conflict_resolution,
-                                 .merger = config.merger,
-                                 .rescue_retention = config.rescue_retention,
-                                 .max_replication_lag = config.max_replication_lag,
-                                 .alerts = config.alerts,
-                                 .max_clock_drift = config.max_clock_drift,
-                                 .health_check_interval = config.health_check_interval,
-                                 .health_check_timeout = config.health_check_timeout,
-                                 .failover = config.failover,
-                                 .detection = config.detection,
-                                 .late_write_window = config.late_write_window,
-                                 .max_backlog = config.max_backlog,
-                                 .payload = config.payload};
-  for (const ReplicaTarget& target : config.targets) group.targets.push_back(target_of(target));
-  return group;
-}
-
 Result<void> check_mergers(const ReplicationConfig& config) {
   Mergers mergers;
   for (const auto& [name, merger] : config.mergers) {
@@ -85,7 +60,11 @@ Result<void> check_numbers(const ReplicationConfig& config) {
   if (config.call_timeout < kNone) return wrong("call_timeout is negative");
   if (config.late_write_window < kNone) return wrong("late_write_window is negative");
   if (config.max_clock_drift < kNone) return wrong("max_clock_drift is negative");
-  if (config.rescue_retention < kNone) return wrong("rescue_retention is negative");
+  if (config.conflict_retention < kNone) return wrong("conflict_retention is negative");
+  if (config.keep_versions < kNone) return wrong("keep_versions is negative");
+  if (config.max_replication_lag < kNone) return wrong("max_replication_lag is negative");
+  if (config.alerts.lag.value_or(kNone) < kNone) return wrong("lag_alert is negative");
+  if (config.health_check_interval <= kNone) return wrong("health_check_interval must be > 0");
   if (config.health_check_timeout <= kNone) return wrong("health_check_timeout must be > 0");
   return {};
 }
@@ -210,63 +189,67 @@ Result<void> check_replicas(const ReplicationConfig& config) {
   if (reads != ReadPreference::primary && reads != ReadPreference::nearest) {
     return wrong("read_preference: several primaries are read where it is nearest", "leave it out");
   }
-  if (config.detection.propagate_removals) {
-    return wrong("propagate_removals: what others remove from one of several primaries is put back",
-                 "leave it out, and remove it through godwit");
-  }
-  const ConflictPolicy policy = config.conflict_resolution;
-  if (policy != ConflictPolicy::primary_wins && policy != ConflictPolicy::manual) {
-    return check_mergers(config);
-  }
-  return fail(Error(Code::unsupported,
-                    "conflict_resolution: '" + std::string(to_string(policy)) + "' needs a primary")
-                  .with_hint("several primaries know last_write_wins, first_write_wins and merge"));
+  if (config.conflict_resolution != ConflictPolicy::primary_wins) return check_mergers(config);
+  return fail(
+      Error(Code::unsupported, "conflict_resolution: 'primary_wins' needs a primary")
+          .with_hint("several primaries know last_write_wins, first_write_wins, merge and manual"));
 }
 
-/// Settings of the journal, which would do nothing on the catalog.
-Result<void> check_no_journal(const ReplicationConfig& config) {
-  const ReplicationConfig group;
-  std::vector<std::pair<std::string, bool>> are_set = {
-      {"journal_payload", config.payload.keep != group.payload.keep},
-      {"journal_payload_max_body", config.payload.max_body != group.payload.max_body},
-      {"journal_payload_limit", config.payload.limit != group.payload.limit},
-      {"max_backlog", config.max_backlog != group.max_backlog}};
-  const ReplicaTarget usual;
-  for (const ReplicaTarget& each : config.targets) {
-    const std::string of = "targets." + each.name + ".";
-    are_set.insert(
-        are_set.end(),
-        {{of + "workers", each.workers != usual.workers},
-         {of + "most_workers", each.most_workers != usual.most_workers},
-         {of + "is_exclusive", each.is_exclusive},
-         {of + "read_weight", each.read_weight > 1},
-         {of + "max_retry_attempts", each.max_retry_attempts != usual.max_retry_attempts},
-         {of + "retry_delay", each.retry_delay != usual.retry_delay},
-         {of + "longest_retry_delay", each.longest_retry_delay != usual.longest_retry_delay}});
+Result<void> check_target(const ReplicaTarget& target) {
+  const auto bad = [&target](const std::string& what) {
+    return fail(Code::invalid_argument, "targets." + target.name + "." + what);
+  };
+  if (auto legal = check_name("a store", target.name); !legal) {
+    return fail(std::move(legal).error().because_of("targets.name"));
   }
-  for (const auto& [name, is_set] : are_set) {
-    if (!is_set) continue;
-    return wrong(name + ": it would have no effect in this group",
-                 "leave it out: it needs a primary, one daemon for all stores, and no on_catalog");
+  if (auto legal = check_region(target.region); !legal) {
+    return fail(std::move(legal).error().because_of("targets." + target.name + ".region"));
   }
-  return {};
+  if (target.sync_timeout <= Duration::zero()) return bad("sync_timeout must be > 0");
+  if (target.max_retry_attempts == 0) return bad("max_retry_attempts must be at least 1");
+  if (target.retry_delay < Duration::zero()) return bad("retry_delay is negative");
+  if (target.longest_retry_delay < target.retry_delay) {
+    return bad("longest_retry_delay is shorter than retry_delay");
+  }
+  return check_workers(target.name, target.workers);
 }
 
-/// What groups with a primary cannot do there yet.
-Result<void> check_catalog_can(const ReplicationConfig& config) {
-  const std::string hint = "that needs one daemon for all stores, and no on_catalog";
-  const ConflictPolicy policy = config.conflict_resolution;
-  if (policy == ConflictPolicy::primary_wins || policy == ConflictPolicy::manual) {
-    return wrong(
-        "conflict_resolution: this group cannot do '" + std::string(to_string(policy)) + "' yet",
-        hint);
+Result<void> check_primary_and_targets(const ReplicationConfig& config) {
+  const auto bad = [](const std::string& what) { return fail(Code::invalid_argument, what); };
+  if (config.write_quorum > 0 || config.read_quorum > 0) {
+    return wrong("quorums are of the topology leaderless", "leave them out");
   }
-  const Detection& detection = config.detection;
-  if (detection.others_write || detection.propagate_removals) {
-    return wrong("detect_changes: this group cannot follow what others do at the primary yet",
-                 hint);
+  if (!config.replicas.empty()) {
+    return wrong("`replicas` are of other topologies",
+                 "set the `topology`, or name a `primary` and `targets`");
   }
-  return check_no_journal(config);
+  if (auto legal = check_region(config.primary.region); !legal) {
+    return fail(std::move(legal).error().because_of("primary_region"));
+  }
+  if (auto legal = check_name("a store", config.primary.name); !legal) {
+    return fail(std::move(legal).error().because_of("primary"));
+  }
+  std::set<std::string> names{config.primary.name};
+  for (const ReplicaTarget& target : config.targets) {
+    GODWIT_CHECK(check_target(target));
+    if (!names.insert(target.name).second) {
+      return bad("targets.name '" + target.name + "' is there twice");
+    }
+  }
+  const FailoverConfig& failover = config.failover;
+  if (failover.check_interval <= Duration()) return bad("failover.check_interval must be > 0");
+  if (failover.check_timeout <= Duration()) return bad("failover.check_timeout must be > 0");
+  if (failover.detection_window < failover.check_interval) {
+    return bad("failover.detection_window is shorter than failover.check_interval");
+  }
+  const auto voters = std::ranges::count(config.targets, false, &ReplicaTarget::is_read_replica);
+  const std::size_t least = config.min_sync_replicas;
+  if (config.mode == Mode::semi_sync && (least == 0 || std::cmp_greater(least, voters))) {
+    return bad("min_sync_replicas is " + std::to_string(least) + ", but " + std::to_string(voters) +
+               " targets can acknowledge (read replicas do not count)");
+  }
+  GODWIT_CHECK(check_nodes(config));
+  return check_mergers(config);
 }
 
 }  // namespace
@@ -290,28 +273,20 @@ Result<StoreSpec> parse_url(const std::string& url) {
   return parse_store_url(url, here);
 }
 
-replication::TargetConfig target_of(const ReplicaTarget& target) {
-  using replication::Role;
-  return {.name = target.name,
-          .region = target.region,
-          .priority = target.priority,
-          .role = target.is_read_replica ? Role::read_replica : Role::candidate,
-          .sync_timeout = target.sync_timeout,
-          .max_attempts = target.max_retry_attempts,
-          .retry_delay = target.retry_delay,
-          .longest_retry_delay = target.longest_retry_delay,
-          .read_weight = target.read_weight,
-          .is_exclusive = target.is_exclusive,
-          .workers = target.workers,
-          .most_workers = target.most_workers};
+Result<void> check_workers(const std::string& target, std::size_t workers) {
+  constexpr std::size_t kMost = 128;
+  if (workers >= 1 && workers <= kMost) return {};
+  return fail(Code::invalid_argument, "targets." + target + ".workers must be at " +
+                                          (workers == 0 ? "least 1" : "most 128"));
 }
 
 Result<Member> member_of(const ReplicaTarget& target) {
+  GODWIT_CHECK(check_target(target));
   return make_member("targets." + target.name, target);
 }
 
 Result<Plan> make_plan(const ReplicationConfig& config) {
-  Plan plan{.group = group_of(config)};
+  Plan plan;
   if (auto legal = check_name("a group", config.name); !legal) {
     return fail(std::move(legal).error().because_of("name"));
   }
@@ -320,7 +295,6 @@ Result<Plan> make_plan(const ReplicationConfig& config) {
   GODWIT_CHECK(check_numbers(config));
   if (config.topology != Topology::primary_replica) {
     GODWIT_CHECK(check_replicas(config));
-    GODWIT_CHECK(check_no_journal(config));
     for (const PrimaryStore& store : config.replicas) {
       if (!store.node.empty()) continue;
       GODWIT_TRY(Member member, make_member("replicas." + store.name, store));
@@ -328,18 +302,7 @@ Result<Plan> make_plan(const ReplicationConfig& config) {
     }
     return plan;
   }
-  if (config.write_quorum > 0 || config.read_quorum > 0) {
-    return wrong("quorums are of the topology leaderless", "leave them out");
-  }
-  if (!config.replicas.empty()) {
-    return fail(Error(Code::invalid_argument, "`replicas` are of other topologies")
-                    .with_hint("set the `topology`, or name a `primary` and `targets`"));
-  }
-  GODWIT_CHECK(replication::check_config(plan.group));
-  GODWIT_CHECK(check_nodes(config));
-  plan.on_catalog = config.on_catalog || !config.remote_stores().empty();
-  if (plan.on_catalog) GODWIT_CHECK(check_catalog_can(config));
-  GODWIT_CHECK(check_mergers(config));
+  GODWIT_CHECK(check_primary_and_targets(config));
   if (config.primary.node.empty()) {
     GODWIT_TRY(Member primary, make_member("primary", config.primary));
     plan.members.push_back(std::move(primary));

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "godwit/config.h"
-#include "replication/types.h"
 #include "store/spec.h"
 #include "version/merge.h"
 #include "world/disk.h"
@@ -21,18 +20,12 @@ struct Member {
 
 /// A config as the layers below take it.
 struct Plan {
-  replication::GroupConfig group;
   std::vector<Member> members;  ///< of this node, the primary first
-  bool on_catalog = true;       ///< false: on src/replication
   std::string data_dir;         ///< absolute
-  /// Of this group: groups that take turns in one data_dir must not forget each other's tasks.
-  [[nodiscard]] std::string journal_directory() const {
-    return data_dir + "/journal-" + group.name;
-  }
 };
 
-[[nodiscard]] replication::TargetConfig target_of(const ReplicaTarget& target);
-/// Failure: invalid_argument for its URL.
+/// Failure of both: invalid_argument, with the field by its name.
+[[nodiscard]] Result<void> check_workers(const std::string& target, std::size_t workers);
 [[nodiscard]] Result<Member> member_of(const ReplicaTarget& target);
 /// As of a config: relative to the working directory. Failure: invalid_argument, with the nearest
 /// kind of store.
@@ -48,8 +41,8 @@ struct Quorums {
 /// Failure: invalid_argument, with the field by its name and the nearest match of a word.
 [[nodiscard]] Result<Plan> make_plan(const ReplicationConfig& config);
 
-/// That a store and the directory that journals are kept in share no file, under whatever names: a
-/// put could replace a journal, and a comparison copy or remove it. Blocks for a few looks.
+/// That a store and the directory that catalogs are kept in share no file, under whatever names: a
+/// put could replace a catalog, and a comparison copy or remove it. Blocks for a few looks.
 /// Failure: invalid_argument, with what to do.
 [[nodiscard]] Result<void> check_data_dir(Disk& disk, const Member& member,
                                           const std::string& data_dir);

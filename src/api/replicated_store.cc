@@ -6,6 +6,7 @@
 
 #include "api/pipe.h"
 #include "api/store_impl.h"
+#include "godwit/replication_manager.h"
 
 namespace godwit {
 namespace {
@@ -171,17 +172,18 @@ Result<void> ReplicatedStore::remove_async(std::string key, WriteOptions options
 
 // What others do.
 
-Result<Notice> ReplicatedStore::notice(std::string_view key, const NoticeOptions& options) {
+Result<ExternalChange> ReplicatedStore::import_change(std::string_view key,
+                                                      const ChangeHint& hint) {
   const std::string name(key);
-  return impl_->call<Notice>([&] { return impl_->session.notice(name, options); });
+  return impl_->call<ExternalChange>([&] { return impl_->session.import_change(name, hint); });
 }
 
-Result<void> ReplicatedStore::notice_async(std::string key, const NoticeOptions& options,
-                                           Callback<Notice> callback) {
-  auto work = [&session = impl_->session, key = std::move(key), options] {
-    return session.notice(key, options);
+Result<void> ReplicatedStore::import_change_async(std::string key, const ChangeHint& hint,
+                                                  Callback<ExternalChange> callback) {
+  auto work = [&session = impl_->session, key = std::move(key), hint] {
+    return session.import_change(key, hint);
   };
-  return impl_->start<Notice>(std::move(work), std::move(callback));
+  return impl_->start<ExternalChange>(std::move(work), std::move(callback));
 }
 
 Result<ScanReport> ReplicatedStore::scan(Duration timeout) {
@@ -212,64 +214,36 @@ Result<void> ReplicatedStore::resume(std::string_view target) {
 Result<SyncReport> ReplicatedStore::full_sync(std::string_view target, Duration timeout,
                                               const std::stop_token& stop,
                                               const ProgressSink& progress) {
-  const std::string name(target);
-  const auto report = std::make_shared<SyncReport>();
-  GODWIT_TRY(const api::Ticket ticket, impl_->call<api::Ticket>([&] {
-    return impl_->session.open_full_sync(name, timeout, report);
-  }));
-  GODWIT_CHECK(impl_->follow(ticket, {}, progress, stop));
-  return *report;
-}
-
-Result<std::vector<DeadLetter>> ReplicatedStore::dead_letters(std::string_view target,
-                                                              std::string_view start_after,
-                                                              std::size_t most) {
-  const std::string name(target);
-  const std::string after(start_after);
-  return impl_->call<std::vector<DeadLetter>>(
-      [&] { return impl_->session.dead_letters(name, after, most); });
-}
-
-Result<void> ReplicatedStore::redrive(std::string_view target, std::string_view key) {
-  const std::string name(target);
-  const std::string what(key);
-  return impl_->call<void>([&] { return impl_->session.redrive(name, what); });
-}
-
-Result<void> ReplicatedStore::resolve(std::string_view target, std::string_view key,
-                                      Standing keep) {
-  const std::string name(target);
-  const std::string what(key);
-  return impl_->call<void>([&] { return impl_->session.resolve(name, what, keep); });
-}
-
-Result<std::vector<RescuedObject>> ReplicatedStore::rescued(std::string_view store,
-                                                            std::string_view start_after,
-                                                            std::size_t most) {
-  const std::string keeper(store);
-  const std::string after(start_after);
-  return impl_->call<std::vector<RescuedObject>>(
-      [&] { return impl_->session.rescued(keeper, after, most); });
-}
-
-Result<Receipt> ReplicatedStore::restore_rescued(std::string_view store, std::string_view name) {
-  const std::string keeper(store);
-  const std::string what(name);
-  return impl_->call<Receipt>([&] { return impl_->session.restore_rescued(keeper, what); });
-}
-
-Result<void> ReplicatedStore::drop_rescued(std::string_view store, std::string_view name) {
-  const std::string keeper(store);
-  const std::string what(name);
-  return impl_->call<void>([&] { return impl_->session.drop_rescued(keeper, what); });
-}
-
-Result<void> ReplicatedStore::add_merger(const std::string& name, Merger merger) {
-  return impl_->call<void>([&] { return impl_->session.add_merger(name, std::move(merger)); });
+  if (target.empty()) return fail(Code::not_found, "name a target");
+  GODWIT_TRY(const SyncAllReport all,
+             ReplicationManager(*this).sync_all(timeout, stop, progress, target));
+  const TargetSync& synced = all.targets.front();
+  if (synced.error) return std::unexpected(*synced.error);
+  return SyncReport{synced.replicated, synced.failed, synced.duration};
 }
 
 Result<void> ReplicatedStore::renew_nodes(const NodeLink& nodes) {
   return impl_->call<void>([&] { return impl_->session.renew_nodes(nodes); });
+}
+
+// What a person should look at, and older versions.
+
+Result<ReviewPage> ReplicatedStore::review(const ReviewQuery& query) {
+  return impl_->call<ReviewPage>([&] { return impl_->session.review(query); });
+}
+
+Result<void> ReplicatedStore::resolve(std::string_view id, ReviewAction action) {
+  const std::string name(id);
+  return impl_->call<void>([&] { return impl_->session.resolve(name, action); });
+}
+
+Result<std::vector<ObjectVersion>> ReplicatedStore::versions(std::string_view key) {
+  const std::string name(key);
+  return impl_->call<std::vector<ObjectVersion>>([&] { return impl_->session.versions(name); });
+}
+
+Result<RestoreReport> ReplicatedStore::restore(const RestoreOptions& options) {
+  return impl_->call<RestoreReport>([&] { return impl_->session.restore(options); });
 }
 
 // The primary.

@@ -23,6 +23,13 @@ constexpr double kTellingBody = 1e6;
 
 }  // namespace
 
+std::optional<unsigned> WorkProgress::percent() const {
+  if (!total) return std::nullopt;
+  const std::uint64_t most = total_is_estimate ? 99 : 100;
+  if (done >= *total) return static_cast<unsigned>(most);
+  return static_cast<unsigned>(std::min(most, 100 * done / *total));
+}
+
 bool SyncAllReport::is_complete() const {
   return failed == 0 && std::ranges::none_of(targets, [](const TargetSync& target) {
            return target.error.has_value();
@@ -144,10 +151,10 @@ Result<JobStatus> ReplicationJob::wait(Duration timeout) const {
   return in.call<JobStatus>([&] { return in.session.wait_for_job(number_, timeout); });
 }
 
-Result<void> ReplicationManager::set_workers(std::string_view target, const WorkerBounds& bounds) {
+Result<void> ReplicationManager::set_workers(std::string_view target, std::size_t workers) {
   ReplicatedStore::Impl& in = *store_.impl_;
   const std::string name(target);
-  return in.call<void>([&] { return in.session.set_workers(name, bounds); });
+  return in.call<void>([&] { return in.session.set_workers(name, workers); });
 }
 
 Result<void> ReplicationManager::set_alerts(const AlertLimits& alerts) {

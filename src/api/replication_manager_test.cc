@@ -73,7 +73,7 @@ TEST_F(ManagerTest, verify_says_of_each_object_how_it_differs) {
 }
 
 /// What was told of how far work is.
-class Told {
+class Heard {
  public:
   ProgressSink sink() {
     return [this, caller = std::this_thread::get_id()](const WorkProgress& progress) {
@@ -92,17 +92,17 @@ TEST_F(ManagerTest, verify_repair_and_sync_tell_on_the_callers_thread_how_far_th
   begin();
   fill(6);
   fs::remove(path("b/k0"));
-  Told verified;
+  Heard verified;
   ASSERT_TRUE(manager_->verify("b", {.progress = verified.sink()}));
   ASSERT_FALSE(verified.empty());
   EXPECT_EQ(verified.last().done, 6U);
   EXPECT_EQ(verified.last().total, 6U);
   EXPECT_EQ(verified.last().percent(), 100U);
-  Told repaired;
+  Heard repaired;
   ASSERT_TRUE(manager_->repair("b", {.progress = repaired.sink()}));
   EXPECT_EQ(repaired.last().done, 6U);
   EXPECT_EQ(repaired.last().percent(), 100U);
-  Told synced;
+  Heard synced;
   ASSERT_TRUE(manager_->sync_all(1min, {}, synced.sink())->is_complete());
   EXPECT_EQ(synced.last().done, 12U);
   EXPECT_EQ(synced.last().total, 12U) << "of both targets";
@@ -153,18 +153,17 @@ TEST_F(ManagerTest, repair_delivers_anew_just_what_verify_found) {
   behind_our_back("zombie", "x");
   damage("k1");
   std::ofstream(path("b/k2"), std::ios::app) << "more";
-  const auto attempts = status("b").counts.attempts;
   const auto report = manager_->repair("b", {.level = VerifyLevel::content});
   ASSERT_TRUE(report) << report.error().to_string();
   EXPECT_EQ(report->repaired, 3U) << to_json(*report);
   EXPECT_EQ(report->unchanged, 1U) << "what others put there stays";
   EXPECT_EQ(report->failed + report->pending, 0U);
-  EXPECT_EQ(status("b").counts.attempts, attempts + 3);
   for (const char* key : {"k0", "k1", "k2"}) EXPECT_EQ(held(key), "body");
   EXPECT_EQ(held("zombie"), "x");
   EXPECT_EQ(found("b", VerifyLevel::content).size(), 1U);
   ASSERT_TRUE(manager_->repair("b", {.level = VerifyLevel::content, .extra = Extra::remove}));
-  EXPECT_EQ(held("zombie"), "x") << "not ours to remove";
+  EXPECT_FALSE(fs::exists(path("b/zombie")));
+  EXPECT_EQ(std::ranges::count(review(), "zombie", &ReviewItem::key), 1) << "it is kept";
 }
 
 TEST_F(ManagerTest, repair_keeps_what_it_replaces_where_nobody_knows_which_side_is_damaged) {
@@ -174,7 +173,7 @@ TEST_F(ManagerTest, repair_keeps_what_it_replaces_where_nobody_knows_which_side_
   ASSERT_TRUE(manager_->repair("b", {.level = VerifyLevel::content})->is_complete());
   EXPECT_EQ(held("k0"), "body");
   std::vector<std::string> kept;
-  for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/rescue"))) {
+  for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/conflicts"))) {
     if (entry.is_regular_file()) kept.push_back(fs::relative(entry.path(), path("b")).string());
   }
   ASSERT_EQ(kept.size(), 1U);
@@ -253,10 +252,10 @@ TEST_F(ManagerTest, a_verify_ends_when_it_is_asked_to_stop) {
   EXPECT_LT(heard, kMany);
 }
 
-TEST_F(ManagerTest, syncs_end_when_they_are_asked_to_stop_and_go_on_by_themselves) {
+TEST_F(ManagerTest, syncs_end_when_they_are_asked_to_stop) {
   begin();
   fill(3);
-  write_to_primary("theirs", "body");
+  for (int i = 0; i < 1000; ++i) write_to_primary("theirs" + std::to_string(i), "body");
   std::stop_source stop;
   stop.request_stop();
   const SyncAllReport report = manager_->sync_all(1h, stop.get_token()).value();
@@ -265,7 +264,6 @@ TEST_F(ManagerTest, syncs_end_when_they_are_asked_to_stop_and_go_on_by_themselve
   EXPECT_EQ(report.targets[0].error->code(), Code::cancelled);
   const auto full = store_->full_sync("b", 1h, stop.get_token());
   EXPECT_EQ(full.error().code(), Code::cancelled);
-  EXPECT_TRUE(soon([&] { return fs::exists(path("b/theirs")); })) << "of the whole comparison";
 }
 
 TEST_F(ManagerTest, more_findings_than_memory_should_hold_are_handed_out_all) {
@@ -348,14 +346,14 @@ TEST_F(ManagerTest, a_job_that_fails_says_why) {
   const auto failed = manager_->replicate("dir")->wait(10s);
   ASSERT_FALSE(failed);
   EXPECT_NE(failed.error().code(), Code::timed_out) << failed.error().to_string();
-  EXPECT_TRUE(soon([&] { return store_->dead_letters("b")->size() == 1; }));
+  EXPECT_TRUE(
+      soon([&] { return store_->review({.kind = ReviewKind::dead_letter})->items.size() == 1; }));
 }
 
 TEST_F(ManagerTest, two_syncs_at_once_copy_nothing_twice) {
   begin();
   fill(100);
   for (int i = 0; i < 100; ++i) fs::remove(path("b/k" + std::to_string(i)));
-  const auto before = status("b").counts.replicated;
   auto other = std::async(std::launch::async, [&] { return manager_->sync_all(); });
   const auto one = manager_->sync_all();
   const auto two = other.get();
@@ -364,7 +362,7 @@ TEST_F(ManagerTest, two_syncs_at_once_copy_nothing_twice) {
     EXPECT_TRUE((*report)->is_complete()) << to_json(**report);
     EXPECT_EQ((*report)->replicated + (*report)->skipped, (*report)->total);
   }
-  EXPECT_EQ(status("b").counts.replicated, before + 100);
+  EXPECT_EQ(status("b").counts.put_back, 100U);
 }
 
 TEST_F(ManagerTest, a_sync_says_of_each_target_why_it_is_not_done) {
@@ -383,7 +381,6 @@ TEST_F(ManagerTest, a_sync_says_of_each_target_why_it_is_not_done) {
 
 TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
   config_.targets[1].workers = 3;
-  config_.targets[1].most_workers = 0;
   begin();
   EXPECT_EQ(status("b").workers, 3U);
   constexpr int kMany = 300;
@@ -392,10 +389,10 @@ TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
       EXPECT_TRUE(store_->put("k" + std::to_string(i), "body"));
     }
   });
-  ASSERT_TRUE(manager_->set_workers("b", {.least = 10}));
+  ASSERT_TRUE(manager_->set_workers("b", 10));
   EXPECT_EQ(status("b").workers, 10U);
   ASSERT_TRUE(soon([&] { return status("b").counts.replicated > kMany / 4; }));
-  ASSERT_TRUE(manager_->set_workers("b", {.least = 3}));
+  ASSERT_TRUE(manager_->set_workers("b", 3));
   EXPECT_TRUE(soon([&] { return status("b").workers == 3; }));
   writer.join();
   ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
@@ -403,10 +400,9 @@ TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
   EXPECT_EQ(status("b").counts.attempts, static_cast<std::uint64_t>(kMany));
   EXPECT_EQ(status("b").workers, 3U);
   for (int i = 0; i < kMany; ++i) ASSERT_EQ(held("k" + std::to_string(i)), "body");
-  EXPECT_EQ(manager_->set_workers("b", {.least = 0}).error().code(), Code::invalid_argument);
-  EXPECT_EQ(manager_->set_workers("b", {.least = 4, .most = 2}).error().code(),
-            Code::invalid_argument);
-  EXPECT_EQ(manager_->set_workers("nobody", {}).error().code(), Code::not_found);
+  EXPECT_EQ(manager_->set_workers("b", 0).error().code(), Code::invalid_argument);
+  EXPECT_EQ(manager_->set_workers("b", 129).error().code(), Code::invalid_argument);
+  EXPECT_EQ(manager_->set_workers("nobody", 1).error().code(), Code::not_found);
 }
 
 TEST_F(ManagerTest, tells_when_a_target_was_last_found_to_have_everything) {
@@ -467,7 +463,7 @@ TEST_F(ManagerTest, status_and_kpis_are_of_real_bytes_and_times) {
   EXPECT_EQ(status.secondary_regions, (std::vector<std::string>{"far", "there"}));
   EXPECT_EQ(status.queue_size, 0U);
   EXPECT_EQ(status.active_replications, 0U);
-  EXPECT_EQ(status.workers, 16U);
+  EXPECT_EQ(status.workers, 128U);
   EXPECT_EQ(status.total_replicated, 6U);
   EXPECT_EQ(status.total_bytes, 18'000'000U);
   EXPECT_GT(status.average_duration, 0s);

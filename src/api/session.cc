@@ -1,20 +1,16 @@
 #include "api/session.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
-#include <climits>
 #include <utility>
 
 #include "api/item_objects.h"
 #include "api/whole_body.h"
-#include "base/suggest.h"
 #include "coordination/etcd_coordinator.h"
-#include "replication/versioned.h"
 #include "store/coding/coded_store.h"
 #include "store/layers/layers.h"
 #include "store/schemes/schemes.h"
+#include "topology/versions.h"
 #include "world/disk.h"
 
 namespace godwit::api {
@@ -23,35 +19,24 @@ namespace {
 /// How often is looked at what tells no one when it has changed.
 constexpr Duration kLook = std::chrono::milliseconds(5);
 
-std::string host_name() {
-  std::array<char, HOST_NAME_MAX + 1> name{};
-  return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
-}
-
-std::function<void(const std::string&, Duration)> teller_of_waits(std::shared_ptr<LogSink> log) {
-  return [log = std::move(log)](const std::string& node, Duration longest) {
-    if (!log) return;
-    log->write(LogLevel::warning,
-               "another node has served the group, and has not ended it: waiting for its answer",
-               {{"node", node}, {"at_most", format_duration(longest)}});
-  };
-}
-
-/// A journal may hold what was written as it is, also of stores that keep it sealed.
 Result<void> take_data_dir(Disk& disk, const Plan& plan) {
   for (const Member& member : plan.members) {
     GODWIT_CHECK(check_data_dir(disk, member, plan.data_dir));
-  }
-  // What that still has to deliver would be forgotten, and removed objects would come back.
-  if (plan.on_catalog && !plan.group.targets.empty() && disk.stat(plan.journal_directory())) {
-    return fail(
-        Error(Code::invalid_argument, "data_dir has the journal of a group without on_catalog")
-            .with_hint("let all targets catch up without it, then remove " + plan.data_dir));
   }
   const std::array known{plan.data_dir + "/coordinator"};
   auto taken = make_private_directory(disk, plan.data_dir, known);
   if (taken) return taken;
   return fail(std::move(taken).error().because_of("data_dir"));
+}
+
+topology::TargetRole role_of(const ReplicaTarget& target) {
+  return {.priority = target.priority,
+          .is_read_replica = target.is_read_replica,
+          .sync_timeout = target.sync_timeout,
+          .limits = {.workers = target.workers,
+                     .attempts = target.max_retry_attempts,
+                     .retry_delay = target.retry_delay,
+                     .longest_retry_delay = target.longest_retry_delay}};
 }
 
 /// What other nodes of the group are told: what must be alike everywhere, and who this one is.
@@ -60,6 +45,8 @@ peers::NodeInfo info_of(const ReplicationConfig& config, const Plan& plan) {
   node.settings = {{"topology", std::string(to_string(config.topology))},
                    {"conflict_resolution", std::string(to_string(config.conflict_resolution))}};
   if (config.conflict_resolution == ConflictPolicy::merge) node.settings["merger"] = config.merger;
+  // Else one would remove what another one is to keep.
+  node.settings["keep_versions"] = format_duration(config.keep_versions);
   if (config.topology == Topology::leaderless) {
     const Quorums quorums = quorums_of(config);
     node.settings["write_quorum"] = std::to_string(quorums.write);
@@ -108,17 +95,6 @@ class Use {
   std::unique_ptr<T> used_;
 };
 
-DeadLetter letter_of(const journal::DeadLetter& dead) {
-  const journal::Write& write = dead.task.write;
-  return {.key = write.key,
-          .version = write.version,
-          .is_removal = write.change == journal::Change::remove,
-          .code = dead.code,
-          .message = dead.message,
-          .written = dead.task.since,
-          .buried = dead.buried};
-}
-
 }  // namespace
 
 // Opening and closing.
@@ -137,46 +113,8 @@ Task<void> Session::open(const ReplicationConfig& config) {
   node_client_ = http::make_client(world_, client);
   add_schemes(registry_, *client_, engine_);
   auto opened = co_await open_group(context(call_timeout_), config);
-  if (!opened && is_outdated_) {
-    (void)co_await let_go_of_group();
-    GODWIT_CO_TRY(const std::string aside, co_await set_aside());
-    if (config.log) {
-      config.log->write(LogLevel::warning,
-                        "data_dir was restored from a backup, or copied: what it told of the group "
-                        "is out of date and was put aside; every target is compared now",
-                        {{"aside", aside}});
-    }
-    opened = co_await open_group(context(call_timeout_), config);
-  }
   if (!opened) (void)co_await let_go();
   co_return opened;
-}
-
-/// Moves what the node knew of the group out of its way, and says where to.
-Task<std::string> Session::set_aside() {
-  const auto now = std::chrono::floor<std::chrono::seconds>(world_.wall_now().time_since_epoch());
-  std::string aside = plan_.data_dir + "/outdated-" + std::to_string(now.count());
-  const std::string& group = plan_.group.name;
-  auto work = [this, &aside, &group]() -> Result<void> {
-    Disk& disk = world_.disk();
-    GODWIT_CHECK(disk.make_directory(aside, Access::owner_only));
-    for (const std::string& name :
-         {"coordinator/" + group + ".group", "journal-" + group, "markers-" + group}) {
-      const std::string to = aside + "/" + name.substr(name.find('/') + 1);
-      const auto moved = disk.rename(plan_.data_dir + "/" + name, to, OnExisting::fail);
-      if (!moved && moved.error().code() != Code::not_found) return moved;
-    }
-    return {};
-  };
-  GODWIT_CO_CHECK(co_await run_blocking(world_, std::move(work)));
-  co_return aside;
-}
-
-Task<void> Session::open_group(const Context& context, const ReplicationConfig& config) {
-  auto take = [&disk = world_.disk(), &plan = plan_] { return take_data_dir(disk, plan); };
-  GODWIT_CO_CHECK(co_await run_blocking(world_, std::move(take)));
-  if (plan_.on_catalog) co_return co_await open_on_catalog(context, config);
-  co_return co_await open_primary_replica(context, config);
 }
 
 /// The replicas that other nodes serve.
@@ -203,12 +141,12 @@ Result<void> Session::listen_to_nodes(const ReplicationConfig& config) {
                                             .certificate_file = config.nodes.certificate_file,
                                             .key_file = config.nodes.key_file},
                                    .token = config.nodes.token};
-  auto listens = links_->listen(std::move(options), {*multi_primary_, with_primary_});
+  auto listens = links_->listen(std::move(options), {*stores_, with_primary_});
   if (!listens) return fail(std::move(listens).error().because_of("nodes.listen"));
   return {};
 }
 
-Result<topology::MultiPrimaryOptions> Session::catalog_options(
+Result<topology::MultiPrimaryOptions> Session::group_options(
     const ReplicationConfig& config) const {
   topology::MultiPrimaryOptions options{.group = config.name,
                                         .region = config.region,
@@ -224,17 +162,13 @@ Result<topology::MultiPrimaryOptions> Session::catalog_options(
                                         .health_check_timeout = config.health_check_timeout,
                                         .alerts = config.alerts,
                                         .max_replication_lag = config.max_replication_lag,
-                                        .archive_retention = config.rescue_retention,
+                                        .archive_retention = config.conflict_retention,
+                                        .keep_versions = config.keep_versions,
+                                        .detection = config.detection,
                                         .remote = links_->peers()};
-  for (const ReplicaTarget& each : config.targets) {
-    options.roles[each.name] = {.priority = each.priority,
-                                .read_weight = each.read_weight,
-                                .is_read_replica = each.is_read_replica,
-                                .sync_timeout = each.sync_timeout};
-  }
+  for (const ReplicaTarget& each : config.targets) options.roles[each.name] = role_of(each);
   if (config.topology == Topology::primary_replica) {
-    options.primary = config.primary.name;
-    options.roles[config.primary.name].sync_timeout = ReplicaTarget().sync_timeout;
+    options.roles[config.primary.name] = role_of(ReplicaTarget());
   }
   if (config.topology == Topology::primary_replica && options.remote.empty()) {
     const FailoverConfig& checks = config.failover;
@@ -277,7 +211,9 @@ Task<void> Session::open_coordinator(const Context& context, const ReplicationCo
   co_return Result<void>();
 }
 
-Task<void> Session::open_on_catalog(const Context& context, const ReplicationConfig& config) {
+Task<void> Session::open_group(const Context& context, const ReplicationConfig& config) {
+  auto take = [&disk = world_.disk(), &plan = plan_] { return take_data_dir(disk, plan); };
+  GODWIT_CO_CHECK(co_await run_blocking(world_, std::move(take)));
   const bool has_primary = config.topology == Topology::primary_replica;
   if (has_primary) GODWIT_CO_CHECK(co_await open_coordinator(context, config));
   GODWIT_CO_TRY(std::vector<peers::RemoteOptions> remote, remote_of(config));
@@ -290,17 +226,21 @@ Task<void> Session::open_on_catalog(const Context& context, const ReplicationCon
       std::make_unique<peers::Links>(world_, transports, info_of(config, plan_), std::move(remote));
   std::vector<topology::ReplicaStore> stores;
   for (const Member& member : plan_.members) {
-    constexpr bool may_be_new = true;
-    GODWIT_CO_TRY(auto store, open_store(member, may_be_new));
+    GODWIT_CO_TRY(auto store, open_store(member));
     // It may be out of reach. Later on what was there and is not any more is lost, or not mounted.
     if (known.revision == 0) (void)co_await make_place(context, member, *store);
     stores.push_back(
         {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});
   }
-  GODWIT_CO_TRY(topology::MultiPrimaryOptions options, catalog_options(config));
+  GODWIT_CO_TRY(topology::MultiPrimaryOptions options, group_options(config));
+  // Where several nodes serve the group, they tell.
+  if (has_primary && options.remote.empty()) {
+    options.primary = known.revision == 0 ? config.primary.name : known.state.primary;
+  }
   GODWIT_CO_TRY(auto all, co_await topology::MultiPrimary::open(
                               context, engine_, std::move(options), std::move(stores)));
-  multi_primary_ = all.get();
+  stores_ = all.get();
+  jobs_ = std::make_unique<topology::Jobs>(world_, *stores_);
   if (!has_primary) {
     group_ = std::move(all);
     co_return listen_to_nodes(config);
@@ -317,50 +257,11 @@ Task<void> Session::open_on_catalog(const Context& context, const ReplicationCon
   co_return listen_to_nodes(config);
 }
 
-Task<void> Session::open_primary_replica(const Context& context, const ReplicationConfig& config) {
-  GODWIT_CO_CHECK(co_await open_coordinator(context, config));
-  GODWIT_CO_TRY(const GroupSnapshot known, co_await coordinator_->read(context, plan_.group.name));
-  const bool is_new = known.revision == 0;
-  replication::GroupStores stores;
-  for (const Member& member : plan_.members) {
-    // A primary that is not there any more is lost, not empty: else a comparison with it would
-    // empty the targets.
-    const bool may_be_new = is_new || member.name != known.state.primary;
-    GODWIT_CO_TRY(auto store, open_store(member, may_be_new));
-    // Later on what was there and is not any more is lost, or not mounted.
-    if (is_new) {
-      auto made = co_await make_place(context, member, *store);
-      // Targets may be out of reach.
-      if (!made && member.name == plan_.group.primary) {
-        co_return fail(std::move(made).error().because_of(member.name));
-      }
-    }
-    stores[member.name] = std::move(store);
-  }
-  const replication::GroupSupport support{.engine = engine_,
-                                          .coordinator = *coordinator_,
-                                          .journal_directory = plan_.journal_directory(),
-                                          .state_directory = plan_.data_dir,
-                                          .host = host_name(),
-                                          .on_outdated = [this] { is_outdated_ = true; },
-                                          .on_wait = teller_of_waits(config.log)};
-  GODWIT_CO_TRY(auto group, co_await replication::Group::open(context, plan_.group,
-                                                              std::move(stores), support));
-  primary_replica_ = group.get();
-  group_ =
-      std::make_unique<replication::PrimaryReplica>(world_, plan_.group.name, std::move(group));
-  // Before anything is delivered: nothing has run since the group was opened.
-  for (const auto& [name, merger] : config.mergers) {
-    GODWIT_CO_CHECK(primary_replica_->add_merger(name, merger));
-  }
-  co_return Result<void>();
-}
-
-Result<std::unique_ptr<Store>> Session::open_store(const Member& member, bool may_be_new) {
+Result<std::unique_ptr<Store>> Session::open_store(const Member& member) {
   const LayerOptions layers{.slow = slow_};
   if (member.items) return with_layers(make_item_objects(world_, member.items), layers);
   StoreSpec spec = member.spec;
-  if (spec.on_disk() && may_be_new) spec.options.try_emplace("missing", "empty");
+  if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
   if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
   const auto coding = coding::take_coding(spec);
   if (!coding) return fail(Error(coding.error()).because_of(member.name));
@@ -381,8 +282,8 @@ Task<void> Session::make_place(const Context& context, const Member& member, Sto
     co_return co_await run_blocking(world_, std::move(make));
   }
   if (member.spec.scheme == "rocksdb") {
-    const std::string mark(replication::kMarkerKey);
-    GODWIT_CO_CHECK(co_await godwit::look(context, store, mark));
+    const std::string any = "any";
+    GODWIT_CO_CHECK(co_await godwit::look(context, store, any));
   }
   co_return Result<void>();
 }
@@ -417,7 +318,17 @@ Task<void> Session::let_go() {
   listings_.clear();
   for (const auto& [ticket, examination] : examinations_) co_await examination->stop();
   examinations_.clear();
-  note(co_await let_go_of_group());
+  if (jobs_) co_await jobs_->stop();
+  if (links_) co_await links_->stop_listening();
+  if (group_) note(co_await group_->close());
+  if (links_) co_await links_->stop();
+  jobs_.reset();
+  links_.reset();
+  stores_ = nullptr;
+  with_primary_ = nullptr;
+  group_.reset();
+  if (coordinator_) note(co_await coordinator_->close());
+  coordinator_.reset();
   for (auto* const client : {&client_, &node_client_}) {
     if (*client) note(co_await (*client)->close());
     client->reset();
@@ -425,33 +336,16 @@ Task<void> Session::let_go() {
   co_return first;
 }
 
-Task<void> Session::let_go_of_group() {
-  Result<void> closed;
-  if (links_) co_await links_->stop_listening();
-  if (group_) closed = co_await group_->close();
-  if (links_) co_await links_->stop();
-  links_.reset();
-  primary_replica_ = nullptr;
-  multi_primary_ = nullptr;
-  with_primary_ = nullptr;
-  group_.reset();
-  if (coordinator_) {
-    auto left = co_await coordinator_->close();
-    if (closed) closed = std::move(left);
-  }
-  coordinator_.reset();
-  co_return closed;
-}
-
 /// A target that has not answered when it was asked last is not waited for: it may be away for
 /// days.
 bool Session::is_drained() const {
   const GroupStatus status = group_->status();
   // Beside a primary on another node there is no end: it has news all the time.
-  if (with_primary_ != nullptr && !multi_primary_->find(status.primary)) return true;
-  return status.unsettled == 0 &&
+  if (with_primary_ != nullptr && !stores_->find(status.primary)) return true;
+  return status.in_doubt == 0 &&
          std::ranges::all_of(status.targets, [](const TargetStatus& target) {
-           const bool waits_for_people = target.tasks == 0 && target.dead_letters > 0;
+           const bool waits_for_people =
+               target.dead_letters > 0 && target.tasks <= target.dead_letters;
            const bool is_away =
                target.health == Health::degraded || target.health == Health::unhealthy;
            return target.caught_up || waits_for_people || target.state == State::paused || is_away;
@@ -460,13 +354,13 @@ bool Session::is_drained() const {
 
 CloseReport Session::report() const {
   const GroupStatus status = group_->status();
-  CloseReport report{.unsettled = status.unsettled};
+  CloseReport report{.in_doubt = status.in_doubt};
   for (const TargetStatus& target : status.targets) {
     if (target.caught_up) continue;
     report.backlogs.push_back(
         {.target = target.name, .tasks = target.tasks, .dead_letters = target.dead_letters});
   }
-  report.drained = report.unsettled == 0 && report.backlogs.empty();
+  report.drained = report.in_doubt == 0 && report.backlogs.empty();
   return report;
 }
 
@@ -581,182 +475,97 @@ ReadOptions Session::from_here(const ReadOptions& options) const {
 
 // Targets.
 
-/// For calls that are about a primary and its targets.
-Result<void> Session::check_topology() const {
-  if (primary_replica_ != nullptr) return {};
-  if (with_primary_ != nullptr && multi_primary_->options().remote.empty()) {
-    return fail(Error(Code::unsupported, "a group with on_catalog cannot do that yet")
-                    .with_hint("to add or remove a target, change the config and restart"));
-  }
-  if (with_primary_ != nullptr) {
-    return fail(Error(Code::unsupported, "a group with a daemon in each region cannot do that yet")
-                    .with_hint("to add or remove a target, change all configs and restart"));
-  }
+Result<void> Session::check_has_primary() const {
+  if (with_primary_ != nullptr) return {};
   return fail(
-      Error(Code::unsupported, "a group of several primaries has no targets")
-          .with_hint("its stores follow each other by themselves: see `status`; `rescued` has "
-                     "what lost a conflict"));
-}
-
-Result<void> Session::check_target(const std::string& target) const {
-  if (with_primary_ == nullptr) GODWIT_CHECK(check_topology());
-  GroupStatus status = group_->status();
-  std::vector<std::string> names;
-  for (TargetStatus& each : status.targets) names.push_back(std::move(each.name));
-  if (std::ranges::find(names, target) != names.end()) return check_topology();
-  if (target == status.primary) {
-    return fail(Code::not_found, "'" + target + "' is no target: it is the primary");
-  }
-  return fail(Error(Code::not_found, "the group has no target '" + target + "'")
-                  .with_hint(suggest(target, names)));
-}
-
-TargetStatus Session::status_of(const std::string& target) const {
-  auto all = primary_replica_->status();
-  const auto found = std::ranges::find(all, target, &TargetStatus::name);
-  return found == all.end() ? TargetStatus{.name = target, .state = State::removed}
-                            : std::move(*found);
-}
-
-Task<Notice> Session::notice(const std::string& key, const NoticeOptions& options) {
-  GODWIT_CO_CHECK(check_topology());
-  const Context context = this->context({}, "notice");
-  co_return co_await primary_replica_->notice(context, key, options);
-}
-
-Task<ScanReport> Session::scan(Duration timeout) {
-  const Context context = this->context(timeout, "scan");
-  if (multi_primary_ != nullptr) co_return co_await multi_primary_->scan(context);
-  GODWIT_CO_CHECK(check_topology());
-  co_return co_await primary_replica_->scan(context);
+      Error(Code::unsupported, "the group has no primary, and no targets")
+          .with_hint("all its stores take writes; to change them, edit `replicas` and restart"));
 }
 
 Task<void> Session::add_target(const ReplicaTarget& target) {
-  GODWIT_CO_CHECK(check_topology());
+  GODWIT_CO_CHECK(check_has_primary());
   const Context context = this->context({});
   GODWIT_CO_TRY(const Member member, member_of(target));
   auto check = [&disk = world_.disk(), &member, &data_dir = plan_.data_dir] {
     return check_data_dir(disk, member, data_dir);
   };
   GODWIT_CO_CHECK(co_await run_blocking(world_, std::move(check)));
-  constexpr bool may_be_new = true;
-  GODWIT_CO_TRY(auto store, open_store(member, may_be_new));
+  GODWIT_CO_TRY(auto store, open_store(member));
+  topology::ReplicaStore added{target.name, target.region, std::move(store)};
+  const topology::TargetRole role = role_of(target);
+  GODWIT_CO_CHECK(co_await with_primary_->add_target(context, std::move(added), role));
+  GODWIT_CO_TRY(const topology::Member* const joined, stores_->find(target.name));
   // It may be out of reach.
-  (void)co_await make_place(context, member, *store);
-  replication::TargetConfig config = target_of(target);
-  co_return co_await primary_replica_->add_target(context, std::move(config), std::move(store));
+  (void)co_await make_place(context, member, joined->replica->store());
+  co_return Result<void>();
 }
 
 Task<void> Session::remove_target(const std::string& target) {
-  GODWIT_CO_CHECK(check_target(target));
-  co_return co_await primary_replica_->remove_target(target);
+  GODWIT_CO_CHECK(check_has_primary());
+  co_return co_await with_primary_->remove_target(target);
 }
 
 Task<void> Session::pause(const std::string& target) {
   const bool is_primary = with_primary_ != nullptr && target == with_primary_->primary();
-  if (multi_primary_ != nullptr && !is_primary)
-    co_return co_await multi_primary_->set_paused(target, true);
-  GODWIT_CO_CHECK(check_target(target));
-  co_return co_await primary_replica_->pause(target);
+  if (is_primary) GODWIT_CO_CHECK(stores_->pair_of(target));
+  co_return co_await stores_->set_paused(target, true);
 }
 
 Task<void> Session::resume(const std::string& target) {
-  if (multi_primary_ != nullptr) co_return co_await multi_primary_->set_paused(target, false);
-  GODWIT_CO_CHECK(check_target(target));
-  co_return co_await primary_replica_->resume(target);
+  co_return co_await stores_->set_paused(target, false);
 }
 
-Task<std::vector<DeadLetter>> Session::dead_letters(const std::string& target,
-                                                    const std::string& start_after,
-                                                    std::size_t most) {
-  if (multi_primary_ != nullptr) {
-    co_return co_await multi_primary_->dead_letters(target, start_after, most);
-  }
-  GODWIT_CO_CHECK(check_target(target));
-  GODWIT_CO_TRY(const auto dead,
-                co_await primary_replica_->dead_letters(target, start_after, most));
-  std::vector<DeadLetter> letters;
-  std::ranges::transform(dead, std::back_inserter(letters), letter_of);
-  co_return letters;
+// What others do, what a person should look at, and older versions.
+
+Task<ExternalChange> Session::import_change(const std::string& key, const ChangeHint& hint) {
+  const Context context = this->context({}, "import");
+  co_return co_await stores_->import_change(context, key, hint);
 }
 
-Task<void> Session::redrive(const std::string& target, const std::string& key) {
-  if (multi_primary_ != nullptr) co_return multi_primary_->redrive(target, key);
-  GODWIT_CO_CHECK(check_target(target));
-  co_return primary_replica_->redrive(target, key);
+Task<ScanReport> Session::scan(Duration timeout) {
+  const Context context = this->context(timeout, "scan");
+  co_return co_await stores_->scan(context);
 }
 
-Task<void> Session::resolve(const std::string& target, const std::string& key, Standing keep) {
-  GODWIT_CO_CHECK(check_target(target));
-  const Context context = this->context({});
-  co_return co_await primary_replica_->resolve(context, target, key, keep);
+Task<ReviewPage> Session::review(const ReviewQuery& query) {
+  const Context context = this->context({}, "review");
+  co_return co_await stores_->review(context, query);
 }
 
-Task<std::vector<RescuedObject>> Session::rescued(const std::string& store,
-                                                  const std::string& start_after,
-                                                  std::size_t most) {
-  const Context context = this->context({});
-  if (multi_primary_ != nullptr) {
-    co_return co_await multi_primary_->conflicts(context, store, start_after, most);
-  }
-  co_return co_await primary_replica_->rescued(context, store, start_after, most);
+Task<void> Session::resolve(const std::string& id, ReviewAction action) {
+  const Context context = at_callers_pace({}, "resolve");
+  co_return co_await stores_->resolve(context, id, action);
 }
 
-Task<Receipt> Session::restore_rescued(const std::string& store, const std::string& name) {
+Task<std::vector<ObjectVersion>> Session::versions(const std::string& key) {
+  const Context context = this->context({}, "versions");
+  co_return co_await topology::versions_of(context, *stores_, key);
+}
+
+Task<RestoreReport> Session::restore(const RestoreOptions& options) {
   const Context context = at_callers_pace({}, "restore");
-  if (multi_primary_ != nullptr) {
-    const std::string writer = with_primary_ == nullptr ? store : with_primary_->primary();
-    if (writer != store && !multi_primary_->find(writer)) {
-      co_return fail(Error(Code::unsupported, "only the primary's daemon restores")
-                         .with_hint("ask that of " + writer + ", whose store keeps losers too"));
-    }
-    co_return co_await multi_primary_->restore_conflict(context, store, name, writer);
-  }
-  co_return co_await primary_replica_->restore_rescued(context, store, name);
+  co_return co_await topology::restore(context, *group_, *stores_, options);
 }
 
-Task<void> Session::drop_rescued(const std::string& store, const std::string& name) {
-  const Context context = this->context({});
-  if (multi_primary_ != nullptr) {
-    co_return co_await multi_primary_->drop_conflict(context, store, name);
-  }
-  co_return co_await primary_replica_->drop_rescued(context, store, name);
-}
-
-Task<void> Session::add_merger(const std::string& name, Merger merger) {
-  GODWIT_CO_CHECK(check_topology());
-  co_return primary_replica_->add_merger(name, std::move(merger));
-}
+// The primary.
 
 Task<MoveReport> Session::move_primary(const MoveOptions& options) {
-  if (with_primary_ != nullptr) {
-    const Duration most = 2 * options.patience + std::max(call_timeout_, Duration::zero());
-    co_return co_await with_primary_->move_primary(context(most, options.request_id), options);
-  }
-  GODWIT_CO_CHECK(check_topology());
-  const bool is_named = !options.to.empty() && options.to != primary_replica_->primary();
-  if (is_named) GODWIT_CO_CHECK(check_target(options.to));
+  GODWIT_CO_CHECK(check_has_primary());
   const Duration most = 2 * options.patience + std::max(call_timeout_, Duration::zero());
   const Context context = this->context(most, options.request_id);
-  co_return co_await primary_replica_->move_primary(context, options);
+  co_return co_await with_primary_->move_primary(context, options);
 }
 
 Task<void> Session::pause_failover() {
+  GODWIT_CO_CHECK(check_has_primary());
   const Context context = this->context({});
-  if (with_primary_ != nullptr) {
-    co_return co_await with_primary_->pause_failover(context, true);
-  }
-  GODWIT_CO_CHECK(check_topology());
-  co_return co_await primary_replica_->pause_failover(context);
+  co_return co_await with_primary_->pause_failover(context, true);
 }
 
 Task<void> Session::resume_failover() {
+  GODWIT_CO_CHECK(check_has_primary());
   const Context context = this->context({});
-  if (with_primary_ != nullptr) {
-    co_return co_await with_primary_->pause_failover(context, false);
-  }
-  GODWIT_CO_CHECK(check_topology());
-  co_return co_await primary_replica_->resume_failover(context);
+  co_return co_await with_primary_->pause_failover(context, false);
 }
 
 // What there is to see.

@@ -14,9 +14,9 @@
 #include "http/client.h"
 #include "kv/rocks_engine.h"
 #include "peers/links.h"
-#include "replication/primary_replica.h"
 #include "store/layers/slow_calls.h"
 #include "store/registry.h"
+#include "topology/jobs.h"
 #include "topology/primary_replica.h"
 
 namespace godwit::api {
@@ -30,7 +30,7 @@ struct OpenBody {
   Head head;
 };
 
-/// What lives on the engine's thread: stores, journal, coordinator, group.
+/// What lives on the engine's thread: stores, catalogs, coordinator, group.
 ///
 /// Failure of all calls as ReplicatedStore says. Arguments that are references must outlive the
 /// task that takes them.
@@ -62,31 +62,23 @@ class Session {
   [[nodiscard]] Task<std::vector<ListEntry>> next_page(Ticket ticket, const ReadOptions& options);
   [[nodiscard]] Task<void> end(Ticket ticket);
 
-  [[nodiscard]] Task<Notice> notice(const std::string& key, const NoticeOptions& options);
+  [[nodiscard]] Task<ExternalChange> import_change(const std::string& key, const ChangeHint& hint);
   [[nodiscard]] Task<ScanReport> scan(Duration timeout);
 
   [[nodiscard]] Task<void> add_target(const ReplicaTarget& target);
   [[nodiscard]] Task<void> remove_target(const std::string& target);
   [[nodiscard]] Task<void> pause(const std::string& target);
   [[nodiscard]] Task<void> resume(const std::string& target);
-  [[nodiscard]] Task<std::vector<DeadLetter>> dead_letters(const std::string& target,
-                                                           const std::string& start_after,
-                                                           std::size_t most);
-  [[nodiscard]] Task<void> redrive(const std::string& target, const std::string& key);
-  [[nodiscard]] Task<void> resolve(const std::string& target, const std::string& key,
-                                   Standing keep);
-  [[nodiscard]] Task<std::vector<RescuedObject>> rescued(const std::string& store,
-                                                         const std::string& start_after,
-                                                         std::size_t most);
-  [[nodiscard]] Task<Receipt> restore_rescued(const std::string& store, const std::string& name);
-  [[nodiscard]] Task<void> drop_rescued(const std::string& store, const std::string& name);
-  [[nodiscard]] Task<void> add_merger(const std::string& name, Merger merger);
+  [[nodiscard]] Task<ReviewPage> review(const ReviewQuery& query);
+  [[nodiscard]] Task<void> resolve(const std::string& id, ReviewAction action);
+  [[nodiscard]] Task<std::vector<ObjectVersion>> versions(const std::string& key);
+  [[nodiscard]] Task<RestoreReport> restore(const RestoreOptions& options);
   [[nodiscard]] Task<MoveReport> move_primary(const MoveOptions& options);
   [[nodiscard]] Task<void> pause_failover();
   [[nodiscard]] Task<void> resume_failover();
 
   [[nodiscard]] Task<void> renew_nodes(const NodeLink& nodes);
-  [[nodiscard]] Task<void> set_workers(const std::string& target, const WorkerBounds& bounds);
+  [[nodiscard]] Task<void> set_workers(const std::string& target, std::size_t workers);
   [[nodiscard]] Task<void> set_alerts(const AlertLimits& alerts);
   /// Yields the number of the job.
   [[nodiscard]] Task<std::uint64_t> replicate(const std::string& key, Priority priority);
@@ -95,12 +87,10 @@ class Session {
   /// Until `end`, or the session's.
   [[nodiscard]] Task<Ticket> open_verify(const std::string& target, const VerifyOptions& options);
   [[nodiscard]] Task<Ticket> open_repair(const std::string& target, const RepairOptions& options);
-  /// The same of syncs of all targets, or of one (`target` is not empty), or of one as a whole;
-  /// `report` is filled at the end.
+  /// The same of syncs of all targets, or of one (`target` is not empty); `report` is filled at the
+  /// end.
   [[nodiscard]] Task<Ticket> open_sync(const std::string& target, Duration timeout,
                                        std::shared_ptr<SyncAllReport> report);
-  [[nodiscard]] Task<Ticket> open_full_sync(const std::string& target, Duration timeout,
-                                            std::shared_ptr<SyncReport> report);
   /// Ends such work early; its result tells so.
   void cancel(Ticket ticket);
   /// As Examination::next and `result`.
@@ -134,38 +124,21 @@ class Session {
   /// `timeout`, or that of the config if it is 0.
   [[nodiscard]] Context context(Duration timeout, const std::string& request_id = {}) const;
   [[nodiscard]] Task<void> open_group(const Context& context, const ReplicationConfig& config);
-  [[nodiscard]] Task<void> open_primary_replica(const Context& context,
-                                                const ReplicationConfig& config);
   [[nodiscard]] Result<std::vector<peers::RemoteOptions>> remote_of(
       const ReplicationConfig& config) const;
   [[nodiscard]] Result<void> listen_to_nodes(const ReplicationConfig& config);
   [[nodiscard]] Task<void> open_coordinator(const Context& context,
                                             const ReplicationConfig& config);
-  [[nodiscard]] Task<void> open_on_catalog(const Context& context, const ReplicationConfig& config);
-  /// What the topologies of the catalog have in common.
-  [[nodiscard]] Result<topology::MultiPrimaryOptions> catalog_options(
+  /// What all topologies have in common.
+  [[nodiscard]] Result<topology::MultiPrimaryOptions> group_options(
       const ReplicationConfig& config) const;
-  [[nodiscard]] Result<std::unique_ptr<Store>> open_store(const Member& member, bool may_be_new);
+  [[nodiscard]] Result<std::unique_ptr<Store>> open_store(const Member& member);
   [[nodiscard]] Task<void> make_place(const Context& context, const Member& member, Store& store);
   [[nodiscard]] Task<void> let_go();
-  [[nodiscard]] Task<void> let_go_of_group();
-  [[nodiscard]] Task<std::string> set_aside();
-  [[nodiscard]] Task<SyncAllReport> sync_all(const Context& context, const std::string& only,
-                                             const ProgressSink& progress);
-  [[nodiscard]] Task<SyncReport> full_sync(const Context& context, const std::string& target,
-                                           const ProgressSink& progress);
-  [[nodiscard]] Task<RepairReport> sync_into_report(const Context& context, std::string only,
-                                                    std::shared_ptr<SyncAllReport> report,
-                                                    const ProgressSink& progress);
-  [[nodiscard]] Task<RepairReport> full_sync_into_report(const Context& context, std::string target,
-                                                         std::shared_ptr<SyncReport> report,
-                                                         const ProgressSink& progress);
   [[nodiscard]] Task<Ticket> open_examination(const Context& context, Examination::Work work);
   [[nodiscard]] bool is_drained() const;
   [[nodiscard]] CloseReport report() const;
-  [[nodiscard]] Result<void> check_topology() const;
-  [[nodiscard]] Result<void> check_target(const std::string& target) const;
-  [[nodiscard]] TargetStatus status_of(const std::string& target) const;
+  [[nodiscard]] Result<void> check_has_primary() const;
 
   Runner& runner_;
   World& world_;
@@ -173,7 +146,6 @@ class Session {
   std::string region_;
   Duration call_timeout_{};
   SlowCalls slow_;
-  bool is_outdated_ = false;  ///< see GroupSupport::on_outdated
   CancelSource cancel_;
   std::shared_ptr<RetryBudget> budget_ = std::make_shared<RetryBudget>();
   std::unique_ptr<http::Client> client_;
@@ -182,12 +154,10 @@ class Session {
   StoreRegistry registry_;
   std::unique_ptr<Coordinator> coordinator_;
   std::unique_ptr<topology::ReplicaGroup> group_;
-  // What `group_` stands for; null: the other one.
-  replication::Group* primary_replica_ = nullptr;
-  topology::MultiPrimary* multi_primary_ = nullptr;
-  /// Where one of those has the role of the primary.
-  topology::PrimaryReplica* with_primary_ = nullptr;
-  std::unique_ptr<peers::Links> links_;  ///< of that one, to other nodes
+  topology::MultiPrimary* stores_ = nullptr;          ///< `group_`, or what that stands on
+  topology::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary
+  std::unique_ptr<topology::Jobs> jobs_;
+  std::unique_ptr<peers::Links> links_;  ///< to other nodes
   Ticket last_ticket_ = 0;
   std::map<Ticket, std::unique_ptr<Body>> bodies_;
   std::map<Ticket, std::unique_ptr<Listing>> listings_;

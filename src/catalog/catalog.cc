@@ -1,5 +1,7 @@
 #include "catalog/catalog.h"
 
+#include "base/packing.h"
+
 namespace godwit::catalog {
 namespace {
 
@@ -117,9 +119,25 @@ Task<Known> Catalog::find(const std::string& key) const {
   co_return known;
 }
 
-Task<std::vector<Row>> Catalog::rows(const std::string& after) {
+Task<Entry> Catalog::find_latest(const std::string& key) {
+  auto step = [&key](CatalogTables& /*tables*/, Changes& changes) {
+    return CatalogTables::find(changes, key);
+  };
+  co_return co_await write(step, kv::Durability::later);
+}
+
+Task<std::optional<LastComparison>> Catalog::last_comparison() const {
+  auto work = [this]() -> Result<std::optional<LastComparison>> {
+    GODWIT_TRY(const auto row, database_->get(kComparisonKey));
+    if (!row) return std::nullopt;
+    return decode_comparison(*row);
+  };
+  co_return co_await run_blocking(world_, std::move(work));
+}
+
+Task<std::vector<Row>> Catalog::rows(const std::string& prefix, const std::string& after) const {
   auto work = [&]() -> Result<std::vector<Row>> {
-    const kv::Range range{.first = record_key(after) + '\0', .end = record_end()};
+    const kv::Range range = rows_below(record_key(prefix), record_key(after));
     GODWIT_TRY(const auto found, database_->scan(range));
     std::vector<Row> rows;
     for (const kv::Row& each : found) {
@@ -131,15 +149,17 @@ Task<std::vector<Row>> Catalog::rows(const std::string& after) {
   co_return co_await run_blocking(world_, std::move(work));
 }
 
-Task<std::vector<Row>> Catalog::refused(const std::string& after, std::size_t most) const {
+Task<std::vector<Row>> Catalog::gaps(Gap gap, const std::string& after, std::size_t most) const {
   auto work = [&]() -> Result<std::vector<Row>> {
-    const kv::Range range{.first = refused_key(after) + '\0', .end = "y", .most = most};
+    kv::Range range = rows_below(gap_key(gap, ""), gap_key(gap, after));
+    range.most = most;
     GODWIT_TRY(const auto found, database_->scan(range));
     std::vector<Row> rows;
     for (const kv::Row& each : found) {
       std::string key = each.key.substr(1);
       GODWIT_TRY(Entry entry, CatalogTables::find(Changes(*database_), key));
-      rows.push_back({std::move(key), std::move(entry)});
+      const HybridTime since{Unpacker(each.value).number()};
+      rows.push_back({std::move(key), std::move(entry), since});
     }
     return rows;
   };

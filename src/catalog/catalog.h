@@ -30,6 +30,7 @@ struct Known {
 struct Row {
   std::string key;
   Entry entry;
+  HybridTime gap_since = {};  ///< only from Catalog::gaps
 };
 
 /// A CatalogTables that many coroutines use at once, durable in a database: what they ask for
@@ -70,10 +71,17 @@ class Catalog {
   /// Reads only what has been committed; waits for no write.
   [[nodiscard]] Task<Known> find(const std::string& key) const;
 
-  /// Keys of which something is known, behind `after`, in their order; none: there are no more.
-  [[nodiscard]] Task<std::vector<Row>> rows(const std::string& after);
-  /// Of these, those whose objects the store cannot hold: at most `most`.
-  [[nodiscard]] Task<std::vector<Row>> refused(const std::string& after, std::size_t most) const;
+  /// The same once the writes have ended that nobody waits for (`write_behind`).
+  [[nodiscard]] Task<Entry> find_latest(const std::string& key);
+
+  /// Some keys that begin with `prefix` and of which something is known, behind `after`, in their
+  /// order; none: there are no more.
+  [[nodiscard]] Task<std::vector<Row>> rows(const std::string& prefix,
+                                            const std::string& after) const;
+  /// The keys of Gap::refused, or of Gap::held, behind `after`: at most `most`.
+  [[nodiscard]] Task<std::vector<Row>> gaps(Gap gap, const std::string& after,
+                                            std::size_t most) const;
+  [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
   /// Keys with an intent, and what the store was told to show: after a restart, those of which
   /// nobody knows what became of them.
   [[nodiscard]] const std::unordered_map<std::string, PendingWrite>& pending() const {

@@ -59,6 +59,24 @@ std::vector<Version> versions_of(Unpacker& row) {
   return versions;
 }
 
+// Rows end where the rest is as usual: most have no gap, and no epoch.
+
+bool has_epochs(const std::vector<Version>& versions) {
+  return std::ranges::any_of(versions, [](const Version& each) { return each.epoch != 1; });
+}
+
+bool goes_on(const Unpacker& row) { return !row.whole() && !row.is_broken(); }
+
+void add_epochs(Packer& packer, const std::vector<Version>& versions) {
+  if (!has_epochs(versions)) return;
+  for (const Version& each : versions) packer.add(std::uint64_t{each.epoch});
+}
+
+void read_epochs(Unpacker& row, std::vector<Version>& versions) {
+  if (!goes_on(row)) return;
+  for (Version& each : versions) each.epoch = static_cast<std::uint32_t>(row.number());
+}
+
 void add(Packer& packer, const std::map<ReplicaId, FeedPosition>& places) {
   packer.add(std::uint64_t{places.size()});
   for (const auto& [peer, position] : places) {
@@ -112,7 +130,10 @@ std::string encode(const Entry& entry) {
   packer.add(entry.position);
   packer.add(entry.stored.size);
   packer.add(entry.stored.etag);
-  if (!entry.stored.refusal.empty()) packer.add(entry.stored.refusal);
+  if (entry.stored.gap == Gap::none && !has_epochs(record.versions)) return packer.take();
+  packer.add(entry.stored.refusal);
+  packer.add(static_cast<std::uint64_t>(entry.stored.gap));
+  add_epochs(packer, record.versions);
   return packer.take();
 }
 
@@ -124,6 +145,19 @@ std::string encode(const Intent& intent) {
   add(packer, intent.change.versions);
   add(packer, intent.change.context.dots());
   add(packer, intent.shows);
+  add_epochs(packer, intent.change.versions);
+  return packer.take();
+}
+
+std::string encode(const LastComparison& comparison) {
+  Packer packer;
+  packer.add(static_cast<std::uint64_t>(comparison.when.time_since_epoch().count()));
+  packer.add(static_cast<std::uint64_t>(comparison.by));
+  packer.add(comparison.compared);
+  packer.add(comparison.differ);
+  packer.add(comparison.extra);
+  packer.add(comparison.prefix);
+  packer.add(static_cast<std::uint64_t>(comparison.level));
   return packer.take();
 }
 
@@ -156,7 +190,11 @@ Result<Entry> decode_entry(std::string_view row) {
   entry.position = unpacker.number();
   entry.stored.size = unpacker.number();
   entry.stored.etag = unpacker.text();
-  if (!unpacker.whole() && !unpacker.is_broken()) entry.stored.refusal = unpacker.text();
+  if (goes_on(unpacker)) {
+    entry.stored.refusal = unpacker.text();
+    entry.stored.gap = goes_on(unpacker) ? static_cast<Gap>(unpacker.number()) : Gap::refused;
+  }
+  read_epochs(unpacker, entry.record.versions);
   return whole(unpacker, std::move(entry));
 }
 
@@ -169,15 +207,35 @@ Result<Intent> decode_intent(std::string_view row) {
   intent.change.versions = versions_of(unpacker);
   intent.change.context = clock_of(unpacker);
   intent.shows = dot_of(unpacker);
+  read_epochs(unpacker, intent.change.versions);
   return whole(unpacker, std::move(intent));
 }
 
+Result<LastComparison> decode_comparison(std::string_view row) {
+  Unpacker unpacker(row);
+  LastComparison comparison{.when = WallTime(WallTime::duration(unpacker.number())),
+                            .by = static_cast<ComparedBy>(unpacker.number()),
+                            .compared = unpacker.number(),
+                            .differ = unpacker.number(),
+                            .extra = unpacker.number(),
+                            .prefix = unpacker.text(),
+                            .level = static_cast<VerifyLevel>(unpacker.number())};
+  return whole(unpacker, std::move(comparison));
+}
+
 std::string record_key(std::string_view key) { return std::string("r").append(key); }
-std::string record_end() { return "s"; }
 std::string intent_key(std::uint64_t number) { return numbered('i', number); }
 std::string feed_key(FeedPosition position) { return numbered('f', position); }
 std::string removed_key(FeedPosition position) { return numbered('t', position); }
-std::string refused_key(std::string_view key) { return std::string("x").append(key); }
+
+std::string gap_key(Gap gap, std::string_view key) {
+  return std::string(gap == Gap::held ? "h" : "x").append(key);
+}
+
+kv::Range rows_below(const std::string& prefix, const std::string& after) {
+  // No key has this byte: they are UTF-8.
+  return {.first = std::max(prefix, after + '\0'), .end = prefix + '\xff'};
+}
 
 std::uint64_t number_of(std::string_view row_key) {
   std::uint64_t number = 0;

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "catalog/rules.h"
+#include "godwit/status.h"
 #include "kv/database.h"
 
 /// What the catalog keeps in its database, row by row. Numbers in keys are big-endian, so that rows
@@ -17,7 +18,9 @@
 ///   f POSITION     the feed: the key that has this position
 ///   t POSITION     the key of that position was removed: to be collected when all peers have heard
 ///   i NUMBER       a write on its way to the store: Intent
-///   x KEY          the store cannot hold its object: see StoredObject::refusal
+///   x KEY          since when the store cannot hold its object: Gap::refused
+///   h KEY          since when its removal by others waits for a person: Gap::held
+///   c              what the last comparison of the store has found: LastComparison
 namespace godwit::catalog {
 
 /// Changes whenever rows of an older program would be misread.
@@ -54,16 +57,26 @@ struct ReplicaState {
   /// Of each peer in `read_by` that lacks something: the position of the oldest change that it has
   /// not read. Not in the row.
   std::map<ReplicaId, FeedPosition> missing = {};
-  std::uint64_t refused = 0;  ///< objects that the store cannot hold. Not in the row
+  std::uint64_t refused = 0;  ///< keys of Gap::refused. Not in the row
+  std::uint64_t held = 0;     ///< the same of Gap::held
   bool operator==(const ReplicaState&) const = default;
+};
+
+/// Why a store shows no object, although the record has a version.
+enum class Gap : std::uint8_t {
+  none,     ///< it shows it
+  refused,  ///< it cannot hold it under this key
+  kept,     ///< others have removed it there, and it stays in the other stores
+  held      ///< the same, until a person has said whether it goes everywhere
 };
 
 /// The object of a key, as its store has told it last.
 struct StoredObject {
   Bytes size = 0;
   std::string etag;  ///< "": not known, or there is none
-  /// Why the store cannot hold the object, and shows none; else "".
-  std::string refusal = {};
+  Gap gap = Gap::none;
+  std::string refusal = {};  ///< of Gap::refused: what the store has said
+  [[nodiscard]] bool is_removed() const { return gap == Gap::kept || gap == Gap::held; }
   bool operator==(const StoredObject&) const = default;
 };
 
@@ -90,18 +103,23 @@ struct Intent {
 [[nodiscard]] std::string encode(const ReplicaState& self);
 [[nodiscard]] std::string encode(const Entry& entry);
 [[nodiscard]] std::string encode(const Intent& intent);
+[[nodiscard]] std::string encode(const LastComparison& comparison);
 /// Failure: corrupted; unsupported for the rows of another program.
 [[nodiscard]] Result<ReplicaState> decode_self(std::string_view row);
 [[nodiscard]] Result<Entry> decode_entry(std::string_view row);
 [[nodiscard]] Result<Intent> decode_intent(std::string_view row);
+[[nodiscard]] Result<LastComparison> decode_comparison(std::string_view row);
 
 inline const std::string kSelfKey = "s";
+inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::string record_key(std::string_view key);
-[[nodiscard]] std::string record_end();  ///< behind all of them
 [[nodiscard]] std::string intent_key(std::uint64_t number);
 [[nodiscard]] std::string feed_key(FeedPosition position);
 [[nodiscard]] std::string removed_key(FeedPosition position);
-[[nodiscard]] std::string refused_key(std::string_view key);
+/// Of Gap::refused and Gap::held.
+[[nodiscard]] std::string gap_key(Gap gap, std::string_view key);
+/// The rows that begin with `prefix`, behind `after`.
+[[nodiscard]] kv::Range rows_below(const std::string& prefix, const std::string& after);
 /// The number in a key of the kinds i, f and t.
 [[nodiscard]] std::uint64_t number_of(std::string_view row_key);
 

@@ -41,11 +41,11 @@ Clock seen(const Record& record, const Clock& clock) {
 }
 
 Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
-                   const Clock& context) {
+                   const Clock& context, std::uint32_t epoch) {
   Record next = old;
   std::erase_if(next.versions, [&](const Version& each) { return context.covers(each.dot); });
   if (time) {
-    const Version version{.dot = dot, .time = *time};
+    const Version version{.dot = dot, .time = *time, .epoch = epoch};
     next.versions.insert(std::ranges::upper_bound(next.versions, version), version);
   }
   next.context.join(context);
@@ -86,7 +86,10 @@ bool is_news(const Record& offer, const Record& known) {
 
 const Version* chosen(ConflictPolicy policy, std::span<const Version> versions) {
   if (versions.empty()) return nullptr;
-  const auto order = [](const Version& version) { return std::tie(version.time, version.dot); };
+  const auto order = [policy](const Version& version) {
+    const std::uint32_t epoch = policy == ConflictPolicy::primary_wins ? version.epoch : 0;
+    return std::tuple(epoch, version.time, version.dot);
+  };
   const auto [first, last] = std::ranges::minmax_element(versions, {}, order);
   return &*(policy == ConflictPolicy::first_write_wins ? first : last);
 }

@@ -11,7 +11,7 @@
 
 /// How replicas that all take writes agree, removals included, without tombstones that must be
 /// kept. These are the rules alone, as pure functions; tests/model/catalog.py is the same with a
-/// checker, and docs/multi-primary.md ("How the stores agree") explains them with a timeline.
+/// checker, and docs/how-it-works.md ("How the stores agree") explains them with a timeline.
 ///
 /// Each write has a unique id, its Dot. A replica's catalog is a durable table of one Record for
 /// each key, and one Clock, a version vector. The one invariant: if the clock covers a dot, the
@@ -54,6 +54,7 @@ class Clock {
 struct Version {
   Dot dot;
   HybridTime time;
+  std::uint32_t epoch = 1;  ///< of the primary that took it, under primary_wins; else always 1
   auto operator<=>(const Version&) const = default;
 };
 
@@ -71,7 +72,7 @@ struct Record {
 /// The record once a write has taken effect, which replaces all that `context` covers.
 /// `time`: absent for a removal.
 [[nodiscard]] Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
-                                 const Clock& context);
+                                 const Clock& context, std::uint32_t epoch = 1);
 
 struct Merged {
   std::vector<Version> versions;
@@ -89,7 +90,7 @@ struct Merged {
 
 /// The version that readers get, the same at every replica; null where there is none.
 /// last_write_wins: the latest, of equal times the greater dot. first_write_wins: the other end of
-/// that order. The others (`primary_wins`, `merge`, `manual`) show the latest too.
+/// that order. primary_wins: the latest of the highest epoch. `merge` and `manual` show the latest.
 /// A rule for reading only: losers stay in the record. A write that has seen only the winner may
 /// replace it, and then the loser is all that is left of the key.
 [[nodiscard]] const Version* chosen(ConflictPolicy policy, std::span<const Version> versions);

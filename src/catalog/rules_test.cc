@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "catalog/rows.h"
+
 // The rules by example: regions write one key, and hear of one another. A version is named by its
 // time.
 namespace godwit::catalog {
@@ -93,6 +95,16 @@ TEST_F(Rules, a_replica_is_behind_until_it_has_heard_of_the_last_write_or_remova
   EXPECT_FALSE(is_news(nyc.record, sgp.record));
   EXPECT_EQ(nyc.record.context.lacks_of(sgp.record.context), 2U);
   EXPECT_EQ(sgp.record.context.lacks_of(nyc.record.context), 0U);
+}
+
+TEST(Rows, keep_gaps_and_epochs_and_tell_of_damage) {
+  Entry entry{.record = {.versions = {{.dot = {1, 2}, .time = {3}, .epoch = 4}}}, .position = 5};
+  entry.stored = {.size = 6, .etag = "e", .gap = Gap::held};
+  const std::string row = encode(entry);
+  EXPECT_EQ(decode_entry(row)->record.versions, entry.record.versions);
+  EXPECT_EQ(decode_entry(row)->stored, entry.stored);
+  EXPECT_EQ(decode_entry(row.substr(0, 4)).error().code(), Code::corrupted);
+  EXPECT_EQ(decode_entry(row + "x").error().code(), Code::corrupted);
 }
 
 }  // namespace

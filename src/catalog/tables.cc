@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/packing.h"
+
 namespace godwit::catalog {
 namespace {
 
@@ -28,9 +30,9 @@ Result<std::vector<Intent>> read_intents(kv::Database& database) {
   }
 }
 
-Result<std::uint64_t> count_refused(kv::Database& database) {
+Result<std::uint64_t> count_gaps(kv::Database& database, Gap gap) {
   std::uint64_t count = 0;
-  kv::Range range{.first = refused_key(""), .end = end_of('x'), .most = kRows};
+  kv::Range range = rows_below(gap_key(gap, ""), "");
   while (true) {
     GODWIT_TRY(const auto rows, database.scan(range));
     if (rows.empty()) return count;
@@ -62,20 +64,23 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
     tables.pending_.push_back(pending_of(intent));
     tables.intents_[intent.key] = std::move(intent);
   }
-  GODWIT_TRY(tables.self_.refused, count_refused(database));
+  GODWIT_TRY(tables.self_.refused, count_gaps(database, Gap::refused));
+  GODWIT_TRY(tables.self_.held, count_gaps(database, Gap::held));
   const std::map<ReplicaId, FeedPosition> read_by = tables.self_.read_by;
   for (const auto& [peer, position] : read_by) GODWIT_CHECK(tables.find_missing(peer));
   return tables;
 }
 
 Result<Intent> CatalogTables::begin(Changes& changes, const std::string& key,
-                                    std::optional<HybridTime> time, std::optional<Clock> context) {
+                                    std::optional<HybridTime> time, std::optional<Clock> context,
+                                    std::uint32_t epoch) {
   GODWIT_TRY(Entry old, find(changes, key));
+  for (const Version& each : old.record.versions) epoch = std::max(epoch, each.epoch);
   if (!context) context = seen(old.record, self_.clock);
   const Dot dot{.replica = self_.id, .counter = ++self_.counter};
   Intent intent{.own = dot, .change = {.context = *std::move(context)}, .entry = std::move(old)};
   if (time) {
-    intent.change.versions.push_back({.dot = dot, .time = *time});
+    intent.change.versions.push_back({.dot = dot, .time = *time, .epoch = epoch});
     intent.shows = dot;
   }
   under_way_.insert(dot.counter);
@@ -125,7 +130,8 @@ Result<void> CatalogTables::finish_applied(Changes& changes, const Intent& inten
   }
   const auto& versions = intent.change.versions;
   const auto time = versions.empty() ? std::nullopt : std::optional(versions.front().time);
-  Record next = after_write(old.record, *intent.own, time, intent.change.context);
+  const std::uint32_t epoch = versions.empty() ? 1 : versions.front().epoch;
+  Record next = after_write(old.record, *intent.own, time, intent.change.context, epoch);
   replace(changes, intent.key, old, std::move(next), stored);
   return {};
 }
@@ -134,7 +140,7 @@ Result<void> CatalogTables::note_stored(Changes& changes, const std::string& key
                                         const StoredObject& stored) {
   GODWIT_TRY(Entry entry, find(changes, key));
   if (entry.position == 0 || entry.stored == stored) return {};
-  note_refusal(changes, key, entry.stored, stored);
+  note_gap(changes, key, entry.stored, stored);
   entry.stored = stored;
   changes.put(record_key(key), encode(entry));
   return {};
@@ -204,7 +210,7 @@ Result<void> CatalogTables::collect(Changes& changes, const std::vector<ReplicaI
       const bool is_there = entry.position == number_of(row.key) && entry.record.versions.empty();
       const bool is_idle = !intents_.contains(key);
       if (!is_there || !is_idle || !self_.clock.covers(entry.record.context)) continue;
-      note_refusal(changes, key, entry.stored, {});
+      note_gap(changes, key, entry.stored, {});
       changes.erase(record_key(key));
       changes.erase_once(feed_key(entry.position));
       changes.erase_once(row.key);
@@ -253,16 +259,21 @@ Result<void> CatalogTables::keep(Changes& changes, const std::string& key, Recor
   return {};
 }
 
-/// Keeps the rows of refused objects, and their number.
-void CatalogTables::note_refusal(Changes& changes, const std::string& key,
-                                 const StoredObject& before, const StoredObject& now) {
-  if (before.refusal.empty() == now.refusal.empty()) return;
-  if (now.refusal.empty()) {
-    --self_.refused;
-    changes.erase(refused_key(key));
-  } else {
-    ++self_.refused;
-    changes.put(refused_key(key), "");
+/// Keeps the rows of the gaps that wait for a person, and their numbers.
+void CatalogTables::note_gap(Changes& changes, const std::string& key, const StoredObject& before,
+                             const StoredObject& now) {
+  if (before.gap == now.gap) return;
+  for (const Gap gap : {Gap::refused, Gap::held}) {
+    std::uint64_t& count = gap == Gap::refused ? self_.refused : self_.held;
+    if (before.gap == gap) {
+      --count;
+      changes.erase(gap_key(gap, key));
+    } else if (now.gap == gap) {
+      ++count;
+      Packer since;
+      since.add(now_.value);
+      changes.put(gap_key(gap, key), since.take());
+    }
   }
 }
 
@@ -272,7 +283,7 @@ void CatalogTables::replace(Changes& changes, const std::string& key, const Entr
     changes.erase_once(feed_key(old.position));
     if (old.record.versions.empty()) changes.erase_once(removed_key(old.position));
   }
-  note_refusal(changes, key, old.stored, stored);
+  note_gap(changes, key, old.stored, stored);
   self_.seen_in_records.join(record.context);
   // What the clock says anyway need not be said again.
   Clock beyond;

@@ -51,9 +51,10 @@ class CatalogTables {
 
   /// Begins a write of the key, which has no intent yet: this one must be durable before the store
   /// hears of it. `time`: absent for a removal. `context`: what the writer has read; absent: all
-  /// that is known here.
+  /// that is known here. `epoch`: see Version; it is raised to that of the versions that it finds.
   [[nodiscard]] Result<Intent> begin(Changes& changes, const std::string& key,
-                                     std::optional<HybridTime> time, std::optional<Clock> context);
+                                     std::optional<HybridTime> time, std::optional<Clock> context,
+                                     std::uint32_t epoch = 1);
   /// The same of bringing the store what a peer has offered; it will show `shows`.
   void begin_copy(Changes& changes, const std::string& key, Record offer, const Dot& shows);
   /// The intent of the key has ended: the store shows `stored` since; absent: it certainly never
@@ -111,8 +112,8 @@ class CatalogTables {
                const StoredObject& stored);
   const Intent& open(Changes& changes, const std::string& key, Intent intent);
   [[nodiscard]] Result<void> find_missing(ReplicaId peer);
-  void note_refusal(Changes& changes, const std::string& key, const StoredObject& before,
-                    const StoredObject& now);
+  void note_gap(Changes& changes, const std::string& key, const StoredObject& before,
+                const StoredObject& now);
   void know(const Dot& dot);
 
   kv::Database* database_;

@@ -2,12 +2,12 @@ find_package(CLI11 REQUIRED)
 godwit_add_library(cli
   SOURCES app.cc bench_store.cc completions.cc config.cc config_commands.cc doctor_view.cc group_objects.cc job_view.cc
           key_commands.cc link_command.cc locations.cc object_commands.cc output.cc patroni_cluster.cc patroni_commands.cc patroni_view.cc postgres_command.cc postgres_view.cc
-          progress_line.cc prune_command.cc reference.cc rescued_command.cc run_command.cc service_client.cc service_commands.cc
-          service_view.cc session.cc setup_command.cc standard_streams.cc sync_commands.cc upkeep_commands.cc
+          progress_line.cc prune_command.cc reference.cc review_command.cc review_view.cc run_command.cc service_client.cc service_commands.cc
+          service_view.cc session.cc setup_command.cc standard_streams.cc sync_commands.cc upkeep_commands.cc version_commands.cc
   DEPS base world http store store_schemes store_s3 store_layers store_coding transfer
        postgres patroni service
   LINK CLI11::CLI11 nlohmann_json::nlohmann_json
-  TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc patroni_view_test.cc postgres_view_test.cc service_view_test.cc)
+  TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc patroni_view_test.cc postgres_view_test.cc review_view_test.cc service_view_test.cc)
 if(GODWIT_TESTS)
   godwit_add_fuzz(rclone_fuzz DEPS cli)
 endif()

@@ -46,6 +46,13 @@ void add_globals(CLI::App& app, GlobalOptions& options) {
   app.add_flag_callback("--no-progress", [&options] { options.progress = false; }, "show none");
 }
 
+/// What may be meant by a word that is none of `commands`. Earlier releases had three for `review`.
+std::string hint_of_command(const std::string& word, const std::vector<std::string>& commands) {
+  if (word == "conflicts" || word == "rescued") return "see godwit review --kind conflict";
+  if (word == "dead-letters") return "see godwit review --kind dead_letter";
+  return suggest(word, commands);
+}
+
 /// CLI11 says only that an argument was not expected; people want to know what was meant.
 std::string explain(const CLI::App& app, const CLI::ParseError& error,
                     const std::vector<std::string>& arguments) {
@@ -71,7 +78,8 @@ std::string explain(const CLI::App& app, const CLI::ParseError& error,
   for (const std::string& argument : arguments) {
     if (!argument.starts_with("--")) {
       const bool first = !commands.empty() && &argument == arguments.data() + after;
-      if (first) return "'" + argument + "' is not a command (" + suggest(argument, commands) + ")";
+      if (first)
+        return "'" + argument + "' is not a command (" + hint_of_command(argument, commands) + ")";
       continue;
     }
     const std::string name = argument.substr(0, argument.find('='));
@@ -102,7 +110,8 @@ int run_command(std::vector<std::string> arguments, const Streams& streams) {
   RunRequest run;
   add_run_command(app, run);
   add_service_commands(app, chosen);
-  add_rescued_command(app, chosen);
+  add_review_command(app, chosen);
+  add_version_commands(app, chosen);
   add_upkeep_commands(app, chosen);
   add_postgres_command(app, chosen);
   add_config_command(app, chosen);
@@ -131,9 +140,9 @@ int run_command(std::vector<std::string> arguments, const Streams& streams) {
 int run_app(std::vector<std::string> arguments, const Streams& streams) {
   const int exit_code = run_command(std::move(arguments), streams);
   streams.out.flush();
-  const Result<void> told = check_stream(streams.out, "standard output");
-  if (told) return exit_code;
-  streams.err << "godwit: " << told.error().to_string() << "\n";
+  const Result<void> written = check_stream(streams.out, "standard output");
+  if (written) return exit_code;
+  streams.err << "godwit: " << written.error().to_string() << "\n";
   return exit_code == kDone ? kFatal : exit_code;
 }
 

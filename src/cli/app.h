@@ -38,10 +38,12 @@ void add_run_command(CLI::App& app, RunRequest& request);
 /// Runs the daemon to its end. Yields the exit code.
 [[nodiscard]] int run_service(const RunRequest& request, const GlobalOptions& options,
                               const Streams& streams);
-/// Adds `status lag queue events targets dead-letters conflicts failover switchover failback`.
+/// Adds `status lag queue events targets failover switchover failback`.
 void add_service_commands(CLI::App& app, Chosen& chosen);
-/// Adds `rescued`.
-void add_rescued_command(CLI::App& app, Chosen& chosen);
+/// Adds `review`.
+void add_review_command(CLI::App& app, Chosen& chosen);
+/// Adds `versions restore`.
+void add_version_commands(CLI::App& app, Chosen& chosen);
 /// Adds `drill doctor jobs`.
 void add_upkeep_commands(CLI::App& app, Chosen& chosen);
 /// Adds `pg`.

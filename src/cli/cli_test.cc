@@ -255,8 +255,8 @@ TEST(App, knows_what_a_word_can_be) {
     for (std::string line; std::getline(lines, line);) all += line.substr(0, line.find('\t')) + " ";
     return all;
   };
-  EXPECT_EQ(words({"ver"}), "verify ");
-  EXPECT_EQ(words({"--quiet", "ver"}), "verify ");
+  EXPECT_EQ(words({"veri"}), "verify ");
+  EXPECT_EQ(words({"--quiet", "veri"}), "verify ");
   EXPECT_EQ(words({"verify", "--lev"}), "--level ");
   EXPECT_EQ(words({"verify", "--level", "c"}), "checksum content ");
   EXPECT_EQ(words({"verify", "--level", "checksum", ""}), "nyc3: sgp1: ");
@@ -288,9 +288,9 @@ TEST_F(ObjectCommands, an_object_comes_back_as_it_went) {
   EXPECT_EQ(run({"get", object, "-"}).out, "hello");
   EXPECT_EQ(run({"get", object, world.path("copy")}).code, kDone);
   EXPECT_EQ(run({"cat", world.path("copy")}).out, "hello");
-  const std::string told = run({"head", object}).out;
-  EXPECT_NE(told.find("size: 5\n"), std::string::npos) << told;
-  EXPECT_NE(told.find("\"colour\":\"red\""), std::string::npos) << told;
+  const std::string shown = run({"head", object}).out;
+  EXPECT_NE(shown.find("size: 5\n"), std::string::npos) << shown;
+  EXPECT_NE(shown.find("\"colour\":\"red\""), std::string::npos) << shown;
 }
 
 TEST_F(ObjectCommands, listings_show_a_level_or_all) {
@@ -420,8 +420,8 @@ TEST_F(AnyKeys, a_copy_into_a_directory_keeps_the_name) {
   const std::vector<std::string> copy = with_state({"copy", in_base("a/x"), world.path("d")});
   std::vector<std::string> dry = copy;
   dry.emplace_back("-n");
-  const Ended told = run(dry);
-  EXPECT_TRUE(told.out.starts_with("would_copy x\n1 objects: 1 would be replicated")) << told.out;
+  const Ended shown = run(dry);
+  EXPECT_TRUE(shown.out.starts_with("would_copy x\n1 objects: 1 would be replicated")) << shown.out;
   EXPECT_EQ(run({"ls", world.path("d")}).out, "");
   EXPECT_TRUE(run(copy).out.starts_with("1 objects: 1 replicated"));
   EXPECT_EQ(run({"cat", world.path("d/x")}).out, "it");
@@ -533,8 +533,8 @@ TEST(StandardStreamsDeathTest, closed_ones_are_occupied_so_that_no_file_gets_the
   const auto start = [] {
     for (const int descriptor : {0, 1, 2}) ::close(descriptor);
     const bool occupied = occupy_standard_descriptors();
-    char letter = 0;
-    const bool fail = ::read(0, &letter, 1) < 0 && ::write(1, &letter, 1) < 0;
+    char byte = 0;
+    const bool fail = ::read(0, &byte, 1) < 0 && ::write(1, &byte, 1) < 0;
     std::_Exit(occupied && fail && ::open("/", O_RDONLY) > 2 ? 0 : 1);
   };
   EXPECT_EXIT(start(), testing::ExitedWithCode(0), "");
@@ -563,6 +563,31 @@ TEST(App, the_last_line_of_json_is_the_summary) {
       {"--json", "sync", "--state-dir", testing::TempDir() + "godwit-cli", "memory:a", "memory:b"});
   EXPECT_EQ(ended.code, kDone) << ended.err;
   EXPECT_TRUE(ended.out.starts_with("{\"event\":\"summary\",\"total\":0,")) << ended.out;
+}
+
+TEST(App, commands_of_earlier_releases_lead_to_review) {
+  for (const char* command : {"conflicts", "dead-letters", "rescued"}) {
+    const Ended ended = run({command, "list"});
+    EXPECT_EQ(ended.code, kUsage);
+    EXPECT_TRUE(ended.err.contains("(see godwit review --kind ")) << ended.err;
+  }
+}
+
+TEST(App, review_and_restore_say_what_is_missing_before_they_ask_a_daemon) {
+  const std::vector<std::pair<std::vector<std::string>, std::string>> wrong = {
+      {{"review", "retry"}, "either ids or keys, or --all"},
+      {{"review", "retry", "k", "--all"}, "either ids or keys, or --all"},
+      {{"review", "drop", "k"}, "say --yes"},
+      {{"restore", "--at", "2h"}, "either a key or a --prefix"},
+      {{"restore", "k", "--prefix", "d/", "--at", "2h"}, "either a key or a --prefix"},
+      {{"restore", "--prefix", "", "--at", "2h"}, "the prefix is empty"},
+      {{"restore", "k"}, "either --at TIME or --version ID"},
+      {{"restore", "--prefix", "d/", "--version", "v"}, "restored to a time"}};
+  for (const auto& [arguments, why] : wrong) {
+    const Ended ended = run(arguments);
+    EXPECT_EQ(ended.code, kUsage) << why;
+    EXPECT_TRUE(ended.err.contains(why)) << ended.err;
+  }
 }
 
 }  // namespace

@@ -53,9 +53,9 @@ std::string trim(const std::string& text) {
 
 /// One that listens at every address is asked by the loopback.
 Result<std::string> api_url(const service::ApiConfig& api) {
-  auto told = service::parse_listen(api.listen);
-  if (!told) return fail(std::move(told).error().because_of("'listen' of [api]"));
-  service::ListenAt at = *std::move(told);
+  auto parsed = service::parse_listen(api.listen);
+  if (!parsed) return fail(std::move(parsed).error().because_of("'listen' of [api]"));
+  service::ListenAt at = *std::move(parsed);
   if (at.address.empty() || at.address == "0.0.0.0") at.address = "127.0.0.1";
   if (at.address == "::") at.address = "::1";
   const bool is_v6 = at.address.contains(':');

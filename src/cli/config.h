@@ -13,7 +13,7 @@ namespace godwit::cli {
 struct Config {
   std::map<std::string, StoreSpec> remotes;
   /// Why godwit cannot use remotes that rclone.conf has, and the whole of that file (by the name
-  /// ""): only who names one is told.
+  /// ""): only who names one hears of it.
   std::map<std::string, Error> unusable;
   std::vector<std::string> groups;  ///< of godwit.toml
   std::string file;                 ///< where godwit.toml was read from; empty: there is none

@@ -12,7 +12,7 @@ ServiceJson answer(const char* severity, std::vector<ServiceJson> checks) {
 }
 
 TEST(DoctorView, says_what_why_and_what_to_do_and_counts_what_is_well) {
-  const ServiceJson told =
+  const ServiceJson found =
       answer("problem", {{{"id", "clock"},
                           {"severity", "problem"},
                           {"group", "backups"},
@@ -26,7 +26,7 @@ TEST(DoctorView, says_what_why_and_what_to_do_and_counts_what_is_well) {
                           {"why", "everyone may"},
                           {"todo", "set one"}},
                          {{"id", "disk"}, {"severity", "ok"}, {"what", "9 GiB free"}}});
-  EXPECT_EQ(doctor_view(told),
+  EXPECT_EQ(doctor_view(found),
             "PROBLEM   backups nyc3: its clock is 2m ahead  [clock]\n"
             "          why: order\n"
             "          do:  NTP\n"
@@ -37,10 +37,10 @@ TEST(DoctorView, says_what_why_and_what_to_do_and_counts_what_is_well) {
 }
 
 TEST(DoctorView, says_that_the_stores_were_not_tried) {
-  ServiceJson told = answer("ok", {});
-  told["probed"] = false;
+  ServiceJson found = answer("ok", {});
+  found["probed"] = false;
   EXPECT_EQ(
-      doctor_view(told),
+      doctor_view(found),
       "0 checks are well.\nThe stores were not tried: access and clocks are not among them.\n");
 }
 

@@ -66,13 +66,13 @@ std::string outcome_of(const ServiceJson& job) {
 std::string trouble_of(const ServiceJson& job) {
   const ServiceJson& report = job["report"];
   const std::string only = text_of(job, "target");
-  const std::string given_up = "given up; see `godwit dead-letters list" +
-                               (only.empty() ? "" : " " + only) + " --group " +
-                               text_of(job, "group") + "`";
+  const std::string failed = "failed; see `godwit review --kind dead_letter" +
+                             (only.empty() ? "" : " --store " + only) + " --group " +
+                             text_of(job, "group") + "`";
   std::string text;
   for (const auto& [name, what] :
        {std::pair<const char*, std::string>{"unchanged", "left as they are"},
-        {"failed", given_up},
+        {"failed", failed},
         {"pending", "still to come"}}) {
     if (const auto count = count_of(report, name); count > 0) {
       text += shown(count) + " " + what + "\n";

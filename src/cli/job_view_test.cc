@@ -176,7 +176,7 @@ TEST(JobView, a_job_that_did_not_come_to_its_end_says_why) {
   EXPECT_EQ(job_view(job), "sync of g: not all well, in 50ms\nb: paused\n");
   job["report"] = {{"unchanged", 0}, {"failed", 2}, {"pending", 1}, {"error", "cut"}};
   EXPECT_EQ(job_view(job),
-            "sync of g: not all well, in 50ms\n2 given up; see `godwit dead-letters list "
+            "sync of g: not all well, in 50ms\n2 failed; see `godwit review --kind dead_letter "
             "--group g`\n1 still to come\nit broke off: cut\n");
   EXPECT_EQ(exit_code_of_job(job), kPartial);
 }

@@ -56,7 +56,7 @@ Task<void> print_object(Session& session, const ObjectArguments& a) {
   const auto object = open_object(session, a.location);
   if (!object || object->key.ends_with('/')) co_return Result<void>();
   const auto info = co_await object->store->head(session.context(), object->key);
-  // Who may only list is told nothing, as of any prefix without keys.
+  // Who may only list hears nothing, as of any prefix without keys.
   if (!info) co_return Result<void>();
   ListEntry entry = row_of(*info);
   entry.key.erase(0, entry.key.find_last_of('/') + 1);

@@ -46,7 +46,7 @@ class Output final : public transfer::Observer {
   [[nodiscard]] const transfer::Progress* progress() const { return progress_; }
   /// Called before a line is printed, so that a progress bar can step aside.
   std::function<void()> before_line = [] {};
-  /// The request that a daemon has refused last, by which its log can be searched; told with the
+  /// The request that a daemon has refused last, by which its log can be searched; printed with the
   /// error. Empty: none, or others have succeeded since.
   std::string refused_request;
 

@@ -1,4 +1,4 @@
-// What people and programs are told of a run.
+// What people and programs see of a run.
 #include "cli/output.h"
 
 #include <gtest/gtest.h>

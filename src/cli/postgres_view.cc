@@ -23,15 +23,6 @@ std::string missing_of(const ServerStatus& server) {
   return server.lag_bytes ? format_bytes(*server.lag_bytes) : "-";
 }
 
-std::string health_of(const ServerStatus& server) {
-  switch (server.health) {
-    case Health::healthy: return "healthy";
-    case Health::degraded: return "degraded";
-    case Health::unhealthy: return "unhealthy";
-    default: return "unknown";
-  }
-}
-
 }  // namespace
 
 std::string cluster_view(const postgres::ClusterStatus& status) {
@@ -41,9 +32,9 @@ std::string cluster_view(const postgres::ClusterStatus& status) {
       {"SERVER", "ROLE", "HEALTH", "LAG", "LACKS", "TIMELINE", "WHY"}};
   for (const ServerStatus& server : status.servers) {
     // The second line of an error of libpq would break the table; --json has it.
-    rows.push_back({server.name, std::string(to_string(server.role)), health_of(server),
-                    lag_of(server), missing_of(server), std::to_string(server.timeline),
-                    server.why.substr(0, server.why.find('\n'))});
+    rows.push_back({server.name, std::string(to_string(server.role)),
+                    std::string(to_string(server.health)), lag_of(server), missing_of(server),
+                    std::to_string(server.timeline), server.why.substr(0, server.why.find('\n'))});
   }
   text += table(rows);
   if (status.primary.empty() && status.alarms.empty()) {

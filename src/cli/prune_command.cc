@@ -111,8 +111,8 @@ class InGroup final : public Backups {
     co_return all;
   }
   Task<WallTime> look(const ListEntry& backup) override {
-    GODWIT_CO_TRY(const http::Headers told, co_await client_.head(path_of(backup.key)));
-    const auto header = [&told](const char* name) { return told.find(name).value_or(""); };
+    GODWIT_CO_TRY(const http::Headers headers, co_await client_.head(path_of(backup.key)));
+    const auto header = [&headers](const char* name) { return headers.find(name).value_or(""); };
     const auto time = made(header("X-Godwit-Version"), header("X-Godwit-Meta-Mtime"));
     if (time) co_return *time;
     co_return fail(Code::corrupted, "the daemon does not say when '" + backup.key + "' was made");

@@ -12,7 +12,7 @@ void add_run_command(CLI::App& app, RunRequest& request) {
                      "environment; any number of times");
   command.footer(
       "\nStops on SIGTERM and SIGINT, once every target has everything or `drain` of [node] has\n"
-      "passed; what is left is in the journal. SIGHUP reads the config anew.\n\n"
+      "passed; what is left goes on at the next start. SIGHUP reads the config anew.\n\n"
       "Exit codes: 0 stopped, 2 config, 4 could not start, 5 another process or node has the "
       "port,\n"
       "the data_dir or the group: one that tries again would take it when the other restarts.\n\n"

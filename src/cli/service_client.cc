@@ -21,17 +21,17 @@ E named(const std::string& name, E last, E fallback) {
 }
 
 /// What a daemon said instead of an answer.
-Error error_of(unsigned status, const ServiceClient::Json& told) {
-  if (!told.is_object()) {
+Error error_of(unsigned status, const ServiceClient::Json& answer) {
+  if (!answer.is_object()) {
     Error error(Code::corrupted, "HTTP " + std::to_string(status) + ", and no error of godwit");
     return std::move(error).with_hint("is that the API of a godwit daemon?");
   }
-  const auto text = [&told](const char* name) { return told.value(name, ""); };
+  const auto text = [&answer](const char* name) { return answer.value(name, ""); };
   Error error(named(text("code"), Code::internal, Code::internal), text("message"));
   // The API speaks of a header; who types a command has other ways.
   const bool no_token = status == 401;
   return std::move(error)
-      .with(told.value("retry", false) ? Retry::later : Retry::never)
+      .with(answer.value("retry", false) ? Retry::later : Retry::never)
       .with(named(text("outcome"), Outcome::unknown, Outcome::not_applied))
       .with_hint(no_token ? "set GODWIT_TOKEN to it, or name a file with --token-file"
                           : text("hint"))
@@ -102,10 +102,10 @@ Task<http::Response> ServiceClient::ask(const ServiceCall& call) {
   GODWIT_CO_TRY(http::Response response, co_await send(call));
   if (response.status < 300) co_return response;
   GODWIT_CO_TRY(const std::string text, co_await read_all(*response.body, kMostAnswer));
-  const Json told = Json::parse(text, nullptr, false);
-  if (!told.is_object()) co_return fail(error_of(response.status, told));
-  session_->output().refused_request = told.value("request_id", "");
-  co_return fail(error_of(response.status, told.value("error", Json())));
+  const Json answer = Json::parse(text, nullptr, false);
+  if (!answer.is_object()) co_return fail(error_of(response.status, answer));
+  session_->output().refused_request = answer.value("request_id", "");
+  co_return fail(error_of(response.status, answer.value("error", Json())));
 }
 
 Task<ServiceClient::Json> ServiceClient::call(const ServiceCall& call) {

@@ -71,7 +71,7 @@ class ServiceClient {
   std::optional<Duration> patience_;
 };
 
-/// The path of a group, with what follows: "/api/v1/groups/NAME/conflicts".
+/// The path of a group, with what follows: "/api/v1/groups/NAME/review".
 [[nodiscard]] std::string group_path(const std::string& group, const std::string& rest);
 
 }  // namespace godwit::cli

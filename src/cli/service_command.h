@@ -1,6 +1,7 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
 #include <string>
 
@@ -24,6 +25,30 @@ inline void print(Session& session, const std::string& text) {
 [[nodiscard]] inline std::string target_path(const std::string& group, const std::string& target) {
   return group_path(group, "/targets/" + http::uri_encode(target, http::Slash::encode));
 }
+
+/// The line on a terminal that says how far a command is; gone with it.
+class StatusLine {
+ public:
+  explicit StatusLine(Session& session) : session_(session), draws_(session.wants_progress()) {}
+  StatusLine(StatusLine&&) = delete;
+  ~StatusLine() { erase(); }
+
+  /// Characters that it can show.
+  [[nodiscard]] std::size_t width() const {
+    return std::max(session_.streams().terminal_width, kNarrowest) - 1;
+  }
+  void draw(const std::string& text) {
+    if (draws_) session_.streams().err << "\r\x1b[K" << text.substr(0, width()) << std::flush;
+  }
+  /// Before anything else is printed.
+  void erase() { draw(""); }
+
+ private:
+  static constexpr std::size_t kNarrowest = 20;
+
+  Session& session_;
+  bool draws_;
+};
 
 /// Adds a command that `runner` does. `A` has a `ServiceOptions service`.
 template <class A>

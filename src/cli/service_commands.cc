@@ -16,8 +16,6 @@ struct ServiceArguments {
   ServiceOptions service;
   std::string action = "list";
   std::string target;
-  std::string key;
-  std::string keep;
   std::string most;
   std::string patience;
   std::string region;
@@ -28,7 +26,6 @@ struct ServiceArguments {
   bool no_writes = false;
   bool yes = false;
   bool dry_run = false;
-  bool force = false;
   bool pause = false;
   bool resume = false;
   bool history = false;
@@ -69,17 +66,17 @@ Task<int> watch_status(Session& session, ServiceClient client, std::string only)
   ServiceJson groups;
   std::optional<WallTime> silent_since;
   for (;;) {
-    auto told = co_await ask_all(client, only);
-    const bool ends = !told && (groups.is_null() || told.error().code() == Code::cancelled);
-    if (ends) co_return std::unexpected(std::move(told).error());
+    auto answer = co_await ask_all(client, only);
+    const bool ends = !answer && (groups.is_null() || answer.error().code() == Code::cancelled);
+    if (ends) co_return std::unexpected(std::move(answer).error());
     if (session.streams().terminal_width > 0) print(session, "\x1b[H\x1b[2J");
-    if (told) {
+    if (answer) {
       silent_since.reset();
-      groups = *std::move(told);
+      groups = *std::move(answer);
       show(session, groups, status_view(groups).text);
     } else {
       if (!silent_since) silent_since = session.world().wall_now();
-      const std::string error = told.error().to_string();
+      const std::string error = answer.error().to_string();
       const ServiceJson line{{{"no_answer_since", format_time(*silent_since)}, {"error", error}}};
       show(session, line, silence_view(groups, *silent_since, error));
     }
@@ -155,109 +152,6 @@ Task<int> run_targets(Session& session, SharedService a) {
   co_return kDone;
 }
 
-/// A target of a group.
-struct Place {
-  std::string group;
-  std::string target;
-};
-
-/// Where a listing looks: at the target that is named, else at all of one group, or of each.
-Task<std::vector<Place>> places_of(ServiceClient& client, const ServiceArguments& a) {
-  std::vector<Place> places;
-  if (!a.target.empty()) {
-    GODWIT_CO_TRY(std::string group, co_await client.group());
-    places.push_back({.group = std::move(group), .target = a.target});
-    co_return places;
-  }
-  GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
-  for (const ServiceJson& group : groups) {
-    for (const ServiceJson& target : list_of(group, "targets")) {
-      places.push_back({.group = group.value("name", ""), .target = target.value("name", "")});
-    }
-  }
-  co_return places;
-}
-
-Task<int> list_dead_letters(Session& session, ServiceClient& client, SharedService a) {
-  GODWIT_CO_TRY(const std::vector<Place> places, co_await places_of(client, *a));
-  int exit_code = kDone;
-  for (const Place& place : places) {
-    const ServiceCall call{.path =
-                               target_path(place.group, place.target) + "/dead-letters?limit=1000"};
-    GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
-    for (const ServiceJson& letter : list_of(found, "dead_letters")) {
-      exit_code = kDifferences;
-      ServiceJson whole{{"group", place.group}, {"target", place.target}};
-      whole.update(letter);
-      print(session, (wants_json(session) ? whole.dump() : letter_view(whole)) + "\n");
-    }
-  }
-  co_return exit_code;
-}
-
-/// Adds those of a target to `all`. The daemon looks at both objects of the first of them only.
-Task<void> add_conflicts(ServiceClient& client, const Place& place, ServiceJson& all) {
-  const std::string path =
-      group_path(place.group, "/conflicts?limit=1000&target=" +
-                                  http::uri_encode(place.target, http::Slash::encode));
-  std::string last;
-  for (const char* sides : {"&sides=true", "&sides=false"}) {
-    const ServiceCall call{.path = path + sides};
-    GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
-    const ServiceJson& conflicts = list_of(found, "conflicts");
-    if (conflicts.empty()) break;
-    for (const ServiceJson& conflict : conflicts) {
-      if (conflict.value("key", "") <= last) continue;
-      ServiceJson whole{{"group", place.group}, {"target", place.target}};
-      whole.update(conflict);
-      all.push_back(std::move(whole));
-    }
-    last = conflicts.back().value("key", "");
-  }
-  co_return Result<void>();
-}
-
-Task<int> list_conflicts(Session& session, ServiceClient& client, SharedService a) {
-  GODWIT_CO_TRY(const std::vector<Place> places, co_await places_of(client, *a));
-  ServiceJson all = ServiceJson::array();
-  for (const Place& place : places) GODWIT_CO_CHECK(co_await add_conflicts(client, place, all));
-  if (all.empty()) co_return kDone;
-  if (wants_json(session)) {
-    print_lines(session, all);
-  } else {
-    print(session, conflicts_view(all));
-  }
-  co_return kDifferences;
-}
-
-Task<int> run_dead_letters(Session& session, SharedService a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  if (a->action == "list") co_return co_await list_dead_letters(session, client, a);
-  GODWIT_CO_CHECK(need_target(*a));
-  GODWIT_CO_TRY(const std::string group, co_await client.group());
-  ServiceCall call{.method = "POST",
-                   .path = target_path(group, a->target) + "/dead-letters/redrive"};
-  if (a->key.empty()) {
-    call.body["all"] = true;
-  } else {
-    call.body["key"] = a->key;
-  }
-  GODWIT_CO_TRY(const ServiceJson done, co_await client.call(call));
-  print(session, std::to_string(done.value("redriven", 0)) + " tried again\n");
-  co_return kDone;
-}
-
-Task<int> run_conflicts(Session& session, SharedService a) {
-  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
-  if (a->action == "list") co_return co_await list_conflicts(session, client, a);
-  GODWIT_CO_CHECK(need_target(*a));
-  GODWIT_CO_TRY(const std::string group, co_await client.group());
-  ServiceCall call{.method = "POST", .path = group_path(group, "/conflicts/resolve")};
-  call.body = {{"target", a->target}, {"key", a->key}, {"keep", a->keep}};
-  GODWIT_CO_CHECK(co_await client.call(call));
-  co_return kDone;
-}
-
 void print_event(Session& session, const std::string& data) {
   const ServiceJson event = ServiceJson::parse(data, nullptr, false);
   const bool plain = wants_json(session) || !event.is_object();
@@ -273,8 +167,8 @@ Task<void> wait_for_answer(Session& session, ServiceClient client, std::string w
   client.set_patience(kPatience);
   for (bool answers = false; !answers;) {
     GODWIT_CO_CHECK(co_await session.context().sleep(kRetry));
-    const auto told = co_await client.groups();
-    answers = told.has_value();
+    const auto answer = co_await client.groups();
+    answers = answer.has_value();
   }
   if (!wants_json(session)) print(session, "It answers again.\n");
   co_return Result<void>();
@@ -340,7 +234,6 @@ Task<int> run_move(Session& session, SharedService a) {
   call.body["dry_run"] = true;
   if (!a->target.empty()) call.body["to"] = a->target;
   if (!a->patience.empty()) call.body["patience"] = a->patience;
-  if (a->force) call.body["force"] = true;
   const ServiceCall look{.path = group_path(group, "")};
   GODWIT_CO_TRY(const ServiceJson before, co_await client.call(look));
   const bool wanted = a->yes && !a->dry_run;
@@ -402,15 +295,13 @@ void add_views(CLI::App& app, Chosen& chosen) {
   events.footer("\nExamples:\n  godwit events --no-writes\n  godwit events --follow --json");
 }
 
-void add_orders(CLI::App& app, Chosen& chosen) {
-  const char* only = "which (default: the only one)";
-  const char* listed = "which (default of list: all, else the only one)";
+void add_targets(CLI::App& app, Chosen& chosen) {
   auto a = std::make_shared<ServiceArguments>();
   CLI::App& targets = add_service_command(app, chosen, a, "targets",
                                           "pause, resume, add, remove a target", &run_targets);
   add_action(targets, a, {"list", "pause", "resume", "add", "remove"});
   targets.add_option("TARGET", a->target, "which; with add: a store of the daemon's config");
-  add_group_option(targets, a, only);
+  add_group_option(targets, a, "which (default: the only one)");
   targets.add_option("--region", a->region, "with add (default: as the config says)");
   targets.add_option("--priority", a->priority,
                      "with add: of those that may become primary the lowest is first");
@@ -421,34 +312,6 @@ void add_orders(CLI::App& app, Chosen& chosen) {
       "not\nname is a target until the next start.\n\n"
       "Examples:\n  godwit targets\n  godwit targets pause nyc3 --group backups\n"
       "  godwit targets add fra1 --region eu --priority 2");
-
-  a = std::make_shared<ServiceArguments>();
-  CLI::App& letters = add_service_command(app, chosen, a, "dead-letters",
-                                          "writes that a target will not get unless somebody acts",
-                                          &run_dead_letters);
-  add_action(letters, a, {"list", "redrive"});
-  letters.add_option("TARGET", a->target, "whose (default of list: of all)");
-  letters.add_option("KEY", a->key, "with redrive: this one (default: all but conflicts)");
-  add_group_option(letters, a, listed);
-  letters.footer(
-      "\nExit codes: 1 where `list` finds some.\n\nExamples:\n  godwit dead-letters\n"
-      "  godwit dead-letters list nyc3 --group backups\n"
-      "  godwit dead-letters redrive nyc3");
-
-  a = std::make_shared<ServiceArguments>();
-  CLI::App& conflicts = add_service_command(app, chosen, a, "conflicts",
-                                            "conflicts that wait for a person", &run_conflicts);
-  add_action(conflicts, a, {"list", "resolve"});
-  conflicts.add_option("TARGET", a->target, "where the other object is (default of list: all)");
-  conflicts.add_option("KEY", a->key, "with resolve: of both");
-  conflicts
-      .add_option("--keep", a->keep,
-                  "primary or target; the other one is kept under .godwit/rescue/")
-      ->check(CLI::IsMember({"primary", "target"}));
-  add_group_option(conflicts, a, listed);
-  conflicts.footer(
-      "\nExit codes: 1 where `list` finds some.\n\nExamples:\n  godwit conflicts\n"
-      "  godwit conflicts resolve nyc3 reports/may.csv --keep target");
 }
 
 void add_moves(CLI::App& app, Chosen& chosen) {
@@ -468,8 +331,6 @@ void add_moves(CLI::App& app, Chosen& chosen) {
       command.add_option("TARGET", a->target, "the new primary (default: the best)");
     }
     if (name == "failover") {
-      command.add_flag("--force", a->force,
-                       "though older writes may still land at the new primary");
       auto* const pause = command.add_flag(
           "--pause", a->pause, "from now on the primary moves only when somebody asks for it");
       auto* const resume =
@@ -494,7 +355,7 @@ void add_moves(CLI::App& app, Chosen& chosen) {
 
 void add_service_commands(CLI::App& app, Chosen& chosen) {
   add_views(app, chosen);
-  add_orders(app, chosen);
+  add_targets(app, chosen);
   add_moves(app, chosen);
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <ranges>
 
-#include "base/bytes.h"
 #include "base/duration.h"
 #include "cli/json_fields.h"
 #include "cli/output.h"
@@ -15,12 +14,6 @@ namespace {
 constexpr std::size_t kMostNamed = 20;
 
 const ServiceJson& targets_of(const ServiceJson& group) { return list_of(group, "targets"); }
-
-/// Dead letters that are no conflicts.
-std::uint64_t dead_of(const ServiceJson& target) {
-  const std::uint64_t all = count_of(target, "dead_letters");
-  return all - std::min(all, count_of(target, "conflicts"));
-}
 
 /// What needs attention, in the daemon's words, and below it what helps.
 void add_attention(const ServiceJson& group, StatusView& view) {
@@ -58,6 +51,19 @@ std::string tasks_of(const ServiceJson& target) {
   return unless_unknown(target, "tasks", shown(count_of(target, "tasks")));
 }
 
+/// When the primary last had to move, and how it comes back; empty where it never had to.
+std::string failover_text(const ServiceJson& group) {
+  const std::string when = text_of(group, "last_failover");
+  if (when.empty()) return "";
+  const std::string home = text_of(group, "configured_primary");
+  std::string text = "  last failover: " + when;
+  if (home != text_of(group, "primary")) {
+    text += "; `godwit failback --group " + text_of(group, "name") +
+            "` moves the primary back to " + home;
+  }
+  return text + "\n";
+}
+
 std::string group_text(const ServiceJson& group) {
   const std::string name = text_of(group, "name");
   if (!group.value("open", true)) return name + ": not open\n";
@@ -67,12 +73,13 @@ std::string group_text(const ServiceJson& group) {
                      text_of(group, "primary_health") + "), epoch " +
                      shown(count_of(group, "epoch")) + "\n";
   if (all_write) text = name + ": " + quorums_of(group) + "\n";
-  if (const auto unsettled = count_of(group, "unsettled"); unsettled > 0) {
-    text += "  " + shown(unsettled) + " writes whose answer was lost are being settled\n";
+  text += failover_text(group);
+  if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
+    text += "  " + shown(in_doubt) + " writes whose answer was lost are being settled\n";
   }
   if (const auto written = count_of(group, "being_written"); written > 0) {
     text += "  others are writing " + counted(written, "object") +
-            " to the primary; what they write is taken when it rests\n";
+            "; what they write is taken when it rests\n";
   }
   std::vector<std::vector<std::string>> rows = {{all_write ? "STORE" : "TARGET", "REGION", "HEALTH",
                                                  "STATE", "LAG", "QUEUE", "LAST COMPARED", ""}};
@@ -81,10 +88,13 @@ std::string group_text(const ServiceJson& group) {
                     text_of(target, "state"), lag_of(target), tasks_of(target),
                     text_of(target, "compared"), text_of(target, "note")});
   }
-  // Stores that all take writes are compared with their catalogs, not with one another.
-  constexpr std::ptrdiff_t kCompared = 6;
-  for (auto& row : rows) {
-    if (all_write) row.erase(row.begin() + kCompared);
+  // Stores that all take writes are compared with one another only when somebody asks for it.
+  const auto was_compared = [](const ServiceJson& each) {
+    return each.contains("last_comparison");
+  };
+  if (all_write && std::ranges::none_of(targets_of(group), was_compared)) {
+    constexpr std::ptrdiff_t kCompared = 6;
+    for (auto& row : rows) row.erase(row.begin() + kCompared);
   }
   return text + table(rows);
 }
@@ -133,12 +143,11 @@ std::string lacks_of(const ServiceJson& report, bool dry) {
   const std::string to = "  " + text_of(report, "to");
   if (lacking == 0) return to + " has every write made through godwit.\n";
   return to + (dry ? " lacks now " : " lacked ") + counted(lacking, "key") + "; " +
-         shown(count_of(report, "healed")) +
+         shown(count_of(report, "backfilled")) +
          (dry ? " of them could be given by others.\n" : " of them were given by others.\n");
 }
 
-/// Objects at the new primary that its last comparison has found to differ: no journal knows of
-/// them.
+/// Objects at the new primary that its last comparison has found to differ: no feed brings them.
 std::uint64_t differing_at(const ServiceJson& group, const std::string& name) {
   for (const ServiceJson& target : targets_of(group)) {
     const auto last = target.find("last_comparison");
@@ -163,14 +172,6 @@ std::string risk_of(const ServiceJson& report, const ServiceJson& group) {
   }
   if (at_risk.size() <= kMostNamed) return text;
   return text + "    and " + shown(at_risk.size() - kMostNamed) + " more (--json names all)\n";
-}
-
-/// Size and time of one of both objects; "?" where it was not looked at, or did not answer.
-std::pair<std::string, std::string> side_of(const ServiceJson& conflict, const char* name) {
-  const auto side = conflict.find(name);
-  if (side == conflict.end()) return {"?", ""};
-  if (side->is_null()) return {"nothing", ""};
-  return {format_bytes(count_of(*side, "size")), text_of(*side, "modified")};
 }
 
 }  // namespace
@@ -232,19 +233,17 @@ std::string lag_view(const ServiceJson& groups) {
 }
 
 std::string queue_view(const ServiceJson& groups) {
-  return rows_of_targets(groups,
-                         {"GROUP", "TARGET", "TASKS", "BYTES", "ACTIVE", "WORKERS", "IN DOUBT",
-                          "DEAD", "CONFLICTS", "DELIVERED"},
-                         [](const ServiceJson& target) {
-                           return std::vector<std::string>{tasks_of(target),
-                                                           format_bytes(count_of(target, "bytes")),
-                                                           shown(count_of(target, "active")),
-                                                           shown(count_of(target, "workers")),
-                                                           shown(count_of(target, "in_doubt")),
-                                                           shown(dead_of(target)),
-                                                           shown(count_of(target, "conflicts")),
-                                                           shown(count_of(target, "replicated"))};
-                         });
+  return rows_of_targets(
+      groups,
+      {"GROUP", "TARGET", "TASKS", "ACTIVE", "WORKERS", "IN DOUBT", "DEAD LETTERS", "DELIVERED"},
+      [](const ServiceJson& target) {
+        return std::vector<std::string>{tasks_of(target),
+                                        shown(count_of(target, "active")),
+                                        shown(count_of(target, "workers")),
+                                        shown(count_of(target, "in_doubt")),
+                                        shown(count_of(target, "dead_letters")),
+                                        shown(count_of(target, "replicated"))};
+      });
 }
 
 double longest_lag_ms(const ServiceJson& groups) {
@@ -276,35 +275,15 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
   }
   text += lacks_of(report, dry) + risk_of(report, group);
   if (!report.value("exact", true)) {
-    text += failover
-                ? "  NOT EXACT: more or less may be lost than is named. All stores are compared\n"
-                  "  after the move.\n"
-                : "  It is still being compared as a whole; the move waits for that.\n";
+    text +=
+        failover
+            ? "  NOT EXACT: other targets may have some of these; there was no time to ask them.\n"
+            : "  It is still being compared as a whole; the move waits for that.\n";
   }
   if (!dry) return text;
   return text + (failover ? "  Writes wait until it is done.\n"
                           : "  It waits until " + to +
                                 " has everything; writes wait for the last of it.\n");
-}
-
-std::string letter_view(const ServiceJson& letter) {
-  std::string text;
-  for (const char* name : {"group", "target", "key", "code", "message"}) {
-    text += (text.empty() ? "" : "  ") + text_of(letter, name);
-  }
-  return text;
-}
-
-std::string conflicts_view(const ServiceJson& conflicts) {
-  std::vector<std::vector<std::string>> rows = {
-      {"GROUP", "TARGET", "KEY", "AT PRIMARY", "WRITTEN", "AT TARGET", "WRITTEN", ""}};
-  for (const ServiceJson& each : conflicts) {
-    const auto [our_size, our_time] = side_of(each, "at_primary");
-    const auto [their_size, their_time] = side_of(each, "at_target");
-    rows.push_back({text_of(each, "group"), text_of(each, "target"), text_of(each, "key"), our_size,
-                    our_time, their_size, their_time, text_of(each, "message")});
-  }
-  return table(rows);
 }
 
 bool is_move(const ServiceJson& event) {

@@ -34,10 +34,6 @@ struct StatusView {
 
 /// What a move would do, or did, to a `group` that stood so before.
 [[nodiscard]] std::string move_view(const ServiceJson& report, const ServiceJson& group);
-/// A dead letter: "backups  nyc3  KEY  CODE  why".
-[[nodiscard]] std::string letter_view(const ServiceJson& letter);
-/// A table, with size and time of both objects.
-[[nodiscard]] std::string conflicts_view(const ServiceJson& conflicts);
 /// An event about who is primary: it moved, or could not.
 [[nodiscard]] bool is_move(const ServiceJson& event);
 /// "2026-11-21 05:31:10Z  backups  target_unhealthy  nyc3  KEY  what".

@@ -14,7 +14,6 @@ ServiceJson target(const char* name) {
           {"state", "active"},
           {"lag_ms", 0},
           {"tasks", 0},
-          {"bytes", 0},
           {"dead_letters", 0},
           {"compared", "2m 10s ago: all the same"},
           {"note", "has every write made through godwit"}};
@@ -25,7 +24,7 @@ ServiceJson group(std::vector<ServiceJson> targets) {
                               {"primary", "sgp1"},
                               {"primary_health", "healthy"},
                               {"epoch", 3},
-                              {"unsettled", 0},
+                              {"in_doubt", 0},
                               {"targets", std::move(targets)}}});
 }
 
@@ -51,7 +50,7 @@ TEST(StatusView, tells_why_a_target_may_lag_though_nothing_waits) {
   ServiceJson groups = group({target("nyc3")});
   groups[0]["being_written"] = 1;
   EXPECT_NE(status_view(groups).text.find(
-                "\n  others are writing 1 object to the primary; what they write is taken when it "
+                "\n  others are writing 1 object; what they write is taken when it "
                 "rests\n"),
             std::string::npos);
 }
@@ -115,29 +114,26 @@ TEST(StatusView, names_first_what_needs_attention_and_what_helps) {
   EXPECT_EQ(longest_lag_ms(groups), 723'000);
 }
 
-TEST(QueueView, tells_dead_letters_and_conflicts_apart) {
+TEST(QueueView, counts_dead_letters) {
   ServiceJson behind = target("nyc3");
   behind["dead_letters"] = 5;
-  behind["conflicts"] = 3;
   EXPECT_EQ(queue_view(group({behind})),
-            "  GROUP    TARGET  TASKS  BYTES  ACTIVE  WORKERS  IN DOUBT  DEAD  CONFLICTS  "
-            "DELIVERED\n"
-            "  backups  nyc3    0      0 B    0       0        0         2     3          0\n");
+            "  GROUP    TARGET  TASKS  ACTIVE  WORKERS  IN DOUBT  DEAD LETTERS  DELIVERED\n"
+            "  backups  nyc3    0      0       0        0         5             0\n");
 }
 
-TEST(ConflictsView, has_size_and_time_of_both_objects) {
-  const ServiceJson both{{"group", "g"},
-                         {"target", "b"},
-                         {"key", "k"},
-                         {"message", "why"},
-                         {"at_primary", {{"size", 4}, {"modified", "2026-11-21T05:31:10.123Z"}}},
-                         {"at_target", nullptr}};
-  const ServiceJson unseen{{"group", "g"}, {"target", "b"}, {"key", "k2"}, {"message", "why"}};
-  EXPECT_EQ(
-      conflicts_view(ServiceJson::array({both, unseen})),
-      "  GROUP  TARGET  KEY  AT PRIMARY  WRITTEN                   AT TARGET  WRITTEN\n"
-      "  g      b       k    4 B         2026-11-21T05:31:10.123Z  nothing             why\n"
-      "  g      b       k2   ?                                     ?                   why\n");
+TEST(StatusView, says_when_the_last_failover_was_and_how_the_primary_comes_back) {
+  ServiceJson groups = group({target("nyc3")});
+  groups[0]["last_failover"] = "2026-11-21T05:31:10.123Z";
+  groups[0]["configured_primary"] = "nyc3";
+  const StatusView view = status_view(groups);
+  EXPECT_TRUE(view.attention.empty());
+  EXPECT_TRUE(
+      view.text.contains("\n  last failover: 2026-11-21T05:31:10.123Z; `godwit failback --group "
+                         "backups` moves the primary back to nyc3\n"))
+      << view.text;
+  groups[0]["configured_primary"] = "sgp1";
+  EXPECT_TRUE(status_view(groups).text.contains("last failover: 2026-11-21T05:31:10.123Z\n"));
 }
 
 TEST(StatusView, a_terminal_shows_in_red_what_needs_attention) {
@@ -164,8 +160,8 @@ TEST(StatusView, survives_answers_of_another_version) {
 }
 
 TEST(MoveView, names_the_writes_at_risk_and_says_when_that_is_not_all) {
-  ServiceJson report{{"from", "a"}, {"to", "b"},      {"kind", "failover"}, {"lacking", 30},
-                     {"healed", 5}, {"exact", false}, {"dry_run", true}};
+  ServiceJson report{{"from", "a"},     {"to", "b"},      {"kind", "failover"}, {"lacking", 30},
+                     {"backfilled", 5}, {"exact", false}, {"dry_run", true}};
   for (int i = 0; i < 25; ++i) {
     report["at_risk"].push_back({{"key", "key-" + std::to_string(i)}, {"version", "v"}});
   }
@@ -202,7 +198,7 @@ TEST(MoveView, of_a_primary_that_answers_says_that_a_switchover_loses_nothing) {
             "  It waits until b has everything; writes wait for the last of it.\n");
   report["dry_run"] = false;
   report["lacking"] = 1;
-  report["healed"] = 1;
+  report["backfilled"] = 1;
   EXPECT_EQ(move_view(report, well),
             "switchover: a -> b done\n"
             "  b lacked 1 key; 1 of them were given by others.\n"

@@ -58,13 +58,13 @@ int DescriptorBuffer::sync() {
   return written ? 0 : -1;
 }
 
-DescriptorBuffer::int_type DescriptorBuffer::overflow(int_type letter) {
+DescriptorBuffer::int_type DescriptorBuffer::overflow(int_type character) {
   if (sync() != 0) return traits_type::eof();
-  if (!traits_type::eq_int_type(letter, traits_type::eof())) {
-    *pptr() = traits_type::to_char_type(letter);
+  if (!traits_type::eq_int_type(character, traits_type::eof())) {
+    *pptr() = traits_type::to_char_type(character);
     pbump(1);
   }
-  return traits_type::not_eof(letter);
+  return traits_type::not_eof(character);
 }
 
 std::streamsize DescriptorBuffer::xsputn(const char* from, std::streamsize count) {

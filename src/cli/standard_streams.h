@@ -26,7 +26,7 @@ class DescriptorBuffer final : public std::streambuf {
 
  protected:
   int_type underflow() override;
-  int_type overflow(int_type letter) override;
+  int_type overflow(int_type character) override;
   std::streamsize xsputn(const char* from, std::streamsize count) override;
   int sync() override;
 
@@ -39,8 +39,8 @@ class DescriptorBuffer final : public std::streambuf {
   std::array<char, 8 * kKiB> space_{};
 };
 
-/// Whether all that was asked of a standard stream has been done; `name` is told otherwise. That
-/// the reader of our output has left (`| head`) is no failure.
+/// Whether all that was asked of a standard stream has been done; `name` is in the error otherwise.
+/// That the reader of our output has left (`| head`) is no failure.
 [[nodiscard]] Result<void> check_stream(const std::ios& stream, std::string_view name);
 
 }  // namespace godwit::cli

@@ -87,7 +87,7 @@ void add_filters(CLI::App& command, const SharedSync& a) {
 void add_compare(CLI::App& command, const SharedSync& a) {
   command
       .add_option("--compare", a->compare,
-                  "how a difference is told: auto (ETags, else time), size, time, checksum")
+                  "how a difference is found: auto (ETags, else time), size, time, checksum")
       ->check(CLI::IsMember({"auto", "size", "time", "checksum"}))
       ->capture_default_str();
   command.add_flag_callback("--size-only", [a] { a->compare = "size"; }, "as --compare size");
@@ -300,7 +300,7 @@ Task<SyncSummary> copy_object(Session& session, const SyncArguments& a, const Fo
 }
 
 /// A prefix is there only with the keys that it holds: one without any was misspelt. A directory
-/// that is not there is told when it is listed.
+/// that is not there is reported when it is listed.
 Task<void> check_tree(Session& session, const std::string& text) {
   GODWIT_CO_TRY(const Location from, session.locate(text, Names::tree));
   if (from.spec.scheme == "file" || from.spec.prefix.empty()) co_return Result<void>();

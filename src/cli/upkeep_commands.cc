@@ -28,34 +28,13 @@ std::string path_of(const std::string& job) {
   return "/api/v1/jobs/" + http::uri_encode(job, http::Slash::encode);
 }
 
-/// The line of a job on a terminal; gone with it.
-class JobLine {
- public:
-  explicit JobLine(Session& session) : session_(session), draws_(session.wants_progress()) {}
-  JobLine(JobLine&&) = delete;
-  ~JobLine() {
-    if (draws_) session_.streams().err << "\r\x1b[K" << std::flush;
-  }
-  void draw(const ServiceJson& job) {
-    if (!draws_) return;
-    const std::size_t width = std::max(session_.streams().terminal_width, kNarrowest);
-    session_.streams().err << "\r\x1b[K" << job_line(job, width - 1) << std::flush;
-  }
-
- private:
-  static constexpr std::size_t kNarrowest = 20;
-
-  Session& session_;
-  bool draws_;
-};
-
 Task<ServiceJson> ended(Session& session, ServiceClient& client, const std::string& job) {
   const ServiceCall call{.path = path_of(job)};
-  JobLine line(session);
+  StatusLine line(session);
   for (;;) {
     GODWIT_CO_TRY(ServiceJson now, co_await client.call(call));
     if (now.value("state", "") != "running") co_return now;
-    line.draw(now);
+    line.draw(job_line(now, line.width()));
     auto slept = co_await session.context().sleep(kLook);
     if (slept) continue;
     co_return fail(std::move(slept).error().with_hint("it goes on; godwit jobs cancel " + job));
@@ -88,13 +67,13 @@ Task<int> run_doctor(Session& session, SharedUpkeep a) {
   if (!a->service.group.empty()) {
     call.path += "?group=" + http::uri_encode(a->service.group, http::Slash::encode);
   }
-  auto told = co_await client.call(call);
-  if (!told && told.error().code() == Code::permission_denied && !a->no_probe) {
-    co_return fail(std::move(told).error().with_hint("with a read token: --no-probe"));
+  auto found = co_await client.call(call);
+  if (!found && found.error().code() == Code::permission_denied && !a->no_probe) {
+    co_return fail(std::move(found).error().with_hint("with a read token: --no-probe"));
   }
-  if (!told) co_return std::unexpected(std::move(told).error());
-  print(session, wants_json(session) ? told->dump() + "\n" : doctor_view(*told));
-  co_return exit_code_of_doctor(*told);
+  if (!found) co_return std::unexpected(std::move(found).error());
+  print(session, wants_json(session) ? found->dump() + "\n" : doctor_view(*found));
+  co_return exit_code_of_doctor(*found);
 }
 
 Task<int> list_jobs(Session& session, ServiceClient& client) {
@@ -125,7 +104,13 @@ Task<std::vector<std::string>> targets_for(ServiceClient& client, const std::str
   names.clear();
   const ServiceCall call{.path = group_path(group, "")};
   GODWIT_CO_TRY(const ServiceJson status, co_await client.call(call));
-  for (const ServiceJson& target : status["targets"]) names.push_back(target.value("name", ""));
+  for (const ServiceJson& target : status["targets"]) {
+    if (!target.value("remote", false)) names.push_back(target.value("name", ""));
+  }
+  if (names.empty()) {
+    co_return fail(Error(Code::precondition_failed, "this daemon serves no target of " + group)
+                       .with_hint("ask the daemon of a target; --api names it"));
+  }
   co_return names;
 }
 
@@ -206,7 +191,8 @@ void add_upkeep_commands(CLI::App& app, Chosen& chosen) {
   jobs.add_option("--within", a->within,
                   "that the job may take (default: 1h); --timeout ends only the waiting for it");
   jobs.add_flag("--delete", a->remove_extra,
-                "with repair: remove too what is gone at the primary; what others wrote stays");
+                "with repair: what others removed at the primary goes everywhere; what they put to "
+                "the target goes to its conflict archive");
   jobs.add_option("--max-delete", a->max_delete,
                   "with --delete: remove nothing if it would be more than this (default: half of "
                   "what the target holds)");

@@ -7,7 +7,6 @@ namespace {
 
 Result<void> check_names(const GroupState& state) {
   if (!state.primary.empty()) GODWIT_CHECK(check_name("a target", state.primary));
-  if (!state.primary_region.empty()) GODWIT_CHECK(check_region(state.primary_region));
   for (const std::string& target : state.fenced) GODWIT_CHECK(check_name("a target", target));
   return {};
 }

@@ -11,7 +11,7 @@ namespace godwit {
 
 /// How often a group failed over of late: what a cooldown and a daily limit are judged by. By the
 /// wall clock, since it outlives restarts: a clock that jumps may hold a failover back or let one
-/// through too soon, but has no say in who may write (that is the tenure's, on monotonic clocks).
+/// through too soon, but has no say in who may write (leases do, on monotonic clocks).
 struct FailoverCount {
   WallTime last{};
   WallTime day{};  ///< the day that is counted, its first moment
@@ -19,28 +19,18 @@ struct FailoverCount {
   bool operator==(const FailoverCount&) const = default;
 };
 
-/// Who serves a group: a node with the journal that tells what its targets lack.
-struct Holder {
-  std::string node;        ///< "" for nobody yet
-  std::uint64_t term = 0;  ///< greater each time that a node begins to serve the group
-  bool operator==(const Holder&) const = default;
-};
-
 /// 0: none.
 using LeaseId = std::int64_t;
 
 /// What the nodes of a group agree on.
 struct GroupState {
-  std::uint32_t epoch = 0;  ///< only ever grows; 0: never had a primary
-  std::string primary;      ///< the name of the target that takes writes
-  std::string primary_region;
-  std::set<std::string> fenced;  ///< targets that were deposed, and not let in again
+  std::uint32_t epoch = 0;       ///< only ever grows; 0: never had a primary
+  std::string primary;           ///< the name of the target that takes writes
+  std::set<std::string> fenced;  ///< former primaries that have not rejoined
   FailoverCount failovers;
   bool failover_is_paused = false;  ///< an operator lets the primary stay, whatever happens to it
-  Holder holder;                    ///< who served last, as far as this coordinator knows
-  bool marked = false;  ///< the primary carries a marker: a store without one is another place
-  LeaseId lease = 0;    ///< of the primary's node, where each store has its own
-  std::uint64_t changes = 0;  ///< so far: of two states of one epoch the later one has more
+  LeaseId lease = 0;                ///< of the primary's node, where each store has its own
+  std::uint64_t changes = 0;        ///< so far: of two states of one epoch the later one has more
   bool operator==(const GroupState&) const = default;
 };
 
@@ -52,7 +42,7 @@ struct GroupSnapshot {
 
 inline constexpr std::size_t kMostTargets = 64;  ///< in `fenced`
 
-/// Where the nodes of a group agree who is its primary, in which epoch, and who was deposed. Which
+/// Where the nodes of a group agree who is its primary, in which epoch, and who is fenced. Which
 /// node may write is told by a lease (topology/primary_lease.h), or, where one node serves all
 /// stores, by their markers.
 ///

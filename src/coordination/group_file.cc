@@ -3,15 +3,14 @@
 #include <nlohmann/json.hpp>
 
 #include "coordination/checked_text.h"
-#include "coordination/holder_json.h"
 
 namespace godwit {
 namespace {
 
 using Json = nlohmann::json;
 
-// Format 1 had leases too, which nobody took.
-constexpr TextKind kKind{.name = "godwit-group", .format = 2};
+// Formats 1 and 2 have more fields, which are ignored. Their releases cannot do without those.
+constexpr TextKind kKind{.name = "godwit-group", .format = 3};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
 WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration::rep>())); }
@@ -19,15 +18,12 @@ WallTime to_time(const Json& json) { return WallTime(Duration(json.get<Duration:
 Json to_json(const GroupState& state) {
   return {{"epoch", state.epoch},
           {"primary", state.primary},
-          {"primary_region", state.primary_region},
           {"fenced", state.fenced},
           {"failovers",
            {{"last_ns", to_json(state.failovers.last)},
             {"day_ns", to_json(state.failovers.day)},
             {"that_day", state.failovers.that_day}}},
           {"failover_is_paused", state.failover_is_paused},
-          {"holder", state.holder},
-          {"marked", state.marked},
           {"lease", state.lease},
           {"changes", state.changes}};
 }
@@ -36,15 +32,12 @@ GroupState to_state(const Json& json) {
   GroupState state;
   json.at("epoch").get_to(state.epoch);
   json.at("primary").get_to(state.primary);
-  json.at("primary_region").get_to(state.primary_region);
   json.at("fenced").get_to(state.fenced);
   const Json& failovers = json.at("failovers");
   state.failovers = {.last = to_time(failovers.at("last_ns")),
                      .day = to_time(failovers.at("day_ns")),
                      .that_day = failovers.at("that_day").get<std::uint32_t>()};
   // Older releases did not know these.
-  state.holder = json.value("holder", Holder{});
-  state.marked = json.value("marked", state.holder.term > 0);
   state.failover_is_paused = json.value("failover_is_paused", false);
   state.lease = json.value("lease", LeaseId{0});
   state.changes = json.value("changes", std::uint64_t{0});

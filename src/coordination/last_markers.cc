@@ -135,22 +135,8 @@ bool LastMarkers::may_land(const std::string& store) const {
   return doubt != doubts_.end() && doubt->second > world_.mono_now();
 }
 
-void LastMarkers::learn(const std::string& store, std::uint64_t number) {
-  if (number > 0) stores_.try_emplace(store, LastMarker{.shown = number, .sent = number});
-}
-
 Task<void> LastMarkers::move(const std::string& store, std::string place) {
   stores_[store].place = std::move(place);
-  co_return co_await save();
-}
-
-void LastMarkers::keep_only(const std::set<std::string>& stores) {
-  std::erase_if(stores_, [&](const auto& each) { return !stores.contains(each.first); });
-}
-
-Task<void> LastMarkers::forget(const std::string& store) {
-  doubts_.erase(store);
-  if (stores_.erase(store) == 0) co_return Result<void>();
   co_return co_await save();
 }
 

@@ -41,7 +41,7 @@ struct NextMarker {
   std::function<Task<std::string>(std::uint64_t)> put;
 };
 
-/// The last markers that this node has put to the stores of one group, durable beside its journal.
+/// The last markers that this node has put to the stores of one group, durable beside its catalogs.
 ///
 /// A store is trusted only while it shows the last marker: an emptied, unmounted or restored one
 /// does not. The other way round, a store that shows a later one than was ever sent from here tells
@@ -62,21 +62,15 @@ class LastMarkers {
   /// Failure: corrupted; what the disk says.
   [[nodiscard]] static Task<std::unique_ptr<LastMarkers>> open(World& world, Options options);
 
-  /// The directory is a copy of one that was in use, whose journal may have gone on since. Then
+  /// The directory is a copy of one that was in use, whose catalogs may have gone on since. Then
   /// nothing here may be used.
   [[nodiscard]] bool is_copy() const { return is_copy_; }
   [[nodiscard]] std::optional<LastMarker> of(const std::string& store) const;
   /// One at a time for each store. Failure: the disk's, and nothing is put; what `put` says.
   [[nodiscard]] Task<void> mark(NextMarker next);
-  /// The store has had this marker, as others tell; for one of which nothing is known here.
-  void learn(const std::string& store, std::uint64_t number);
-  /// It is at another place, with the marker that it shows there.
+  /// The store was moved to this directory, with its marker.
   [[nodiscard]] Task<void> move(const std::string& store, std::string place);
-  /// Those of other stores are forgotten.
-  void keep_only(const std::set<std::string>& stores);
-  /// The store is another one from now on, or none.
-  [[nodiscard]] Task<void> forget(const std::string& store);
-  /// The journal beside it is closed, and complete: from now on a copy is as good.
+  /// The catalogs beside it are closed, and complete: from now on a copy is as good.
   [[nodiscard]] Task<void> close();
 
  private:

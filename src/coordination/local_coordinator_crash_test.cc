@@ -41,7 +41,7 @@ class Machine {
     EXPECT_GE(epoch, promised_epoch_) << "an epoch went back";
     EXPECT_LE(epoch, attempted_epoch_);
     EXPECT_EQ(epoch, snapshot->revision) << "a mix of two states";
-    EXPECT_EQ(epoch, settled_epoch_.value_or(epoch)) << "a write that was not, came to life";
+    EXPECT_EQ(epoch, settled_epoch_.value_or(epoch)) << "a write that was not, has taken effect";
     settled_epoch_ = epoch;
     promised_epoch_ = std::max(promised_epoch_, epoch);
   }
@@ -82,8 +82,8 @@ class Machine {
 
 constexpr auto kNoCrash = std::numeric_limits<std::uint64_t>::max();
 
-/// A life that ends at each call in turn, then one that reads and ends by power loss at each call
-/// in turn, then one that must still know all that was promised.
+/// A process that ends at each call in turn, then one that reads and ends by power loss at each
+/// call in turn, then one that must still know all that was promised.
 void crash_everywhere(Crash first_end) {
   for (std::uint64_t first = 1;; ++first) {
     bool second_ended = false;
@@ -99,7 +99,7 @@ void crash_everywhere(Crash first_end) {
       machine.start(kNoCrash, Crash::power);
       machine.read();
       machine.live();
-      EXPECT_GE(machine.promised_epoch(), 3U) << "no life after the crash";
+      EXPECT_GE(machine.promised_epoch(), 3U) << "no process after the crash";
       if (first_ended && second_ended) return;
     }
   }
@@ -118,12 +118,12 @@ TEST(LocalCoordinatorCrash, promises_nothing_that_a_failing_disk_did_not_keep) {
     Machine machine(seed);
     DiskFaults& faults = machine.disk().faults("/");
     machine.start(kNoCrash, Crash::power);
-    for (int life = 0; life < 4; ++life) {
+    for (int run = 0; run < 4; ++run) {
       faults.write_error = faults.read_error = 0.05;
       faults.sync_error = 0.2;
       faults.no_space = 0.05;
       machine.live();
-      machine.disk().crash(life % 2 == 0 ? Crash::power : Crash::process);
+      machine.disk().crash(run % 2 == 0 ? Crash::power : Crash::process);
       faults = {};
       machine.start(kNoCrash, Crash::power);
       machine.read();

@@ -13,7 +13,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 
-/// Ordered rows of bytes, embedded in the process: what the journal and the `rocksdb:` store
+/// Ordered rows of bytes, embedded in the process: what the catalog and the `rocksdb:` store
 /// stand on.
 namespace godwit::kv {
 

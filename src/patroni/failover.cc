@@ -143,7 +143,7 @@ asio::awaitable<void> Failover::guard(const Context& context, const Leader& lead
     const MonoTime begun = world_.mono_now();
     const bool is_well = co_await hold(context, leader);
     if (context.cancel().cancelled()) co_return;
-    if (!is_well) co_await suspect(context, leader);
+    if (!is_well) co_await examine(context, leader);
     if (world_.mono_now() - begun > kBetweenProofs) {
       pause = kPause;
     } else {
@@ -207,7 +207,7 @@ asio::awaitable<void> Failover::ping(Context context, Member leader, CancelSourc
   }
 }
 
-asio::awaitable<void> Failover::suspect(const Context& context, const Leader& leader) {
+asio::awaitable<void> Failover::examine(const Context& context, const Leader& leader) {
   std::string told;
   int proofs = 0;
   int silences = 0;

@@ -66,7 +66,7 @@ class Failover {
   [[nodiscard]] asio::awaitable<void> check_permission(Context context, std::int64_t session);
   /// Cancels `silence` when the machine has answered before, and does not any more.
   [[nodiscard]] asio::awaitable<void> ping(Context context, Member leader, CancelSource& silence);
-  [[nodiscard]] asio::awaitable<void> suspect(const Context& context, const Leader& leader);
+  [[nodiscard]] asio::awaitable<void> examine(const Context& context, const Leader& leader);
   [[nodiscard]] Task<Evidence> look(const Context& context, const Leader& leader);
   [[nodiscard]] asio::awaitable<void> look_at_postgres(const Context& context, const Member& leader,
                                                        Evidence& evidence);

@@ -25,6 +25,20 @@ Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& s
   co_return co_await send_object(exchange, head, got, wanted.options);
 }
 
+/// One page of the store as it stands.
+Task<std::string> answer_list(const Context& context, replica::Replica& replica,
+                              const std::string& arguments) {
+  Unpacker packed(arguments);
+  const ListOptions range{.prefix = packed.text(), .start_after = packed.text()};
+  if (!packed.whole()) co_return fail(Code::invalid_argument, "these are no arguments");
+  if (replica.verifier().lacks_objects()) {
+    co_return fail(Code::unavailable, replica.name() + " is being filled");
+  }
+  const std::unique_ptr<Listing> listing = replica.store().list(range);
+  GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
+  co_return encode(page);
+}
+
 }  // namespace
 
 PeerServer::PeerServer(World& world, PeerServerOptions options, const Served& served)
@@ -171,6 +185,8 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
     answer = told.take();
   } else if (call == "recheck") {
     replica.recheck(arguments);
+  } else if (call == "list") {
+    GODWIT_CO_TRY(answer, co_await answer_list(context, replica, arguments));
   } else if (call == "head") {
     GODWIT_CO_TRY(const Wanted wanted, decode_wanted(arguments));
     GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, wanted.key));

@@ -39,7 +39,7 @@ Task<topology::Heartbeat> RemoteNode::exchange(const Context& context,
   auto answer = co_await heartbeats_.ask(context, "heartbeat", arguments);
   refuses_ = !answer && answer.error().hint() == http::kConnectionRefused;
   if (answer) co_return decode_heartbeat(*answer);
-  peer_.note_failure(answer.error());
+  peer_.note_refusal(answer.error());
   co_return std::unexpected(std::move(answer).error());
 }
 

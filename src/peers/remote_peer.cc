@@ -47,7 +47,7 @@ asio::awaitable<void> RemotePeer::run(Context context) {
 /// Notes also why it is refused, or refuses this node: that counts until it says otherwise.
 Result<Known> RemotePeer::check(Result<Known> heard) {
   if (!heard) {
-    note_failure(heard.error());
+    note_refusal(heard.error());
     return heard;
   }
   refusal_.reset();

@@ -55,7 +55,7 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
                                      catalog::FeedPosition place) override;
   [[nodiscard]] Store& store() override { return *store_; }
-  void suspect() override {}  // it is asked all the time
+  void note_failure() override {}  // it is asked all the time
   void recheck(const std::string& key) override;
   [[nodiscard]] const std::optional<Error>& refusal() const override { return refusal_; }
   [[nodiscard]] bool has_duplicate() const override;
@@ -66,7 +66,7 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] Task<void> recognize(const Context& context, const std::string& process);
 
   /// Keeps a failure by which that node refuses this process.
-  void note_failure(const Error& error) {
+  void note_refusal(const Error& error) {
     const Code code = error.code();
     if (code == Code::precondition_failed || code == Code::invalid_argument) refusal_ = error;
   }

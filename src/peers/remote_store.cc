@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "base/packing.h"
 
 namespace godwit::peers {
 namespace {
@@ -26,9 +27,24 @@ class RemoteBody final : public Body {
   std::unique_ptr<Body> inner_;
 };
 
-class NoListing final : public Listing {
+class RemoteListing final : public Listing {
  public:
-  Task<std::vector<ListEntry>> next(const Context& /*context*/) override { co_return read_only(); }
+  RemoteListing(const http::Caller& caller, ListOptions range)
+      : caller_(caller), range_(std::move(range)) {}
+  Task<std::vector<ListEntry>> next(const Context& context) override {
+    Packer packer;
+    packer.add(range_.prefix);
+    packer.add(range_.start_after);
+    const std::string arguments = packer.take();
+    GODWIT_CO_TRY(const std::string answer, co_await caller_.ask(context, "list", arguments));
+    GODWIT_CO_TRY(std::vector<ListEntry> page, decode_entries(answer));
+    if (!page.empty()) range_.start_after = page.back().key;
+    co_return page;
+  }
+
+ private:
+  const http::Caller& caller_;
+  ListOptions range_;  ///< only its prefix and start count
 };
 
 class RemoteStore final : public Store {
@@ -81,8 +97,8 @@ class RemoteStore final : public Store {
                                          const RemoveOptions& /*options*/) override {
     co_return read_only();
   }
-  std::unique_ptr<Listing> list(const ListOptions& /*options*/) override {
-    return std::make_unique<NoListing>();
+  std::unique_ptr<Listing> list(const ListOptions& options) override {
+    return std::make_unique<RemoteListing>(caller_, options);
   }
   Multipart* multipart() override { return nullptr; }
   Task<void> flush(const Context& /*context*/) override { co_return Result<void>(); }

@@ -145,12 +145,14 @@ void add(Packer& packer, const WriteOptions& options) {
   if (options.expected) add(packer, options.expected->version);
   packer.add(std::uint64_t{options.mode.has_value()});
   if (options.mode) packer.add(static_cast<std::uint64_t>(*options.mode));
+  packer.add(static_cast<std::uint64_t>(options.priority));
 }
 
 WriteOptions write_options_of(Unpacker& packed) {
   WriteOptions options{.metadata = metadata_of(packed)};
   if (packed.number() != 0) options.expected = Expected{version_from(packed)};
   if (packed.number() != 0) options.mode = choice_of(packed, Mode::async);
+  options.priority = choice_of(packed, Priority::normal);
   return options;
 }
 
@@ -468,7 +470,7 @@ std::string encode(const MoveReport& move) {
   packer.add(move.epoch);
   packer.add(static_cast<std::uint64_t>(move.kind));
   packer.add(move.lacking);
-  packer.add(move.healed);
+  packer.add(move.backfilled);
   packer.add(std::uint64_t{move.exact});
   packer.add(move.at_risk.size());
   for (const WriteAtRisk& each : move.at_risk) {
@@ -486,7 +488,7 @@ Result<MoveReport> decode_move(std::string_view text) {
                   .epoch = static_cast<std::uint32_t>(packed.number()),
                   .kind = choice_of(packed, MoveKind::failover),
                   .lacking = packed.number(),
-                  .healed = packed.number(),
+                  .backfilled = packed.number(),
                   .exact = packed.number() != 0};
   for (std::uint64_t left = packed.number(); left > 0 && !packed.is_broken(); --left) {
     move.at_risk.push_back(

@@ -50,7 +50,7 @@ asio::awaitable<void> ask_next(const Context& context, Poll& poll) {
       continue;
     }
     if (poll.enough.token().cancelled()) co_return;
-    peer.suspect();
+    peer.note_failure();
     poll.error = std::move(vote).error().because_of(peer.name());
   }
 }

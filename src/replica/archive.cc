@@ -6,13 +6,14 @@ namespace godwit::replica {
 namespace {
 
 constexpr std::string_view kFolder = ".godwit/conflicts/";
+constexpr std::string_view kResolved = "-resolved";
 /// User metadata name of the key of an archived object whose name is cut.
 constexpr const char* kKeyMetadata = "godwit-key";
 
 std::string place_of_name(const std::string& name) { return std::string(kFolder) + name; }
 
 bool is_cut(const std::string& key) {
-  constexpr std::size_t kLongestDot = 40;
+  constexpr std::size_t kLongestDot = 50;
   return kFolder.size() + kLongestDot + key.size() > kLongestKey;
 }
 
@@ -26,15 +27,14 @@ Task<ObjectInfo> find(const Context& context, Store& store, const std::string& n
   const std::string place = place_of_name(name);
   GODWIT_CO_TRY(auto kept, co_await look(context, store, place));
   if (kept) co_return *std::move(kept);
-  co_return fail(Error(Code::not_found, "nothing is kept as '" + name + "'")
-                     .with_hint("names are as the list of the store tells them"));
+  co_return fail(Code::not_found, "nothing is kept as '" + name + "'");
 }
 
-RescuedObject shown(const ObjectInfo& kept) {
-  RescuedObject object{.name = kept.key.substr(kFolder.size()),
-                       .key = key_of(kept),
-                       .size = kept.size,
-                       .kept_since = kept.modified};
+Archived shown(const ObjectInfo& kept) {
+  Archived object{.name = kept.key.substr(kFolder.size()),
+                  .key = key_of(kept),
+                  .size = kept.size,
+                  .kept_since = kept.modified};
   const auto version = kept.metadata.user.find(kVersionMetadata);
   if (version != kept.metadata.user.end()) {
     object.version = Version::parse(version->second).value_or(Version());
@@ -42,11 +42,9 @@ RescuedObject shown(const ObjectInfo& kept) {
   return object;
 }
 
-}  // namespace
-
-std::string archive_key(const catalog::Dot& dot, const std::string& key) {
-  std::string place =
-      place_of_name(std::to_string(dot.replica) + "." + std::to_string(dot.counter) + "/" + key);
+std::string place_of(const catalog::Dot& dot, std::string_view mark, const std::string& key) {
+  const std::string folder = std::to_string(dot.replica) + "." + std::to_string(dot.counter);
+  std::string place = place_of_name(folder + std::string(mark) + "/" + key);
   if (place.size() <= kLongestKey) return place;
   place.resize(kLongestKey);
   // Between two characters.
@@ -54,16 +52,30 @@ std::string archive_key(const catalog::Dot& dot, const std::string& key) {
   return place;
 }
 
+}  // namespace
+
+std::string archive_key(const catalog::Dot& dot, const std::string& key) {
+  return place_of(dot, "", key);
+}
+
+std::string resolved_key(const catalog::Dot& dot, const std::string& key) {
+  return place_of(dot, kResolved, key);
+}
+
+bool is_resolved(std::string_view name) {
+  return name.substr(0, name.find('/')).ends_with(kResolved);
+}
+
 void note_key(const std::string& key, PutOptions& copy) {
   copy.modified.reset();  // a listing tells since when it is kept
   if (is_cut(key)) copy.metadata.user[kKeyMetadata] = key;
 }
 
-Task<std::vector<RescuedObject>> list_archive(const Context& context, Store& store,
-                                              const std::string& start_after, std::size_t most) {
+Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
+                                         const std::string& start_after, std::size_t most) {
   const std::string after = start_after.empty() ? "" : place_of_name(start_after);
   const auto listing = store.list({.prefix = std::string(kFolder), .start_after = after});
-  std::vector<RescuedObject> found;
+  std::vector<Archived> found;
   while (true) {
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return found;
@@ -73,6 +85,15 @@ Task<std::vector<RescuedObject>> list_archive(const Context& context, Store& sto
       if (kept) found.push_back(shown(*kept));
     }
   }
+}
+
+Task<std::vector<std::string>> archived_names(const Context& context, Store& store) {
+  const auto listing = store.list({.prefix = std::string(kFolder)});
+  GODWIT_CO_TRY(const auto page, co_await listing->next(context));
+  std::vector<std::string> names;
+  for (const ListEntry& entry : page) names.push_back(entry.key.substr(kFolder.size()));
+  std::erase_if(names, is_resolved);
+  co_return names;
 }
 
 Task<std::string> archived_key(const Context& context, Store& store, const std::string& name) {
@@ -101,13 +122,17 @@ Task<void> drop_archived(const Context& context, Store& store, const std::string
   co_return co_await remove_one(context, store, kept.key);
 }
 
-Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest) {
+Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest,
+                                ConflictPolicy policy) {
   const auto listing = store.list({.prefix = std::string(kFolder)});
   while (true) {
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return Result<void>();
     for (const ListEntry& entry : page) {
-      if (entry.modified < oldest) GODWIT_CO_CHECK(co_await remove_one(context, store, entry.key));
+      const bool waits =
+          policy == ConflictPolicy::manual && !is_resolved(entry.key.substr(kFolder.size()));
+      if (entry.modified < oldest && !waits)
+        GODWIT_CO_CHECK(co_await remove_one(context, store, entry.key));
     }
   }
 }

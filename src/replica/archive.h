@@ -11,16 +11,30 @@
 /// `.godwit/conflicts/DOT/KEY`, until somebody restores or drops it.
 namespace godwit::replica {
 
+/// One object in it.
+struct Archived {
+  std::string name;  ///< "DOT/KEY"; a long one is cut
+  std::string key;
+  Version version;  ///< of epoch 0 where others have written it
+  Bytes size = 0;
+  WallTime kept_since{};
+};
+
 /// Where the body of a version is kept. A key that would be too long so is cut.
 [[nodiscard]] std::string archive_key(const catalog::Dot& dot, const std::string& key);
+/// The same of one that a person has had replaced: it is kept, and waits for nobody.
+[[nodiscard]] std::string resolved_key(const catalog::Dot& dot, const std::string& key);
+[[nodiscard]] bool is_resolved(std::string_view name);
 /// Makes an archived copy tell its key, where its name cannot.
 void note_key(const std::string& key, PutOptions& copy);
 
 /// What the store of a replica keeps beyond the name `start_after`, in the order of names. Cost: a
 /// listing, and a look at each.
-[[nodiscard]] Task<std::vector<RescuedObject>> list_archive(const Context& context, Store& store,
-                                                            const std::string& start_after,
-                                                            std::size_t most);
+[[nodiscard]] Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
+                                                       const std::string& start_after,
+                                                       std::size_t most);
+/// The first names alone, but for those that are resolved. Cost: a page of a listing.
+[[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
 /// The key of what is kept as `name`. Failure: not_found.
 [[nodiscard]] Task<std::string> archived_key(const Context& context, Store& store,
                                              const std::string& name);
@@ -33,8 +47,9 @@ void note_key(const std::string& key, PutOptions& copy);
 /// Removes it for good. Failure: not_found.
 [[nodiscard]] Task<void> drop_archived(const Context& context, Store& store,
                                        const std::string& name);
-/// Removes for good what is kept since before `oldest`, by the store's clock. Cost: a listing.
-[[nodiscard]] Task<void> drop_archived_before(const Context& context, Store& store,
-                                              WallTime oldest);
+/// Removes for good what is kept since before `oldest`, by the store's clock; under
+/// ConflictPolicy::manual only what is resolved. Cost: a listing.
+[[nodiscard]] Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest,
+                                              ConflictPolicy policy);
 
 }  // namespace godwit::replica

@@ -11,14 +11,14 @@ Finding classify(const FoundObject& object, const KeyRecord& record,
     return is_known ? Finding::replaced_write : Finding::unheard_write;
   }
   // A file that others have changed in place has its stamp still.
-  if (!copy)
-    return record.is_of_target && expected ? Finding::possibly_recorded : Finding::external;
+  const Finding of_others = record.is_of_target ? Finding::stray : Finding::external;
+  if (!copy) return record.is_of_target && expected ? Finding::possibly_recorded : of_others;
   if (is_expected) {
     const bool is_whole = record.stored.etag.empty() || record.stored.size == object.size;
     return is_whole ? Finding::recorded : Finding::possibly_recorded;
   }
   if (expected) return Finding::possibly_recorded;
-  return object.modified <= copy->made ? Finding::removed : Finding::external;
+  return object.modified <= copy->made ? Finding::removed : of_others;
 }
 
 }  // namespace godwit::replica

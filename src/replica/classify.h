@@ -13,6 +13,7 @@ namespace godwit::replica {
 
 enum class Finding : std::uint8_t {
   external,           ///< others have written it: it becomes a write of this replica
+  stray,              ///< the same at a target, of a key that the group lacks: it is left alone
   unheard_write,      ///< the group has written it, and the catalog has not heard of that
   replaced_write,     ///< the group has written it, and has replaced or removed it since
   recorded,           ///< the expected version, under another token

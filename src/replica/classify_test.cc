@@ -50,6 +50,13 @@ TEST(Classify, says_what_an_unexpected_object_is) {
   }
 }
 
+TEST(Classify, leaves_what_others_put_to_a_target_under_a_key_that_the_group_lacks) {
+  const FoundObject object{.stamp = {}, .size = 3, .modified = kAfter};
+  const KeyRecord record{.expected = {}, .stored = {}, .seen = {}, .is_of_target = true};
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::stray);
+  EXPECT_EQ(classify(object, record, StoreCopy{kCopied}), Finding::stray);
+}
+
 TEST(Classify, takes_unknown_objects_of_a_store_that_was_moved_for_news) {
   const FoundObject object{.stamp = {}, .size = 3, .modified = kBefore};
   EXPECT_EQ(classify(object, {}, StoreCopy{}), Finding::external);

@@ -10,7 +10,10 @@ namespace godwit::replica {
 /// What is done with a key that is written all the time begins anew so often.
 inline constexpr int kMostTries = 8;
 inline constexpr catalog::Dot kNothing{};
+/// Before every write: see `time_of_external`.
+inline constexpr HybridTime kTimeOfStrays{1};
 inline const Fetcher::Source kAnybody{};
+inline const catalog::Clock kNoClock{};
 
 inline std::optional<catalog::Version> copy_of(const catalog::Version* version) {
   return version == nullptr ? std::nullopt : std::optional(*version);
@@ -32,9 +35,14 @@ inline Result<HybridTime> later_than_known(const catalog::Changes& changes, cons
   return time;
 }
 
-inline std::unexpected<Error> not_settled(const Store& store, const std::string& key) {
+inline std::unexpected<Error> write_in_doubt(const Store& store, const std::string& key) {
   return fail(Error(Code::unavailable, "an earlier write of the key may land yet")
                   .at(location_of(store, "put", key)));
+}
+
+/// For a store that still shows `there`; null: nothing.
+inline transfer::Precondition precondition_of(const ObjectInfo* there) {
+  return unchanged(there != nullptr, there != nullptr ? there->etag : "");
 }
 
 /// The store can never hold the object, whatever is tried: it has refused it itself.

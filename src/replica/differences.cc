@@ -16,34 +16,41 @@ bool is_same(const ListEntry& listed, const catalog::Row& known) {
 }  // namespace
 
 Task<void> Differences::fill(const Context& context) {
+  const auto is_left_out = [this](const auto& each) {
+    return options_.prefix.empty() && each.key.starts_with(kOwnKeys);
+  };
   while (listed_.empty() && !is_all_listed_) {
     GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing_->next(context));
     is_all_listed_ = page.empty();
-    std::erase_if(page, [](const ListEntry& each) { return each.key.starts_with(kOwnKeys); });
+    std::erase_if(page, is_left_out);
     std::ranges::move(page, std::back_inserter(listed_));
   }
-  if (!known_.empty() || is_all_known_) co_return Result<void>();
-  GODWIT_CO_TRY(std::vector<catalog::Row> rows, co_await catalog_.rows(known_up_to_));
-  is_all_known_ = rows.empty();
-  if (!rows.empty()) known_up_to_ = rows.back().key;
-  std::ranges::move(rows, std::back_inserter(known_));
+  while (known_.empty() && !is_all_known_) {
+    GODWIT_CO_TRY(auto rows, co_await catalog_.rows(options_.prefix, known_up_to_));
+    is_all_known_ = rows.empty();
+    if (!rows.empty()) known_up_to_ = rows.back().key;
+    std::erase_if(rows, is_left_out);
+    std::ranges::move(rows, std::back_inserter(known_));
+  }
   co_return Result<void>();
 }
 
 Task<std::vector<std::string>> Differences::next(const Context& context) {
   std::vector<std::string> keys;
-  while (keys.size() < kSome) {
+  for (std::size_t i = 0; i < kSome; ++i) {
     GODWIT_CO_CHECK(co_await fill(context));
-    if (listed_.empty() && known_.empty()) break;
+    has_ended_ = listed_.empty() && known_.empty();
+    if (has_ended_) break;
     const bool is_listed =
         !listed_.empty() && (known_.empty() || listed_.front().key <= known_.front().key);
     const bool is_known =
         !known_.empty() && (!is_listed || listed_.front().key == known_.front().key);
-    const bool is_removed = is_known && known_.front().entry.record.versions.empty();
+    const bool is_expected = is_known && !known_.front().entry.record.versions.empty() &&
+                             (options_.wants_removed || !known_.front().entry.stored.is_removed());
     const bool is_as_known =
-        is_listed ? is_known && is_same(listed_.front(), known_.front()) : is_removed;
+        is_listed ? is_known && is_same(listed_.front(), known_.front()) : !is_expected;
     if (!is_as_known) keys.push_back(is_listed ? listed_.front().key : known_.front().key);
-    ++total_;
+    if (is_listed || is_expected) ++total_;
     if (is_listed) listed_.pop_front();
     if (is_known) known_.pop_front();
   }

@@ -3,6 +3,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "catalog/catalog.h"
@@ -15,20 +16,28 @@ namespace godwit::replica {
 /// Concurrency: engine executor, one call at a time.
 class Differences {
  public:
+  struct Options {
+    std::string prefix;  ///< "": the keys of users
+    /// What others have removed, and the catalog knows so (StoredObject::is_removed), differs too.
+    bool wants_removed = false;
+  };
   /// Both outlive this.
-  Differences(Store& store, catalog::Catalog& catalog)
-      : catalog_(catalog), listing_(store.list({})) {}
+  Differences(Store& store, catalog::Catalog& catalog, Options options)
+      : catalog_(catalog),
+        options_(std::move(options)),
+        listing_(store.list({.prefix = options_.prefix})) {}
 
-  /// Some of the next keys that may differ; none: there are no more. Failure: of the listing, and
-  /// the catalog's.
+  /// Those of the next thousand keys that may differ. Failure: of the listing, and the catalog's.
   [[nodiscard]] Task<std::vector<std::string>> next(const Context& context);
-  /// Keys on either side, so far.
+  [[nodiscard]] bool has_ended() const { return has_ended_; }
+  /// Objects on either side, so far.
   [[nodiscard]] std::uint64_t total() const { return total_; }
 
  private:
   [[nodiscard]] Task<void> fill(const Context& context);
 
   catalog::Catalog& catalog_;
+  Options options_;
   std::unique_ptr<Listing> listing_;
   std::deque<ListEntry> listed_;
   std::deque<catalog::Row> known_;
@@ -36,6 +45,7 @@ class Differences {
   std::uint64_t total_ = 0;
   bool is_all_listed_ = false;
   bool is_all_known_ = false;
+  bool has_ended_ = false;
 };
 
 }  // namespace godwit::replica

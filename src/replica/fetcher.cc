@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replica/archive.h"
+#include "replica/version_key.h"
 #include "store/etag.h"
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
@@ -58,7 +59,8 @@ Task<void> remove_replaced(const Context& context, Store& store, const std::stri
 Task<std::vector<catalog::Record>> Fetcher::ask_all(const Context& context,
                                                     const std::string& key) const {
   std::vector<catalog::Record> answers;
-  for (Peer* const peer : peers_) {
+  const std::vector<Peer*> peers = peers_;
+  for (Peer* const peer : peers) {
     const auto page = co_await peer->read_key(context, key);
     if (!page) co_return fail(not_heard(*peer, page.error()));
     catalog::Record record = page->offers.front().record;
@@ -136,6 +138,18 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const Wanted&
   co_return fail(std::move(last).at(location_of(store_, "copy", wanted.key)));
 }
 
+Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Wanted& wanted,
+                                              const std::string& etag) {
+  GODWIT_CO_TRY(const ObjectInfo there, co_await store_.head(context, wanted.key));
+  const auto stamp = stamp_of(there.metadata, options_.owner_of(wanted.key));
+  const bool is_stamped = stamp && stamp->dot == wanted.version.dot;
+  // Without a token that proves anything, its stamp must do.
+  const bool is_it = etag.empty() || is_doubtful(there.etag) ? is_stamped : there.etag == etag;
+  if (!is_it) co_return fail(Code::not_found, "the store shows another version");
+  const Source own{&own_, godwit::row_of(there)};
+  co_return co_await copy(context, own, wanted);
+}
+
 /// Failure also: not_found where the source does not have this version.
 Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& source,
                                           const Wanted& wanted) {
@@ -151,31 +165,33 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     return stamp && stamp->dot == wanted.version.dot;
   };
   bool is_other = false;
-  const std::function<bool(const ObjectInfo&)> fits = [&](const ObjectInfo& info) {
+  const transfer::Fits fits = [&](const ObjectInfo& info) {
     is_other = !is_stamped(info) && info.etag != source.row.etag;
     return !is_other;
   };
+  const bool is_older_version = is_version_key(wanted.target_key);
   const transfer::Annotate annotate = [&](const ObjectInfo& info, PutOptions& copy) {
-    if (wanted.target_key != wanted.key) note_key(wanted.key, copy);
+    if (wanted.target_key != wanted.key && !is_older_version) note_key(wanted.key, copy);
     if (!fits(info)) return;
-    if (wanted.as) return put_stamp(copy.metadata, owner, *wanted.as);
+    const Owner of_copy = options_.owner_of(wanted.target_key);
+    if (wanted.as) return put_stamp(copy.metadata, of_copy, *wanted.as);
     if (is_stamped(info)) return;
-    const Version version{
-        .epoch = 1, .time = wanted.version.time, .region = source.replica->region()};
+    const Version version = public_version(wanted.version, source.replica->region());
     put_stamp(copy.metadata, owner, {.dot = wanted.version.dot, .version = version, .context = {}});
   };
   const transfer::StorePair stores{from, store_};
   auto copier = copies_.between(stores, &annotate);
   // Up to here through us also where a service could make the copy.
   const bool is_small = row.size <= std::min(kStreamed, options_.part_size);
-  const bool is_in_service = !is_small && transfer::same_service(stores);
+  const bool is_moved = is_older_version && source.replica == &own_;
+  const bool is_in_service = (!is_small || is_moved) && transfer::same_service(stores);
   // Without a token it goes in parts, also where it was put whole: a failure costs one of them.
   if (row.size > options_.part_size && !is_in_service) row.etag.clear();
+  const transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};
   Result<catalog::StoredObject> copied;
   if (is_in_service) {
-    copied = co_await copy_in_service(context, copier, row, wanted);
+    copied = co_await copy_in_service(context, copier, row, wanted.target_key, guard);
   } else {
-    const transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};
     copied = co_await copy_with(context, copier, row, wanted.target_key, guard);
   }
   if (!is_other) co_return copied;
@@ -198,16 +214,16 @@ Task<catalog::StoredObject> Fetcher::copy_with(const Context& context, transfer:
   co_return catalog::StoredObject{copied.source.size, std::move(copied.etag)};
 }
 
-/// No byte passes through us, and nothing is checked but by a look before.
+/// No byte passes through us, and what it replaces is checked only by a look before.
 Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
                                                      transfer::Copier& copier, const ListEntry& row,
-                                                     const Wanted& wanted) {
-  Store& to = store_;
-  const std::string& key = wanted.target_key;
-  GODWIT_CO_CHECK(co_await check_replaced(context, to, key, wanted.replaced));
-  GODWIT_CO_CHECK(co_await copier.copy(context, row, key));
-  GODWIT_CO_TRY(const ObjectInfo there, co_await to.head(context, key));
-  co_return catalog::StoredObject{there.size, there.etag};
+                                                     const std::string& key,
+                                                     const transfer::CopyGuard& guard) {
+  GODWIT_CO_CHECK(co_await check_replaced(context, store_, key, guard.target));
+  GODWIT_CO_CHECK(co_await copier.copy_in_service(context, row, key, guard.fits));
+  auto there = co_await store_.head(context, key);
+  if (!there) co_return fail(std::move(there).error().with(Outcome::applied));
+  co_return catalog::StoredObject{there->size, there->etag};
 }
 
 Task<void> Fetcher::archive(const Context& context, const std::string& key,
@@ -222,16 +238,23 @@ Task<void> Fetcher::archive(const Context& context, const std::string& key,
   const auto fetched = co_await fetch(context, wanted, anybody);
   const bool is_gone = !fetched && fetched.error().code() == Code::not_found;
   if (!fetched && !is_gone) co_return std::unexpected(fetched.error());
+  ++archived_;
   co_return Result<void>();
 }
 
-Task<void> Fetcher::keep(const Context& context, const ObjectInfo& there, const catalog::Dot& dot) {
+Task<void> Fetcher::keep(const Context& context, const ObjectInfo& there, std::string archived) {
   const transfer::Annotate annotate = [&](const ObjectInfo& /*source*/, PutOptions& copy) {
     note_key(there.key, copy);
+    // A file that others have changed in place has its stamp still.
+    const auto stamp = stamp_of(copy.metadata, options_.owner_of(there.key));
+    const bool is_that_write = stamp && (archived == archive_key(stamp->dot, there.key) ||
+                                         archived == resolved_key(stamp->dot, there.key));
+    if (!is_that_write) copy.metadata = without_stamp(std::move(copy.metadata));
   };
   auto copier = copies_.between({store_, store_}, &annotate);
   const ListEntry row = godwit::row_of(there);
-  GODWIT_CO_CHECK(co_await copier.copy(context, row, archive_key(dot, there.key)));
+  GODWIT_CO_CHECK(co_await copier.copy(context, row, archived));
+  ++archived_;
   co_return Result<void>();
 }
 

@@ -42,13 +42,17 @@ class Fetcher {
   /// precondition_failed where `replaced` does not hold; the stores'.
   [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context, const Wanted& wanted,
                                                   const Source& first);
+  /// Copies a version that the own store shows, with this token, inside of that store. Failure
+  /// also: not_found where it shows another one.
+  [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context, const Wanted& wanted,
+                                                     const std::string& etag);
   /// Copies a version of a key to the conflict archive, from whoever has it. Nobody may: then it is
   /// not there after this.
   [[nodiscard]] Task<void> archive(const Context& context, const std::string& key,
                                    const catalog::Version& loser);
-  /// Copies an object of the own store that others have written to the conflict archive, as `dot`.
+  /// Copies an object of the own store to the conflict archive: see `archive_key`.
   [[nodiscard]] Task<void> keep(const Context& context, const ObjectInfo& there,
-                                const catalog::Dot& dot);
+                                std::string archived);
   /// Whether a peer shows the same bytes and metadata as the own store has `there`.
   [[nodiscard]] Task<bool> is_equal(const Context& context, const ObjectInfo& there,
                                     const Source& source);
@@ -56,6 +60,8 @@ class Fetcher {
   /// answered, and one has not.
   [[nodiscard]] Task<bool> is_shown_by_peer(const Context& context, const ObjectInfo& there,
                                             const catalog::Version& version);
+  /// How many objects `archive` and `keep` have copied.
+  [[nodiscard]] std::uint64_t archived() const { return archived_; }
 
  private:
   struct Sources {
@@ -72,7 +78,8 @@ class Fetcher {
   [[nodiscard]] Task<catalog::StoredObject> copy_in_service(const Context& context,
                                                             transfer::Copier& copier,
                                                             const ListEntry& row,
-                                                            const Wanted& wanted);
+                                                            const std::string& key,
+                                                            const transfer::CopyGuard& guard);
 
   Store& store_;
   const ReplicaOptions& options_;
@@ -80,6 +87,7 @@ class Fetcher {
   Peer& own_;
   const Verifier& verifier_;
   transfer::Copies copies_;
+  std::uint64_t archived_ = 0;
 };
 
 /// Removes an object. An absent one is a success. Failure: precondition_failed where `replaced`

@@ -9,7 +9,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-/// Where it is kept, as of the groups that have a primary: a store belongs to one group.
+/// A store belongs to one group.
 const std::string kMarkerKey = ".godwit/group";
 constexpr int kFormat = 1;
 constexpr Bytes kLargest = 64 * kKiB;
@@ -67,6 +67,18 @@ Task<Continuity> Identity::check(const Context& context) {
                      .with_hint("end one of them, and start the other one anew"));
 }
 
+Task<bool> Identity::is_whole(const Context& context) const {
+  const auto known = markers_.of(name_);
+  const GetOptions options;
+  auto got = co_await store_.get(context, kMarkerKey, options);
+  if (!got && got.error().code() == Code::not_found) co_return false;
+  if (!got) co_return std::unexpected(std::move(got).error());
+  GODWIT_CO_TRY(const std::string text, co_await read_all(*got->body, kLargest));
+  const Json json = Json::parse(text, nullptr, false);
+  co_return known&& json.is_object() && !json.contains("copy") &&
+      json.value("number", std::uint64_t{1}) >= known->shown;
+}
+
 /// The directory is another one than it was. A copy of it has a marker of ours, and may take its
 /// place; anything else may be what lies beneath a disk that is not mounted. Such a place has no
 /// name: while the store is bound to it, writes of others would land there.
@@ -88,9 +100,10 @@ Task<bool> Identity::is_elsewhere(const Context& context) {
   const std::string url = store_.identity().url;
   co_return fail(
       Error(Code::unavailable, url + " leads to another directory than it did, or to none")
-          .with_hint("mount its disk; if that is lost for good, give the store another name in "
-                     "`replicas`, or, where each region has its own node, start this one with an "
-                     "empty data_dir: then it is filled anew"));
+          .with_hint("mount its disk. If that is lost for good, `godwit targets remove` and `add` "
+                     "fill a new one; without a primary give it another name in `replicas`; a "
+                     "daemon that serves only this store starts with an empty data_dir. If all "
+                     "stores were made anew, move data_dir away and start again"));
 }
 
 /// The number of the store's marker; 0 where there is none.
@@ -149,8 +162,7 @@ Task<std::string> Identity::put(const Context& context, std::uint64_t number,
                                 const std::optional<StoreCopy>& copy) {
   if (self_.empty()) self_ = std::to_string(context.world().random());
   Json json = {{"format", kFormat}, {"group", group_},
-               {"target", name_},   {"epoch", 0},
-               {"primary", ""},     {"number", number},
+               {"target", name_},   {"number", number},
                {"writer", self_},   {"time", to_number(context.world().wall_now())}};
   if (copy) json["copy"] = to_number(copy->made);
   const std::string text = json.dump(2) + "\n";

@@ -27,6 +27,9 @@ class Identity {
   /// another name in it, or that another process has marked since this one did; unavailable for
   /// another directory than it was; the store's.
   [[nodiscard]] Task<Continuity> check(const Context& context);
+  /// Whether it shows the last marker, or a later one. Changes nothing, so it may run beside the
+  /// other calls. Failure: the store's.
+  [[nodiscard]] Task<bool> is_whole(const Context& context) const;
   /// Whether it had a marker then.
   [[nodiscard]] bool has_marker() const { return there_ > 0; }
   /// Set while the store is not known to be whole again since it was emptied or set back.

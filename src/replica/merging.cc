@@ -58,7 +58,7 @@ Task<std::optional<MergeSide>> Merging::read_archived(const Context& context,
   if (!found && found.error().code() == Code::not_found) co_return std::nullopt;
   if (!found) co_return std::unexpected(std::move(found).error());
   const auto stamp = stamp_of(found->info.metadata, options_.owner_of(key));
-  const Version version{.epoch = 1, .time = one.time, .region = stamp ? stamp->version.region : ""};
+  const Version version = public_version(one, stamp ? stamp->version.region : "");
   Got got{.object = *std::move(found), .version = version};
   co_return co_await side_of(got);
 }
@@ -122,7 +122,7 @@ Task<void> Merging::drop_replaced(const Context& context) {
     GODWIT_CO_TRY(const auto page, co_await list_archive(context, store_, after, kPage));
     if (page.empty()) co_return Result<void>();
     after = page.back().name;
-    for (const RescuedObject& kept : page) {
+    for (const Archived& kept : page) {
       GODWIT_CO_TRY(const catalog::Known known, co_await catalog_.find(kept.key));
       const bool is_needed = std::ranges::any_of(known.record.versions, [&](const auto& each) {
         return archive_key(each.dot, kept.key).ends_with(kept.name);

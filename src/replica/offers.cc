@@ -2,7 +2,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/archive.h"
 #include "replica/details.h"
+#include "replica/version_key.h"
 
 namespace godwit::replica {
 
@@ -22,9 +24,9 @@ Task<catalog::Page> Replica::read_key(const Context& /*context*/, const std::str
   return catalog_->read_key(key);
 }
 
-Task<catalog::Page> Replica::read_settled_key(const Context& context, const std::string& key) {
+Task<catalog::Page> Replica::read_resolved_key(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
-  GODWIT_CO_CHECK(co_await until_settled(context, key));
+  GODWIT_CO_CHECK(co_await until_resolved(context, key));
   co_return co_await catalog_->read_key(key);
 }
 
@@ -47,11 +49,12 @@ Task<Vote> Replica::state_of(const Context& context, const std::string& key) {
 
 /// Takes what all peers know of a key, ahead of their feeds, as far as they answer.
 asio::awaitable<void> Replica::catch_up(const Context& context, const std::string& key) {
-  for (Peer* const peer : peers_) {
-    auto told = co_await peer->read_key(context, key);
-    if (!told) continue;
-    Offer& offer = told->offers.front();
-    offer.record.context = seen(offer.record, told->clock);
+  const std::vector<Peer*> peers = peers_;
+  for (Peer* const peer : peers) {
+    auto known = co_await peer->read_key(context, key);
+    if (!known) continue;
+    Offer& offer = known->offers.front();
+    offer.record = known->record();
     (void)co_await apply(context, *peer, offer);
   }
 }
@@ -155,8 +158,13 @@ Task<std::vector<Offer>> Replica::apply_metadata_only(const Context& context,
 /// A version that was replaced while its offer waited cannot be copied any more. Its successor is
 /// taken under the same lock: behind the other offers of a busy key it would be out of date again.
 Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& offer) {
-  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, offer.key));
+  // A stray may be the very object that is offered: then nothing is copied.
+  const Stance stance{.imports_stray = !offer.record.versions.empty()};
+  if (!verifier_.is_known() || has_strays_) {
+    GODWIT_CO_CHECK(co_await reconcile_locked(context, offer.key, stance));
+  }
   std::optional<Offer> newer;
   for (int tries = 1;; ++tries) {
     const Offer& tried = newer ? *newer : offer;
@@ -174,8 +182,8 @@ Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Of
   const std::string& key = offer.key;
   const Fetcher::Source source{&peer,
                                {.key = key, .size = offer.stored.size, .etag = offer.stored.etag}};
-  GODWIT_CO_TRY(const bool settled, co_await is_settled(context, key));
-  if (!settled) co_return not_settled(*store_, key);
+  GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
+  if (!is_resolved) co_return write_in_doubt(*store_, key);
   for (const catalog::Version& each : offer.record.versions) {
     (void)clock_.observe(each.time, world_.wall_now());
   }
@@ -195,10 +203,7 @@ Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Of
       continue;
     }
     if (change.before == change.after) co_return applied;
-    const auto replaced = unchanged(change.before.has_value(), change.stored.etag);
-    const bool has_it = change.after == copy_of(chosen(options_.policy, offer.record.versions));
-    const Fetcher::Source& from = has_it ? source : kAnybody;
-    const auto shown = co_await deliver(context, key, change.after, replaced, from);
+    const auto shown = co_await carry_out(context, peer, offer, change);
     if (shown) {
       applied.refusal = shown->refusal;
       applied.is_shown = applied.refusal.empty();
@@ -207,9 +212,32 @@ Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Of
     }
     if (shown.error().code() != Code::precondition_failed) co_return std::unexpected(shown.error());
     // What others have put there is not to be lost: it takes part in the conflict.
-    GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
+    const Stance stance{.imports_stray = true};
+    GODWIT_CO_CHECK(co_await reconcile_locked(context, key, stance));
   }
-  co_return not_settled(*store_, key);
+  co_return write_in_doubt(*store_, key);
+}
+
+/// Makes the store show what an offer changes. With the key's lock, and its intent.
+Task<StoredObject> Replica::carry_out(const Context& context, Peer& peer, const Offer& offer,
+                                      const Change& change) {
+  const std::string& key = offer.key;
+  const bool is_there = change.before && !change.stored.is_removed();
+  if (is_there && keeps_versions_of(key)) {
+    const Shown shown{*change.before, change.stored};
+    auto kept = co_await keep_replaced(context, peer, offer, shown);
+    if (!kept) {
+      const Result<StoredObject> unsent = fail(std::move(kept).error().with(Outcome::not_applied));
+      end(key, unsent);
+      co_return unsent;
+    }
+  }
+  Fetcher::Source source;
+  if (change.after == copy_of(chosen(options_.policy, offer.record.versions))) {
+    source = {&peer, {.key = key, .size = offer.stored.size, .etag = offer.stored.etag}};
+  }
+  const auto replaced = unchanged(is_there, change.stored.etag);
+  co_return co_await deliver(context, key, change.after, replaced, source);
 }
 
 /// Begins what the offer asks for, unless a version loses by it that was not judged yet.
@@ -234,6 +262,8 @@ Task<Replica::Change> Replica::begin_apply(const Offer& offer,
 /// Two stores had the same object before they met: that is no conflict.
 Task<bool> Replica::is_equal(const Context& context, const Change& change,
                              const Fetcher::Source& source) {
+  // Its name says which version it keeps, whichever store has kept it.
+  if (change.before && is_version_key(source.row.key)) co_return true;
   const bool may_be =
       change.before && !source.row.etag.empty() && change.stored.size == source.row.size;
   if (!may_be) co_return false;
@@ -258,7 +288,7 @@ Task<void> Replica::archive_shown(const Context& context, const std::string& key
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
   const catalog::Version* const version = chosen(options_.policy, known.record.versions);
   if (version == nullptr) co_return Result<void>();
-  co_return co_await fetcher_.keep(context, shown->info, version->dot);
+  co_return co_await fetcher_.keep(context, shown->info, resolved_key(version->dot, key));
 }
 
 Task<void> Replica::show(const Context& context, const std::string& key,
@@ -277,7 +307,11 @@ Task<StoredObject> Replica::deliver(const Context& context, const std::string& k
   Result<StoredObject> sent;
   if (version) {
     const Fetcher::Wanted wanted{key, *version, key, replaced};
-    sent = co_await fetcher_.fetch(context, wanted, source);
+    const bool may_be_here = is_version_key(key);
+    if (may_be_here) sent = co_await copy_from_current(context, wanted);
+    if (!may_be_here || (!sent && sent.error().outcome() == Outcome::not_applied)) {
+      sent = co_await fetcher_.fetch(context, wanted, source);
+    }
     if (!sent && is_refused(*store_, sent.error())) {
       Error refusal = sent.error();
       sent = co_await take_refusal(context, wanted, source, std::move(refusal));

@@ -66,7 +66,7 @@ class Peer {
   /// Its objects, to be read.
   [[nodiscard]] virtual Store& store() = 0;
   /// It has not answered a call. Soon it is asked how it is.
-  virtual void suspect() = 0;
+  virtual void note_failure() = 0;
   /// Soon: something else was found at its store than it has offered.
   virtual void recheck(const std::string& key) = 0;
 };

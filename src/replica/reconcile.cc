@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "replica/archive.h"
 #include "replica/details.h"
+#include "replica/version_key.h"
 #include "store/etag.h"
 
 namespace godwit::replica {
@@ -19,12 +21,18 @@ using catalog::StoredObject;
 /// Until a key is looked at because a peer has asked for that.
 constexpr Duration kUntilAsked = std::chrono::milliseconds(500);
 
-transfer::Precondition precondition_of(const ObjectInfo* there) {
-  return unchanged(there != nullptr, there != nullptr ? there->etag : "");
+template <class T>
+bool is_nowhere(const Result<T>& shown) {
+  return !shown && shown.error().code() == Code::not_found;
 }
 
-bool is_nowhere(const Result<void>& shown) {
-  return !shown && shown.error().code() == Code::not_found;
+FoundObject found_object(const ObjectInfo& there, const Owner& owner) {
+  return {.stamp = stamp_of(there.metadata, owner), .size = there.size, .modified = there.modified};
+}
+
+/// A name in the conflict archive for an object that is no write of the group.
+Dot dot_of_external(catalog::ReplicaId own, const ObjectInfo& there) {
+  return {.replica = own, .counter = HybridTime::at(there.modified).value};
 }
 
 bool holds(const Record& record, const Dot& dot) {
@@ -61,12 +69,15 @@ Task<std::optional<Version>> Replica::matches_catalog(const std::string& key,
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
   const catalog::Version* const wanted = chosen(options_.policy, known.record.versions);
   if (there == nullptr) {
-    const bool is_told = known.pending == kNothing || !known.stored.refusal.empty();
-    co_return is_told || wanted == nullptr ? std::optional(Version()) : std::nullopt;
+    const bool stays_away = known.stored.is_removed() && !is_target() && !verifier_.copy();
+    const bool is_refused = known.stored.gap == catalog::Gap::refused;
+    co_return known.pending == kNothing || stays_away || is_refused || wanted == nullptr
+        ? std::optional(Version())
+        : std::nullopt;
   }
   const auto stamp = stamp_of(there->metadata, options_.owner_of(key));
   if (stamp && known.pending == stamp->dot) co_return stamp->version;
-  if (wanted == nullptr) co_return std::nullopt;
+  if (wanted == nullptr || known.stored.is_removed()) co_return std::nullopt;
   const bool is_stamped = stamp && stamp->dot == wanted->dot;
   const bool is_token_known = !known.stored.etag.empty() && !is_doubtful(there->etag);
   const bool is_as_recorded = is_token_known && there->etag == known.stored.etag;
@@ -74,74 +85,233 @@ Task<std::optional<Version>> Replica::matches_catalog(const std::string& key,
   if (!is_as_recorded && (is_token_known || !is_stamped)) co_return std::nullopt;
   if (is_stamped) co_return stamp->version;
   // Others have written it, or it equals a version that another store has.
-  co_return Version{.epoch = 1, .time = wanted->time, .region = options_.region};
+  co_return public_version(*wanted, options_.region);
+}
+
+Task<KeyRecord> Replica::key_record(const std::string& key) const {
+  GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
+  co_return KeyRecord{.expected = copy_of(chosen(options_.policy, known.record.versions)),
+                      .stored = known.stored,
+                      .seen = seen(known.record, catalog_->self().clock),
+                      .is_of_target = !imports()};
 }
 
 Task<void> Replica::reconcile(const Context& context, const std::string& key) {
+  GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   co_return co_await reconcile_locked(context, key);
 }
 
+/// A reader has found `there`; null: nothing. Failure also: not_found for a stray.
+Task<void> Replica::reconcile_for_read(const Context& context, const std::string& key,
+                                       const ObjectInfo* there) {
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
+  GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
+  if (there == nullptr || imports() || catalog_->pending().contains(key)) co_return Result<void>();
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  if (!record.expected) co_return no_such_object();
+  co_return Result<void>();
+}
+
+Task<ExternalChange> Replica::import_change(const Context& context, const std::string& key,
+                                            const ChangeHint& hint) {
+  GODWIT_CO_CHECK(check_user_key(key));
+  GODWIT_CO_CHECK(co_await verifier_.until_open(context));
+  const Context patient = context.with_timeout(options_.probe_timeout);
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(patient, key));
+  if (hint.etag) {
+    GODWIT_CO_TRY(const catalog::Entry known, co_await catalog_->find_latest(key));
+    const bool is_as_known =
+        hint.etag->empty() ? known.record.versions.empty() : *hint.etag == known.stored.etag;
+    if (is_as_known) co_return ExternalChange::own_write;
+  }
+  Stance stance{.waits_for_rest = true};
+  if (!hint.may_be_removed) stance.absence = Stance::Absence::is_left;
+  GODWIT_CO_TRY(const ExternalChange change, co_await reconcile_locked(context, key, stance));
+  external_.forget(key);
+  // Which makes it durable.
+  if (change != ExternalChange::none) GODWIT_CO_CHECK(co_await catalog_->read_key(key));
+  co_return change;
+}
+
+Task<void> Replica::reconcile_locked(const Context& context, const std::string& key) {
+  const Stance as_it_is;
+  GODWIT_CO_CHECK(co_await reconcile_locked(context, key, as_it_is));
+  co_return Result<void>();
+}
+
 /// Others have written to the store, a late write has landed, the store was set back, or the
 /// catalog is new. With the key's lock.
-Task<void> Replica::reconcile_locked(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const bool settled, co_await is_settled(context, key));
-  if (!settled) co_return not_settled(*store_, key);
+Task<ExternalChange> Replica::reconcile_locked(const Context& context, const std::string& key,
+                                               Stance stance) {
+  GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
+  if (!is_resolved) co_return write_in_doubt(*store_, key);
   GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
+  // The write before may have been answered, and not be recorded yet.
+  if (catalog_->pending().contains(key)) GODWIT_CO_CHECK(co_await catalog_->find_latest(key));
   GODWIT_CO_TRY(const auto version, co_await matches_catalog(key, there ? &*there : nullptr));
-  if (version) co_return Result<void>();
-  GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
-  const KeyRecord record{.expected = copy_of(chosen(options_.policy, known.record.versions)),
-                         .stored = known.stored,
-                         .seen = seen(known.record, catalog_->self().clock),
-                         .is_of_target = is_target()};
-  Result<void> done;
+  if (version) co_return ExternalChange::none;
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  Result<ExternalChange> done;
   if (there) {
-    done = co_await reconcile_object(context, *there, record);
+    done = co_await reconcile_object(context, *there, record, stance);
   } else {
-    done = co_await restore_expected(context, key, record.expected, nullptr);
+    done = co_await reconcile_absence(context, key, record, stance);
   }
   // For a reader that would mean that there is no object.
-  if (is_nowhere(done)) co_return not_settled(*store_, key);
+  if (is_nowhere(done)) co_return write_in_doubt(*store_, key);
   co_return done;
 }
 
+/// The store lacks an object. Either it has lost it, and gets it back; or others are meant to
+/// remove objects there (Detection).
+Task<ExternalChange> Replica::reconcile_absence(const Context& context, const std::string& key,
+                                                const KeyRecord& record, Stance stance) {
+  const Detection& detection = options_.detection;
+  bool is_removal =
+      !is_target() && !is_version_key(key) &&
+      (detection.propagate_removals || (detection.others_write && roles_.has_primary));
+  if (stance.absence == Stance::Absence::is_left && !is_version_key(key)) {
+    co_return ExternalChange::kept;
+  }
+  if (is_removal) {
+    GODWIT_CO_TRY(is_removal, co_await verifier_.is_whole(context));
+  }
+  if (!is_removal) {
+    GODWIT_CO_CHECK(co_await restore_expected(context, key, record.expected, nullptr, kAnybody));
+    co_return ExternalChange::none;
+  }
+  const bool may_go = detection.propagate_removals && stance.absence == Stance::Absence::counts;
+  if (may_go && external_.take_removal(world_.mono_now())) {
+    GODWIT_CO_CHECK(co_await record_removal(key));
+    co_return ExternalChange::removed;
+  }
+  const bool is_held = detection.propagate_removals;
+  StoredObject gone{.size = record.stored.size, .etag = {}, .gap = catalog::Gap::kept};
+  if (is_held) gone.gap = catalog::Gap::held;
+  GODWIT_CO_CHECK(co_await record_stored(key, gone));
+  co_return is_held ? ExternalChange::held : ExternalChange::kept;
+}
+
 /// What to do about each finding of `classify`.
-Task<void> Replica::reconcile_object(const Context& context, const ObjectInfo& there,
-                                     const KeyRecord& record) {
-  const auto stamp = stamp_of(there.metadata, options_.owner_of(there.key));
-  const FoundObject object{.stamp = stamp, .size = there.size, .modified = there.modified};
+Task<ExternalChange> Replica::reconcile_object(const Context& context, const ObjectInfo& there,
+                                               const KeyRecord& record, Stance stance) {
+  const std::string& key = there.key;
+  const FoundObject object = found_object(there, options_.owner_of(key));
   const Finding finding = classify(object, record, verifier_.copy());
-  if (finding == Finding::external)
-    co_return co_await import_external(there, time_of_external(there));
-  if (finding == Finding::unheard_write) co_return co_await adopt_version(context, *stamp, there);
+  if (finding == Finding::stray && !stance.imports_stray) {
+    has_strays_ = true;
+    ++strays_;
+    co_return ExternalChange::none;
+  }
+  if (finding == Finding::external || finding == Finding::stray) {
+    const Duration age = world_.wall_now() - there.modified;
+    if (stance.waits_for_rest && !external_.is_ready(key, age, world_.mono_now())) {
+      co_return fail(Error(Code::unavailable, "the object has only just been written")
+                         .at(location_of(*store_, "head", key)));
+    }
+    GODWIT_CO_CHECK(co_await import_external(there, time_of_external(there)));
+    if (finding == Finding::stray) {
+      ++strays_imported_;
+      has_fewer_strays_ = has_strays_;
+    }
+    co_return ExternalChange::written;
+  }
+  if (finding == Finding::unheard_write) {
+    GODWIT_CO_CHECK(co_await import_version(context, *object.stamp, there));
+    co_return ExternalChange::none;
+  }
   bool is_recorded = finding == Finding::recorded;
   if (finding == Finding::possibly_recorded) {
     GODWIT_CO_TRY(is_recorded,
                   co_await fetcher_.is_shown_by_peer(context, there, *record.expected));
   }
-  if (is_recorded) co_return co_await record_etag(there.key, there);
+  if (is_recorded) {
+    const StoredObject stored{there.size, there.etag};
+    GODWIT_CO_CHECK(co_await record_stored(key, stored));
+    co_return ExternalChange::none;
+  }
   // It is an old one, or seems so, and goes. What others may have put there on purpose is kept.
-  const std::uint64_t modified = HybridTime::at(there.modified).value;
-  Dot as{.replica = catalog_->self().id, .counter = modified};
-  if (finding == Finding::replaced_write) as = stamp->dot;
-  const bool is_known = finding == Finding::replaced_write && verifier_.copy();
-  if (!is_known) GODWIT_CO_CHECK(co_await fetcher_.keep(context, there, as));
-  co_return co_await restore_expected(context, there.key, record.expected, &there);
+  const bool is_old = finding == Finding::replaced_write;
+  const Dot as = is_old ? object.stamp->dot : dot_of_external(self().id, there);
+  const bool is_known = is_old && (verifier_.copy() || is_version_key(key));
+  if (!is_known) GODWIT_CO_CHECK(co_await fetcher_.keep(context, there, archive_key(as, key)));
+  GODWIT_CO_CHECK(co_await restore_expected(context, key, record.expected, &there, kAnybody));
+  co_return ExternalChange::none;
 }
 
-/// The object is the one that is known.
-Task<void> Replica::record_etag(const std::string& key, const ObjectInfo& there) {
+/// The store shows the version that is known, or has a gap in its place.
+Task<void> Replica::record_stored(const std::string& key, StoredObject stored) {
   auto step = [&](CatalogTables& tables, Changes& changes) {
-    return tables.note_stored(changes, key, {there.size, there.etag});
+    return tables.note_stored(changes, key, stored);
   };
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
+/// What others have removed becomes a removal of this replica. The store is not touched: they may
+/// be writing the key anew.
+Task<void> Replica::record_removal(const std::string& key) {
+  world_.mark("what others have removed is removed everywhere");
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<bool> {
+    if (tables.intents().contains(key)) return false;
+    GODWIT_CHECK(tables.begin(changes, key, std::nullopt, std::nullopt));
+    GODWIT_CHECK(tables.finish(changes, key, StoredObject()));
+    return true;
+  };
+  GODWIT_CO_TRY(const bool is_recorded, co_await catalog_->write(step, kv::Durability::later));
+  if (!is_recorded) co_return write_in_doubt(*store_, key);
+  co_return Result<void>();
+}
+
+/// Others have removed an object before any peer had it: nobody is to wait for it.
+Task<void> Replica::drop_if_nowhere(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  if (!record.stored.is_removed() || !record.expected) co_return Result<void>();
+  GODWIT_CO_TRY(const std::vector<Record> answers, co_await fetcher_.ask_all(context, key));
+  const auto has_it = [&](const Record& each) { return holds(each, record.expected->dot); };
+  if (std::ranges::any_of(answers, has_it)) co_return Result<void>();
+  co_return co_await record_removal(key);
+}
+
+Task<void> Replica::accept_removal(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
+  GODWIT_CO_CHECK(co_await until_resolved(context, key));
+  GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
+  if (there) co_return fail(Code::precondition_failed, "'" + key + "' was written anew");
+  GODWIT_CO_TRY(const bool is_whole, co_await verifier_.is_whole(context));
+  if (!is_whole) {
+    co_return fail(Code::precondition_failed, name() + " was emptied or set back, and is refilled");
+  }
+  GODWIT_CO_CHECK(co_await record_removal(key));
+  GODWIT_CO_CHECK(co_await catalog_->read_key(key));  // which makes it durable
+  co_return Result<void>();
+}
+
+Task<void> Replica::replace_shown(const Context& context, const std::string& key, Peer& source) {
+  GODWIT_CO_TRY(const catalog::Page known, co_await source.read_key(context, key));
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
+  GODWIT_CO_CHECK(co_await until_resolved(context, key));
+  GODWIT_CO_CHECK(co_await catalog_->find_latest(key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
+  if (!there) co_return co_await reconcile_locked(context, key);
+  const Dot as = dot_of_external(self().id, *there);
+  const auto kept = co_await fetcher_.keep(context, *there, resolved_key(as, key));
+  // What nobody can read is of no use to anybody.
+  if (!kept && kept.error().code() != Code::corrupted) co_return kept;
+  const catalog::Offer& offer = known.offers.front();
+  Fetcher::Source first;
+  if (copy_of(chosen(options_.policy, offer.record.versions)) == record.expected) {
+    first = {&source, {.key = key, .size = offer.stored.size, .etag = offer.stored.etag}};
+  }
+  co_return co_await restore_expected(context, key, record.expected, &*there, first);
+}
+
 /// The catalog has lost a write, or never had it: the object tells.
-Task<void> Replica::adopt_version(const Context& context, const Stamp& stamp,
-                                  const ObjectInfo& there) {
-  const catalog::Version version{.dot = stamp.dot, .time = stamp.version.time};
+Task<void> Replica::import_version(const Context& context, const Stamp& stamp,
+                                   const ObjectInfo& there) {
+  const catalog::Version version{stamp.dot, stamp.version.time, stamp.version.epoch};
   Record offer{.versions = {version}, .context = stamp.context};
   offer.context.raise(stamp.dot);
   bool is_kept = false;
@@ -156,7 +326,7 @@ Task<void> Replica::adopt_version(const Context& context, const Stamp& stamp,
   GODWIT_CO_TRY(const bool is_taken, co_await catalog_->write(step, kv::Durability::later));
   if (is_taken) co_return Result<void>();
   // It loses a conflict, and will be replaced here.
-  GODWIT_CO_CHECK(co_await fetcher_.keep(context, there, stamp.dot));
+  GODWIT_CO_CHECK(co_await fetcher_.keep(context, there, archive_key(stamp.dot, there.key)));
   is_kept = true;
   GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::later));
   co_return Result<void>();
@@ -165,44 +335,47 @@ Task<void> Replica::adopt_version(const Context& context, const Stamp& stamp,
 /// At a target it loses against every version that the primary has: the store may have been filled
 /// from an old backup, whose files are new.
 HybridTime Replica::time_of_external(const ObjectInfo& there) const {
-  if (!is_target()) return HybridTime::at(there.modified);
+  if (imports()) return HybridTime::at(there.modified);
   const bool is_first_kept = options_.policy == ConflictPolicy::first_write_wins;
-  return is_first_kept ? HybridTime::at(world_.wall_now()) : HybridTime{1};
+  return is_first_kept ? HybridTime::at(world_.wall_now()) : kTimeOfStrays;
 }
 
 /// An object that others have put, or changed in place, becomes a write of this replica.
 Task<void> Replica::import_external(const ObjectInfo& there, HybridTime time) {
   const std::string& key = there.key;
   world_.mark("what others have written is taken in");
+  const std::uint32_t epoch = epoch_of_writes();
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<bool> {
     if (tables.intents().contains(key)) return false;
     GODWIT_TRY(time, later_than_known(changes, key, time));
-    GODWIT_CHECK(tables.begin(changes, key, time, std::nullopt));
+    GODWIT_CHECK(tables.begin(changes, key, time, std::nullopt, epoch));
     GODWIT_CHECK(tables.finish(changes, key, StoredObject{there.size, there.etag}));
     return true;
   };
   GODWIT_CO_TRY(const bool imported, co_await catalog_->write(step, kv::Durability::later));
-  if (!imported) co_return not_settled(*store_, key);
-  ++imported_;
+  if (!imported) co_return write_in_doubt(*store_, key);
+  external_.forget(key);
   co_return Result<void>();
 }
 
 /// Brings the store the version that it should have in place of what is there; null: nothing.
 Task<void> Replica::restore_expected(const Context& context, const std::string& key,
                                      const std::optional<catalog::Version>& expected,
-                                     const ObjectInfo* there) {
+                                     const ObjectInfo* there, const Fetcher::Source& source) {
   world_.mark("a store is given what it should have");
   ++restored_;
+  bool was_known = false;  // that the store lacks it
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
+    was_known = old.stored.gap != catalog::Gap::none;
     const Record as_it_is{.versions = old.record.versions, .context = {}};
     tables.begin_copy(changes, key, as_it_is, expected ? expected->dot : kNothing);
     return {};
   };
   GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
   const transfer::Precondition replaced = precondition_of(there);
-  auto done = co_await show(context, key, expected, replaced, kAnybody);
-  if (done && expected && there == nullptr) ++put_back_;
+  auto done = co_await show(context, key, expected, replaced, source);
+  if (done && expected && there == nullptr && !was_known) ++put_back_;
   if (!expected || !is_nowhere(done)) co_return done;
   co_return co_await replace_lost(context, key, *expected, there);
 }
@@ -265,10 +438,10 @@ Task<void> Replica::restore_survivor(const Context& context, const std::string& 
   replaced.raise(survivor.lost);
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::optional<Intent>> {
     if (tables.intents().contains(key)) return std::nullopt;
-    return tables.begin(changes, key, version.time, replaced);
+    return tables.begin(changes, key, version.time, replaced, version.epoch);
   };
   GODWIT_CO_TRY(const auto intent, co_await catalog_->write(step, kv::Durability::now));
-  if (!intent) co_return not_settled(*store_, key);
+  if (!intent) co_return write_in_doubt(*store_, key);
   const Fetcher::Wanted wanted{.key = key,
                                .version = version,
                                .target_key = key,
@@ -293,6 +466,7 @@ asio::awaitable<void> Replica::look_again(std::string key) {
       Context(world_).with_cancel(stopped_.token()).with_timeout(options_.probe_timeout);
   (void)co_await patient.sleep(kUntilAsked);
   (void)co_await reconcile(patient, key);
+  (void)co_await drop_if_nowhere(patient, key);
   rechecked_.erase(key);
 }
 

@@ -1,4 +1,5 @@
 // Objects that a store cannot hold under their keys.
+#include "replica/archive.h"
 #include "replica/details.h"
 
 namespace godwit::replica {
@@ -35,7 +36,8 @@ Task<StoredObject> Replica::take_refusal(const Context& context, const Fetcher::
       co_return std::unexpected(removed.error());
     }
   }
-  co_return StoredObject{.refusal = refusal.message()};
+  co_return StoredObject{
+      .size = source.row.size, .gap = catalog::Gap::refused, .refusal = refusal.message()};
 }
 
 /// True where an object was in the way.
@@ -61,7 +63,7 @@ Task<void> Replica::set_aside(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const Known known, co_await catalog_->find(key));
   const auto shown = copy_of(chosen(options_.policy, known.record.versions));
   if (!there || !shown) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await fetcher_.keep(context, *there, shown->dot));
+  GODWIT_CO_CHECK(co_await fetcher_.keep(context, *there, archive_key(shown->dot, key)));
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
     const Record as_it_is{.versions = known.record.versions, .context = {}};
     tables.begin_copy(changes, key, as_it_is, kNothing);
@@ -69,31 +71,35 @@ Task<void> Replica::set_aside(const Context& context, const std::string& key) {
   };
   GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
   const auto removed = co_await remove_one(context, *store_, key);
-  Result<StoredObject> sent = StoredObject{.refusal = "there are objects below its name"};
+  Result<StoredObject> sent =
+      StoredObject{.gap = catalog::Gap::refused, .refusal = "there are objects below its name"};
   if (!removed) sent = std::unexpected(removed.error());
   end(key, sent);
   co_return removed;
 }
 
-Task<std::vector<catalog::Row>> Replica::refused(const std::string& after, std::size_t most) const {
-  return catalog_->refused(after, most);
-}
-
-Task<void> Replica::retry_refused(const Context& context, const std::string& key) {
+Task<void> Replica::fill_gap(const Context& context, const std::string& key, catalog::Gap gap) {
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
-  GODWIT_CO_TRY(const bool settled, co_await is_settled(context, key));
-  if (!settled) co_return not_settled(*store_, key);
-  GODWIT_CO_TRY(const Known known, co_await catalog_->find(key));
-  if (known.stored.refusal.empty()) co_return Result<void>();
+  GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
+  if (!is_resolved) co_return write_in_doubt(*store_, key);
+  GODWIT_CO_TRY(const catalog::Entry known, co_await catalog_->find_latest(key));
+  if (known.stored.gap != gap) co_return fail(Code::not_found, "'" + key + "' waits for nobody");
   const auto wanted = copy_of(chosen(options_.policy, known.record.versions));
-  co_return co_await restore_expected(context, key, wanted, nullptr);
+  GODWIT_CO_CHECK(co_await restore_expected(context, key, wanted, nullptr, kAnybody));
+  GODWIT_CO_CHECK(co_await catalog_->find_latest(key));
+  GODWIT_CO_CHECK(co_await check_refusal(key));
+  if (wanted && gap == catalog::Gap::refused) {
+    const std::string copy = archive_key(wanted->dot, key);
+    (void)co_await remove_one(context, *store_, copy);
+  }
+  co_return Result<void>();
 }
 
 /// Why a key shows no object: there is none, or the store cannot hold it.
 Task<void> Replica::check_refusal(const std::string& key) const {
   if (self().refused == 0) co_return Result<void>();
   GODWIT_CO_TRY(const Known known, co_await catalog_->find(key));
-  if (known.stored.refusal.empty()) co_return Result<void>();
+  if (known.stored.gap != catalog::Gap::refused) co_return Result<void>();
   co_return fail(
       Error(Code::unsupported, "the store cannot hold the object: " + known.stored.refusal)
           .with_hint("read it in another region, or write it under another name")

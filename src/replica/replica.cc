@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "replica/details.h"
-#include "replica/differences.h"
 #include "store/etag.h"
 
 namespace godwit::replica {
@@ -20,8 +19,6 @@ using catalog::StoredObject;
 constexpr Duration kLook = std::chrono::milliseconds(500);
 /// What peers know comes hardly later; doubles with each try.
 constexpr Duration kSoon = std::chrono::milliseconds(5);
-/// Keys that are compared at once.
-constexpr std::size_t kComparers = 16;
 
 /// Exact to a fraction of a millisecond, where the clock counts: two writes of one are told apart.
 HybridTime exact_time(WallTime time) {
@@ -29,11 +26,6 @@ HybridTime exact_time(WallTime time) {
   const auto rest = static_cast<std::uint64_t>(std::max((time - whole.wall()).count(), 0L));
   constexpr std::uint64_t kNanoseconds = 1'000'000;  // in a millisecond
   return {whole.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
-}
-
-bool is_of_one_key(Code code) {
-  return code == Code::permission_denied || code == Code::corrupted ||
-         code == Code::invalid_argument || code == Code::unsupported;
 }
 
 }  // namespace
@@ -45,12 +37,13 @@ Replica::Replica(World& world, const Shared& shared, std::unique_ptr<Store> stor
       options_(std::move(options)),
       catalog_(std::move(catalog)),
       clock_(shared.clock),
-      primary_(shared.primary),
-      verifier_(world, parts(), shared.markers,
+      roles_(shared.roles),
+      verifier_(world, parts(), shared,
                 [this](const Context& context) { return compare_all(context); }),
       fetcher_(world, parts(), *this, verifier_),
       merging_(parts(), fetcher_),
       locks_(world),
+      external_(options_.detection),
       tasks_(world.executor()) {
   // No version is later than the position that it has in the feed.
   clock_.raise(HybridTime{catalog_->self().last});
@@ -70,6 +63,12 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const Shared& shared,
     replica->unfinished_.insert(key);
     if (has_ended) replica->doubts_[key] = world.mono_now();
   }
+  auto loaded = co_await replica->verifier_.load();
+  if (!loaded) {
+    (void)co_await replica->close();
+    co_return std::unexpected(std::move(loaded).error());
+  }
+  replica->has_strays_ = replica->verifier_.last_comparison().value_or(LastComparison()).extra > 0;
   co_return replica;
 }
 
@@ -86,65 +85,15 @@ Task<void> Replica::close() {
   co_return store_closed;
 }
 
-// The store and its catalog as a whole.
-
-Task<ScanReport> Replica::scan(const Context& context) {
-  GODWIT_CO_TRY(Comparison compared, co_await compare_all(context));
-  co_return std::move(compared.report);
-}
-
-Task<Comparison> Replica::compare_all(const Context& context) {
-  world_.mark("a store is compared with its catalog");
-  Comparison compared;
-  ScanReport& report = compared.report;
-  const std::uint64_t imported = imported_;
-  const std::uint64_t restored = restored_;
-  Differences differences(*store_, *catalog_);
-  while (!report.error) {
-    GODWIT_CO_TRY(std::vector<std::string> keys, co_await differences.next(context));
-    if (keys.empty()) break;
-    TaskGroup workers(world_.executor());
-    for (std::size_t i = 0; i < kComparers; ++i) workers.spawn(compare(context, keys, compared));
-    co_await workers.join();
-  }
-  if (report.error) co_return std::unexpected(*std::move(report.error));
-  if (options_.joiner) GODWIT_CO_CHECK(co_await merging_.drop_replaced(context));
-  report.total = differences.total();
-  report.written = imported_ - imported;
-  compared.restored = restored_ - restored;
-  co_return compared;
-}
-
-/// Takes keys off the end, beside others that do the same.
-asio::awaitable<void> Replica::compare(const Context& context, std::vector<std::string>& keys,
-                                       Comparison& comparison) {
-  ScanReport& report = comparison.report;
-  while (!report.error && !keys.empty()) {
-    const std::string key = std::move(keys.back());
-    keys.pop_back();
-    // What was in its way may be gone.
-    if (self().refused > 0) (void)co_await retry_refused(context, key);
-    const auto there = co_await head_now(context, key);
-    if (there || there.error().code() == Code::not_found) continue;
-    // One file that may not be read does not keep all others away: reads of it fail.
-    ++report.failed;
-    if (is_of_one_key(there.error().code())) continue;
-    // Nor does one that only a peer has which does not answer. A store that is away does.
-    const auto own = co_await look(context, *store_, key);
-    if (own) comparison.lacks = there.error().to_string();
-    if (!own) report.error = there.error();
-  }
-}
-
 // Writes.
 
 Task<Written> Replica::put(const Context& context, const std::string& key,
                            const PutRequest& request) {
   GODWIT_CO_CHECK(check_user_key(key));
-  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_shown(context, key));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
-  GODWIT_CO_CHECK(co_await check_expected(context, key, request.expected));
+  GODWIT_CO_CHECK(co_await prepare_write(context, key, request.expected));
   PutOptions options{.metadata = request.metadata};
   std::optional<catalog::Clock> joined;
   if (request.is_joined) {
@@ -157,6 +106,7 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
     const Version version{.epoch = 1, .time = time, .region = options_.region};
     if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
   }
+  if (keeps_versions_of(key)) GODWIT_CO_CHECK(co_await keep_current(context, key, time));
   GODWIT_CO_TRY(const Intent intent, co_await begin(context, key, time, request.replaced, joined));
   Written written{.stamp = stamp_of_own(intent, intent.change.versions.front().time)};
   put_stamp(options.metadata, options_.owner_of(key), written.stamp);
@@ -177,17 +127,30 @@ Task<Written> Replica::remove(const Context& context, const std::string& key,
                               const std::optional<Expected>& expected,
                               const catalog::Clock& replaced) {
   GODWIT_CO_CHECK(check_user_key(key));
-  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
-  GODWIT_CO_CHECK(co_await check_expected(context, key, expected));
+  GODWIT_CO_CHECK(co_await prepare_write(context, key, expected));
   const HybridTime time = clock_.tick(world_.wall_now());
-  GODWIT_CO_TRY(const Intent intent, co_await begin(context, key, std::nullopt, replaced));
+  if (keeps_versions_of(key)) GODWIT_CO_CHECK(co_await keep_current(context, key, time));
+  GODWIT_CO_TRY(const Intent intent, co_await remove_locked(context, key, replaced));
+  co_return Written{.stamp = stamp_of_own(intent, time), .etag = {}};
+}
+
+Task<Intent> Replica::remove_locked(const Context& context, const std::string& key,
+                                    const catalog::Clock& replaced) {
+  GODWIT_CO_TRY(Intent intent, co_await begin(context, key, std::nullopt, replaced));
   const auto removed = co_await remove_one(context, *store_, key);
   Result<StoredObject> sent;
   if (!removed) sent = std::unexpected(removed.error());
   end(key, sent);
   if (!removed) co_return std::unexpected(removed.error());
-  co_return Written{.stamp = stamp_of_own(intent, time), .etag = {}};
+  co_return intent;
+}
+
+/// What others have written at a target is of no epoch: it loses against all of the primaries'.
+std::uint32_t Replica::epoch_of_writes() const {
+  if (options_.policy != ConflictPolicy::primary_wins) return 1;
+  return is_target() ? 0 : roles_.epoch;
 }
 
 /// Makes a body all that the store has of the key, and itself. Yields the writes that it has: those
@@ -198,7 +161,7 @@ Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::s
     co_return fail(Error(Code::unsupported, "the group merges nothing")
                        .with_hint("set conflict_resolution = \"merge\""));
   }
-  GODWIT_CO_CHECK(co_await until_settled(context, key));
+  GODWIT_CO_CHECK(co_await until_resolved(context, key));
   GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
   // After the end of the write before this one, which nobody waits for. What peers tell from here
   // on may be in the record before this write is, and not in its body.
@@ -217,7 +180,7 @@ Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::s
   }
   if (!there) co_return std::unexpected(there.error());
   GODWIT_CO_TRY(auto version, co_await matches_catalog(key, &there->info));
-  if (!version) co_return not_settled(*store_, key);
+  if (!version) co_return write_in_doubt(*store_, key);
   Got shown{*std::move(there), *std::move(version)};
   GODWIT_CO_TRY(Got all,
                 co_await merging_.with_others(context, key, whole, std::move(shown), true));
@@ -227,7 +190,7 @@ Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::s
 
 /// Whether the key has a version of that time or later. With the key's lock.
 Task<bool> Replica::has_later(const Context& context, const std::string& key, HybridTime time) {
-  GODWIT_CO_CHECK(co_await until_settled(context, key));
+  GODWIT_CO_CHECK(co_await until_resolved(context, key));
   auto step = [&](CatalogTables& /*tables*/, Changes& changes) -> Result<bool> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     return std::ranges::any_of(old.record.versions,
@@ -241,6 +204,7 @@ Task<bool> Replica::has_later(const Context& context, const std::string& key, Hy
 Task<Intent> Replica::begin(const Context& context, const std::string& key,
                             std::optional<HybridTime> time, const catalog::Clock& replaced,
                             const std::optional<catalog::Clock>& joined) {
+  const std::uint32_t epoch = epoch_of_writes();
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::optional<Intent>> {
     if (tables.intents().contains(key)) return std::nullopt;
     if (time) {
@@ -252,10 +216,10 @@ Task<Intent> Replica::begin(const Context& context, const std::string& key,
       all = seen(old.record, tables.self().clock);
       all->join(replaced);
     }
-    return tables.begin(changes, key, time, std::move(all));
+    return tables.begin(changes, key, time, std::move(all), epoch);
   };
   while (true) {
-    GODWIT_CO_CHECK(co_await until_settled(context, key));
+    GODWIT_CO_CHECK(co_await until_resolved(context, key));
     auto begun = co_await catalog_->write(step, kv::Durability::now);
     // The store has not heard of it.
     if (!begun) co_return fail(std::move(begun).error().with(Outcome::not_applied));
@@ -265,8 +229,10 @@ Task<Intent> Replica::begin(const Context& context, const std::string& key,
 }
 
 Stamp Replica::stamp_of_own(const Intent& intent, HybridTime time) const {
+  const auto& put = intent.change.versions;
+  const catalog::Version removal{.dot = *intent.own, .time = time, .epoch = epoch_of_writes()};
   return {.dot = *intent.own,
-          .version = {.epoch = 1, .time = time, .region = options_.region},
+          .version = public_version(put.empty() ? removal : put.front(), options_.region),
           .context = intent.change.context};
 }
 
@@ -299,16 +265,16 @@ void Replica::doubt(const std::string& key) {
 }
 
 /// With the key's lock.
-Task<void> Replica::until_settled(const Context& context, const std::string& key) {
+Task<void> Replica::until_resolved(const Context& context, const std::string& key) {
   while (true) {
-    GODWIT_CO_TRY(const bool settled, co_await is_settled(context, key));
-    if (settled) co_return Result<void>();
-    if (!co_await context.sleep(kLook)) co_return not_settled(*store_, key);
+    GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
+    if (is_resolved) co_return Result<void>();
+    if (!co_await context.sleep(kLook)) co_return write_in_doubt(*store_, key);
   }
 }
 
 /// Whether it is known what became of the key's last write. With the key's lock.
-Task<bool> Replica::is_settled(const Context& context, const std::string& key) {
+Task<bool> Replica::resolve_doubt(const Context& context, const std::string& key) {
   const auto doubt = doubts_.find(key);
   if (doubt == doubts_.end()) co_return true;
   const MonoTime until = doubt->second;
@@ -352,16 +318,19 @@ Task<void> Replica::tidy(const Context& context) {
   for (const auto& [key, until] : doubts_) keys.push_back(key);
   for (const std::string& key : keys) {
     GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
-    GODWIT_CO_CHECK(co_await is_settled(context, key));
+    GODWIT_CO_CHECK(co_await resolve_doubt(context, key));
   }
   co_return Result<void>();
 }
 
-Task<void> Replica::check_expected(const Context& context, const std::string& key,
-                                   const std::optional<Expected>& expected) {
+/// Where it matters what a write replaces, the catalog learns that first. With the key's lock.
+Task<void> Replica::prepare_write(const Context& context, const std::string& key,
+                                  const std::optional<Expected>& expected) {
+  if (!expected && !keeps_versions_of(key) && verifier_.is_known()) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await until_resolved(context, key));
+  auto reconciled = co_await reconcile_locked(context, key);
+  if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
   if (!expected) co_return Result<void>();
-  GODWIT_CO_CHECK(co_await until_settled(context, key));
-  GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
   GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
   std::optional<Version> version;
   if (there) {
@@ -376,7 +345,7 @@ Task<void> Replica::check_expected(const Context& context, const std::string& ke
 // Reads.
 
 Task<Got> Replica::get(const Context& context, const std::string& key, const GetOptions& options) {
-  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const bool is_joined, co_await has_several(key));
   const GetOptions whole{.range = {}, .if_match = options.if_match};
   for (int tries = 0; tries < kMostTries; ++tries) {
@@ -400,13 +369,13 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
       continue;
     }
     if (got) got->body.reset();  // lets go of its connection
-    GODWIT_CO_CHECK(co_await reconcile(context, key));
+    GODWIT_CO_CHECK(co_await reconcile_for_read(context, key, there));
   }
-  co_return not_settled(*store_, key);
+  co_return write_in_doubt(*store_, key);
 }
 
 Task<Head> Replica::head(const Context& context, const std::string& key) {
-  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
+  GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const bool is_joined, co_await has_several(key));
   if (!is_joined) co_return co_await head_now(context, key);
   const GetOptions whole;
@@ -433,9 +402,9 @@ Task<Head> Replica::head_now(const Context& context, const std::string& key) {
       co_return std::unexpected(info.error());
     }
     if (version) co_return Head{*std::move(info), *std::move(version), options_.name};
-    GODWIT_CO_CHECK(co_await reconcile(context, key));
+    GODWIT_CO_CHECK(co_await reconcile_for_read(context, key, there));
   }
-  co_return not_settled(*store_, key);
+  co_return write_in_doubt(*store_, key);
 }
 
 }  // namespace godwit::replica

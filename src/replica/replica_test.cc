@@ -46,7 +46,7 @@ class QuietPeer final : public Peer {
   }
   /// It answers again by the time when it is asked for an object.
   [[nodiscard]] Store& store() override { return replica_.store(); }
-  void suspect() override { replica_.suspect(); }
+  void note_failure() override { replica_.note_failure(); }
   void recheck(const std::string& key) override { replica_.recheck(key); }
 
  private:
@@ -113,10 +113,10 @@ class ReplicaTest : public testing::Test {
     region.markers = run(LastMarkers::open(world_, std::move(where))).value();
     ReplicaOptions options{.group = "g", .name = region.name, .region = region.name};
     options.directory = "/catalog-" + region.name;
-    options.late_write_window = Duration();
+    options.late_write_window = late_write_window_;
     auto disk = std::make_unique<test::MovedStore>(open(region.name), region.disk);
     auto store = std::make_unique<SweptStore>(std::move(disk), is_emptied_);
-    const Shared shared{engine_, *region.markers, clock_, primary_};
+    const Shared shared{engine_, *region.markers, clock_, roles_};
     region.replica =
         run(Replica::open(world_, shared, std::move(store), std::move(options))).value();
     region.peer = std::make_unique<QuietPeer>(*region.replica);
@@ -209,7 +209,8 @@ class ReplicaTest : public testing::Test {
   Context context_{world_};
   kv::SimEngine engine_{[this] { return world_.random(); }};
   HybridClock clock_{std::chrono::minutes(1), {}};
-  const std::string primary_ = {};
+  const Roles roles_ = {};
+  Duration late_write_window_ = {};
   bool is_emptied_ = false;  ///< whichever store is looked at next
   Region a_{.name = "a", .data_dir = "/a"};
   Region b_{.name = "b", .data_dir = "/b"};
@@ -255,6 +256,13 @@ TEST_F(ReplicaTest, an_old_copy_takes_the_place_of_nothing_while_a_peer_does_not
 }
 
 TEST_F(ReplicaTest, restored_catalogs_bring_no_loser_of_a_conflict_back_in_place_of_a_removal) {
+  late_write_window_ = std::chrono::minutes(1);
+  for (Region* const region : {&a_, &b_}) {
+    stop(*region);
+    start(*region);
+  }
+  meet_each_other();
+  for (Region* const region : {&a_, &b_}) verify_store(*region);
   for (const char* key : {"settled", "open"}) {
     put(a_, key, "loses");
     wait(std::chrono::seconds(1));
@@ -267,7 +275,6 @@ TEST_F(ReplicaTest, restored_catalogs_bring_no_loser_of_a_conflict_back_in_place
     for (const char* key : {"settled", "open"}) empty(*region, key);
     ASSERT_TRUE(run(region->replica->verifier().renew(Outdated::yes)));
   }
-  for (Region* const region : {&a_, &b_}) ASSERT_TRUE(run(region->replica->scan(context_)));
   for (Region* const region : {&a_, &b_}) verify_store(*region);
   EXPECT_EQ(shown("settled"), "not_found|not_found");
   EXPECT_EQ(shown("open"), "not_found|not_found");

@@ -77,6 +77,7 @@ void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp) {
 Metadata without_stamp(Metadata metadata) {
   metadata.user.erase(kStampMetadata);
   metadata.user.erase(kVersionMetadata);
+  metadata.user.erase("godwit-source");  // of copies that earlier releases have made
   return metadata;
 }
 

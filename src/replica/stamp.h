@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "catalog/rules.h"
 #include "godwit/object.h"
@@ -22,6 +23,11 @@ struct Stamp {
   catalog::Clock context;
   bool operator==(const Stamp&) const = default;
 };
+
+/// As clients see it.
+[[nodiscard]] inline Version public_version(const catalog::Version& version, std::string region) {
+  return {.epoch = version.epoch, .time = version.time, .region = std::move(region)};
+}
 
 /// Whose stamps count: others may have copied an object, with its metadata, from another key or
 /// another group.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <unordered_map>
@@ -7,6 +8,7 @@
 #include "catalog/tables.h"
 #include "coordination/last_markers.h"
 #include "godwit/replicated_store.h"
+#include "replica/external_changes.h"
 #include "replica/stamp.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
@@ -29,8 +31,17 @@ struct ReplicaOptions {
   /// For so long what was sent to the store, and not answered, may still land there.
   Duration late_write_window = std::chrono::minutes(1);
   Duration probe_timeout = std::chrono::seconds(5);  ///< of a look at the store's marker
+  Detection detection = {};
+  Duration keep_versions{};  ///< 0: what is replaced is not kept
 
   [[nodiscard]] Owner owner_of(const std::string& key) const { return {group, key}; }
+};
+
+/// Which store of a group takes the writes.
+struct Roles {
+  bool has_primary = false;  ///< false: all do
+  std::string primary = {};  ///< "": not known yet
+  std::uint32_t epoch = 1;
 };
 
 /// What the replicas of one node share. All of it outlives them.
@@ -38,7 +49,7 @@ struct Shared {
   kv::Engine& engine;
   LastMarkers& markers;
   HybridClock& clock;  ///< so a write is later than all that any store of the node has taken
-  const std::string& primary;  ///< the store that takes the writes now; "": all do
+  const Roles& roles;
 };
 
 /// Whether a write counts that was sent to the store, and whose end is not recorded yet.
@@ -66,6 +77,9 @@ struct Applied {
   std::string refusal;    ///< why the store cannot hold the object, and shows none; else ""
 };
 
+/// Hears how many keys a scan has passed. A failure ends the scan.
+using ScanWatch = std::function<Result<void>(std::uint64_t keys)>;
+
 /// An object that is to be put.
 struct PutRequest {
   transfer::BegunBody& body;
@@ -92,6 +106,9 @@ struct ReplicaStatus {
   std::size_t in_doubt = 0;  ///< of those, the ones that the store has not answered
   /// Objects that others had removed from the store, and that it has got again since the start.
   std::uint64_t put_back = 0;
+  std::uint64_t restored = 0;  ///< the same with those that it showed otherwise than it should
+  std::uint64_t archived = 0;  ///< objects that went into its conflict archive since the start
+  const ExternalChanges& external;
 };
 
 }  // namespace godwit::replica

@@ -16,14 +16,15 @@ constexpr Duration kFirstVote = std::chrono::milliseconds(200);
 
 }  // namespace
 
-Verifier::Verifier(World& world, const Parts& parts, LastMarkers& markers, Compare compare)
+Verifier::Verifier(World& world, const Parts& parts, const Shared& shared, Compare compare)
     : world_(world),
       store_(parts.store),
       catalog_(parts.catalog),
       options_(parts.options),
       peers_(parts.peers),
+      roles_(shared.roles),
       compare_(std::move(compare)),
-      identity_(store_, markers, options_.group, options_.name) {}
+      identity_(store_, shared.markers, options_.group, options_.name) {}
 
 bool Verifier::is_outdated(Continuity continuity) const {
   // A catalog that knows writes has marked the store, if it is not a copy. One that knows none may
@@ -49,16 +50,17 @@ Task<void> Verifier::renew(Outdated outdated) {
     return Result<void>();
   };
   GODWIT_CO_CHECK(co_await catalog_.write(step, kv::Durability::now));
-  is_known_ = false;
+  is_known_ = is_open_ = false;
   renewed_ = world_.mono_now();
   co_return Result<void>();
 }
 
 Task<void> Verifier::verify(const Context& context) {
-  is_suspect_ = false;
+  if (has_failed_.token().cancelled()) has_failed_ = CancelSource();
   const Context looking = context.with_timeout(options_.probe_timeout);
   const auto checked = co_await identity_.check(looking);
   refusal_.reset();
+  unanswered_ = checked ? std::nullopt : std::optional(checked.error());
   if (!checked && checked.error().code() == Code::precondition_failed) refusal_ = checked.error();
   if (!checked) co_return std::unexpected(checked.error());
   const Continuity continuity = *checked;
@@ -78,6 +80,7 @@ Task<void> Verifier::verify(const Context& context) {
   if (is_itself && is_known_ && last == marked_) co_return Result<void>();
   // What the catalog knows puts right each answer of a store that was set back.
   is_known_ = is_known_ || is_same || continuity == Continuity::set_back;
+  is_open_ = roles_.has_primary;
   if (!is_itself) {
     GODWIT_CO_TRY(const bool is_whole, co_await compare_copy(context, continuity));
     if (!is_whole) co_return Result<void>();
@@ -129,16 +132,68 @@ Task<bool> Verifier::compare_copy(const Context& context, Continuity continuity)
   co_return is_whole;
 }
 
-Task<void> Verifier::until_known(const Context& context) {
+Task<void> Verifier::until_known(const Context& context) { return until(context, is_known_); }
+
+Task<void> Verifier::until_open(const Context& context) { return until(context, is_open_); }
+
+Task<void> Verifier::until(const Context& context, const bool& is_ready) {
   const Context patient = context.with_timeout(options_.probe_timeout);
-  while (!is_known_ || refusal_) {
+  while (!(is_known_ || is_ready) || refusal_) {
     if (refusal_) co_return fail(Error(*refusal_));
     const auto waited = co_await patient.sleep(kMeeting);
     if (waited) continue;
+    if (unanswered_) {
+      co_return fail(Error(Code::unavailable, unanswered_->message())
+                         .with_hint(unanswered_->hint())
+                         .at(location_of(store_, "open", "")));
+    }
     co_return fail(Error(Code::unavailable, "the store has not answered yet, or is being compared")
                        .at(location_of(store_, "open", "")));
   }
   co_return Result<void>();
+}
+
+Task<bool> Verifier::is_whole(const Context& context) {
+  if (copy_) co_return false;
+  GODWIT_CO_TRY(const bool has_marker, co_await identity_.is_whole(context));
+  if (!has_marker) note_failure();
+  co_return has_marker && !copy_;
+}
+
+// What comparisons have found.
+
+std::optional<LastComparison> after_comparison(std::optional<LastComparison> known,
+                                               const LastComparison& found, const Reach& reach) {
+  if (!reach.is_whole && found.found_nothing()) return known;
+  if (!known) return found;
+  const bool sees_all =
+      reach.is_whole && reach.level >= known->level && known->prefix.starts_with(found.prefix);
+  if (sees_all) return found;
+  if (found.found_nothing()) return known;
+  if (known->found_nothing()) return found;
+  // Some of both may be the same. What mends them must see all of both.
+  LastComparison both = found;
+  both.differ = std::max(known->differ, found.differ);
+  both.extra = std::max(known->extra, found.extra);
+  both.level = std::max(known->level, found.level);
+  both.prefix.erase(std::ranges::mismatch(both.prefix, known->prefix).in1, both.prefix.end());
+  return both;
+}
+
+Task<void> Verifier::load() {
+  GODWIT_CO_TRY(last_, co_await catalog_.last_comparison());
+  co_return Result<void>();
+}
+
+Task<void> Verifier::note_comparison(LastComparison found, Reach reach) {
+  found.when = world_.wall_now();
+  last_ = after_comparison(std::move(last_), found, reach);
+  if (!last_) co_return Result<void>();
+  auto step = [row = catalog::encode(*last_)](CatalogTables& /*tables*/, Changes& changes) {
+    changes.put(catalog::kComparisonKey, row);
+    return Result<void>();
+  };
+  co_return co_await catalog_.write(step, kv::Durability::later);
 }
 
 // Votes.

@@ -4,8 +4,23 @@
 #include <ranges>
 #include <string>
 
+#include "base/public_enums.h"
+#include "service/drill.h"
+#include "service/jobs.h"
+
 namespace godwit::service {
 namespace {
+
+/// The names of an enum as the type of a Property: "keep|remove".
+template <class E>
+std::string_view one_of() {
+  static const std::string names = [] {
+    std::string text;
+    for (const std::string& name : enum_names<E>()) text += (text.empty() ? "" : "|") + name;
+    return text;
+  }();
+  return names;
+}
 
 std::vector<Schema> system_schemas() {
   return {
@@ -73,7 +88,7 @@ std::vector<Schema> postgres_schemas() {
           {"PostgresServer",
            {{"name", "string"},
             {"role", "unknown|primary|standby"},
-            {"health", "unknown|healthy|degraded|unhealthy"},
+            {"health", one_of<Health>()},
             {"why", "string", "it is not healthy"},
             {"timeline", "integer"},
             {"position", "integer"},
@@ -102,20 +117,23 @@ std::vector<Schema> group_schemas() {
       {"Group",
        {{"name", "string"},
         {"at", "string", "when it was so"},
-        {"topology", "primary_replica|multi_primary|leaderless"},
+        {"topology", one_of<Topology>()},
         {"primary", "string", "the store that is it now; \"\": all `targets` are"},
         {"primary_region", "string"},
-        {"primary_health", "unknown|healthy|degraded|unhealthy"},
+        {"primary_health", one_of<Health>()},
         {"epoch", "integer", "grows with each move of the primary"},
         {"write_quorum", "integer", "stores that must have a write; 0: there is a primary"},
         {"read_quorum", "integer", "stores that must answer a read; 0: there is a primary"},
-        {"unsettled", "integer", "writes of which it is not known yet whether they took effect"},
+        {"in_doubt", "integer", "writes of which it is not known yet whether they took effect"},
+        {"conflicts", "integer", "that wait for a person, under the policy `manual`"},
+        {"removals_held", "integer", "of others, beyond `most_removals`: they wait for a person"},
         {"being_written", "integer",
          "objects that others are writing to the primary: taken when they rest, or after a while"},
         {"writes_degraded", "integer", "that had too few acknowledgements in time"},
         {"refusal?", "Refusal", "writes are refused; until an object is put again"},
         {"failover_paused", "boolean", "an operator lets the primary stay where it is"},
         {"failover_hold?", "FailoverHold", "the primary is lost, and no other store takes over"},
+        {"last_failover?", "string", "when; absent: there was none"},
         {"targets", "[Target]"},
         {"handler_errors", "integer"},
         {"events_dropped", "integer"},
@@ -127,7 +145,7 @@ std::vector<Schema> group_schemas() {
         {"last_drill", "Drill?"}}},
       {"Refusal",
        {{"since", "string"},
-        {"store", "string", "the primary; \"\": it is the journal's disk"},
+        {"store", "string", "the primary; \"\": it is the disk of data_dir"},
         {"why", "string", "the error of the last one"}}},
       {"FailoverHold",
        {{"why", "string"}, {"until?", "string", "then one may; absent: nobody knows"}}},
@@ -142,33 +160,30 @@ std::vector<Schema> target_schemas() {
   return {
       {"Comparison",
        {{"when", "string", "it ended"},
-        {"by", "sync|verify|repair|scan"},
+        {"by", one_of<ComparedBy>()},
         {"compared", "integer", "keys on either side"},
         {"differ", "integer", "objects that the target lacks, or has otherwise, until mended"},
-        {"extra", "integer", "objects that it should not have"},
+        {"extra", "integer", "objects that others put there, under keys that the group lacks"},
         {"prefix?", "string", "only keys that begin so were compared"}}},
       {"Target",
        {{"name", "string"},
         {"region", "string"},
         {"remote", "boolean", "another node serves it"},
-        {"health", "unknown|healthy|degraded|unhealthy"},
-        {"state", "active|paused|syncing|failed|removed"},
+        {"health", one_of<Health>()},
+        {"state", one_of<State>()},
         {"caught_up", "boolean", "it has every write that was made through godwit"},
         {"in_doubt", "integer", "keys at which an older write may still land"},
         {"lag_ms", "number?", "the age of the oldest write that it lacks; null: nobody knows"},
         {"tasks", "integer?", "writes that wait for it; null: nobody knows"},
-        {"bytes", "integer", "of those"},
         {"dead_letters", "integer"},
         {"replicated", "integer"},
         {"failed", "integer"},
         {"attempts", "integer"},
-        {"conflicts", "integer", "that wait for a person"},
-        {"left_alone", "integer", "objects of others that were not overwritten"},
-        {"put_back", "integer", "objects that others had removed there"},
+        {"conflicts", "integer", "that were found there"},
+        {"put_back", "integer", "objects that it had lost, or others had removed there"},
         {"counted_since_ms", "integer", "since 1970: when it became a target, or the group opened"},
         {"workers", "integer"},
         {"active", "integer", "deliveries under way"},
-        {"unreadable?", "integer", "keys whose newest write only targets that are away may have"},
         {"is_full?", "boolean"},
         {"last_comparison?", "Comparison", "absent: it was never compared"},
         {"last_sync_time?", "string",
@@ -196,9 +211,9 @@ std::vector<Schema> move_schemas() {
            {{"from", "string"},
             {"to", "string"},
             {"epoch", "integer"},
-            {"kind", "failover|switchover"},
+            {"kind", one_of<MoveKind>()},
             {"lacking", "integer", "writes that the new primary lacks"},
-            {"healed", "integer", "of those, that it is given from elsewhere"},
+            {"backfilled", "integer", "of those, that it is given from elsewhere"},
             {"at_risk", "[WriteAtRisk]"},
             {"exact", "boolean", "false: there may be more at risk"},
             {"dry_run", "boolean"}}},
@@ -223,8 +238,6 @@ std::vector<Schema> figure_schemas() {
         {"average_replication_time_ms", "number"},
         {"bytes_replicated", "integer"},
         {"moving_time_ms", "number"},
-        {"journal_payload", "integer"},
-        {"payloads_left_out", "integer"},
         {"replica_success_rates", "{number}", "percent, by target"},
         {"targets", "[TargetMetrics]"}}},
       {"TargetMetrics",
@@ -262,12 +275,12 @@ std::vector<Schema> figure_schemas() {
       {"Events", {{"events", "[Event]"}}},
       {"Event",
        {{"number", "integer"},
-        {"event", "string"},
+        {"event", one_of<EventType>()},
         {"at_ms", "integer", "since 1970"},
         {"target?", "string"},
         {"key?", "string"},
         {"message?", "string"},
-        {"failed?", "boolean", "of sync_completed: it will be tried again"}}}};
+        {"failed?", "boolean", "of sync_completed: it has broken off"}}}};
 }
 
 std::vector<Schema> object_schemas() {
@@ -276,52 +289,66 @@ std::vector<Schema> object_schemas() {
             {"etag", "string"},
             {"superseded", "boolean", "a newer write of the key was there already"},
             {"targets", "[TargetAck]"}}},
-          {"TargetAck", {{"target", "string"}, {"ack", "acknowledged|pending|excluded"}}},
+          {"TargetAck", {{"target", "string"}, {"ack", one_of<Ack>()}}},
           {"Objects", {{"objects", "[Object]"}, {"more", "boolean"}}},
           {"Object",
            {{"key", "string"}, {"size", "integer"}, {"etag", "string"}, {"modified", "string"}}},
           {"Requested",
            {{"key", "string"},
-            {"state", "pending|in_progress|completed|failed"},
+            {"state", one_of<JobState>()},
             {"size_bytes", "integer"},
             {"retry_count", "integer", "deliveries after the first one of each target"},
             {"targets", "[RequestedOfTarget]"},
             {"started_at?", "string", "when the first delivery began"},
             {"completed_at?", "string", "when all targets had ended it"}}},
           {"RequestedOfTarget",
-           {{"target", "string"},
-            {"state", "pending|in_progress|completed|failed"},
-            {"error?", "string"}}},
-          {"DeadLetters", {{"dead_letters", "[DeadLetter]"}}},
-          {"DeadLetter",
-           {{"target?", "string", "of a conflict"},
-            {"at_primary?", "Side?", "where `sides` is asked for; null: nothing is there"},
-            {"at_target?", "Side?", "the same"},
-            {"key", "string"},
-            {"version", "string"},
-            {"is_removal", "boolean"},
-            {"code", "string", "of its error"},
-            {"message", "string"},
-            {"written", "string"},
-            {"buried", "string"}}},
-          {"Side", {{"size", "integer"}, {"modified", "string"}}},
-          {"Redriven", {{"redriven", "integer"}}},
-          {"Conflicts", {{"conflicts", "[DeadLetter]"}}},
-          {"RescuedObjects", {{"rescued", "[RescuedObject]"}}},
-          {"RescuedObject",
-           {{"name", "string", "VERSION/KEY"},
-            {"key", "string"},
-            {"version", "string"},
-            {"size", "integer"},
-            {"kept_since", "string"}}},
+           {{"target", "string"}, {"state", one_of<JobState>()}, {"error?", "string"}}},
           {"Added", {{"note", "string"}}}};
+}
+
+std::vector<Schema> review_schemas() {
+  return {{"ReviewPage",
+           {{"items", "[ReviewItem]", "in the order of their ids; fewer than `limit`: the last"},
+            {"skipped", "[string]", "stores that did not answer: their conflicts are missing"}}},
+          {"ReviewItem",
+           {{"id", "string", "by which it is resolved"},
+            {"kind", one_of<ReviewKind>()},
+            {"key", "string"},
+            {"store", "string", "where it is so; of a conflict the first one that keeps the loser"},
+            {"region", "string", "of a conflict: where the loser was written; \"\": by others"},
+            {"reason", "string"},
+            {"size", "integer", "of the version that it is about; 0 also where that is not known"},
+            {"written", "string", "when that version was"},
+            {"since", "string", "it is on the list"},
+            {"tries", "integer", "of a dead letter, since the daemon began"},
+            {"next_try?", "string", "of one that is tried again by itself"}}}};
+}
+
+std::vector<Schema> version_schemas() {
+  return {{"Versions", {{"versions", "[ObjectVersion]", "the newest first"}}},
+          {"ObjectVersion",
+           {{"key", "string"},
+            {"id", "string", "the same in every region"},
+            {"size", "integer"},
+            {"written", "string"},
+            {"replaced?", "string", "when it was overwritten or removed; absent: it is current"}}},
+          {"Restored",
+           {{"dry_run", "boolean"},
+            {"at?", "string", "the time that was meant: `at` of the next call"},
+            {"steps", "[RestoreStep]", "none for keys that have not changed since"},
+            {"next", "string", "`start_after` of the next call; \"\": that was all"}}},
+          {"RestoreStep",
+           {{"key", "string"},
+            {"action", "restore|remove"},
+            {"version?", "ObjectVersion", "that becomes a new write"},
+            {"error?", "string", "why this step has failed"}}}};
 }
 
 std::vector<Schema> job_schemas() {
   return {{"Jobs", {{"jobs", "[Job]"}}},
           {"Job",
            {{"id", "integer"},
-            {"kind", "sync|verify|repair|drill"},
+            {"kind", one_of<JobKind>()},
             {"group", "string"},
             {"target", "string", "\"\": all"},
             {"state", "running|completed|failed|cancelled"},
@@ -339,7 +366,7 @@ std::vector<Schema> job_schemas() {
             {"error?", "string"},
             {"findings?", "[Finding]", "the first 1000; not in lists of jobs"}}},
           {"Finding",
-           {{"finding", "missing|extra|different|metadata_only|unreadable"},
+           {{"finding", one_of<FindingKind>()},
             {"target", "string"},
             {"key", "string"},
             {"error?", "string"}}}};
@@ -391,7 +418,7 @@ std::vector<Schema> report_schemas() {
             {"duration_ms", "number"},
             {"error?", "string"}}},
           {"Drill",
-           {{"result", "proven|not_proven|failed"},
+           {{"result", one_of<Proof>()},
             {"key", "string"},
             {"at", "string"},
             {"at_ms", "integer", "since 1970"},
@@ -403,7 +430,7 @@ std::vector<Schema> report_schemas() {
            {{"store", "string"},
             {"region", "string"},
             {"role", "primary|target|replica"},
-            {"result", "proven|not_proven|failed"},
+            {"result", one_of<Proof>()},
             {"written_ms?", "number"},
             {"verified", "boolean"},
             {"removed_ms?", "number"},
@@ -434,9 +461,9 @@ Json any_of(std::string_view types) {
 const std::vector<Schema>& schemas() {
   static const std::vector<Schema> all = [] {
     std::vector<Schema> made;
-    for (auto&& some :
-         {system_schemas(), postgres_schemas(), group_schemas(), target_schemas(), move_schemas(),
-          figure_schemas(), object_schemas(), job_schemas(), report_schemas()}) {
+    for (auto&& some : {system_schemas(), postgres_schemas(), group_schemas(), target_schemas(),
+                        move_schemas(), figure_schemas(), object_schemas(), review_schemas(),
+                        version_schemas(), job_schemas(), report_schemas()}) {
       made.insert(made.end(), some.begin(), some.end());
     }
     return made;

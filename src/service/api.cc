@@ -200,7 +200,7 @@ bool is_slow(const Service& service, const Answered& answered) {
   return most > Duration::zero() && answered.took > most && !answered.reply.follows;
 }
 
-/// The message of an answer that is an error. A job that has failed is told with its error, and is
+/// The message of an answer that is an error. A job that has failed is shown with its error, and is
 /// none.
 std::string error_of(const Reply& reply) {
   if (!reply.body.is_object()) return "";
@@ -236,7 +236,7 @@ unsigned status_of(Code code) {
     case Code::precondition_failed: return 409;
     case Code::limit_exceeded: return 429;
     case Code::unsupported: return 501;
-    // Of a store, not of the caller: those are told before.
+    // Of a store, not of the caller: those are answered before.
     case Code::permission_denied:
     case Code::corrupted: return 502;
     case Code::throttled:
@@ -291,8 +291,8 @@ asio::awaitable<void> serve(Service& service, http::Exchange& exchange) {
 const std::vector<Route>& routes() {
   static const std::vector<Route> all = [] {
     std::vector<Route> made;
-    for (auto&& some : {system_routes(), group_routes(), target_routes(), letter_routes(),
-                        rescued_routes(), object_routes(), job_routes(), doctor_routes(),
+    for (auto&& some : {system_routes(), group_routes(), target_routes(), review_routes(),
+                        version_routes(), object_routes(), job_routes(), doctor_routes(),
                         dashboard_routes(), hook_routes(), postgres_routes()}) {
       made.insert(made.end(), some.begin(), some.end());
     }

@@ -95,8 +95,8 @@ struct Route {
 [[nodiscard]] std::vector<Route> system_routes();
 [[nodiscard]] std::vector<Route> group_routes();
 [[nodiscard]] std::vector<Route> target_routes();
-[[nodiscard]] std::vector<Route> letter_routes();
-[[nodiscard]] std::vector<Route> rescued_routes();
+[[nodiscard]] std::vector<Route> review_routes();
+[[nodiscard]] std::vector<Route> version_routes();
 [[nodiscard]] std::vector<Route> object_routes();
 [[nodiscard]] std::vector<Route> job_routes();
 [[nodiscard]] std::vector<Route> doctor_routes();

@@ -26,7 +26,6 @@ NodeFacts node_facts(Service& service) {
 /// Asks the store. Blocks.
 Result<void> fill(const ServedGroup& group, Probing probing, GroupFacts& facts) {
   GODWIT_TRY(facts.status, group.store->status());
-  facts.conflicts = count_conflicts(*group.store, facts.status);
   facts.scan_trouble = group.scan_trouble();
   facts.last_drill = group.drills->last();
   if (probing == Probing::no) return {};
@@ -77,9 +76,9 @@ Task<Reply> answer(Call& call, Probing probing) {
     return shape(examine(facts));
   };
   Reply reply;
-  auto told = co_await service.calls().slow(std::move(gather));
-  if (!told) co_return std::unexpected(std::move(told).error());
-  reply.body = *std::move(told);
+  auto found = co_await service.calls().slow(std::move(gather));
+  if (!found) co_return std::unexpected(std::move(found).error());
+  reply.body = *std::move(found);
   reply.body["probed"] = probing == Probing::yes;
   co_return reply;
 }

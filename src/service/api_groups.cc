@@ -10,9 +10,9 @@
 namespace godwit::service {
 namespace {
 
-/// What a blocking call of the library tells as JSON, of the group of the path.
+/// What a blocking call of the library yields, as JSON, of the group of the path.
 template <class F>
-Task<Reply> told(Call& call, F ask) {
+Task<Reply> json_reply(Call& call, F ask) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   auto work = [store = group->store.get(), ask] { return ask(*store); };
   auto result = co_await call.service.calls().quick(std::move(work));
@@ -25,7 +25,7 @@ Task<Reply> told(Call& call, F ask) {
 Task<Json> json_of(Call& call, const ServedGroup& group) {
   auto ask = [&group, config = group.config]() -> Result<Json> {
     GODWIT_TRY(const GroupStatus status, group.store->status());
-    Json json = shape(status, *config, count_conflicts(*group.store, status), group.scan_trouble());
+    Json json = shape(status, *config, group.scan_trouble());
     json["open"] = true;
     json["last_drill"] = group.drills->last();
     return json;
@@ -68,17 +68,17 @@ Task<Reply> group_history(Call& call) {
 }
 
 Task<Reply> group_metrics(Call& call) {
-  co_return co_await told(call, [](ReplicatedStore& store) { return store.metrics(); });
+  co_return co_await json_reply(call, [](ReplicatedStore& store) { return store.metrics(); });
 }
 
 Task<Reply> group_replication(Call& call) {
-  co_return co_await told(
+  co_return co_await json_reply(
       call, [](ReplicatedStore& store) { return ReplicationManager(store).status(); });
 }
 
 Task<Reply> group_kpis(Call& call) {
-  co_return co_await told(call,
-                          [](ReplicatedStore& store) { return ReplicationManager(store).kpis(); });
+  co_return co_await json_reply(
+      call, [](ReplicatedStore& store) { return ReplicationManager(store).kpis(); });
 }
 
 Task<Reply> group_events(Call& call) {
@@ -132,7 +132,6 @@ Task<Reply> move(Call& call, MoveOptions options) {
 
 Task<Reply> failover(Call& call) {
   GODWIT_CO_TRY(MoveOptions options, move_options(call, MoveKind::failover));
-  options.force = call.body.value("force", false);
   co_return co_await move(call, std::move(options));
 }
 
@@ -183,13 +182,7 @@ Task<Reply> failback(Call& call) {
 
 Task<Reply> replicate(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  const std::string priority = field(call, "priority");
-  if (!priority.empty() && priority != "urgent" && priority != "normal" && priority != "bulk") {
-    co_return fail(Code::invalid_argument, "'priority' is one of urgent, normal, bulk");
-  }
-  const Priority rank = priority == "urgent" ? Priority::urgent
-                        : priority == "bulk" ? Priority::bulk
-                                             : Priority::normal;
+  GODWIT_CO_TRY(const Priority rank, word_field(call, "priority", Priority::normal));
   auto work = [store = group->store.get(), key = field(call, "key"), rank]() -> Result<JobStatus> {
     GODWIT_TRY(const ReplicationJob job, ReplicationManager(*store).replicate(key, rank));
     return job.status();
@@ -222,19 +215,11 @@ Route move_route(std::string path, Work work, std::string summary, const char* t
           .fields = move_fields(to)};
 }
 
-Route failover_route(std::string path, const char* to) {
-  Route route = move_route(std::move(path), failover,
-                           "Makes a target primary though the primary does not answer", to);
-  route.fields.push_back({.name = "force",
-                          .type = Type::truth,
-                          .help = "true: though older writes may still land at the new primary"});
-  return route;
-}
-
 /// Who is primary, and how that changes.
 std::vector<Route> primary_routes(const std::string& base) {
   const char* to = "the target that becomes primary (default: the best)";
-  return {failover_route(base + "/failover", to),
+  return {move_route(base + "/failover", failover,
+                     "Makes a target primary though the primary does not answer", to),
           move_route(base + "/switchover", switchover,
                      "Makes a target primary once it has everything", to),
           move_route(base + "/failback", failback,
@@ -263,7 +248,7 @@ std::vector<Route> primary_routes(const std::string& base) {
 std::vector<Route> group_routes() {
   const std::string base = "/api/v1/groups/{group}";
   const Argument key{.name = "key", .required = true, .help = "of the primary's object"};
-  const Argument priority{.name = "priority", .help = "urgent, normal or bulk"};
+  const Argument priority{.name = "priority", .help = "urgent or normal"};
   const Argument after{.name = "after", .type = Type::count, .help = "the last number known"};
   const Argument writes{.name = "writes",
                         .type = Type::truth,

@@ -23,7 +23,7 @@ std::optional<std::string> within(const StoreSpec& store, const std::string& key
 }
 
 struct Sorted {
-  std::vector<Change> changes;  ///< of the primary
+  std::vector<Change> changes;  ///< of stores that take writes
   Json ignored = Json::array();
 };
 
@@ -46,12 +46,13 @@ std::vector<Holder> holders_of(const DetectConfig& detect, const S3Event& event,
 }
 
 Change change_of(const S3Event& event, const std::string& key) {
-  if (event.removes) return {.key = key, .absence = Absence::is_removal, .told = ""};
+  if (event.removes) return {.key = key, .absence = Absence::is_removal, .etag = ""};
   Change change{.key = key, .absence = Absence::is_no_removal};
-  if (!event.etag.empty()) change.told = event.etag;
+  if (!event.etag.empty()) change.etag = event.etag;
   return change;
 }
 
+/// `primary`: "" where all stores take writes.
 Result<void> sort(const DetectConfig& detect, const std::string& primary, const S3Event& event,
                   Sorted& sorted) {
   bool known = false;
@@ -70,7 +71,7 @@ Result<void> sort(const DetectConfig& detect, const std::string& primary, const 
   for (const Holder& holder : holders) {
     if (holder.key.starts_with(".godwit/")) {
       why = "it is an object of godwit's own";
-    } else if (holder.name != primary) {
+    } else if (!primary.empty() && holder.name != primary) {
       why = "'" + holder.name + "' is a target: what others write there is left alone";
     } else {
       sorted.changes.push_back(change_of(event, holder.key));
@@ -124,16 +125,17 @@ Task<Reply> s3_hook(Call& call) {
 }  // namespace
 
 std::vector<Route> hook_routes() {
-  return {{.method = "POST",
-           .path = "/api/v1/groups/{group}/hooks/s3",
-           .access = Access::hook,
-           .work = s3_hook,
-           .summary = "What an S3 service (AWS, SNS, MinIO, Ceph RGW) tells of the group's bucket",
-           .answer = "Heard",
-           .query = {{.name = "secret",
-                      .help = "the group's hook_secret, for senders that can "
-                              "send no header"}},
-           .input = Input::bytes}};
+  return {
+      {.method = "POST",
+       .path = "/api/v1/groups/{group}/hooks/s3",
+       .access = Access::hook,
+       .work = s3_hook,
+       .summary = "What an S3 service (AWS, SNS, MinIO, Ceph RGW) says of a bucket of the group",
+       .answer = "Heard",
+       .query = {{.name = "secret",
+                  .help = "the group's hook_secret, for senders that can "
+                          "send no header"}},
+       .input = Input::bytes}};
 }
 
 }  // namespace godwit::service

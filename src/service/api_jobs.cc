@@ -1,6 +1,8 @@
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
+#include "base/suggest.h"
 #include "service/api.h"
 #include "service/service.h"
 #include "service/shapes.h"
@@ -8,35 +10,11 @@
 namespace godwit::service {
 namespace {
 
-template <class T>
-using Words = std::vector<std::pair<std::string, T>>;
-
-/// The meaning of a field; `fallback` where it is not there.
-template <class T>
-Result<T> word_field(const Call& call, const std::string& name, const Words<T>& words, T fallback) {
-  const std::string text = field(call, name);
-  if (text.empty()) return fallback;
-  std::string known;
-  for (const auto& [word, meaning] : words) {
-    if (word == text) return meaning;
-    known += (known.empty() ? "" : ", ") + word;
-  }
-  return fail(Code::invalid_argument, "'" + name + "' is one of " + known);
-}
-
 Result<JobOrder> order_of(const Call& call) {
-  const Words<JobKind> kinds = {{"sync", JobKind::sync},
-                                {"verify", JobKind::verify},
-                                {"repair", JobKind::repair},
-                                {"drill", JobKind::drill}};
-  const Words<VerifyLevel> levels = {{"listing", VerifyLevel::listing},
-                                     {"checksum", VerifyLevel::checksum},
-                                     {"content", VerifyLevel::content}};
-  const Words<Extra> extras = {{"keep", Extra::keep}, {"remove", Extra::remove}};
   JobOrder order{.target = field(call, "target"), .prefix = field(call, "prefix")};
-  GODWIT_TRY(order.kind, word_field(call, "kind", kinds, JobKind::verify));
-  GODWIT_TRY(order.level, word_field(call, "level", levels, VerifyLevel::checksum));
-  GODWIT_TRY(order.extra, word_field(call, "extra", extras, Extra::keep));
+  GODWIT_TRY(order.kind, word_field(call, "kind", JobKind::verify));
+  GODWIT_TRY(order.level, word_field(call, "level", VerifyLevel::checksum));
+  GODWIT_TRY(order.extra, word_field(call, "extra", Extra::keep));
   if (call.body.contains("max_delete")) {
     order.max_delete = call.body["max_delete"].get<std::uint64_t>();
   }
@@ -59,7 +37,15 @@ Result<JobOrder> order_of(const Call& call) {
 /// Who has no such target says so now, and not when the job has failed.
 Task<void> check_target(Call& call, const ServedGroup& group, const std::string& target) {
   if (target.empty()) co_return Result<void>();
-  auto ask = [store = group.store.get(), target] { return store->dead_letters(target, "", 1); };
+  auto ask = [store = group.store.get(), target]() -> Result<void> {
+    GODWIT_TRY(const GroupStatus status, store->status());
+    std::vector<std::string> names;
+    for (const TargetStatus& each : status.targets) names.push_back(each.name);
+    if (std::ranges::find(names, target) != names.end()) return {};
+    return fail(
+        Error(Code::not_found, "there is no target '" + target + "'")
+            .with_hint(target == status.primary ? "it is the primary" : suggest(target, names)));
+  };
   GODWIT_CO_CHECK(co_await call.service.calls().quick(std::move(ask)));
   co_return Result<void>();
 }

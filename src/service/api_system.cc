@@ -72,11 +72,9 @@ Task<Reply> metrics(Call& call) {
     for (const ServedGroup* group : open) {
       GODWIT_TRY(GroupStatus status, group->store->status());
       GODWIT_TRY(ReplicationMetrics counts, group->store->metrics());
-      Conflicts conflicts = count_conflicts(*group->store, status);
       figures.push_back({.status = std::move(status),
                          .metrics = std::move(counts),
                          .scan_in_trouble = !group->scan_trouble().empty(),
-                         .conflicts = std::move(conflicts),
                          .last_drill = group->drills->last()});
     }
     return figures;

@@ -49,9 +49,8 @@ Task<Reply> remove_target(Call& call) {
 
 Task<Reply> set_workers(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  WorkerBounds bounds{.least = call.body["least"].get<std::size_t>()};
-  if (call.body.contains("most")) bounds.most = call.body["most"].get<std::size_t>();
-  auto set = co_await call.service.groups().set_workers(*group, call.path["target"], bounds);
+  const auto workers = call.body["workers"].get<std::size_t>();
+  auto set = co_await call.service.groups().set_workers(*group, call.path["target"], workers);
   co_return co_await acted(call, *group, std::move(set));
 }
 
@@ -151,8 +150,7 @@ std::vector<Route> target_routes() {
        .path = one + "/pause",
        .access = operate,
        .work = pause,
-       .summary =
-           "Nothing is sent to it, also after a restart; what it misses waits in the journal"},
+       .summary = "Nothing is sent to it, also after a restart; what it misses waits"},
       {.method = "POST",
        .path = one + "/resume",
        .access = operate,
@@ -162,11 +160,9 @@ std::vector<Route> target_routes() {
        .path = one + "/workers",
        .access = operate,
        .work = set_workers,
-       .summary = "So many deliveries at once, until the next start",
+       .summary = "So many copies at once, until the next start",
        .input = Input::json,
-       .fields = {
-           {.name = "least", .type = Type::count, .required = true, .help = "always"},
-           {.name = "most", .type = Type::count, .help = "where a backlog moves faster by it"}}}};
+       .fields = {{.name = "workers", .type = Type::count, .required = true, .help = "1 to 128"}}}};
 }
 
 }  // namespace godwit::service

@@ -1,6 +1,7 @@
 #include "service/attention.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 
 #include "base/duration.h"
@@ -17,13 +18,6 @@ std::string waiting(const TargetStatus& target) {
   return counted(target.tasks, "write waits", "writes wait");
 }
 
-/// What its being away costs.
-std::string missed(const TargetStatus& target) {
-  if (target.unreadable == 0) return waiting(target);
-  return waiting(target) + "; " + counted(target.unreadable, "key", "keys") +
-         " cannot be read without it";
-}
-
 /// Regions that take writes of which nobody here hears: "nyc3, fra1".
 std::string who_is_silent(const GroupStatus& status) {
   std::string names;
@@ -35,29 +29,24 @@ std::string who_is_silent(const GroupStatus& status) {
 }
 
 /// What is wrong whatever was configured.
-std::optional<Attention> trouble_of(const TargetStatus& target, const Conflicts& conflicts) {
-  const auto told = [&target](const char* kind, std::string message) {
+std::optional<Attention> trouble_of(const TargetStatus& target) {
+  const auto found = [&target](const char* kind, std::string message) {
     return Attention{.kind = kind, .target = target.name, .message = std::move(message)};
   };
-  if (target.state == State::failed) return told("failed", "failed: " + target.why_failed);
+  if (target.state == State::failed) return found("failed", "failed: " + target.why_failed);
   if (target.state == State::paused) {
-    return told("paused", "paused by an operator; " + missed(target));
+    return found("paused", "paused by an operator; " + waiting(target));
   }
   if (target.health == Health::unhealthy) {
     const std::string what =
         target.last_error.empty() ? "does not answer" : "fails: " + target.last_error;
-    return told("away", what + "; " + missed(target));
+    return found("away", what + "; " + waiting(target));
   }
-  if (target.is_full) return told("full", "has no room; " + waiting(target));
-  const std::uint64_t waiting_for_people = conflicts_of(target, conflicts);
-  const std::uint64_t dead = letters_of(target, conflicts);
-  const std::string unresolved =
-      counted(waiting_for_people, "conflict waits", "conflicts wait") + " for a person";
-  if (dead > 0) {
-    const std::string letters = counted(dead, "dead letter", "dead letters");
-    return told("dead_letters", waiting_for_people == 0 ? letters : letters + ", " + unresolved);
+  if (target.is_full) return found("full", "has no room; " + waiting(target));
+  if (target.dead_letters > 0) {
+    return found("dead_letters",
+                 "has " + counted(target.dead_letters, "dead letter", "dead letters"));
   }
-  if (waiting_for_people > 0) return told("conflicts", unresolved);
   return std::nullopt;
 }
 
@@ -66,31 +55,23 @@ std::string age_of(const LastComparison& comparison, WallTime now) {
 }
 
 /// What a comparison has found, and nobody has mended yet.
-std::optional<Attention> difference_of(const TargetStatus& target, const GroupStatus& status,
-                                       const ReplicationConfig& config) {
+std::optional<Attention> difference_of(const TargetStatus& target, const GroupStatus& status) {
   if (!target.last_comparison || target.last_comparison->found_nothing()) return std::nullopt;
   const LastComparison& last = *target.last_comparison;
   const std::string found =
       " (found by " + std::string(to_string(last.by)) + " " + age_of(last, status.at) + ")";
   if (last.differ > 0) {
-    return Attention{.kind = "differs",
-                     .target = target.name,
-                     .message = "differs from the primary in " +
-                                counted(last.differ, "object", "objects") + found};
-  }
-  const Detection& detection = config.detection;
-  if (detection.others_write && detection.propagate_removals) {
-    return Attention{.kind = "removals_held",
-                     .target = target.name,
-                     .message = counted(last.extra, "removal is", "removals are") +
-                                " held back: others removed more than " +
-                                std::to_string(detection.most_removals) +
-                                " objects at the primary" + found};
+    return Attention{
+        .kind = "differs",
+        .target = target.name,
+        .message =
+            std::string(status.primary.empty() ? "differs in " : "differs from the primary in ") +
+            counted(last.differ, "object", "objects") + found};
   }
   return Attention{.kind = "extra",
                    .target = target.name,
                    .message = "has " + counted(last.extra, "object", "objects") +
-                              " that the primary does not have" + found};
+                              " that others put there, and the group does not have" + found};
 }
 
 std::optional<Attention> alert_of(const TargetStatus& target, const ReplicationConfig& config) {
@@ -175,8 +156,29 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
   }
   if (!scan_trouble.empty()) {
     all.push_back(
-        {.kind = "scan",
-         .message = "what others write to the primary is not all found: " + scan_trouble});
+        {.kind = "scan", .message = "what others write is not all found: " + scan_trouble});
+  }
+  return all;
+}
+
+/// What is on the review list and waits for a person, but for dead letters: those are a target's.
+std::vector<Attention> review_of(const GroupStatus& status, const ReplicationConfig& config) {
+  std::vector<Attention> all;
+  const std::string group = " --group " + config.name;
+  if (status.conflicts > 0) {
+    all.push_back({.kind = "conflicts",
+                   .message = counted(status.conflicts, "conflict waits", "conflicts wait") +
+                              " for a person; the newer version is read meanwhile",
+                   .todo = "godwit review --kind conflict" + group});
+  }
+  if (status.removals_held > 0) {
+    all.push_back({.kind = "removals_held",
+                   .message = counted(status.removals_held, "removal is", "removals are") +
+                              " held back: others removed more than " +
+                              counted(config.detection.most_removals, "object", "objects") +
+                              " in an hour",
+                   .todo = "godwit review --kind removal" + group +
+                           "; then `review drop` if they were meant, else `review restore`"});
   }
   return all;
 }
@@ -216,24 +218,18 @@ std::string todo_of_group(const std::string& kind, const GroupStatus& status,
 std::string todo_of(const Attention& attention, const std::string& group) {
   const std::string& kind = attention.kind;
   const std::string where = " " + attention.target + " --group " + group;
-  if (kind == "dead_letters") return "godwit dead-letters list" + where;
-  if (kind == "conflicts") return "godwit conflicts --group " + group;
+  if (kind == "dead_letters") return "godwit review --kind dead_letter --store" + where;
   if (kind == "differs") return "godwit jobs repair" + where;
-  if (kind == "removals_held") {
-    return "if they were meant: godwit jobs sync" + where +
-           "; if not, put them back to the primary";
-  }
   if (kind == "extra") {
-    return "if the primary has lost them: godwit switchover" + where +
-           " brings them back; if they were removed on purpose: godwit jobs repair" + where +
-           " --delete";
+    return "to keep them, put them to the group; to move them to the conflict archive: godwit jobs "
+           "repair" +
+           where + " --delete";
   }
   if (kind == "paused") return "godwit targets resume" + where;
   if (kind == "warning") return "what the message says";
   if (kind == "full") return "make room there; removals are still carried out";
   if (kind == "failed") {
-    return "bring back the store that it was; to fill a new one in its place: godwit targets "
-           "remove" +
+    return "what the message says; to fill a new store in its place: godwit targets remove" +
            where + " --yes, then godwit targets add" + where;
   }
   if (kind == "lag" || kind == "queue") {
@@ -253,12 +249,13 @@ std::string todo_elsewhere(const Attention& attention) {
 }  // namespace
 
 std::vector<Attention> attention_of(const GroupStatus& status, const ReplicationConfig& config,
-                                    const Conflicts& conflicts, const std::string& scan_trouble) {
+                                    const std::string& scan_trouble) {
   std::vector<Attention> all = group_trouble_of(status, scan_trouble);
   for (Attention& each : all) each.todo = todo_of_group(each.kind, status, config);
+  std::ranges::move(review_of(status, config), std::back_inserter(all));
   for (const TargetStatus& target : status.targets) {
-    auto found = trouble_of(target, conflicts);
-    if (!found) found = difference_of(target, status, config);
+    auto found = trouble_of(target);
+    if (!found) found = difference_of(target, status);
     if (!found) found = alert_of(target, config);
     if (!found) found = warning_of(target);
     if (!found) continue;
@@ -288,9 +285,8 @@ std::string role_of(const GroupStatus& status, const std::string& store) {
   return found->health == Health::unhealthy ? "away" : "primary";
 }
 
-std::string note_of(const TargetStatus& target, const Conflicts& conflicts,
-                    const GroupStatus& status) {
-  const auto trouble = trouble_of(target, conflicts);
+std::string note_of(const TargetStatus& target, const GroupStatus& status) {
+  const auto trouble = trouble_of(target);
   if (trouble) return trouble->message;
   if (target.caught_up) {
     const std::string silent = who_is_silent(status);

@@ -5,7 +5,6 @@
 
 #include "godwit/config.h"
 #include "godwit/status.h"
-#include "service/letters.h"
 
 // What is to be said of a group in words, once for all who show it: API, command line, dashboard.
 namespace godwit::service {
@@ -13,8 +12,8 @@ namespace godwit::service {
 /// Something that a person should look at.
 struct Attention {
   /// For programs: "primary_away", "writes_refused", "failover_paused", "etcd", "no_quorum",
-  /// "one_copy", "scan", "failed", "paused", "away", "full", "dead_letters", "conflicts",
-  /// "differs", "removals_held", "extra", "lag", "queue".
+  /// "one_copy", "scan", "conflicts", "removals_held"; of a target "failed", "paused", "away",
+  /// "full", "dead_letters", "differs", "extra", "lag", "queue", "warning".
   std::string kind;
   std::string target;  ///< "" where it is about the group
   std::string message;
@@ -25,7 +24,6 @@ struct Attention {
 /// `scan_trouble` is what Changes::trouble says.
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const ReplicationConfig& config,
-                                                  const Conflicts& conflicts = {},
                                                   const std::string& scan_trouble = {});
 
 /// Whether any store of the group that this process serves answers.
@@ -36,8 +34,7 @@ struct Attention {
 [[nodiscard]] std::string role_of(const GroupStatus& status, const std::string& store);
 
 /// How a target stands, in a few words. `status` is its group's.
-[[nodiscard]] std::string note_of(const TargetStatus& target, const Conflicts& conflicts = {},
-                                  const GroupStatus& status = {});
+[[nodiscard]] std::string note_of(const TargetStatus& target, const GroupStatus& status = {});
 
 /// When a target was last compared with the primary, and what differs since: "3h 02m ago: 202
 /// differ", "never".

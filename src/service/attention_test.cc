@@ -13,7 +13,7 @@ TargetStatus target(const std::string& name) {
   return status;
 }
 
-std::vector<std::string> told(const GroupStatus& status, const ReplicationConfig& config = {}) {
+std::vector<std::string> lines_of(const GroupStatus& status, const ReplicationConfig& config = {}) {
   std::vector<std::string> lines;
   for (const Attention& each : attention_of(status, config)) {
     lines.push_back(each.kind + "|" + each.target + "|" + each.message);
@@ -24,7 +24,7 @@ std::vector<std::string> told(const GroupStatus& status, const ReplicationConfig
 TEST(Attention, is_nothing_when_all_is_well) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b"), target("c")};
-  EXPECT_TRUE(told(status).empty());
+  EXPECT_TRUE(lines_of(status).empty());
   EXPECT_EQ(note_of(status.targets[0]), "has every write made through godwit");
 }
 
@@ -39,19 +39,12 @@ TEST(Attention, tells_what_a_comparison_has_found_and_what_helps) {
   fuller.last_comparison = LastComparison{.when = now - 2s, .by = ComparedBy::scan, .extra = 2000};
   status.targets = {lacking, fuller};
   ReplicationConfig config{.name = "g"};
-  EXPECT_EQ(
-      told(status, config),
-      (std::vector<std::string>{
-          "differs|b|differs from the primary in 202 objects (found by verify 3h 02m ago)",
-          "extra|c|has 2000 objects that the primary does not have (found by scan 2.0s ago)"}));
+  EXPECT_EQ(lines_of(status, config),
+            (std::vector<std::string>{
+                "differs|b|differs from the primary in 202 objects (found by verify 3h 02m ago)",
+                "extra|c|has 2000 objects that others put there, and the group does not have "
+                "(found by scan 2.0s ago)"}));
   EXPECT_EQ(attention_of(status, config)[0].todo, "godwit jobs repair b --group g");
-  config.detection = {.others_write = true, .propagate_removals = true};
-  const Attention held = attention_of(status, config)[1];
-  EXPECT_EQ(held.kind, "removals_held");
-  EXPECT_TRUE(
-      held.message.starts_with("2000 removals are held back: others removed more than 1000"))
-      << held.message;
-  EXPECT_TRUE(held.todo.starts_with("if they were meant: godwit jobs sync c --group g"));
   EXPECT_EQ(comparison_of(lacking, now), "3h 02m ago: 202 differ, 1 extra");
   EXPECT_EQ(comparison_of(target("d"), now), "never");
   lacking.last_comparison = LastComparison{.when = now - 2s, .prefix = "logs/"};
@@ -62,17 +55,17 @@ TEST(Attention, tells_when_too_few_stores_are_there_for_a_quorum) {
   GroupStatus status{.write_quorum = 2, .read_quorum = 2};
   status.targets = {target("a"), target("b"), target("c")};
   status.targets[0].health = Health::unhealthy;
-  EXPECT_EQ(told(status).size(), 1U);
+  EXPECT_EQ(lines_of(status).size(), 1U);
   status.targets[1].state = State::paused;
-  EXPECT_EQ(told(status)[0], "no_quorum||1 of 3 stores can be used: a write needs 2, a read 2");
+  EXPECT_EQ(lines_of(status)[0], "no_quorum||1 of 3 stores can be used: a write needs 2, a read 2");
 }
 
-TEST(Attention, tells_how_to_bring_back_what_the_primary_may_have_lost_before_how_to_remove_it) {
+TEST(Attention, says_how_to_keep_what_others_put_to_a_target_before_how_to_remove_it) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   status.targets[0].last_comparison = LastComparison{.extra = 5};
   const std::string todo = attention_of(status, {.name = "g"})[0].todo;
-  const std::size_t back = todo.find("godwit switchover b --group g");
+  const std::size_t back = todo.find("to keep them");
   const std::size_t gone = todo.find("godwit jobs repair b --group g --delete");
   EXPECT_LT(back, gone) << todo;
   EXPECT_NE(gone, std::string::npos) << todo;
@@ -84,15 +77,15 @@ TEST(Attention, tells_since_when_and_why_writes_are_refused) {
   GroupStatus status{.at = now, .primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   status.refusal = Refusal{.since = now - 3min, .store = "a", .why = "disk full"};
-  EXPECT_EQ(told(status),
+  EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{
                 "writes_refused||primary a has refused writes for 3m 00s: disk full"}));
   EXPECT_NE(attention_of(status, {.name = "g"})[0].todo.find("godwit switchover --group g"),
             std::string::npos);
   status.refusal->store = "";
-  const Attention journal = attention_of(status, {})[0];
-  EXPECT_TRUE(journal.message.starts_with("the daemon's data_dir has refused writes"));
-  EXPECT_EQ(journal.todo.find("switchover"), std::string::npos) << "it would not help";
+  const Attention own = attention_of(status, {})[0];
+  EXPECT_TRUE(own.message.starts_with("the daemon's data_dir has refused writes"));
+  EXPECT_EQ(own.todo.find("switchover"), std::string::npos) << "it would not help";
   status.primary_health = Health::unhealthy;
   EXPECT_EQ(attention_of(status, {})[0].kind, "primary_away");
   EXPECT_EQ(attention_of(status, {}).size(), 1U);
@@ -100,7 +93,7 @@ TEST(Attention, tells_since_when_and_why_writes_are_refused) {
 
 TEST(Attention, tells_that_there_is_one_copy_only) {
   const GroupStatus status{.primary = "a", .primary_health = Health::healthy};
-  EXPECT_EQ(told(status), (std::vector<std::string>{"one_copy||a has the only copy"}));
+  EXPECT_EQ(lines_of(status), (std::vector<std::string>{"one_copy||a has the only copy"}));
 }
 
 TEST(Attention, does_not_ask_for_a_failover_that_comes_by_itself) {
@@ -140,13 +133,13 @@ TEST(Attention, of_another_region_tells_what_waits_or_that_nobody_knows_and_whom
   away.last_error = "connection refused";
   away.tasks = 100;
   status.targets = {target("sgp1"), away};
-  EXPECT_EQ(told(status),
+  EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{"away|nyc3|fails: connection refused; 100 writes wait"}));
   EXPECT_TRUE(attention_of(status, {})[0].todo.starts_with("is the daemon of nyc3 up"));
   status.targets.back().state = State::paused;
   EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
             "ask the daemon of nyc3: godwit targets resume nyc3 --group g");
-  EXPECT_EQ(note_of(status.targets[0], {}, status),
+  EXPECT_EQ(note_of(status.targets[0], status),
             "has every write that it has heard of; what nyc3 took since is not known");
   away.is_known = false;
   EXPECT_EQ(note_of(away), "fails: connection refused; how many writes wait is not known");
@@ -185,52 +178,57 @@ TEST(Attention, names_the_worst_of_each_target_and_the_primary_first) {
   TargetStatus dead = target("e");
   dead.dead_letters = 2;
   status.targets = {failed, paused, away, full, dead};
-  EXPECT_EQ(told(status), (std::vector<std::string>{"primary_away||primary sgp1 does not answer",
-                                                    "failed|b|failed: its bucket is another one",
-                                                    "paused|c|paused by an operator; 1 write waits",
-                                                    "away|d|does not answer; 1234 writes wait",
-                                                    "full|f|has no room; 2 writes wait",
-                                                    "dead_letters|e|2 dead letters"}));
+  EXPECT_EQ(lines_of(status),
+            (std::vector<std::string>{"primary_away||primary sgp1 does not answer",
+                                      "failed|b|failed: its bucket is another one",
+                                      "paused|c|paused by an operator; 1 write waits",
+                                      "away|d|does not answer; 1234 writes wait",
+                                      "full|f|has no room; 2 writes wait",
+                                      "dead_letters|e|has 2 dead letters"}));
   EXPECT_EQ(note_of(away), "does not answer; 1234 writes wait");
   away.last_error = "AccessDenied";
   EXPECT_EQ(note_of(away), "fails: AccessDenied; 1234 writes wait");
-  away.last_error.clear();
-  away.unreadable = 2;
-  EXPECT_EQ(note_of(away), "does not answer; 1234 writes wait; 2 keys cannot be read without it");
 }
 
 TEST(Attention, tells_what_somebody_should_see_to_though_all_works) {
   GroupStatus status;
   status.targets = {target("sgp1")};
   status.targets[0].last_error = "two processes call themselves so";
-  EXPECT_EQ(told(status),
+  EXPECT_EQ(lines_of(status),
             std::vector<std::string>{"warning|sgp1|two processes call themselves so"});
 }
 
 TEST(Attention, tells_that_scans_of_the_primary_break_off) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
-  const auto all = attention_of(status, {}, {}, "/srv/a/closed: Permission denied");
+  const auto all = attention_of(status, {}, "/srv/a/closed: Permission denied");
   ASSERT_EQ(all.size(), 1U);
   EXPECT_EQ(all[0].kind, "scan");
   EXPECT_NE(all[0].message.find("/srv/a/closed: Permission denied"), std::string::npos);
 }
 
-TEST(Attention, tells_conflicts_apart_from_dead_letters) {
-  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
-  TargetStatus both = target("b");
-  both.dead_letters = 3;
-  TargetStatus one = target("c");
-  one.dead_letters = 2;
-  status.targets = {both, one};
-  std::vector<std::string> lines;
-  for (const Attention& each : attention_of(status, {}, {{"b", 1}, {"c", 2}})) {
-    lines.push_back(each.kind + "|" + each.target + "|" + each.message);
-  }
-  EXPECT_EQ(lines, (std::vector<std::string>{
-                       "dead_letters|b|2 dead letters, 1 conflict waits for a person",
-                       "conflicts|c|2 conflicts wait for a person"}));
-  EXPECT_EQ(note_of(one, {{"c", 2}}), "2 conflicts wait for a person");
+TEST(Attention, names_the_review_command_for_each_kind_that_waits_for_a_person) {
+  GroupStatus status{
+      .primary = "a", .primary_health = Health::healthy, .conflicts = 1, .removals_held = 2000};
+  status.targets = {target("b")};
+  status.targets[0].dead_letters = 3;
+  EXPECT_EQ(lines_of(status),
+            (std::vector<std::string>{
+                "conflicts||1 conflict waits for a person; the newer version is read meanwhile",
+                "removals_held||2000 removals are held back: others removed more than 1000 objects "
+                "in an hour",
+                "dead_letters|b|has 3 dead letters"}));
+  const auto all = attention_of(status, {.name = "g"});
+  EXPECT_EQ(all[0].todo, "godwit review --kind conflict --group g");
+  EXPECT_TRUE(all[1].todo.starts_with("godwit review --kind removal --group g; "));
+  EXPECT_EQ(all[2].todo, "godwit review --kind dead_letter --store b --group g");
+}
+
+TEST(Attention, is_not_needed_for_a_failover_that_is_over) {
+  GroupStatus status{
+      .primary = "b", .primary_health = Health::healthy, .last_failover = WallTime()};
+  status.targets = {target("a")};
+  EXPECT_TRUE(lines_of(status).empty());
 }
 
 TEST(Attention, tells_what_is_beyond_the_alerts_of_the_config) {
@@ -244,7 +242,7 @@ TEST(Attention, tells_what_is_beyond_the_alerts_of_the_config) {
   TargetStatus full = target("c");
   full.tasks = 11;
   status.targets = {late, full};
-  EXPECT_EQ(told(status, config),
+  EXPECT_EQ(lines_of(status, config),
             (std::vector<std::string>{"lag|b|lags 12.0s, more than 5.0s",
                                       "queue|c|11 writes wait, more than 10"}));
   EXPECT_EQ(note_of(late), "catching up");
@@ -254,7 +252,7 @@ TEST(Attention, tells_what_is_beyond_the_alerts_of_the_config) {
   status.targets[0].state = State::syncing;
   EXPECT_TRUE(attention_of(status, config)[0].todo.starts_with("wait a minute or two"));
   config.alerts.lag = std::chrono::minutes(1);
-  EXPECT_EQ(told(status, config).size(), 1U);
+  EXPECT_EQ(lines_of(status, config).size(), 1U);
   late.state = State::syncing;
   EXPECT_EQ(note_of(late), "is being compared");
 }

@@ -25,9 +25,9 @@ void ChangeQueue::put_back(Change change, Duration in) {
 void ChangeQueue::add(Change change, MonoTime at) {
   const auto found = keys_.find(change.key);
   if (found != keys_.end()) {
-    // What is told now is news, whatever was known of the key before.
+    // What is heard now is news, whatever was known of the key before.
     const Waiting::iterator before = found->second;
-    if (before->second.told != change.told) change.told.reset();
+    if (before->second.etag != change.etag) change.etag.reset();
     change.looks_left = std::max(change.looks_left, before->second.looks_left);
     if (before->second.absence != change.absence) change.absence = Absence::is_so_far;
     at = std::min(at, before->first);

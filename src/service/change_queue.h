@@ -14,11 +14,11 @@
 
 namespace godwit::service {
 
-/// What it says that the primary has no such key.
+/// What it says that a store has no such key.
 enum class Absence : std::uint8_t {
   is_removal,
-  is_so_far,     ///< it was told of a write and of a removal, in any order: the last look tells
-  is_no_removal  ///< it was told of writes only, which the primary may not show yet
+  is_so_far,     ///< a write and a removal were heard of, in any order: the last look decides
+  is_no_removal  ///< only writes were heard of, which the store may not show yet
 };
 
 /// A key that somebody says has changed.
@@ -27,7 +27,7 @@ struct Change {
   Absence absence = Absence::is_removal;
   /// After the next one, as long as they show nothing new: it may not be so yet.
   std::size_t looks_left = 0;
-  std::optional<std::string> told{};  ///< see NoticeOptions
+  std::optional<std::string> etag{};  ///< see ChangeHint
 };
 
 /// Keys that somebody says have changed, each once, until it is looked at. Bounded.

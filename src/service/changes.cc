@@ -16,7 +16,7 @@ constexpr std::size_t kMostLooks = 64;
 constexpr Duration kOnceMore = seconds(2);
 /// Between looks whether the watch is to end, or another directory is the primary.
 constexpr Duration kBreath = milliseconds(500);
-/// Scans where nothing else tells of changes.
+/// Scans where nothing else reports changes.
 constexpr Duration kUsual = minutes(15);
 constexpr Duration kWhenBlind = minutes(1);
 /// After a scan that could not look at everything; doubles.
@@ -49,9 +49,16 @@ Changes::Changes(World& world, ReplicatedStore& store, const DetectConfig& confi
     ask_for_scan();
   });
   if (listening) handler_ = *listening;
-  threads_.emplace_back([this] { notice_all(); });
+  threads_.emplace_back([this] { import_all(); });
   threads_.emplace_back([this] { scan_all(); });
-  if (config_.inotify) threads_.emplace_back([this] { watch_all(); });
+  if (!config_.inotify) return;
+  if (config_.has_primary) {
+    threads_.emplace_back([this] { watch_all(""); });
+    return;
+  }
+  for (const auto& [name, place] : config_.places) {
+    if (place.scheme == "file") threads_.emplace_back([this, name] { watch_all(name); });
+  }
 }
 
 Changes::~Changes() {
@@ -69,9 +76,9 @@ void Changes::stop() {
   queue_.stop();
 }
 
-Result<void> Changes::offer(std::vector<Change> told) {
-  for (Change& change : told) change.looks_left = times_.size() - 1;
-  return queue_.offer(told, times_.front());
+Result<void> Changes::offer(std::vector<Change> heard) {
+  for (Change& change : heard) change.looks_left = times_.size() - 1;
+  return queue_.offer(heard, times_.front());
 }
 
 bool Changes::pause(Duration duration) {
@@ -80,7 +87,7 @@ bool Changes::pause(Duration duration) {
   return !stopped_;
 }
 
-void Changes::notice_all() {
+void Changes::import_all() {
   while (const auto change = queue_.take()) {
     {
       std::unique_lock lock(mutex_);
@@ -89,40 +96,39 @@ void Changes::notice_all() {
     }
     const bool may_be_removed = change->absence == Absence::is_removal ||
                                 (change->absence == Absence::is_so_far && change->looks_left == 0);
-    const auto begun = store_.notice_async(
-        change->key, {.may_be_removed = may_be_removed, .told = change->told},
-        [this, change = *change](const Result<Notice>& noticed) { looked(change, noticed); });
+    const auto begun = store_.import_change_async(
+        change->key, {.may_be_removed = may_be_removed, .etag = change->etag},
+        [this, change = *change](const Result<ExternalChange>& found) { looked(change, found); });
     if (!begun) looked(*change, std::unexpected(begun.error()));
   }
 }
 
-void Changes::looked(Change change, const Result<Notice>& noticed) {
-  follow_up(std::move(change), noticed);
+void Changes::looked(Change change, const Result<ExternalChange>& found) {
+  follow_up(std::move(change), found);
   const std::lock_guard lock(mutex_);
   --looks_;
   changed_.notify_all();
 }
 
-void Changes::follow_up(Change change, const Result<Notice>& noticed) {
+void Changes::follow_up(Change change, const Result<ExternalChange>& found) {
   const std::string key = change.key;
-  if (!noticed && noticed.error().retry() == Retry::later) {
+  if (!found && found.error().retry() == Retry::later) {
     queue_.put_back(std::move(change), kOnceMore);
     return;
   }
-  const bool nothing_new = noticed && (*noticed == Notice::known || *noticed == Notice::kept);
+  const bool nothing_new =
+      found && (*found == ExternalChange::none || *found == ExternalChange::kept);
   if (nothing_new && change.looks_left > 0 && queue_.size() < ChangeQueue::kFlood) {
     const Duration pause = times_.at(times_.size() - change.looks_left);
     --change.looks_left;
     queue_.put_back(std::move(change), pause);
   }
-  // It counts what is held back, for the status of the targets.
-  if (noticed && *noticed == Notice::held) ask_for_scan();
-  const LogLevel level = noticed ? LogLevel::debug : LogLevel::warning;
+  const LogLevel level = found ? LogLevel::debug : LogLevel::warning;
   if (!log_->wants(level)) return;
-  if (noticed) {
-    log_->write(level, "looked at", {{"key", key}, {"notice", std::string(to_string(*noticed))}});
+  if (found) {
+    log_->write(level, "looked at", {{"key", key}, {"change", std::string(to_string(*found))}});
   } else {
-    log_->write(level, "cannot look at", {{"key", key}, {"error", noticed.error().to_string()}});
+    log_->write(level, "cannot look at", {{"key", key}, {"error", found.error().to_string()}});
   }
 }
 
@@ -150,14 +156,14 @@ void Changes::scan_all() {
     }
     const auto report = store_.scan();
     note_trouble(report);
-    tell(report);
+    log_scan(report);
     pause = until_next(report);
   }
 }
 
 Duration Changes::interval() const {
   if (config_.scan_interval > Duration::zero()) return config_.scan_interval;
-  if (blind_) return kWhenBlind;
+  if (blind_ > 0) return kWhenBlind;
   return config_.scan ? kUsual : Duration::zero();
 }
 
@@ -173,7 +179,7 @@ Duration Changes::until_next(const Result<ScanReport>& report) {
   return usual > Duration::zero() ? std::min(usual, after_failure_) : after_failure_;
 }
 
-void Changes::tell(const Result<ScanReport>& report) const {
+void Changes::log_scan(const Result<ScanReport>& report) const {
   if (const std::string gap = gap_of(report); !gap.empty()) {
     const bool is_closing = !report && report.error().code() == Code::cancelled;
     // The first one may begin before a target was compared. The next one follows soon.
@@ -185,7 +191,7 @@ void Changes::tell(const Result<ScanReport>& report) const {
   const bool news = report->written + report->removed + report->held > 0;
   const LogLevel level = news ? LogLevel::info : LogLevel::debug;
   if (!log_->wants(level)) return;
-  log_->write(level, "the primary was scanned",
+  log_->write(level, "a scan has ended",
               {{"keys", report->total},
                {"written", report->written},
                {"removed", report->removed},
@@ -207,20 +213,21 @@ std::string Changes::trouble() {
 
 // The kernel.
 
-void Changes::watch_all() {
+void Changes::watch_all(const std::string& store) {
+  Watch watch{.store = store};
   do {
-    watch_once();
-  } while (pause(watch_ ? Duration::zero() : kOnceMore));
+    watch_once(watch);
+  } while (pause(watch.directory ? Duration::zero() : kOnceMore));
 }
 
-void Changes::watch_once() {
-  if (moved_.exchange(false)) watch_.reset();
-  if (!watch_ && !open_watch()) return;
-  const auto seen = watch_->wait(kBreath);
-  if (seen) heed(*seen);
-  if (!seen || seen->gone) watch_.reset();
+void Changes::watch_once(Watch& watch) {
+  if (moved_.exchange(false)) watch.directory.reset();
+  if (!watch.directory && !open_watch(watch)) return;
+  const auto seen = watch.directory->wait(kBreath);
+  if (seen) heed(watch, *seen);
+  if (!seen || seen->gone) watch.directory.reset();
   // What happened before there is a new one is found by a scan.
-  if (!watch_) ask_for_scan();
+  if (!watch.directory) ask_for_scan();
 }
 
 void Changes::add_place(const std::string& name, const StoreSpec& place) {
@@ -234,40 +241,43 @@ std::optional<StoreSpec> Changes::place_of(const std::string& store) {
   return found == places_.end() ? std::nullopt : std::optional(found->second);
 }
 
-bool Changes::open_watch() {
+bool Changes::open_watch(Watch& watch) {
   const auto status = store_.status();
   if (!status) return false;
-  const auto place = place_of(status->primary);
-  // A primary of another kind tells by itself, or is scanned.
+  const auto place = place_of(watch.store.empty() ? status->primary : watch.store);
+  // A primary of another kind sends webhooks, or is scanned; that of another node is watched there.
   if (!place || place->scheme != "file") return false;
-  auto watch = DirectoryWatch::open(place->prefix, ".godwit");
-  if (!watch) {
-    if (watch.error().code() == Code::unavailable && !blind_.exchange(true)) {
-      log_->write(LogLevel::warning,
-                  "no inotify watches are left: scans find changes instead; raise "
-                  "fs.inotify.max_user_watches or max_user_instances",
-                  {{"error", watch.error().to_string()}});
-      ask_for_scan();
+  auto opened = DirectoryWatch::open(place->prefix, ".godwit");
+  if (!opened) {
+    if (opened.error().code() == Code::unavailable) {
+      go_blind(watch,
+               "no inotify watches are left: scans find changes instead; raise "
+               "fs.inotify.max_user_watches or max_user_instances");
     }
     return false;
   }
-  watch_ = *std::move(watch);
-  blind_ = false;
+  watch.directory = *std::move(opened);
+  if (std::exchange(watch.is_blind, false)) --blind_;
   ask_for_scan();
   return true;
 }
 
-void Changes::heed(const DirectoryWatch::Changes& seen) {
+void Changes::go_blind(Watch& watch, const std::string& why) {
+  if (std::exchange(watch.is_blind, true)) return;
+  ++blind_;
+  log_->write(LogLevel::warning, why, {});
+  ask_for_scan();
+}
+
+void Changes::heed(Watch& watch, const DirectoryWatch::Changes& seen) {
   std::vector<Change> changes;
   for (const std::string& path : seen.paths) changes.push_back({.key = path});
   const auto taken = queue_.offer(changes, config_.settle);
   if (seen.rescan || !taken) ask_for_scan();
-  if (watch_->sees_all() || blind_.exchange(true)) return;
-  log_->write(LogLevel::warning,
-              "too few inotify watches for all directories: scans find the rest; raise "
-              "fs.inotify.max_user_watches",
-              {});
-  ask_for_scan();
+  if (watch.directory->sees_all()) return;
+  go_blind(watch,
+           "too few inotify watches for all directories: scans find the rest; raise "
+           "fs.inotify.max_user_watches");
 }
 
 }  // namespace godwit::service

@@ -54,7 +54,7 @@ class ChangesTest : public ServiceTest {
   /// What hears of changes in the group, whose service listens to nobody; its scan is over.
   std::unique_ptr<Changes> changes_of(const ServedGroup& served) {
     auto changes = std::make_unique<Changes>(world_, *served.store, DetectConfig(), lines_, kTimes);
-    EXPECT_TRUE(logged("the primary was scanned", 1));
+    EXPECT_TRUE(logged("a scan has ended", 1));
     return changes;
   }
 
@@ -74,6 +74,32 @@ TEST_F(ChangesTest, a_file_that_is_put_into_the_primary_gets_to_the_targets_with
   EXPECT_TRUE(becomes("b/dir/k", "again"));
   remove("a/dir/k");
   EXPECT_TRUE(becomes("b/dir/k", ""));
+}
+
+TEST_F(ChangesTest, each_directory_is_watched_where_all_take_writes) {
+  topology = "multi_primary";
+  group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
+  open();
+  // These two may be found by the scans of the start; what follows by the kernel alone.
+  write("a/one", "at a");
+  write("c/two", "at c");
+  EXPECT_TRUE(becomes("b/one", "at a"));
+  EXPECT_TRUE(becomes("a/two", "at c"));
+  ASSERT_TRUE(settled());
+  write("b/one", "at b");
+  remove("c/two");
+  EXPECT_TRUE(becomes("c/one", "at b"));
+  EXPECT_TRUE(becomes("a/two", ""));
+}
+
+TEST_F(ChangesTest, what_others_remove_from_one_of_several_primaries_is_put_back) {
+  topology = "multi_primary";
+  group = "detect_changes = \"inotify\"\n";
+  open();
+  ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "ours").status, 200U);
+  ASSERT_TRUE(settled());
+  remove("b/k");
+  EXPECT_TRUE(becomes("b/k", "ours"));
 }
 
 TEST_F(ChangesTest, a_directory_that_is_moved_moves_at_the_targets) {
@@ -96,7 +122,8 @@ TEST_F(ChangesTest, what_happened_while_it_was_down_is_found_at_the_start) {
   EXPECT_TRUE(becomes("b/k", "theirs"));
 }
 
-TEST_F(ChangesTest, a_scan_finds_changes_at_its_interval_and_removals_only_when_told_to) {
+TEST_F(ChangesTest,
+       a_scan_finds_changes_at_its_interval_and_removals_only_where_the_config_says_so) {
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   open();
   write("a/k", "theirs");
@@ -149,24 +176,18 @@ TEST_F(ChangesTest, only_the_second_of_two_scans_that_break_off_is_a_warning) {
 }
 
 TEST_F(ChangesTest, that_scans_of_several_primaries_break_off_is_shown_too) {
-  std::string text = base_config();
-  text.erase(text.find("[groups.g]"));
-  text +=
-      "[groups.g]\ntopology = \"multi_primary\"\ndetect_changes = \"scan\"\n"
-      "scan_interval = \"300ms\"\nreplicas = [{ store = \"a\" }, { store = \"b\" }]\n";
-  auto config = parse_config(home_, text, "t.toml");
-  ASSERT_TRUE(config) << config.error().to_string();
-  service_ = std::make_unique<Service>(world_, *config, [&] { return config; }, log_);
-  ASSERT_TRUE(test::run_task(world_, service_->open()));
+  topology = "multi_primary";
+  group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
+  open();
   std::string too_deep = "a";
   for (int i = 0; i < 600; ++i) too_deep += "/d";
   std::filesystem::create_directories(path(too_deep));
-  std::string told;
+  std::string got;
   EXPECT_TRUE(eventually([&] {
-    told = ask("GET", "/api/v1/groups/g").json()["attention"].dump();
-    return told.find("\"kind\":\"scan\"") != std::string::npos;
-  })) << told;
-  EXPECT_NE(told.find("deeper than 512 directories"), std::string::npos) << told;
+    got = ask("GET", "/api/v1/groups/g").json()["attention"].dump();
+    return got.find("\"kind\":\"scan\"") != std::string::npos;
+  })) << got;
+  EXPECT_NE(got.find("deeper than 512 directories"), std::string::npos) << got;
   remove("a/d");
 }
 
@@ -186,7 +207,7 @@ TEST_F(ChangesTest, what_the_config_cannot_mean_is_refused) {
   EXPECT_NE(wrong.error().hint().find("inotify"), std::string::npos) << wrong.error().to_string();
 }
 
-TEST_F(ChangesTest, what_is_told_before_the_store_shows_it_is_looked_at_once_more) {
+TEST_F(ChangesTest, what_is_reported_before_the_store_shows_it_is_looked_at_once_more) {
   open();
   ASSERT_TRUE(settled());
   const auto changes = changes_of(*service_->groups().find("g").value());
@@ -196,7 +217,7 @@ TEST_F(ChangesTest, what_is_told_before_the_store_shows_it_is_looked_at_once_mor
   EXPECT_TRUE(becomes("b/k", "theirs"));
 }
 
-TEST_F(ChangesTest, what_is_told_to_be_written_is_no_removal) {
+TEST_F(ChangesTest, what_is_reported_to_be_written_is_no_removal) {
   group = "propagate_removals = true\n";
   open();
   for (const char* key : {"k", "l"}) {
@@ -213,7 +234,7 @@ TEST_F(ChangesTest, what_is_told_to_be_written_is_no_removal) {
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "old");
   // Another one would take the absence for a removal, and rightly.
-  EXPECT_EQ(lines_->count("the primary was scanned"), 1U);
+  EXPECT_EQ(lines_->count("a scan has ended"), 1U);
 }
 
 TEST(ChangeQueueTest, a_key_waits_once_for_its_time_and_no_more_than_there_is_room_for) {
@@ -239,7 +260,7 @@ TEST(ChangeQueueTest, a_key_waits_once_for_its_time_and_no_more_than_there_is_ro
   EXPECT_FALSE(queue.take());
 }
 
-TEST(ChangeQueueTest, a_key_that_waits_for_its_last_look_is_taken_at_once_when_it_is_told_again) {
+TEST(ChangeQueueTest, a_key_that_waits_for_its_last_look_is_taken_at_once_when_it_is_named_again) {
   RealWorld world;
   ChangeQueue queue(world);
   queue.put_back({.key = "k"}, std::chrono::hours(1));
@@ -274,7 +295,7 @@ class HookTest : public ServiceTest {
     return R"({"Records":[{"eventName":")" + name + R"(","s3":{"bucket":{"name":")" + bucket +
            R"("},"object":{"key":")" + key + R"("}}}]})";
   }
-  Told tell(const std::string& body, const std::string& query = "?secret=sesame") {
+  Answered tell(const std::string& body, const std::string& query = "?secret=sesame") {
     return ask("POST", "/api/v1/groups/g/hooks/s3" + query, body);
   }
 };
@@ -299,19 +320,37 @@ TEST_F(HookTest, rubbish_is_refused_with_the_reason) {
   EXPECT_EQ(tell("").status, 400U);
   EXPECT_EQ(tell("{").status, 400U);
   EXPECT_EQ(tell(std::string(std::size_t{2} << 20U, ' ')).status, 413U);
-  const Told other = tell(event("ObjectCreated:Put", "others", "k"));
+  const Answered other = tell(event("ObjectCreated:Put", "others", "k"));
   EXPECT_EQ(other.status, 400U);
   EXPECT_NE(other.body.find("'others'"), std::string::npos) << other.body;
   EXPECT_EQ(ask("POST", "/api/v1/groups/gg/hooks/s3?secret=sesame", "{}").status, 404U);
 }
 
-TEST_F(HookTest, sns_is_told_that_a_person_must_confirm) {
+TEST_F(HookTest, sns_hears_that_a_person_must_confirm) {
   open();
-  const Told told =
+  const Answered got =
       tell(R"({"Type":"SubscriptionConfirmation","TopicArn":"t","SubscribeURL":"https://sns/x"})");
-  EXPECT_EQ(told.status, 200U);
-  EXPECT_EQ(told.json()["subscription"]["confirm"], "https://sns/x");
+  EXPECT_EQ(got.status, 200U);
+  EXPECT_EQ(got.json()["subscription"]["confirm"], "https://sns/x");
   EXPECT_NE(log_.str().find("https://sns/x"), std::string::npos);
+}
+
+TEST_F(HookTest, the_bucket_of_a_target_counts_only_where_all_take_writes) {
+  stores = {"a", "c"};
+  group += "health_check_timeout = \"100ms\"\n";
+  more =
+      "[stores.b]\nurl = \"s3://far/in/?endpoint=http://127.0.0.1:1\"\naccess_key = "
+      "\"x\"\nsecret_key = \"y\"\n";
+  const std::string body = event("ObjectCreated:Put", "far", "in/k");
+  open();
+  const Json ignored = tell(body).json();
+  EXPECT_EQ(ignored["queued"], 0) << ignored;
+  EXPECT_EQ(ignored["ignored"].size(), 1U);
+  close();
+  for (const char* name : {"data", "a", "c"}) std::filesystem::remove_all(path(name));
+  topology = "multi_primary";
+  open();
+  EXPECT_EQ(tell(body).json()["queued"], 1);
 }
 
 TEST_F(HookTest, a_group_that_takes_no_webhooks_says_so) {

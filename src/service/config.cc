@@ -100,8 +100,7 @@ class Reader {
   /// Calls `read` for each table of the array `key`, if that is there.
   Result<void> read_stores(const toml::table& table, const char* key,
                            const std::function<Result<void>(const toml::node&)>& read) const;
-  Result<void> read_detection(const toml::table& table, const StoreSpec& primary,
-                              GroupDraft& draft) const;
+  Result<void> read_detection(const toml::table& table, GroupDraft& draft) const;
   Result<StoreSpec*> find_store(const std::string& name, const toml::node& node,
                                 const std::string& key);
   Result<void> compress(StoreSpec& store, const TargetDraft& draft, const toml::node& node) const;
@@ -122,6 +121,9 @@ Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
     const std::string name(key.str());
     const auto known = std::ranges::find(keys, name, [](const Key<T>& k) { return k.info.name; });
     if (known == keys.end()) {
+      if (const auto hint = hint_of_gone_key(name)) {
+        return at(value, "'" + name + "' is no longer a key of " + what, *hint);
+      }
       return at(value, "'" + name + "' is not a key of " + what, suggest(name, names_of(keys)));
     }
     const auto given = value_of(world_, value);
@@ -304,10 +306,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   const bool has_primary = group.topology == Topology::primary_replica || !draft.primary.empty() ||
                            !draft.primary_node.empty();
   if (has_primary) GODWIT_CHECK(read_primary(table, draft));
-  if (!has_primary && (draft.detect.webhook || draft.detect.inotify)) {
-    return at(*table.get("detect_changes"), "several primaries are scanned",
-              "detect_changes = \"scan\"");
-  }
+  GODWIT_CHECK(read_detection(table, draft));
   auto valid = group.validate();
   if (!valid) return blame(table, valid.error());
   if (!draft.event_webhook.empty()) {
@@ -327,12 +326,7 @@ Result<void> Reader::read_primary(const toml::table& table, GroupDraft& draft) {
   group.primary = {.name = draft.primary,
                    .region = draft.primary_region.empty() ? draft.primary : draft.primary_region,
                    .node = draft.primary_node};
-  // On the catalog a needless failover loses nothing, so it need not wait as long.
   const bool has_nodes = !group.remote_stores().empty();
-  if ((group.on_catalog || has_nodes) && !table.contains("failover_detection_window")) {
-    group.failover.detection_window = std::chrono::milliseconds(1500);
-  }
-  group.detection.others_write = draft.detect.any();
   if (!draft.primary_node.empty() && !draft.primary.empty()) return {};
   if (has_nodes && !draft.primary.empty() && !config_.stores.contains(draft.primary)) {
     return at(node, "'primary': there is no [stores." + draft.primary + "]",
@@ -341,25 +335,33 @@ Result<void> Reader::read_primary(const toml::table& table, GroupDraft& draft) {
   GODWIT_TRY(const StoreSpec* spec, find_store(draft.primary, node, "primary"));
   group.primary.url = spec->to_url();
   group.primary.secrets = spec->secrets;
-  if (has_nodes) return {};
-  return read_detection(table, *spec, draft);
+  return {};
 }
 
 /// What the kinds of stores mean for how changes are found.
-Result<void> Reader::read_detection(const toml::table& table, const StoreSpec& primary,
-                                    GroupDraft& draft) const {
+Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft) const {
   DetectConfig& detect = draft.detect;
   ReplicationConfig& group = draft.config;
-  const toml::node* named = table.get("detect_changes");
-  const toml::node& node = named == nullptr ? table : *named;
-  if (detect.inotify && primary.scheme != "file") {
-    return at(node, "'detect_changes': inotify is for directories", "webhook, scan");
+  group.detection.others_write = detect.any();
+  detect.has_primary = group.topology == Topology::primary_replica;
+  const auto add_place = [&detect](const auto& store) -> Result<void> {
+    if (store.url.empty()) return {};
+    GODWIT_TRY(detect.places[store.name], parse_store_url(store.url, "/"));
+    return {};
+  };
+  GODWIT_CHECK(add_place(group.primary));
+  for (const ReplicaTarget& target : group.targets) GODWIT_CHECK(add_place(target));
+  for (const PrimaryStore& replica : group.replicas) GODWIT_CHECK(add_place(replica));
+  // Where another node has the primary, each of our stores may take its place.
+  const bool writes_to_directory = std::ranges::any_of(detect.places, [&group](const auto& each) {
+    const bool takes_writes = group.primary.url.empty() || each.first == group.primary.name;
+    return takes_writes && each.second.scheme == "file";
+  });
+  if (detect.inotify && !writes_to_directory) {
+    return at(*table.get("detect_changes"), "'detect_changes': inotify is for directories",
+              "webhook, scan");
   }
-  detect.places[group.primary.name] = primary;
-  for (const ReplicaTarget& target : group.targets) {
-    GODWIT_TRY(detect.places[target.name], parse_store_url(target.url, "/"));
-  }
-  if (primary.scheme == "file") detect.settle = std::chrono::seconds(1);
+  if (writes_to_directory) detect.settle = std::chrono::seconds(1);
   group.detection.settle = detect.settle;
   if (detect.scan_interval > Duration::zero()) {
     group.detection.longest_settle = std::min(group.detection.longest_settle, detect.scan_interval);
@@ -547,10 +549,9 @@ std::vector<std::string> idle_keys(const Config& config, const ReplicationConfig
   std::vector<std::string> idle;
   const std::string path = "groups." + group.name + ".";
   for (const char* const key :
-       {"on_insufficient_acks", "read_preference", "max_backlog", "journal_payload",
-        "journal_payload_max_body", "journal_payload_limit", "propagate_removals", "most_removals",
-        "enable_failover", "failover_check_interval", "failover_check_timeout",
-        "failover_detection_window", "failover_cooldown", "failover_most_per_day"}) {
+       {"on_insufficient_acks", "read_preference", "enable_failover", "failover_check_interval",
+        "failover_check_timeout", "failover_detection_window", "failover_cooldown",
+        "failover_most_per_day"}) {
     if (config.settings.contains(path + key)) idle.emplace_back(key);
   }
   return idle;

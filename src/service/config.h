@@ -1,5 +1,6 @@
 #pragma once
 
+#include <boost/describe/enum.hpp>
 #include <map>
 #include <string>
 #include <utility>
@@ -38,6 +39,7 @@ struct ApiConfig {
 };
 
 enum class LogFormat : std::uint8_t { text, json };
+BOOST_DESCRIBE_ENUM(LogFormat, text, json)
 
 /// [log]: what the daemon tells on standard error.
 struct LogConfig {
@@ -46,15 +48,16 @@ struct LogConfig {
   Duration slow = std::chrono::seconds(10);  ///< 0: nothing is
 };
 
-/// How a group hears of what others write to its primary.
+/// How a group hears of what others write to its primary, or to any store where all take writes.
 struct DetectConfig {
   bool webhook = false;
   bool scan = false;
   bool inotify = false;
+  bool has_primary = true;
   Duration scan_interval{};                 ///< 0: as Changes sees fit
   Duration settle{};                        ///< that a file must rest
   std::string hook_secret;                  ///< never printed
-  std::map<std::string, StoreSpec> places;  ///< of the group's stores, by their names in it
+  std::map<std::string, StoreSpec> places;  ///< of this node's stores, by their names in the group
 
   [[nodiscard]] bool any() const { return webhook || scan || inotify; }
 };

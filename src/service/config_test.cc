@@ -168,7 +168,7 @@ TEST(ServiceConfig, a_certificate_and_its_key_are_found_as_secrets_are) {
                    "f.toml:2: 'certificate_file': " + world.path("") + "/old.pem does not exist"));
 }
 
-TEST(ServiceConfig, what_a_daemon_could_not_run_with_is_told_at_its_line) {
+TEST(ServiceConfig, what_a_daemon_could_not_run_with_is_named_at_its_line) {
   FakeWorld world;
   const std::vector<std::pair<std::string, std::string>> wrong = {
       {"[api]\nlisten = \"garbage\"\n", "'listen': 'garbage' has no port"},
@@ -243,7 +243,7 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
   EXPECT_EQ(target.max_retry_attempts, 4U);
 }
 
-TEST(ServiceConfig, what_is_wrong_with_a_group_is_told_at_its_line) {
+TEST(ServiceConfig, what_is_wrong_with_a_group_is_named_at_its_line) {
   FakeWorld world;
   const auto message = [&world](const std::string& group) {
     return message_of(world, std::string(kTwoStores) + "[groups.g]\n" + group);
@@ -261,11 +261,71 @@ TEST(ServiceConfig, what_is_wrong_with_a_group_is_told_at_its_line) {
                    "did you mean 'store'?"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\ntargets = \"nyc3\"\n"), "array of tables"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\ntargets = [\"nyc3\"]\n"), "array of tables"));
-  // Found when the group is looked at as a whole, and told at the key it names.
+  // Found when the group is looked at as a whole, and named at the key it names.
   EXPECT_TRUE(says(message("primary = \"sgp1\"\nmode = \"semi_sync\"\nmin_sync_replicas = 3\n"
                            "targets = [{ store = \"nyc3\" }]\n"),
                    "f.toml:13: min_sync_replicas"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\nmax_clock_drift = \"-1s\"\n"), "f.toml:12: "));
+}
+
+TEST(ServiceConfig, keys_of_earlier_releases_are_refused_with_what_to_do_instead) {
+  FakeWorld world;
+  const auto message = [&world](const std::string& key) {
+    return message_of(world, std::string(kTwoStores) + "[groups.g]\nprimary = \"sgp1\"\n" + key);
+  };
+  EXPECT_TRUE(says(message("rescue_retention = \"1d\""),
+                   "f.toml:12: 'rescue_retention' is no longer a key of groups.g (its name is "
+                   "conflict_retention now)"));
+  for (const char* rest : {"", "_max_body", "_limit"}) {
+    EXPECT_TRUE(says(message(std::string("journal_payload") + rest + " = 1"), "semi_sync"));
+  }
+  for (const std::string key : {"on_catalog", "max_backlog"}) {
+    EXPECT_TRUE(says(message(key + " = 1"), "(remove it: "));
+  }
+  const auto of_target = [&](const std::string& key) {
+    return message("targets = [{ store = \"nyc3\", " + key + " = 1 }]");
+  };
+  EXPECT_TRUE(says(of_target("read_weight"), "(remove it: "));
+  EXPECT_TRUE(says(of_target("is_exclusive"), "(remove it: "));
+  EXPECT_TRUE(says(of_target("most_workers"), "(`workers` says"));
+}
+
+TEST(ServiceConfig, a_group_says_how_long_older_versions_and_losers_of_conflicts_are_kept) {
+  FakeWorld world;
+  const auto config = parse_config(
+      world,
+      std::string(kTwoStores) +
+          "[groups.g]\nprimary = \"sgp1\"\nkeep_versions = \"30d\"\nconflict_retention = \"2h\"\n",
+      "f");
+  ASSERT_TRUE(config) << config.error().to_string();
+  EXPECT_EQ(config->groups[0].keep_versions, 30 * 24h);
+  EXPECT_EQ(config->groups[0].conflict_retention, 2h);
+}
+
+TEST(ServiceConfig, changes_are_detected_at_each_store_of_this_node_that_may_take_writes) {
+  FakeWorld world;
+  const std::string head =
+      std::string(kTwoStores) + "[groups.g]\ndetect_changes = \"inotify, webhook\"\n";
+  const auto several = parse_config(
+      world,
+      head +
+          "topology = \"multi_primary\"\nreplicas = [{ store = \"sgp1\" }, { store = \"nyc3\" }]\n",
+      "f");
+  ASSERT_TRUE(several) << several.error().to_string();
+  EXPECT_EQ(several->detect.at("g").places.size(), 2U);
+  EXPECT_FALSE(several->detect.at("g").has_primary);
+  EXPECT_TRUE(several->groups[0].detection.others_write);
+  EXPECT_EQ(several->groups[0].detection.settle, 1s);
+  const std::string target = "targets = [{ store = \"nyc3\" }]\n";
+  const auto far = parse_config(
+      world,
+      head + target +
+          "primary = \"fra1\"\nprimary_node = \"http://f\"\nnodes_listen = \"127.0.0.1:7071\"\n",
+      "f");
+  ASSERT_TRUE(far) << far.error().to_string();
+  EXPECT_TRUE(far->detect.at("g").places.contains("nyc3")) << "it may become the primary";
+  EXPECT_TRUE(says(message_of(world, head + target + "primary = \"sgp1\"\n"),
+                   "inotify is for directories"));
 }
 
 TEST(ServiceConfig, a_group_may_name_its_topology_and_a_target_the_compression_of_its_store) {

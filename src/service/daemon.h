@@ -15,7 +15,7 @@ struct DaemonOptions {
 
 /// How a daemon ended.
 enum class DaemonEnd : std::uint8_t {
-  stopped,     ///< it was asked to; what is not delivered is in the journal
+  stopped,     ///< it was asked to; what is not delivered goes on at the next start
   bad_config,  ///< nothing was done
   taken,       ///< another process or node has the port, the data_dir or the group
   failed       ///< a later start may do better

@@ -68,13 +68,13 @@ void check_disk(const NodeFacts& node, Sheet& sheet) {
     sheet.wrong({.id = "disk",
                  .severity = Severity::advice,
                  .what = "nobody knows how much room the data directory has",
-                 .why = "the journal needs room, or no write is taken",
+                 .why = "the catalogs need room, or no write is taken",
                  .todo = "look with df"});
     return;
   }
   const auto [free, total] = *node.space;
   const std::string what =
-      format_bytes(free) + " free for the journal (" + percent(free, total) + ")";
+      format_bytes(free) + " free for the catalogs (" + percent(free, total) + ")";
   const bool full = free < kLeastSpace || free < total / 20;
   if (!full && free >= total / 20 * 3) return sheet.well("disk", what);
   sheet.wrong({.id = "disk",
@@ -197,18 +197,25 @@ Severity severity_of(const std::string& kind) {
   return waits ? Severity::warning : Severity::problem;
 }
 
+const char* why_it_matters(const std::string& kind) {
+  if (kind == "writes_refused")
+    return "nothing new is taken, and no other store takes over by itself";
+  if (kind == "conflicts") return "the version that is read may not be the one that should stay";
+  if (kind == "removals_held") return "one store lacks objects that the others still keep";
+  if (kind == "extra") return "they are not read, and no other store has them";
+  return "until it is mended there is a copy less than you count on";
+}
+
 /// What godwit status would say.
 void check_attention(const GroupFacts& group, Sheet& sheet) {
-  const auto all = attention_of(group.status, group.config, group.conflicts, group.scan_trouble);
+  const auto all = attention_of(group.status, group.config, group.scan_trouble);
   if (all.empty()) sheet.well("attention", "nothing of it needs attention");
   for (const Attention& each : all) {
     sheet.wrong({.id = each.kind,
                  .severity = severity_of(each.kind),
                  .about = each.target,
                  .what = each.message,
-                 .why = each.kind == "writes_refused"
-                            ? "nothing new is taken, and no other store takes over by itself"
-                            : "until it is mended there is a copy less than you count on",
+                 .why = why_it_matters(each.kind),
                  .todo = each.todo});
   }
 }
@@ -254,6 +261,8 @@ void check_comparison(const NodeFacts& node, const GroupFacts& group, Sheet& she
   bool recent = true;
   for (const TargetStatus& target : group.status.targets) {
     const auto& last = target.last_comparison;
+    // Its own daemon compares it.
+    if (target.is_remote) continue;
     if (last && node.now - last->when <= kComparisonAge) continue;
     recent = false;
     sheet.wrong({.id = "comparison",
@@ -267,53 +276,49 @@ void check_comparison(const NodeFacts& node, const GroupFacts& group, Sheet& she
 }
 
 void check_detection(const GroupFacts& group, Sheet& sheet) {
-  if (group.detects) return sheet.well("detection", "what others write to the primary is noticed");
+  if (group.detects) return sheet.well("detection", "what others write to the primary is found");
   sheet.wrong({.id = "detection",
                .severity = Severity::advice,
-               .what = "what others write to the primary is not noticed",
+               .what = "what others write to the primary is not looked for",
                .why = "only what is written through godwit is replicated",
                .todo = "detect_changes = \"webhook, scan\", if others write there"});
 }
 
 /// What an acknowledged write survives.
 void check_promises(const GroupFacts& group, Sheet& sheet) {
-  const bool kept = group.config.payload.keep == JournalPayload::inlined;
-  if (group.config.mode != Mode::async || kept) {
+  if (group.config.mode != Mode::async) {
     return sheet.well("promises", "an acknowledged write survives the loss of the primary");
   }
-  sheet.wrong(
-      {.id = "promises",
-       .severity = Severity::advice,
-       .what = "the last writes are at the primary alone for a moment (mode async)",
-       .why = "if it is lost for good just then, they are lost",
-       .todo = "mode = \"semi_sync\" for what is critical, or journal_payload = \"inline\""});
+  sheet.wrong({.id = "promises",
+               .severity = Severity::advice,
+               .what = "the last writes are at the primary alone for a moment (mode async)",
+               .why = "if it is lost for good just then, they are lost",
+               .todo = "mode = \"semi_sync\" for what is critical"});
 }
 
-void check_backlog(const GroupFacts& group, Sheet& sheet) {
-  bool near = false;
-  for (const TargetStatus& target : group.status.targets) {
-    if (target.tasks < group.config.max_backlog / 2) continue;
-    near = true;
-    sheet.wrong({.id = "backlog",
-                 .severity = Severity::warning,
-                 .about = target.name,
-                 .what = std::to_string(target.tasks) + " tasks wait, of " +
-                         std::to_string(group.config.max_backlog),
-                 .why = "beyond that they are dropped, and the target is compared as a whole",
-                 .todo = "bring the target back, or remove it; max_backlog costs disk only"});
+void check_versions(const GroupFacts& group, Sheet& sheet) {
+  const Duration kept = group.config.keep_versions;
+  if (kept > Duration::zero()) {
+    return sheet.well("versions",
+                      "what is overwritten or removed is kept for " + format_duration(kept));
   }
-  if (!near) sheet.well("backlog", "the journal has room for what waits");
+  sheet.wrong(
+      {.id = "versions",
+       .severity = Severity::advice,
+       .what = "older versions are not kept",
+       .why = "what somebody overwrites or removes by mistake is gone from every store at once",
+       .todo = "keep_versions = \"30d\"; then godwit restore brings it back"});
 }
 
-void check_unsettled(const GroupFacts& group, Sheet& sheet) {
-  if (group.status.unsettled == 0)
-    return sheet.well("unsettled", "the outcome of every write is known");
+void check_in_doubt(const GroupFacts& group, Sheet& sheet) {
+  if (group.status.in_doubt == 0)
+    return sheet.well("in_doubt", "the outcome of every write is known");
   sheet.wrong(
-      {.id = "unsettled",
+      {.id = "in_doubt",
        .severity = Severity::warning,
-       .what = std::to_string(group.status.unsettled) + " writes of which the answer was lost",
-       .why = "they are settled when the primary answers; until then their keys wait",
-       .todo = "see whether the primary answers: godwit status " + sheet.group()});
+       .what = std::to_string(group.status.in_doubt) + " writes of which the answer was lost",
+       .why = "they are settled when the store answers; until then their keys wait",
+       .todo = "see whether it does: godwit status " + sheet.group()});
 }
 
 void check_group(const NodeFacts& node, const GroupFacts& group, std::vector<Checked>& all) {
@@ -333,15 +338,12 @@ void check_group(const NodeFacts& node, const GroupFacts& group, std::vector<Che
   if (has_primary(group)) {
     check_failover(group, sheet);
     check_home(group, sheet);
-    // What these two advise, groups on the catalog cannot do yet.
-    if (!group.config.on_catalog && group.config.remote_stores().empty()) {
-      check_detection(group, sheet);
-      check_comparison(node, group, sheet);
-    }
+    check_detection(group, sheet);
+    check_comparison(node, group, sheet);
     check_promises(group, sheet);
-    check_backlog(group, sheet);
   }
-  check_unsettled(group, sheet);
+  check_versions(group, sheet);
+  check_in_doubt(group, sheet);
   for (const StoreProbe& probe : group.probes) {
     check_access(probe, sheet);
     check_clock(group, probe, sheet);

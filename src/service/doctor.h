@@ -35,7 +35,6 @@ struct GroupFacts {
   bool detects = false;  ///< what others write to the primary is heard of
   bool open = true;      ///< else nothing below is known
   GroupStatus status;
-  Conflicts conflicts;
   std::string scan_trouble;        ///< as Changes::trouble
   Json last_drill;                 ///< as DrillRecord::last
   std::vector<StoreProbe> probes;  ///< empty: nobody asked the stores
@@ -65,7 +64,7 @@ struct Facts {
   std::vector<ClusterFacts> clusters;
 };
 
-/// All that can be told from the facts, the worst first; what is well too.
+/// All that follows from the facts, the worst first; what is well too.
 [[nodiscard]] std::vector<Checked> examine(const Facts& facts);
 
 /// {"severity", "checks": [...]}.

@@ -44,6 +44,7 @@ Facts well() {
   group.config.name = "backups";
   group.config.primary = {.name = "sgp1", .region = "sgp1"};
   group.config.mode = Mode::semi_sync;
+  group.config.keep_versions = 24h;
   group.status = {.name = "backups",
                   .at = kNow,
                   .primary = "sgp1",
@@ -117,12 +118,8 @@ const std::vector<Case>& cases() {
        }},
       {"detection", advice, "", [](Facts& f) { f.groups[0].detects = false; }},
       {"promises", advice, "", [](Facts& f) { f.groups[0].config.mode = Mode::async; }},
-      {"backlog", warning, "nyc3",
-       [](Facts& f) {
-         f.groups[0].config.max_backlog = 1000;
-         f.groups[0].status.targets[0].tasks = 500;
-       }},
-      {"unsettled", warning, "", [](Facts& f) { f.groups[0].status.unsettled = 1; }},
+      {"versions", advice, "", [](Facts& f) { f.groups[0].config.keep_versions = {}; }},
+      {"in_doubt", warning, "", [](Facts& f) { f.groups[0].status.in_doubt = 1; }},
       {"access", problem, "fra1",
        [](Facts& f) {
          f.groups[0].probes[2] = {.store = "fra1", .error = Error(Code::permission_denied, "no")};
@@ -145,10 +142,8 @@ const std::vector<Case>& cases() {
       {"full", problem, "nyc3", [](Facts& f) { f.groups[0].status.targets[0].is_full = true; }},
       {"dead_letters", problem, "nyc3",
        [](Facts& f) { f.groups[0].status.targets[0].dead_letters = 1; }},
-      {"conflicts", warning, "nyc3", [](Facts& f) {
-         f.groups[0].status.targets[0].dead_letters = 1;
-         f.groups[0].conflicts["nyc3"] = 1;
-       }}};
+      {"conflicts", warning, "", [](Facts& f) { f.groups[0].status.conflicts = 1; }},
+      {"removals_held", warning, "", [](Facts& f) { f.groups[0].status.removals_held = 1; }}};
   return all;
 }
 
@@ -215,7 +210,7 @@ TEST(Doctor, of_a_store_that_was_not_asked_nothing_is_said) {
   EXPECT_FALSE(found(facts, "clock"));
 }
 
-TEST(Doctor, what_helps_a_store_that_takes_nothing_is_told_by_why_it_does_not) {
+TEST(Doctor, what_helps_a_store_that_takes_nothing_depends_on_why_it_does_not) {
   const auto todo_of = [](Code code) {
     Facts facts = well();
     facts.groups[0].probes = {{.store = "nyc3", .error = Error(code, "no")}};
@@ -284,9 +279,9 @@ TEST_F(DoctorOfService, names_a_store_that_takes_nothing) {
 TEST_F(DoctorOfService, an_unknown_group_is_refused_with_the_nearest) {
   open();
   for (const char* method : {"GET", "POST"}) {
-    const Told told = ask(method, "/api/v1/doctor?group=h");
-    EXPECT_EQ(told.status, 404U);
-    EXPECT_EQ(told.json()["error"]["code"], "not_found");
+    const Answered got = ask(method, "/api/v1/doctor?group=h");
+    EXPECT_EQ(got.status, 404U);
+    EXPECT_EQ(got.json()["error"]["code"], "not_found");
   }
 }
 

@@ -53,7 +53,7 @@ class Arrivals {
     if (event.type == EventType::write_replicated) {
       arrived_[event.target] = world_.mono_now();
     } else if (event.type == EventType::write_failed) {
-      buried_[event.target] = event.message;
+      refused_[event.target] = event.message;
     } else {
       return;
     }
@@ -64,7 +64,7 @@ class Arrivals {
   void forget() {
     const std::lock_guard lock(mutex_);
     arrived_.clear();
-    buried_.clear();
+    refused_.clear();
   }
   [[nodiscard]] std::uint64_t count() const {
     const std::lock_guard lock(mutex_);
@@ -77,7 +77,7 @@ class Arrivals {
   }
   [[nodiscard]] bool heard_of(const std::string& target) const {
     const std::lock_guard lock(mutex_);
-    return arrived_.contains(target) || buried_.contains(target);
+    return arrived_.contains(target) || refused_.contains(target);
   }
   /// Now, where nothing was heard.
   [[nodiscard]] MonoTime when(const std::string& target) const {
@@ -85,11 +85,11 @@ class Arrivals {
     const auto found = arrived_.find(target);
     return found == arrived_.end() ? world_.mono_now() : found->second;
   }
-  /// Why it will not get it.
-  [[nodiscard]] std::optional<std::string> buried(const std::string& target) const {
+  /// Why it does not take it.
+  [[nodiscard]] std::optional<std::string> refused(const std::string& target) const {
     const std::lock_guard lock(mutex_);
-    const auto found = buried_.find(target);
-    return found == buried_.end() ? std::nullopt : std::optional(found->second);
+    const auto found = refused_.find(target);
+    return found == refused_.end() ? std::nullopt : std::optional(found->second);
   }
 
  private:
@@ -98,7 +98,7 @@ class Arrivals {
   std::condition_variable_any changed_;
   std::uint64_t count_ = 0;
   std::map<std::string, MonoTime> arrived_;
-  std::map<std::string, std::string> buried_;
+  std::map<std::string, std::string> refused_;
 };
 
 class Drill {
@@ -267,9 +267,9 @@ class Drill {
                  "it took the write; see godwit status");
       return true;
     }
-    const auto buried = arrivals_.buried(store.store);
-    if (!buried) return false;
-    fail_store(store, "refused it: " + *buried, command("dead-letters list", store.store));
+    const auto refused = arrivals_.refused(store.store);
+    if (!refused) return false;
+    fail_store(store, "refused it: " + *refused, command("review --store", store.store));
     return true;
   }
 
@@ -358,7 +358,7 @@ Json shape(const StoreDrill& store) {
   Json json{{"store", store.store},
             {"region", store.region},
             {"role", store.role},
-            {"result", to_string(store.proof)}};
+            {"result", enum_name(store.proof)}};
   if (store.written) json["written_ms"] = milliseconds(*store.written);
   json["verified"] = store.verified;
   if (store.removed) json["removed_ms"] = milliseconds(*store.removed);
@@ -369,15 +369,6 @@ Json shape(const StoreDrill& store) {
 
 }  // namespace
 
-std::string_view to_string(Proof proof) {
-  switch (proof) {
-    case Proof::proven: return "proven";
-    case Proof::not_proven: return "not_proven";
-    case Proof::failed: return "failed";
-  }
-  return "";
-}
-
 Proof DrillReport::proof() const {
   Proof worst = Proof::proven;
   for (const StoreDrill& store : stores) worst = std::max(worst, store.proof);
@@ -387,7 +378,7 @@ Proof DrillReport::proof() const {
 Json shape(const DrillReport& report) {
   const auto at =
       std::chrono::duration_cast<std::chrono::milliseconds>(report.began.time_since_epoch());
-  Json json{{"result", to_string(report.proof())},
+  Json json{{"result", enum_name(report.proof())},
             {"key", report.key},
             {"at", timestamp(report.began)},
             {"at_ms", at.count()},
@@ -409,9 +400,9 @@ Result<void> DrillRecord::load() {
   GODWIT_TRY(const auto text, read_file_if_there(world_.disk(), path_, kMostRecord));
   if (!text) return {};
   Json json = Json::parse(*text, nullptr, false);
-  const bool told = json.is_object() && json.contains("result") && json["result"].is_string() &&
-                    json.contains("at_ms") && json["at_ms"].is_number();
-  if (!told) {
+  const bool is_drill = json.is_object() && json.contains("result") && json["result"].is_string() &&
+                        json.contains("at_ms") && json["at_ms"].is_number();
+  if (!is_drill) {
     return fail(Error(Code::corrupted, path_ + " tells of no drill")
                     .with_hint("remove the file, or make a drill: it is written anew"));
   }

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/enum_names.h"
 #include "godwit/replicated_store.h"
 #include "service/json.h"
 #include "world/world.h"
@@ -24,7 +25,7 @@ enum class Proof : std::uint8_t {
   not_proven,  ///< it could not be tried: the target is paused, or away
   failed
 };
-[[nodiscard]] std::string_view to_string(Proof proof);
+BOOST_DESCRIBE_ENUM(Proof, proven, not_proven, failed)
 
 /// What a drill has seen of one store.
 struct StoreDrill {
@@ -59,7 +60,7 @@ struct DrillOptions {
   std::uint64_t seed = 0;  ///< of the object's name and its bytes
   /// That the object has to get to the targets; its removal has as long again.
   Duration patience = std::chrono::minutes(5);
-  /// Told, on the caller's thread, after each step.
+  /// Called, on the caller's thread, after each step.
   std::function<void(std::uint64_t done, std::uint64_t total)> progress = [](auto, auto) {};
 };
 

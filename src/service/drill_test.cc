@@ -20,7 +20,7 @@ class DrillTest : public ServiceTest {
     return ask("GET", kJob).json();
   }
   void begin(const std::string& patience) {
-    const Told begun =
+    const Answered begun =
         ask("POST", kGroup + "/jobs", R"({"kind": "drill", "timeout": ")" + patience + "\"}");
     EXPECT_EQ(begun.status, 202U) << begun.body;
     EXPECT_EQ(begun.headers.find("Location"), kJob);
@@ -63,7 +63,7 @@ TEST_F(DrillTest, proves_every_store_and_leaves_nothing) {
   }
 }
 
-TEST_F(DrillTest, the_last_one_is_told_also_after_a_restart) {
+TEST_F(DrillTest, the_last_one_is_known_also_after_a_restart) {
   open();
   EXPECT_EQ(ask("GET", "/metrics").body.find("last_drill_success{"), std::string::npos);
   const Json report = drill()["report"];
@@ -75,7 +75,7 @@ TEST_F(DrillTest, the_last_one_is_told_also_after_a_restart) {
   EXPECT_NE(metrics.find("godwit_last_drill_timestamp_seconds{group=\"g\"} "), std::string::npos);
 }
 
-TEST_F(DrillTest, a_record_that_is_damaged_is_told_and_written_anew) {
+TEST_F(DrillTest, a_record_that_is_damaged_is_logged_and_written_anew) {
   write("data/g/drill", "{\"result\": 1}");
   std::filesystem::permissions(path("data/g"), std::filesystem::perms(0700));
   open();
@@ -93,7 +93,12 @@ TEST_F(DrillTest, a_store_that_damages_what_it_is_given_is_named) {
   // Handlers are called in their order: the drill's hears of it after the damage.
   ASSERT_TRUE(served.on_event([this](const Event& event) {
     if (event.type != EventType::write_replicated || event.target != "c") return;
-    if (std::filesystem::exists(path("c/" + event.key))) write("c/" + event.key, "damaged");
+    const std::string file = path("c/" + event.key);
+    if (!std::filesystem::exists(file)) return;
+    // As a disk does it. What changes size or time is an external change, and is mended at once.
+    const auto written = std::filesystem::last_write_time(file);
+    std::fstream(file) << "damaged";
+    std::filesystem::last_write_time(file, written);
   }));
   const Json job = drill();
   EXPECT_FALSE(job["all_well"]);

@@ -52,7 +52,7 @@ Result<Side> side_of(World& world, const std::string& prefix) {
 }
 
 /// A backup tool writes to the primary itself: the webhook hears of it at once, where there is one,
-/// and scans in any case, long before the lag would be told.
+/// and scans in any case, long before the lag would raise an alert.
 DetectConfig detection_for(const Config& config, Duration most_lag) {
   return {.webhook = true,
           .scan = true,
@@ -72,7 +72,7 @@ const std::vector<KeyInfo>& group_variables() {
       {"SECONDARY_BUCKET", "text", "", ""},
       {"DO_SPACES_KEY", "text", "", "the access key of both (default: as any S3 store finds one)"},
       {"DO_SPACES_SECRET", "text", "", "the secret key of both"},
-      {"REPLICATION_MAX_WORKERS", "number", "5", "deliveries at once"},
+      {"REPLICATION_MAX_WORKERS", "number", "5", "copies at once"},
       {"REPLICATION_LAG_THRESHOLD", "number", "300",
        "seconds of lag after which an event says so; the primary is scanned five times in it"},
       {"REPLICATION_RETRY_MAX", "number", "3", "attempts, then a write is a dead letter"}};
@@ -100,7 +100,6 @@ Result<void> add_group_of_environment(World& world, Config& config) {
                            .region = secondary.region,
                            .max_retry_attempts = 3,
                            .workers = 5,
-                           .most_workers = 0,
                            .secrets = secondary.spec.secrets});
   group.detection.others_write = true;
   auto valid = group.validate();

@@ -11,7 +11,7 @@
 
 namespace godwit::service {
 
-/// Whether the arrival of each write is told.
+/// Whether the arrival of each write is reported.
 enum class Writes : std::uint8_t { each, none };
 
 /// What a listener wants.

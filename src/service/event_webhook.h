@@ -10,7 +10,7 @@
 
 namespace godwit::service {
 
-/// Who is told of what happens to a group.
+/// Who hears of what happens to a group.
 struct EventWebhook {
   std::string group;
   std::string url;  ///< may hold a secret: it is in no log

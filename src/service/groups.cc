@@ -216,10 +216,9 @@ Task<void> Groups::remove_target(ServedGroup& group, const std::string& target) 
   co_return Result<void>();
 }
 
-Task<void> Groups::set_workers(ServedGroup& group, const std::string& target,
-                               const WorkerBounds& bounds) {
-  auto set = [store = group.store.get(), target, bounds] {
-    return ReplicationManager(*store).set_workers(target, bounds);
+Task<void> Groups::set_workers(ServedGroup& group, const std::string& target, std::size_t workers) {
+  auto set = [store = group.store.get(), target, workers] {
+    return ReplicationManager(*store).set_workers(target, workers);
   };
   co_return co_await calls_.quick(std::move(set));
 }

@@ -49,7 +49,7 @@ class Groups {
   Groups(World& world, LineLog& log, Calls& calls, std::shared_ptr<EventHub> events)
       : world_(world), log_(log), calls_(calls), events_(std::move(events)) {}
 
-  /// Opens all, side by side; until its end each is "not open yet". Those that fail to are told in
+  /// Opens all, side by side; until its end each is "not open yet". Those that fail to are named in
   /// the log, and the others are served.
   /// Failure: as check_places; where none can be opened, that of the first in the order of names,
   /// as ReplicatedStore::open.
@@ -66,7 +66,7 @@ class Groups {
   [[nodiscard]] Task<void> add_target(ServedGroup& group, ReplicaTarget target);
   [[nodiscard]] Task<void> remove_target(ServedGroup& group, const std::string& target);
   [[nodiscard]] Task<void> set_workers(ServedGroup& group, const std::string& target,
-                                       const WorkerBounds& bounds);
+                                       std::size_t workers);
   [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& nodes);
   [[nodiscard]] Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
 

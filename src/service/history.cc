@@ -19,13 +19,13 @@ float rate(std::uint64_t before, std::uint64_t now, Duration since) {
   return static_cast<float>(static_cast<double>(now - before) / seconds);
 }
 
-/// Few digits, for there are many of them; but what is not 0 is never told as 0.
+/// Few digits, for there are many of them; but what is not 0 is never shown as 0.
 Json rounded(float value, double digits) {
   if (std::isnan(value)) return nullptr;
   const double steps = std::round(static_cast<double>(value) * digits);
-  const double told = value > 0 ? std::max(steps, 1.0) : 0;
-  if (digits == 1) return static_cast<std::uint64_t>(told);
-  return told / digits;
+  const double shown = value > 0 ? std::max(steps, 1.0) : 0;
+  if (digits == 1) return static_cast<std::uint64_t>(shown);
+  return shown / digits;
 }
 
 }  // namespace
@@ -95,7 +95,7 @@ Json History::tell(const std::string& name, const Series& series, std::uint64_t 
 Json History::tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const {
   using std::chrono::milliseconds;
   const std::uint64_t oldest = last_ < kMostMoments ? 1 : last_ - kMostMoments + 1;
-  // A number of before the process's start is none of ours: then all is told.
+  // A number of before the process's start is none of ours: then all is sent.
   const std::uint64_t first = after > last_ ? oldest : std::max(oldest, after + 1);
   Json at = Json::array();
   for (std::uint64_t number = first; number <= last_; ++number) {

@@ -25,7 +25,7 @@ class History {
 
   /// {"interval_ms", "last", "at_ms": [...], "targets": [{"name", "lag_ms": [...], ...}]} of the
   /// moments after number `after`, oldest first. null: it was no target then; for rates also the
-  /// first moment of a target, and one whose counts have begun anew. Moments are told by the clock
+  /// first moment of a target, and one whose counts have begun anew. Moments are dated by the clock
   /// as it is now, so that they are in order and evenly apart even when it was set.
   [[nodiscard]] Json tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const;
 

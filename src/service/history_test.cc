@@ -25,12 +25,12 @@ GroupStatus group(std::vector<TargetStatus> targets) {
 constexpr MonoTime kStart{seconds(100)};
 constexpr WallTime kWall{seconds(1'700'000'000)};
 
-Json told(const History& history, std::uint64_t after = 0, MonoTime now = kStart) {
+Json json_of(const History& history, std::uint64_t after = 0, MonoTime now = kStart) {
   return history.tell(after, kWall, now);
 }
 
 TEST(History, is_empty_before_its_first_moment) {
-  const Json json = told(History());
+  const Json json = json_of(History());
   EXPECT_EQ(json["last"], 0);
   EXPECT_TRUE(json["at_ms"].empty());
   EXPECT_TRUE(json["targets"].empty());
@@ -43,7 +43,7 @@ TEST(History, tells_lag_and_queue_at_once_and_rates_from_the_second_moment_on) {
   b.tasks = 7;
   history.note(kStart, group({b}));
   history.note(kStart + seconds(4), group({target("b", 30, 5000)}));
-  const Json json = told(history, 0, kStart + seconds(4));
+  const Json json = json_of(history, 0, kStart + seconds(4));
   EXPECT_EQ(json["interval_ms"], 5000);
   EXPECT_EQ(json["at_ms"], Json({1'699'999'996'000, 1'700'000'000'000}));
   const Json& series = json["targets"][0];
@@ -60,7 +60,7 @@ TEST(History, never_tells_a_little_as_nothing) {
   b.lag = std::chrono::microseconds(3);
   history.note(kStart, group({b}));
   history.note(kStart + seconds(1000), group({target("b", 1, 1)}));
-  const Json series = told(history)["targets"][0];
+  const Json series = json_of(history)["targets"][0];
   EXPECT_EQ(series["lag_ms"][0], 1);
   EXPECT_EQ(series["bytes_per_second"][1], 1);
   EXPECT_EQ(series["writes_per_second"][1], 0.1);
@@ -72,7 +72,7 @@ TEST(History, has_gaps_where_a_target_was_none_and_no_rate_where_counts_began_an
   history.note(kStart + seconds(5), group({target("c", 90)}));
   history.note(kStart + seconds(10), group({target("b", 6), target("c", 2)}));
   history.note(kStart + seconds(15), group({target("b", 16), target("c", 3)}));
-  const Json json = told(history);
+  const Json json = json_of(history);
   const Json& b = json["targets"][0];
   EXPECT_EQ(b["tasks"], Json({0, nullptr, 0, 0}));
   EXPECT_EQ(b["writes_per_second"], Json({nullptr, nullptr, nullptr, 2.0}));
@@ -84,11 +84,11 @@ TEST(History, has_gaps_where_a_target_was_none_and_no_rate_where_counts_began_an
 TEST(History, tells_what_came_after_a_number_and_everything_for_one_of_another_process) {
   History history;
   for (int i = 0; i < 10; ++i) history.note(kStart + seconds(i), group({target("b")}));
-  EXPECT_EQ(told(history)["at_ms"].size(), 10U);
-  EXPECT_EQ(told(history, 7)["at_ms"].size(), 3U);
-  EXPECT_EQ(told(history, 7)["targets"][0]["tasks"].size(), 3U);
-  EXPECT_TRUE(told(history, 10)["at_ms"].empty());
-  EXPECT_EQ(told(history, 500)["at_ms"].size(), 10U);
+  EXPECT_EQ(json_of(history)["at_ms"].size(), 10U);
+  EXPECT_EQ(json_of(history, 7)["at_ms"].size(), 3U);
+  EXPECT_EQ(json_of(history, 7)["targets"][0]["tasks"].size(), 3U);
+  EXPECT_TRUE(json_of(history, 10)["at_ms"].empty());
+  EXPECT_EQ(json_of(history, 500)["at_ms"].size(), 10U);
 }
 
 TEST(History, keeps_an_hour_and_forgets_targets_with_it) {
@@ -100,7 +100,7 @@ TEST(History, keeps_an_hour_and_forgets_targets_with_it) {
     b.tasks = i;
     history.note(kStart + seconds(i), group({b}));
   }
-  const Json json = told(history, 0, kStart + seconds(more));
+  const Json json = json_of(history, 0, kStart + seconds(more));
   EXPECT_EQ(json["last"], more + 1);
   ASSERT_EQ(json["at_ms"].size(), History::kMostMoments);
   EXPECT_EQ(json["at_ms"].back(), 1'700'000'000'000);
@@ -115,7 +115,7 @@ TEST(History, has_a_bound_for_targets_that_come_and_go) {
   for (std::size_t i = 0; i < 2 * History::kMostTargets; ++i) {
     history.note(kStart + seconds(i), group({target("t" + std::to_string(1000 + i))}));
   }
-  const Json targets = told(history)["targets"];
+  const Json targets = json_of(history)["targets"];
   ASSERT_EQ(targets.size(), History::kMostTargets);
   EXPECT_EQ(targets.back()["name"], "t1199");
 }

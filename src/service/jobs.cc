@@ -78,7 +78,7 @@ Result<Outcome> drill(const Bench& bench) {
   const bool proven = report.proof() == Proof::proven;
   LogSink& log = *bench.config.log;
   log.write(proven ? LogLevel::info : LogLevel::warning, "a drill has ended",
-            {{"result", std::string(to_string(report.proof()))}});
+            {{"result", std::string(enum_name(report.proof()))}});
   if (const auto saved = group.drills->save(report); !saved) {
     log.write(LogLevel::error, "the drill's result could not be kept",
               {{"error", saved.error().to_string()}});
@@ -105,16 +105,6 @@ void tell_progress(const WorkProgress& progress, Json& json) {
 }
 
 }  // namespace
-
-std::string_view to_string(JobKind kind) {
-  switch (kind) {
-    case JobKind::sync: return "sync";
-    case JobKind::verify: return "verify";
-    case JobKind::repair: return "repair";
-    case JobKind::drill: return "drill";
-  }
-  return "";
-}
 
 /// Under the lock.
 Result<void> Jobs::check_start(const JobOrder& order) const {
@@ -222,23 +212,13 @@ void Jobs::forget_old() {
   }
 }
 
-std::string_view Jobs::name_of(State state) {
-  switch (state) {
-    case State::running: return "running";
-    case State::completed: return "completed";
-    case State::failed: return "failed";
-    case State::cancelled: return "cancelled";
-  }
-  return "";
-}
-
 Json Jobs::tell(std::uint64_t number, const Job& job) const {
   const WallTime until = job.state == State::running ? world_.wall_now() : job.ended;
   Json json{{"id", number},
-            {"kind", to_string(job.order.kind)},
+            {"kind", enum_name(job.order.kind)},
             {"group", job.order.group},
             {"target", job.order.target},
-            {"state", name_of(job.state)},
+            {"state", enum_name(job.state)},
             {"began", timestamp(job.began)},
             {"elapsed_ms", std::chrono::duration<double, std::milli>(until - job.began).count()},
             {"findings_count", job.found}};

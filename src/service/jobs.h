@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/enum_names.h"
 #include "godwit/replication_manager.h"
 #include "service/json.h"
 #include "world/real/real_thread.h"
@@ -19,6 +20,7 @@ namespace godwit::service {
 struct ServedGroup;
 
 enum class JobKind : std::uint8_t { sync, verify, repair, drill };
+BOOST_DESCRIBE_ENUM(JobKind, sync, verify, repair, drill)
 
 /// What a job is to do.
 struct JobOrder {
@@ -31,8 +33,6 @@ struct JobOrder {
   std::optional<std::uint64_t> max_delete;   ///< as of RepairOptions
   Duration timeout = std::chrono::hours(1);  ///< of a drill: its patience
 };
-[[nodiscard]] std::string_view to_string(JobKind kind);
-
 /// Long work on groups, each on a thread of its own, so that it holds up nothing else.
 /// Concurrency: any thread.
 class Jobs {
@@ -64,6 +64,7 @@ class Jobs {
 
  private:
   enum class State : std::uint8_t { running, completed, failed, cancelled };
+  BOOST_DESCRIBE_NESTED_ENUM(State, running, completed, failed, cancelled)
   struct Job {
     JobOrder order;
     ServedGroup* group = nullptr;
@@ -77,7 +78,7 @@ class Jobs {
     std::string report;     ///< of the library
     bool complete = false;  ///< it says that all is well now
     std::string error;
-    std::optional<WorkProgress> progress;  ///< as it was told last
+    std::optional<WorkProgress> progress;  ///< the last that was reported
     std::stop_source stop;
     RealThread thread;
   };
@@ -87,7 +88,6 @@ class Jobs {
   void note(std::uint64_t number, const Finding& finding);
   void note_progress(std::uint64_t number, const WorkProgress& progress);
   void forget_old();
-  [[nodiscard]] static std::string_view name_of(State state);
   [[nodiscard]] Json tell(std::uint64_t number, const Job& job) const;
 
   World& world_;

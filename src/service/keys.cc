@@ -33,7 +33,7 @@ Key<T> size_key(const std::string& name, const Field& field, const std::string& 
   return made;
 }
 
-/// A duration that is told as a number; the unit is in the key's name.
+/// A duration that is written as a number; the unit is in the key's name.
 template <class T, class Field>
 Key<T> unit_key(const std::string& name, Duration unit, const Field& field,
                 const std::string& help) {
@@ -125,7 +125,7 @@ Keys<NodeConfig> make_node_keys() {
     return key<T>(name, [field](T& t) -> auto& { return t.*field; }, help);
   };
   const auto data_dir =
-      text("data_dir", &T::data_dir, "for journals, and for who is primary; one process at a time");
+      text("data_dir", &T::data_dir, "for catalogs, and for who is primary; one process at a time");
   return {text("name", &T::name, "of this node, in logs"),
           text("region", &T::region, "where this node runs, for `read_preference = \"nearest\"`"),
           judged(data_dir, judge_data_dir),
@@ -186,12 +186,12 @@ Keys<LogConfig> make_log_keys() {
   using T = LogConfig;
   return {
       key<T>(
-          "level", [](T& t) -> auto& { return t.level; }, "the least that is told"),
+          "level", [](T& t) -> auto& { return t.level; }, "the least that is logged"),
       key<T>(
           "format", [](T& t) -> auto& { return t.format; }, "of the lines on standard error"),
       key<T>(
           "slow", [](T& t) -> auto& { return t.slow; },
-          "a request, or a call of a store, that takes longer is told as a warning; `0s`: none; "
+          "a request, or a call of a store, that takes longer is logged as a warning; `0s`: none; "
           "of stores it takes a restart")};
 }
 
@@ -326,8 +326,13 @@ Keys<GroupDraft> make_conflict_keys() {
               "merger", [](T& t) -> auto& { return t.config.merger; },
               "for `merge`: `json`, `join`, `counter`, `set`, `max` or `min`"),
           key<T>(
-              "rescue_retention", [](T& t) -> auto& { return t.config.rescue_retention; },
-              "for so long what has lost a conflict is kept, and can be restored; 0: for ever")};
+              "conflict_retention", [](T& t) -> auto& { return t.config.conflict_retention; },
+              "for so long what has lost a conflict is kept for `godwit review`; 0: for ever, as "
+              "with `manual`"),
+          key<T>(
+              "keep_versions", [](T& t) -> auto& { return t.config.keep_versions; },
+              "for so long what is overwritten or removed is kept for `godwit restore`, such as "
+              "`30d`; 0: it is not")};
 }
 
 /// How the stores are watched, and what is believed of them.
@@ -360,26 +365,12 @@ Keys<GroupDraft> make_watch_keys() {
 /// How much may wait, and for how long.
 Keys<GroupDraft> make_bound_keys() {
   using T = GroupDraft;
-  Keys<T> keys = {
-      key<T>(
-          "max_backlog", [](T& t) -> auto& { return t.config.max_backlog; },
-          "tasks of one target; more become one comparison"),
-      key<T>(
-          "journal_payload", [](T& t) -> auto& { return t.config.payload.keep; },
-          "`inline`: small bodies stay in the journal until all targets have them, so that a "
-          "failover loses none of them"),
-      size_key<T>(
-          "journal_payload_max_body", [](T& t) -> auto& { return t.config.payload.max_body; },
-          "larger bodies are not kept there"),
-      size_key<T>(
-          "journal_payload_limit", [](T& t) -> auto& { return t.config.payload.limit; },
-          "of all that are kept; what comes when it is full is not"),
-      key<T>(
-          "call_timeout", [](T& t) -> auto& { return t.config.call_timeout; },
-          "of calls that name none"),
-      key<T>(
-          "max_pending_calls", [](T& t) -> auto& { return t.config.max_pending_calls; },
-          "further ones are refused")};
+  Keys<T> keys = {key<T>(
+                      "call_timeout", [](T& t) -> auto& { return t.config.call_timeout; },
+                      "of calls that name none"),
+                  key<T>(
+                      "max_pending_calls", [](T& t) -> auto& { return t.config.max_pending_calls; },
+                      "further ones are refused")};
   Key<T> lag{.info = {.name = "lag_alert",
                       .values = "duration",
                       .help = "when a target lags more an event says so (default: "
@@ -415,26 +406,25 @@ Result<void> read_detectors(const Value& value, DetectConfig& into) {
 
 void add_detection_keys(Keys<GroupDraft>& keys) {
   using T = GroupDraft;
-  Key<T> detectors{.info = {.name = "detect_changes",
-                            .values = "text",
-                            .help = "how what others write to the primary is found: `webhook`, "
-                                    "`inotify` (of a directory), `scan`, or several with commas "
-                                    "between; the primary is scanned once at the start too "
-                                    "(default: not at all)"}};
+  Key<T> detectors{
+      .info = {
+          .name = "detect_changes",
+          .values = "text",
+          .help = "how what others write to the primary, or to any store where all take writes, is "
+                  "found: `webhook`, `inotify` (of a directory), `scan`, or several with commas "
+                  "between; there is one scan at the start too (default: not at all)"}};
   detectors.take = [](T& into, const Value& given) { return read_detectors(given, into.detect); };
   keys.push_back(std::move(detectors));
   keys.push_back(key<T>(
       "scan_interval", [](T& t) -> auto& { return t.detect.scan_interval; },
-      "between scans of the primary; 0: 15 minutes with `scan`, none without. A file that is "
-      "written "
-      "all the time is taken after so long, 5 minutes at most"));
+      "between scans; 0: 15 minutes with `scan`, none without. A file that is written all the time "
+      "is taken after so long, 5 minutes at most"));
   keys.push_back(key<T>(
       "propagate_removals", [](T& t) -> auto& { return t.config.detection.propagate_removals; },
-      "what others remove at the primary is removed from the targets too"));
+      "what others remove at a store that takes writes is removed from all stores"));
   keys.push_back(key<T>(
       "most_removals", [](T& t) -> auto& { return t.config.detection.most_removals; },
-      "of those that are believed in an hour; more are held back, and `status` says how many and "
-      "what to do"));
+      "of those that are believed in an hour; more wait for `godwit review`"));
   add_secret<T>(
       keys, "hook_secret", [](T& t) -> auto& { return t.detect.hook_secret; },
       "the secret with which senders of webhooks show who they are");
@@ -450,14 +440,14 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
       "the primary moves by itself when it does not answer"));
   keys.push_back(key<T>(
       "failover_check_interval", [](T& t) -> auto& { return t.config.failover.check_interval; },
-      "between looks at the primary; half of it after one that failed"));
+      "between looks at the primary; a quarter of it while it is written, or after one that "
+      "failed"));
   keys.push_back(key<T>(
       "failover_check_timeout", [](T& t) -> auto& { return t.config.failover.check_timeout; },
-      "of a look: more than two round trips to the primary"));
+      "of a look: more than one round trip to the primary"));
   keys.push_back(key<T>(
       "failover_detection_window", [](T& t) -> auto& { return t.config.failover.detection_window; },
-      "silence after which the primary is lost; with `on_catalog` or several nodes 1.5s unless it "
-      "is set"));
+      "silence after which the primary is lost"));
   keys.push_back(key<T>(
       "failover_cooldown", [](T& t) -> auto& { return t.config.failover.cooldown; },
       "between two moves that nobody asked for"));
@@ -519,26 +509,16 @@ Keys<TargetDraft> make_target_keys() {
           "that a write waits for its acknowledgement"),
       key<T>(
           "max_retry_attempts", [](T& t) -> auto& { return t.target.max_retry_attempts; },
-          "then a write is a dead letter"),
+          "then a write is a dead letter, and is tried again after each `longest_retry_delay`"),
       unit_key<T>(
           "retry_delay_seconds", seconds(1), [](T& t) -> auto& { return t.target.retry_delay; },
-          "before the second attempt; doubles, with jitter"),
+          "before the second attempt; doubles with each"),
       key<T>(
           "longest_retry_delay", [](T& t) -> auto& { return t.target.longest_retry_delay; },
           "between two attempts"),
       key<T>(
-          "read_weight", [](T& t) -> auto& { return t.target.read_weight; },
-          "its share of the reads of `secondary`, beside the others' weights; 0: none"),
-      key<T>(
-          "is_exclusive", [](T& t) -> auto& { return t.target.is_exclusive; },
-          "nobody else writes there: removals need not look first, which halves their lag to what "
-          "is far"),
-      key<T>(
           "workers", [](T& t) -> auto& { return t.target.workers; },
-          "deliveries at once; can be reloaded"),
-      key<T>(
-          "most_workers", [](T& t) -> auto& { return t.target.most_workers; },
-          "so many where a backlog moves faster by it; 0: always `workers`; can be reloaded")};
+          "copies at once, 1 to 128; can be reloaded")};
 }
 
 /// Where its etcd and its Patroni are, and who we are there.
@@ -603,6 +583,23 @@ Keys<patroni::ClusterConfig> make_cluster_keys() {
 
 }  // namespace
 
+std::optional<std::string> hint_of_gone_key(const std::string& name) {
+  const char* const survives =
+      "remove it; with mode = \"semi_sync\" an acknowledged write survives the loss of the primary";
+  static const std::map<std::string, std::string> gone = {
+      {"on_catalog", "remove it: every group stands on the catalog"},
+      {"max_backlog", "remove it: a backlog holds each key once, however long a target is away"},
+      {"journal_payload", survives},
+      {"journal_payload_max_body", survives},
+      {"journal_payload_limit", survives},
+      {"rescue_retention", "its name is conflict_retention now"},
+      {"read_weight", "remove it: targets are read in turn"},
+      {"is_exclusive", "remove it: nothing takes its place"},
+      {"most_workers", "`workers` says how many copies run at once (default: 64)"}};
+  const auto found = gone.find(name);
+  return found == gone.end() ? std::nullopt : std::optional(found->second);
+}
+
 const Keys<NodeConfig>& node_keys() {
   static const Keys<NodeConfig> keys = make_node_keys();
   return keys;
@@ -629,10 +626,6 @@ const Keys<GroupDraft>& group_keys() {
         "topology", [](GroupDraft& t) -> auto& { return t.config.topology; },
         "one store takes the writes and the others follow, or all take them; with `leaderless` "
         "several must have each write and answer each read")};
-    made.push_back(key<GroupDraft>(
-        "on_catalog", [](GroupDraft& t) -> auto& { return t.config.on_catalog; },
-        "of `primary_replica`, a preview: the group stands on the same core as the other "
-        "topologies; see [known limits](../known-limits.md)"));
     for (const auto make : {make_write_keys, make_quorum_keys, make_node_link_keys,
                             make_conflict_keys, make_watch_keys, make_bound_keys}) {
       std::ranges::move(make(), std::back_inserter(made));

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -61,6 +62,9 @@ struct GroupDraft {
 [[nodiscard]] const Keys<TargetDraft>& target_keys();
 [[nodiscard]] const Keys<ReplicaDraft>& replica_keys();
 [[nodiscard]] const Keys<patroni::ClusterConfig>& cluster_keys();
+
+/// What to do instead, of a key that earlier releases had; nothing for any other name.
+[[nodiscard]] std::optional<std::string> hint_of_gone_key(const std::string& name);
 
 // The keys of a group that hold its stores.
 inline constexpr const char* kTargets = "targets";

@@ -5,6 +5,7 @@
 #include <functional>
 #include <limits>
 
+#include "base/public_enums.h"
 #include "base/version.h"
 #include "service/postgres_attention.h"
 
@@ -33,22 +34,15 @@ std::string number(double value) {
 double seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
 enum class Kind : std::uint8_t { gauge, counter, histogram };
-
-const char* name_of(Kind kind) {
-  switch (kind) {
-    case Kind::gauge: return "gauge";
-    case Kind::counter: return "counter";
-    case Kind::histogram: return "histogram";
-  }
-  return "untyped";
-}
+BOOST_DESCRIBE_ENUM(Kind, gauge, counter, histogram)
 
 /// Writes one metric after the other.
 class Page {
  public:
   void begin(const std::string& name, Kind kind, const char* help) {
     name_ = name;
-    text_ += "# HELP " + name + " " + help + "\n# TYPE " + name + " " + name_of(kind) + "\n";
+    text_ += "# HELP " + name + " " + help + "\n# TYPE " + name + " " +
+             std::string(enum_name(kind)) + "\n";
   }
   void value(const std::string& labels, double value) { line("", labels, value); }
   /// All series of a histogram. `labels` is not empty.
@@ -124,15 +118,17 @@ const std::vector<GroupMetric>& group_metrics() {
       {"godwit_moving_seconds_total", Kind::counter,
        "Time in which at least one body was on its way to a target.",
        [](G g) { return seconds(g.metrics.moving_time); }},
-      {"godwit_journal_payload_bytes", Kind::gauge, "Bodies that the journal keeps.",
-       [](G g) { return double(g.metrics.journal_payload); }},
-      {"godwit_journal_payloads_left_out_total", Kind::counter, "Bodies that it had no room for.",
-       [](G g) { return double(g.metrics.payloads_left_out); }},
-      {"godwit_unsettled_writes", Kind::gauge,
+      {"godwit_conflicts", Kind::gauge,
+       "Conflicts that wait for a person, under the policy manual.",
+       [](G g) { return double(g.status.conflicts); }},
+      {"godwit_removals_held", Kind::gauge,
+       "Removals by others, beyond most_removals, that wait for a person.",
+       [](G g) { return double(g.status.removals_held); }},
+      {"godwit_in_doubt_writes", Kind::gauge,
        "Writes whose answer was lost, so that nobody knows yet what became of them.",
-       [](G g) { return double(g.status.unsettled); }},
+       [](G g) { return double(g.status.in_doubt); }},
       {"godwit_external_writes_under_way", Kind::gauge,
-       "Objects that others are writing to the primary, and that no target is promised yet.",
+       "Objects that others are writing to the primary, and that are not imported yet.",
        [](G g) { return double(g.status.being_written); }},
       {"godwit_writes_refused", Kind::gauge,
        "1: writes are refused, since a disk is full or may not be written to.",
@@ -160,7 +156,9 @@ const std::vector<TargetMetric>& target_metrics() {
       {"godwit_queue_tasks", Kind::gauge,
        "Writes that wait for the target, or are under way; no series where nobody knows.",
        [](T t) { return t.is_known ? double(t.tasks) : kUnknown; }},
-      {"godwit_queue_bytes", Kind::gauge, "Their bytes.", [](T t) { return double(t.bytes); }},
+      {"godwit_dead_letters", Kind::gauge,
+       "Writes that the target does not take; godwit review says why.",
+       [](T t) { return double(t.dead_letters); }},
       {"godwit_caught_up", Kind::gauge,
        "1: the target has every write that was made through godwit, for good.",
        [](T t) { return double(t.caught_up); }},
@@ -169,10 +167,11 @@ const std::vector<TargetMetric>& target_metrics() {
        "that is mended.",
        [](T t) { return t.last_comparison ? double(t.last_comparison->differ) : 0; }},
       {"godwit_extra_objects", Kind::gauge,
-       "Objects that only the target has, as its last comparison has found: removals that are held "
-       "back too.",
+       "Objects that others put to the target under keys that the group lacks, as its last "
+       "comparison has found.",
        [](T t) { return t.last_comparison ? double(t.last_comparison->extra) : 0; }},
-      {"godwit_workers", Kind::gauge, "Workers that live.", [](T t) { return double(t.workers); }},
+      {"godwit_workers", Kind::gauge, "Copies that may be under way at once.",
+       [](T t) { return double(t.workers); }},
       {"godwit_deliveries_active", Kind::gauge, "Deliveries under way.",
        [](T t) { return double(t.active); }},
       {"godwit_round_trip_seconds", Kind::gauge, "Of a probe, smoothed; 0 before the first.",
@@ -200,34 +199,19 @@ void add_target(Page& page, const Groups& groups, const TargetMetric& metric) {
   }
 }
 
-/// Apart from each other: to try again ends the ones, to choose a side the others.
-void add_letters(Page& page, const Groups& groups) {
-  const auto add = [&](const char* name, const char* help, auto count_of) {
-    page.begin(name, Kind::gauge, help);
-    for (const GroupFigures& group : groups) {
-      for (const TargetStatus& target : group.status.targets) {
-        page.value(labels_of(group, target), double(count_of(target, group.conflicts)));
-      }
-    }
-  };
-  add("godwit_dead_letters",
-      "Writes that the target will not get unless somebody acts; conflicts aside.", letters_of);
-  add("godwit_conflicts", "Conflicts that wait for a person.", conflicts_of);
-}
-
 /// One series for each state that there is, of which one is 1.
-template <class Values, class Value>
-void add_states(Page& page, const std::string& labels, const Values& values, Value is) {
-  for (const auto value : values) {
-    page.value(labels + ",state=\"" + std::string(to_string(value)) + "\"", value == is ? 1 : 0);
-  }
+template <class E>
+void add_states(Page& page, const std::string& labels, E is) {
+  for_each_name<E>([&](std::string_view name, E value) {
+    page.value(labels + ",state=\"" + std::string(name) + "\"", value == is ? 1 : 0);
+  });
 }
 
-template <class Values, class Of>
-void add_states_of_targets(Page& page, const Groups& groups, const Values& values, Of of) {
+template <class E>
+void add_states_of_targets(Page& page, const Groups& groups, E TargetStatus::* state) {
   for (const GroupFigures& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
-      add_states(page, labels_of(group, target), values, of(target));
+      add_states(page, labels_of(group, target), target.*state);
     }
   }
 }
@@ -363,23 +347,18 @@ std::string metrics_text(const Groups& groups, const std::vector<PostgresFigures
   for (const GroupFigures& group : groups) {
     page.value(labels_of(group) + ",store=\"" + escaped(group.status.primary) + "\"", 1);
   }
-  constexpr std::array kHealth = {Health::unknown, Health::healthy, Health::degraded,
-                                  Health::unhealthy};
   page.begin("godwit_primary_health", Kind::gauge, "1 for what is observed of the primary.");
   for (const GroupFigures& group : groups) {
     const std::string labels =
         labels_of(group) + ",store=\"" + escaped(group.status.primary) + "\"";
-    add_states(page, labels, kHealth, group.status.primary_health);
+    add_states(page, labels, group.status.primary_health);
   }
   for (const TargetMetric& metric : target_metrics()) add_target(page, groups, metric);
-  add_letters(page, groups);
   add_comparisons(page, groups);
-  constexpr std::array kStates = {State::active, State::paused, State::syncing, State::failed,
-                                  State::removed};
   page.begin("godwit_target_health", Kind::gauge, "1 for what is observed of the target.");
-  add_states_of_targets(page, groups, kHealth, [](const TargetStatus& t) { return t.health; });
+  add_states_of_targets(page, groups, &TargetStatus::health);
   page.begin("godwit_target_state", Kind::gauge, "1 for what is done with the target.");
-  add_states_of_targets(page, groups, kStates, [](const TargetStatus& t) { return t.state; });
+  add_states_of_targets(page, groups, &TargetStatus::state);
   add_histograms(page, groups);
   add_drills(page, groups);
   add_clusters(page, clusters);

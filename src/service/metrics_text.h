@@ -6,7 +6,6 @@
 #include "godwit/status.h"
 #include "patroni/managed_cluster.h"
 #include "service/json.h"
-#include "service/letters.h"
 
 namespace godwit::service {
 
@@ -15,8 +14,7 @@ struct GroupFigures {
   GroupStatus status;
   ReplicationMetrics metrics;
   bool scan_in_trouble = false;  ///< see Changes::trouble
-  Conflicts conflicts;
-  Json last_drill;  ///< as DrillRecord::last
+  Json last_drill;               ///< as DrillRecord::last
 };
 
 /// What one cluster of PostgreSQL servers tells for metrics.

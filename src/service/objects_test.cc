@@ -145,9 +145,9 @@ TEST_F(ObjectsTest, who_still_sends_a_body_when_the_group_closes_is_told) {
                         .body = &body,
                         .body_size = PausedBody::kSize};
   const Context context = Context(world_).with_timeout(std::chrono::seconds(60));
-  const auto told = test::run_task(world_, fetch(*client_, context, request));
-  ASSERT_TRUE(told) << told.error().to_string();
-  EXPECT_EQ(told->status, 503U) << told->body;
+  const auto got = test::run_task(world_, fetch(*client_, context, request));
+  ASSERT_TRUE(got) << got.error().to_string();
+  EXPECT_EQ(got->status, 503U) << got->body;
 }
 
 Task<std::vector<http::Response>> begin_reads(http::Client& client, Context context,

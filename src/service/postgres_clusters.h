@@ -30,7 +30,7 @@ class PostgresClusters {
       : world_(world), log_(log), events_(std::move(events)) {}
 
   /// Opens all, one after the other: none of them waits for its servers. Those that fail to are
-  /// told in the log.
+  /// named in the log.
   [[nodiscard]] asio::awaitable<void> open(const Config& config);
   /// Ends all sessions of clients.
   [[nodiscard]] asio::awaitable<void> close();

@@ -19,7 +19,7 @@ struct Rate {
 /// Concurrency: the World's executor. Memory: a hundred bytes for each caller of late.
 class RateLimit {
  public:
-  /// Callers that are told apart; further ones share what one may.
+  /// Callers that are kept apart; further ones share what one may.
   static constexpr std::size_t kMostCallers = 10'000;
 
   explicit RateLimit(Rate rate) : rate_(rate) {}

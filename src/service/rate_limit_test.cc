@@ -53,13 +53,13 @@ TEST_F(RateLimitOfService, too_many_calls_are_refused_until_it_is_time_again) {
   api = "rate_limit = 2\nrate_burst = 4\n";
   open();
   const std::string path = "/api/v1/groups/g";
-  Told told;
-  for (int i = 0; i < 20 && told.status != 429; ++i) told = ask("GET", path);
-  ASSERT_EQ(told.status, 429U);
-  EXPECT_EQ(told.json()["error"]["code"], "limit_exceeded");
-  EXPECT_TRUE(told.json()["error"]["retry"]);
-  EXPECT_TRUE(told.json().contains("request_id"));
-  EXPECT_EQ(told.headers.find("Retry-After"), "1");
+  Answered got;
+  for (int i = 0; i < 20 && got.status != 429; ++i) got = ask("GET", path);
+  ASSERT_EQ(got.status, 429U);
+  EXPECT_EQ(got.json()["error"]["code"], "limit_exceeded");
+  EXPECT_TRUE(got.json()["error"]["retry"]);
+  EXPECT_TRUE(got.json().contains("request_id"));
+  EXPECT_EQ(got.headers.find("Retry-After"), "1");
   for (const char* open_to_all : {"/healthz", "/readyz", "/metrics", "/"}) {
     EXPECT_EQ(ask("GET", open_to_all).status, 200U) << open_to_all;
   }
@@ -72,9 +72,9 @@ TEST_F(RateLimitOfService, each_token_has_its_own_and_a_reload_changes_it) {
   open();
   const std::string path = "/api/v1/role";
   token = "look";
-  Told told;
-  for (int i = 0; i < 20 && told.status != 429; ++i) told = ask("GET", path);
-  ASSERT_EQ(told.status, 429U);
+  Answered got;
+  for (int i = 0; i < 20 && got.status != 429; ++i) got = ask("GET", path);
+  ASSERT_EQ(got.status, 429U);
   token = "act";
   EXPECT_EQ(ask("GET", path).status, 200U);
   (void)test::run_task(world_, Context(world_).sleep(1100ms));
@@ -87,9 +87,9 @@ TEST_F(RateLimitOfService, tokens_cannot_be_guessed_quickly) {
   api = "operate_token = \"act\"\n";
   open();
   token = "guess";
-  Told told{.status = 401};
-  for (int i = 0; i < 1000 && told.status == 401; ++i) told = ask("GET", "/api/v1/role");
-  EXPECT_EQ(told.status, 429U);
+  Answered got{.status = 401};
+  for (int i = 0; i < 1000 && got.status == 401; ++i) got = ask("GET", "/api/v1/role");
+  EXPECT_EQ(got.status, 429U);
   token = "act";
   EXPECT_EQ(ask("GET", "/api/v1/role").status, 200U) << "who knows it is let in";
 }

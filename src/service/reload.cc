@@ -240,11 +240,9 @@ asio::awaitable<void> Reload::take_target(ServedGroup& group, const ReplicaTarge
 
 asio::awaitable<void> Reload::take_workers(ServedGroup& group, const ReplicaTarget& wanted) {
   const std::string path = path_of(group.config->name, wanted.name);
-  if (!has_changed(path + "workers") && !has_changed(path + "most_workers")) co_return;
-  const WorkerBounds bounds{.least = wanted.workers, .most = wanted.most_workers};
-  const auto set = co_await parts_.groups.set_workers(group, wanted.name, bounds);
+  if (!has_changed(path + "workers")) co_return;
+  const auto set = co_await parts_.groups.set_workers(group, wanted.name, wanted.workers);
   settle(path + "workers", set);
-  settle(path + "most_workers", set);
 }
 
 bool Reload::has_changed(const std::string& prefix) const {

@@ -4,7 +4,9 @@
 #include <charconv>
 
 #include "base/checksum.h"
+#include "base/duration.h"
 #include "base/suggest.h"
+#include "base/timestamp.h"
 #include "http/calls.h"
 #include "http/url.h"
 
@@ -171,6 +173,63 @@ std::string from_base64(std::string_view text) {
   return bytes;
 }
 
+/// Takes `count` digits from the front of `text`, behind one of the characters `before`, if there
+/// are any. Where that is not what stands there it takes nothing.
+std::optional<int> take_digits(std::string_view& text, std::string_view before, std::size_t count) {
+  const std::size_t skip = before.empty() ? 0 : 1;
+  if (text.size() < skip + count || (skip == 1 && !before.contains(text.front())))
+    return std::nullopt;
+  int number = 0;
+  for (const char digit : text.substr(skip, count)) {
+    if (digit < '0' || digit > '9') return std::nullopt;
+    number = number * 10 + (digit - '0');
+  }
+  text.remove_prefix(skip + count);
+  return number;
+}
+
+/// "T05:31", " 05:31:10.123": since midnight, in whole milliseconds.
+std::optional<Duration> take_time_of_day(std::string_view& text) {
+  using namespace std::chrono;
+  const auto hour = take_digits(text, "Tt ", 2);
+  const auto minute = take_digits(text, ":", 2);
+  const int second = take_digits(text, ":", 2).value_or(0);
+  if (!hour || !minute || *hour > 23 || *minute > 59 || second > 59) return std::nullopt;
+  Duration time = hours(*hour) + minutes(*minute) + seconds(second);
+  milliseconds unit(100);
+  for (auto digit = take_digits(text, ".,", 1); digit; digit = take_digits(text, "", 1)) {
+    time += *digit * unit;
+    unit /= 10;
+  }
+  return time;
+}
+
+/// "", "Z", "+02", "-0530", "+02:00": how far that is ahead of UTC.
+std::optional<Duration> parse_zone(std::string_view text) {
+  if (text.empty() || text == "Z" || text == "z") return Duration::zero();
+  const int sign = text.front() == '-' ? -1 : 1;
+  const auto hour = take_digits(text, "+-", 2);
+  const int minute = take_digits(text, text.starts_with(':') ? ":" : "", 2).value_or(0);
+  if (!hour || !text.empty() || *hour > 23 || minute > 59) return std::nullopt;
+  return sign * (std::chrono::hours(*hour) + std::chrono::minutes(minute));
+}
+
+std::optional<WallTime> parse_iso_time(std::string_view text) {
+  const auto year = take_digits(text, "", 4);
+  const auto month = take_digits(text, "-", 2);
+  const auto day = take_digits(text, "-", 2);
+  // WallTime ends in 2262.
+  if (!year || !month || !day || *year < 1970 || *year > 2200) return std::nullopt;
+  const auto date = std::chrono::year(*year) / *month / *day;
+  if (!date.ok()) return std::nullopt;
+  const WallTime midnight = std::chrono::sys_days(date);
+  if (text.empty()) return midnight;
+  const auto time = take_time_of_day(text);
+  const auto zone = parse_zone(text);
+  if (!time || !zone) return std::nullopt;
+  return midnight + *time - *zone;
+}
+
 }  // namespace
 
 std::optional<Access> access_of(std::string_view authorization, const std::string& read_token,
@@ -243,6 +302,25 @@ bool names_loopback(std::string_view authority) {
   return host == "localhost" || host == "[::1]" ||
          (host.starts_with("127.") &&
           host.find_first_not_of("0123456789.") == std::string_view::npos);
+}
+
+Result<WallTime> parse_past_time(std::string_view text, WallTime now) {
+  using std::chrono::milliseconds;
+  const std::string quoted = "'" + std::string(text) + "'";
+  std::optional<WallTime> time = parse_iso_time(text);
+  if (text.ends_with(" ago")) text.remove_suffix(4);
+  if (const auto age = parse_duration(text)) time = std::max(now - *age, WallTime());
+  if (!time) {
+    return fail(Error(Code::invalid_argument, quoted + " is no time")
+                    .with_hint("such as 2026-11-21T05:31:10Z, or an age such as 2h"));
+  }
+  // The caller's clock may be a little ahead of ours.
+  if (*time > now + std::chrono::minutes(1)) {
+    return fail(Error(Code::invalid_argument, quoted + " is yet to come")
+                    .with_hint("a time without a zone is UTC; it is " + timestamp(now) + " now"));
+  }
+  const WallTime end = std::chrono::floor<milliseconds>(*time) + milliseconds(1) - Duration(1);
+  return std::min(end, now);
 }
 
 }  // namespace godwit::service

@@ -44,6 +44,12 @@ struct Asked {
 /// A target as logs may show it: without the value of `secret`.
 [[nodiscard]] std::string without_secret(std::string_view target);
 
+/// A time in ISO 8601 ("2026-11-21T05:31:10.123Z", "2026-11-21 07:31+02:00", "2026-11-21"; UTC
+/// unless it names a zone), or an age before `now` ("2h", "2h ago"). It yields the end of that
+/// millisecond: so the time that is shown of a version means that version. Failure:
+/// invalid_argument, also for a time that is yet to come.
+[[nodiscard]] Result<WallTime> parse_past_time(std::string_view text, WallTime now);
+
 /// "ADDRESS:PORT", "[V6]:PORT".
 struct ListenAt {
   std::string address;

@@ -20,6 +20,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string body = text.substr(std::min(line + 1, text.size()));
   (void)names_loopback(text);
   (void)parse_listen(text);
+  const godwit::WallTime now(std::chrono::days(20'000));
+  const auto time = parse_past_time(text, now);
+  must(!time || *time <= now);
   const auto asked = parse_target(text.substr(0, line));
   for (const Route& route : routes()) {
     const auto fields = parse_fields(body, route.fields);

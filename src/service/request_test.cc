@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/timestamp.h"
+
 namespace godwit::service {
 namespace {
 
@@ -84,6 +86,29 @@ TEST(Request, a_name_of_this_machine_is_told_from_one_that_only_begins_so) {
                             "http://evil.example", "null", ""}) {
     EXPECT_FALSE(names_loopback(other)) << other;
   }
+}
+
+TEST(Request, a_time_is_iso_8601_or_an_age_and_is_not_yet_to_come) {
+  const WallTime now(std::chrono::seconds(1'700'000'000));
+  const auto read = [now](const char* text) {
+    const auto time = parse_past_time(text, now);
+    return time ? timestamp(*time) : time.error().message();
+  };
+  for (const char* text :
+       {"2023-11-14T20:13:20Z", "2023-11-14 20:13:20", "2023-11-14T22:13:20+02:00",
+        "2023-11-14T14:43:20-0530", "2023-11-14T21:13:20.0004+01", "2h", "2h ago"}) {
+    EXPECT_EQ(read(text), "2023-11-14T20:13:20.000Z") << text;
+  }
+  EXPECT_EQ(read("2023-11-14"), "2023-11-14T00:00:00.000Z");
+  EXPECT_EQ(read("2023-11-14T20:13"), "2023-11-14T20:13:00.000Z");
+  EXPECT_EQ(read("2023-11-14T20:13:20.25Z"), "2023-11-14T20:13:20.250Z");
+  for (const char* text : {"", "yesterday", "2023-02-30", "2023-11-14T24:00", "2023-11-14T20",
+                           "2023-11-14T20:13 CET", "9999-01-01", "-2h"}) {
+    EXPECT_TRUE(read(text).ends_with("is no time")) << text;
+  }
+  EXPECT_TRUE(read("2023-11-14T23:00").ends_with("is yet to come"));
+  const WallTime written = now - std::chrono::microseconds(1);
+  EXPECT_GE(parse_past_time(timestamp(written), now).value(), written) << "as versions show it";
 }
 
 }  // namespace

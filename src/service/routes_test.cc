@@ -16,24 +16,45 @@ struct Wrong {
 
 /// By name, wherever it stands: in a path, a query or a body. Whoever adds a name says here, or in
 /// kFree, what is wrong for it.
-const std::map<std::string, Wrong> kWrong = {
-    {"after", {"x", 400}},        {"all", {"x", 400}},         {"at_least", {"x", 400}},
-    {"cluster", {"nobody", 404}}, {"dry_run", {"x", 400}},     {"expected", {"x", 400}},
-    {"extra", {"x", 400}},        {"file", {"nothing", 404}},  {"force", {"x", 400}},
-    {"from", {"nobody", 400}},    {"group", {"nobody", 404}},  {"is_read_replica", {"x", 400}},
-    {"job", {"99", 404}},         {"keep", {"x", 400}},        {"merge", {"x", 400}},
-    {"key", {"nothing", 404}},    {"kind", {"x", 400}},        {"least", {"x", 400}},
-    {"level", {"x", 400}},        {"limit", {"x", 400}},       {"max_delete", {"x", 400}},
-    {"mode", {"x", 400}},         {"most", {"x", 400}},        {"patience", {"x", 400}},
-    {"preference", {"x", 400}},   {"priority", {"x", 400}},    {"sides", {"x", 400}},
-    {"store", {"x", 400}},        {"target", {"nobody", 404}}, {"timeout", {"x", 400}},
-    {"to", {"nobody", 404}},      {"writes", {"x", 400}}};
+const std::map<std::string, Wrong> kWrong = {{"after", {"x", 400}},
+                                             {"action", {"x", 400}},
+                                             {"at", {"x", 400}},
+                                             {"at_least", {"x", 400}},
+                                             {"cluster", {"nobody", 404}},
+                                             {"dry_run", {"x", 400}},
+                                             {"expected", {"x", 400}},
+                                             {"extra", {"x", 400}},
+                                             {"file", {"nothing", 404}},
+                                             {"id", {"dead_letter/b/nothing", 404}},
+                                             {"from", {"nobody", 400}},
+                                             {"group", {"nobody", 404}},
+                                             {"is_read_replica", {"x", 400}},
+                                             {"job", {"99", 404}},
+                                             {"merge", {"x", 400}},
+                                             {"key", {"nothing", 404}},
+                                             {"kind", {"x", 400}},
+                                             {"level", {"x", 400}},
+                                             {"limit", {"x", 400}},
+                                             {"max_delete", {"x", 400}},
+                                             {"mode", {"x", 400}},
+                                             {"patience", {"x", 400}},
+                                             {"preference", {"x", 400}},
+                                             {"priority", {"x", 400}},
+                                             {"remove_newer", {"x", 400}},
+                                             {"store", {"x", 400}},
+                                             {"target", {"nobody", 404}},
+                                             {"timeout", {"x", 400}},
+                                             {"to", {"nobody", 404}},
+                                             {"workers", {"x", 400}},
+                                             {"writes", {"x", 400}}};
 /// Those that may be any text.
-const std::set<std::string> kFree = {"name", "prefix", "region", "secret", "start_after"};
+const std::set<std::string> kFree = {"name",   "prefix",      "region",
+                                     "secret", "start_after", "version"};
 /// What the rest of a call has, so that just one thing of it is wrong.
-const Json kRight = {{"cluster", "p"},   {"file", "index.html"}, {"group", "g"},   {"job", "1"},
-                     {"keep", "target"}, {"key", "k"},           {"kind", "sync"}, {"least", 1},
-                     {"name", "n"},      {"store", "c"},         {"target", "b"}};
+const Json kRight = {{"cluster", "p"}, {"file", "index.html"}, {"group", "g"},
+                     {"job", "1"},     {"action", "retry"},    {"id", "dead_letter/b/k"},
+                     {"key", "k"},     {"kind", "sync"},       {"workers", 1},
+                     {"store", "c"},   {"target", "b"}};
 
 const char* code_of(unsigned status) {
   switch (status) {
@@ -81,8 +102,8 @@ struct Operation {
     Json right = Json::object();
     for (const std::string name : known.value("required", Json::array()))
       right[name] = kRight[name];
-    // A key or all of them: one of the two is asked for.
-    if (known["properties"].contains("all")) right["all"] = true;
+    // Each of these is asked for, or another one in its place.
+    if (known["properties"].contains("at")) right.update({{"key", "k"}, {"at", "0s"}});
     return right.dump();
   }
 };
@@ -112,8 +133,9 @@ void add_names(const Operation& operation, Table& table) {
     // What is not there yet is made by a put, and gone already for a removal.
     if (name == "key" && (operation.method == "PUT" || operation.method == "DELETE")) continue;
     const Wrong& wrong = kWrong.at(name);
-    table.push_back(
-        {"unknown " + name, operation.target(name, wrong.value), operation.body(), wrong.status});
+    const std::string query = operation.parameters("query") == Json::array({"key"}) ? "?key=k" : "";
+    table.push_back({"unknown " + name, operation.target(name, wrong.value) + query,
+                     operation.body(), wrong.status});
   }
 }
 
@@ -121,7 +143,11 @@ void add_queries(const Operation& operation, Table& table) {
   table.push_back({"unknown argument", operation.target() + "?no_such=1", operation.body()});
   for (const std::string name : operation.parameters("query")) {
     if (kFree.contains(name)) continue;
-    const Wrong& wrong = kWrong.at(name);
+    // A key without versions has an empty list of them.
+    if (name == "key") continue;
+    Wrong wrong = kWrong.at(name);
+    // Of the group here, not of the config.
+    if (name == "store") wrong.status = 404;
     table.push_back({"wrong " + name,
                      operation.target() + "?" + name + "=" + wrong.value.get<std::string>(),
                      operation.body(), wrong.status});
@@ -151,7 +177,6 @@ void add_bodies(const Operation& operation, Table& table) {
     const Wrong& wrong = kWrong.at(name);
     other = right;
     other[name] = wrong.value;
-    if (name == "key") other.erase("all");
     table.push_back({"wrong " + name, target, other.dump(), wrong.status});
   }
 }
@@ -160,12 +185,12 @@ class RoutesTest : public ServiceTest {
  protected:
   void expect_refusal(const Operation& operation, const Refused& refused) {
     token = refused.token;
-    const Told told = ask(operation.method, refused.target, refused.body);
+    const Answered got = ask(operation.method, refused.target, refused.body);
     const std::string where =
-        operation.method + " " + refused.target + ": " + refused.why + "\n" + told.body;
-    EXPECT_EQ(told.status, refused.status) << where;
+        operation.method + " " + refused.target + ": " + refused.why + "\n" + got.body;
+    EXPECT_EQ(got.status, refused.status) << where;
     if (operation.method == "HEAD") return;
-    const Json json = told.json();
+    const Json json = got.json();
     ASSERT_TRUE(json.is_object() && json.contains("error")) << where;
     EXPECT_EQ(json["error"]["code"], code_of(refused.status)) << where;
     EXPECT_FALSE(json["error"]["message"].get<std::string>().empty()) << where;
@@ -175,7 +200,7 @@ class RoutesTest : public ServiceTest {
 
 TEST_F(RoutesTest, every_route_of_the_document_refuses_wrong_callers_names_arguments_and_bodies) {
   api = "read_token = \"look\"\noperate_token = \"act\"\nmax_body = \"1MiB\"\n";
-  group = "detect_changes = \"webhook\"\n";
+  group = "detect_changes = \"webhook\"\nkeep_versions = \"1h\"\n";
   open();
   token = "act";
   ASSERT_EQ(ask("PUT", "/api/v1/groups/g/objects/k?mode=sync", "1").status, 200U);
@@ -203,14 +228,15 @@ TEST_F(RoutesTest, every_route_of_the_document_refuses_wrong_callers_names_argum
 /// Calls that succeed. What they are answered ServiceTest holds against the document.
 class AnswersTest : public ServiceTest {
  protected:
-  Told succeed(const std::string& method, const std::string& path, const std::string& body = "") {
-    Told told = ask(method, path, body);
-    EXPECT_EQ(told.status / 100, 2U) << method << " " << path << ": " << told.body;
+  Answered succeed(const std::string& method, const std::string& path,
+                   const std::string& body = "") {
+    Answered got = ask(method, path, body);
+    EXPECT_EQ(got.status / 100, 2U) << method << " " << path << ": " << got.body;
     for (const Route& route : routes()) {
-      const auto names = match(route.path, path);
+      const auto names = match(route.path, path.substr(0, path.find('?')));
       if (route.method == method && names && *names) succeeded_.insert(&route);
     }
-    return told;
+    return got;
   }
   void refuse_clients(const std::string& port) {
     EXPECT_EQ(ask("GET", "/api/v1/postgres/p/" + port).status, 503U);
@@ -220,11 +246,6 @@ class AnswersTest : public ServiceTest {
   void look(const std::string& below, const std::vector<std::string>& paths) {
     for (const std::string& path : paths) succeed("GET", below + path);
   }
-  /// The name of the one object that `store` keeps, as a body.
-  std::string rescued(const std::string& store) {
-    const Json kept = succeed("GET", at + "/targets/" + store + "/rescued").json()["rescued"];
-    return Json{{"name", kept.at(0)["name"]}}.dump();
-  }
   /// One of each kind, to its end.
   void do_jobs() {
     const auto ended = [](const Json& json) { return json["state"] != "running"; };
@@ -232,7 +253,7 @@ class AnswersTest : public ServiceTest {
         R"({"kind": "verify", "target": "b"})", R"({"kind": "repair", "target": "b"})",
         R"({"kind": "sync", "target": "b"})", R"({"kind": "sync"})", R"({"kind": "drill"})"};
     for (const std::string& order : orders) {
-      const Told begun = succeed("POST", at + "/jobs", order);
+      const Answered begun = succeed("POST", at + "/jobs", order);
       ASSERT_TRUE(soon(std::string(begun.headers.find("Location").value_or("")), ended)) << order;
     }
     look("/api/v1/jobs", {"", "/1"});
@@ -240,7 +261,7 @@ class AnswersTest : public ServiceTest {
   /// One that does not end by itself, since a store is gone.
   void cancel_job() {
     lose("b");
-    const Told begun = succeed("POST", at + "/jobs", R"({"kind": "drill", "timeout": "1h"})");
+    const Answered begun = succeed("POST", at + "/jobs", R"({"kind": "drill", "timeout": "1h"})");
     succeed("DELETE", std::string(begun.headers.find("Location").value_or("")));
   }
 
@@ -249,7 +270,8 @@ class AnswersTest : public ServiceTest {
 };
 
 TEST_F(AnswersTest, every_route_answers_what_the_document_says) {
-  group = "detect_changes = \"webhook\"\nconflict_resolution = \"manual\"\n";
+  group =
+      "detect_changes = \"webhook\"\nconflict_resolution = \"manual\"\nkeep_versions = \"1h\"\n";
   more = "[postgres.p]\nservers = \"127.0.0.1:1\"\netcd = \"http://127.0.0.1:1\"\n";
   open();
   look("", {"/", "/dashboard/app.js", "/healthz", "/readyz", "/metrics"});
@@ -258,21 +280,20 @@ TEST_F(AnswersTest, every_route_answers_what_the_document_says) {
   succeed("POST", "/api/v1/reload");
   write("b/k", "theirs");
   succeed("PUT", at + "/objects/k", "ours");
-  ASSERT_TRUE(soon(at, [](const Json& json) { return json["targets"][0]["dead_letters"] == 1; }));
+  const Json conflicts = review_items(1);
   look(at, {"", "/metrics", "/replication", "/kpis", "/history", "/events", "/objects",
-            "/objects/k", "/conflicts", "/targets/b/dead-letters"});
+            "/objects/k", "/review"});
   succeed("HEAD", at + "/objects/k");
-  succeed("POST", at + "/targets/b/dead-letters/redrive", R"({"all": true})");
-  succeed("POST", at + "/conflicts/resolve", R"({"target": "b", "key": "k", "keep": "primary"})");
-  ASSERT_TRUE(settled());
-  succeed("POST", at + "/targets/b/rescued/restore", rescued("b"));
-  succeed("POST", at + "/targets/a/rescued/drop", rescued("a"));
+  const Json order{{"id", conflicts.at(0)["id"]}, {"action", "restore"}};
+  succeed("POST", at + "/review/resolve", order.dump());
+  succeed("GET", at + "/versions?key=k");
+  succeed("POST", at + "/restore", R"({"prefix": "", "at": "1m", "remove_newer": true})");
   succeed("POST", at + "/replicate", R"({"key": "k"})");
   succeed("POST", at + "/hooks/s3", R"({"Event": "s3:TestEvent"})");
   succeed("DELETE", at + "/objects/k");
   succeed("POST", at + "/targets/b/pause");
   succeed("POST", at + "/targets/b/resume");
-  succeed("PUT", at + "/targets/b/workers", R"({"least": 3})");
+  succeed("PUT", at + "/targets/b/workers", R"({"workers": 3})");
   succeed("DELETE", at + "/targets/c");
   succeed("POST", at + "/targets", R"({"store": "c"})");
   ASSERT_TRUE(settled());

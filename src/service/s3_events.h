@@ -17,7 +17,7 @@ struct S3Event {
   std::string bucket;
   /// The key, decoded; two spellings where the sender may have encoded it or not.
   std::vector<std::string> keys;
-  std::string etag;  ///< of the object, before it was removed too; "" where it is not told
+  std::string etag;  ///< of the object, before it was removed too; "" where it is not sent
 };
 
 enum class S3Message : std::uint8_t {

@@ -22,23 +22,23 @@ std::string example(const std::string& name) {
 using Keys = std::vector<std::string>;
 
 TEST(S3EventsTest, aws_encodes_keys_as_forms_do) {
-  const auto told = parse_s3_notification(example("aws")).value();
-  ASSERT_EQ(told.events.size(), 1U);
-  EXPECT_EQ(told.events[0].name, "ObjectCreated:Put");
-  EXPECT_TRUE(told.events[0].changes);
-  EXPECT_FALSE(told.events[0].removes);
-  EXPECT_EQ(told.events[0].bucket, "mybucket");
-  EXPECT_EQ(told.events[0].keys, Keys{"backups/Happy Face+1.jpg"});
-  EXPECT_EQ(told.events[0].etag, "d41d8cd98f00b204e9800998ecf8427e");
+  const auto got = parse_s3_notification(example("aws")).value();
+  ASSERT_EQ(got.events.size(), 1U);
+  EXPECT_EQ(got.events[0].name, "ObjectCreated:Put");
+  EXPECT_TRUE(got.events[0].changes);
+  EXPECT_FALSE(got.events[0].removes);
+  EXPECT_EQ(got.events[0].bucket, "mybucket");
+  EXPECT_EQ(got.events[0].keys, Keys{"backups/Happy Face+1.jpg"});
+  EXPECT_EQ(got.events[0].etag, "d41d8cd98f00b204e9800998ecf8427e");
   EXPECT_EQ(parse_s3_notification(example("aws_test"))->kind, S3Message::test);
 }
 
 TEST(S3EventsTest, sns_wraps_what_aws_says_and_asks_for_a_confirmation) {
-  const auto told = parse_s3_notification(example("sns")).value();
-  ASSERT_EQ(told.events.size(), 1U);
-  EXPECT_TRUE(told.events[0].changes);
-  EXPECT_TRUE(told.events[0].removes);
-  EXPECT_EQ(told.events[0].keys, Keys{"backups/\u00e4.tar"});
+  const auto got = parse_s3_notification(example("sns")).value();
+  ASSERT_EQ(got.events.size(), 1U);
+  EXPECT_TRUE(got.events[0].changes);
+  EXPECT_TRUE(got.events[0].removes);
+  EXPECT_EQ(got.events[0].keys, Keys{"backups/\u00e4.tar"});
   const auto asked = parse_s3_notification(example("sns_confirmation")).value();
   EXPECT_EQ(asked.kind, S3Message::subscription);
   EXPECT_TRUE(asked.link.starts_with("https://sns.us-west-2.amazonaws.com/")) << asked.link;
@@ -46,19 +46,19 @@ TEST(S3EventsTest, sns_wraps_what_aws_says_and_asks_for_a_confirmation) {
 }
 
 TEST(S3EventsTest, minio_encodes_slashes_too_and_says_s3_before_the_name) {
-  const auto told = parse_s3_notification(example("minio")).value();
-  ASSERT_EQ(told.events.size(), 1U);
-  EXPECT_TRUE(told.events[0].changes);
-  EXPECT_EQ(told.events[0].keys, Keys{"backups/a b+c.tar"});
+  const auto got = parse_s3_notification(example("minio")).value();
+  ASSERT_EQ(got.events.size(), 1U);
+  EXPECT_TRUE(got.events[0].changes);
+  EXPECT_EQ(got.events[0].keys, Keys{"backups/a b+c.tar"});
   const auto read = parse_s3_notification(example("minio_short")).value();
   EXPECT_FALSE(read.events[0].changes);
   EXPECT_EQ(read.events[0].keys, Keys{"a"});
 }
 
 TEST(S3EventsTest, ceph_may_have_encoded_a_key_or_not) {
-  const auto told = parse_s3_notification(example("ceph")).value();
-  ASSERT_EQ(told.events.size(), 1U);
-  EXPECT_EQ(told.events[0].keys, (Keys{"backups/a b.tar", "backups/a+b.tar"}));
+  const auto got = parse_s3_notification(example("ceph")).value();
+  ASSERT_EQ(got.events.size(), 1U);
+  EXPECT_EQ(got.events[0].keys, (Keys{"backups/a b.tar", "backups/a+b.tar"}));
 }
 
 TEST(S3EventsTest, anything_else_is_refused_with_what_is_missing) {
@@ -66,10 +66,10 @@ TEST(S3EventsTest, anything_else_is_refused_with_what_is_missing) {
        {"", "[]", "null", "{}", "{\"Records\":1}", "{\"Records\":[1]}", "{\"Records\":[{}]}",
         "{\"Type\":\"Notification\"}", "{\"Type\":\"x\"}", "{\"EventName\":\"x\",\"Key\":\"b\"}",
         "{\"Records\":[{\"eventName\":\"x\",\"s3\":{\"bucket\":{\"name\":\"b\"}}}]}"}) {
-    const auto told = parse_s3_notification(text);
-    ASSERT_FALSE(told) << text;
-    EXPECT_EQ(told.error().code(), Code::invalid_argument);
-    EXPECT_NE(told.error().hint(), "") << text;
+    const auto got = parse_s3_notification(text);
+    ASSERT_FALSE(got) << text;
+    EXPECT_EQ(got.error().code(), Code::invalid_argument);
+    EXPECT_NE(got.error().hint(), "") << text;
   }
   EXPECT_FALSE(parse_s3_notification(example("deep")));
   EXPECT_FALSE(parse_s3_notification(example("bad_escape")));

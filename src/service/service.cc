@@ -35,8 +35,8 @@ void tell_closing(LineLog& log, const GroupClosing& closing) {
     log.line(LogLevel::warning, "not delivered yet; goes on at the next start", closing.name,
              fields);
   }
-  if (report.unsettled == 0) return;
-  const std::array fields{LogField{"writes", report.unsettled}};
+  if (report.in_doubt == 0) return;
+  const std::array fields{LogField{"writes", report.in_doubt}};
   log.line(LogLevel::warning, "writes whose answer was lost are settled at the next start",
            closing.name, fields);
 }
@@ -142,7 +142,7 @@ asio::awaitable<void> Service::close() {
   co_await postgres_.close();
   if (webhook_client_) (void)co_await webhook_client_->close();
   TaskGroup stopping(world_.executor());
-  // Longer than the groups take, so that who waits for a store is told what became of his call.
+  // Longer than the groups take, so that who waits for a store hears what became of his call.
   if (server_) stopping.spawn(stop_server(*server_, config_.node.drain + 2 * kGrace));
   const Context patient = Context(world_).with_timeout(kGrace);
   while (stopping.running() > 0) {

@@ -98,4 +98,13 @@ class Service {
   std::optional<MonoTime> scraped_;
 };
 
+/// What `work` yields of the group of the path. It may wait for stores: see Calls::slow.
+template <class F>
+[[nodiscard]] asio::awaitable<std::invoke_result_t<const F&, ReplicatedStore&>> ask_group(
+    Call& call, F work) {
+  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  auto bound = [store = group->store.get(), work = std::move(work)] { return work(*store); };
+  co_return co_await call.service.calls().slow(std::move(bound));
+}
+
 }  // namespace godwit::service

@@ -9,13 +9,13 @@
 namespace godwit::service {
 namespace {
 
-bool is_refused(const Told& told, const std::string& why) {
-  return told.body.find(why) != std::string::npos;
+bool is_refused(const Answered& got, const std::string& why) {
+  return got.body.find(why) != std::string::npos;
 }
 
 TEST_F(ServiceTest, it_is_ready_once_its_groups_are_open) {
   open();
-  const Told ready = ask("GET", "/readyz");
+  const Answered ready = ask("GET", "/readyz");
   EXPECT_EQ(ready.status, 200U);
   EXPECT_EQ(ready.json()["groups"]["g"], "open");
   EXPECT_EQ(ask("GET", "/healthz").status, 200U);
@@ -68,7 +68,7 @@ TEST_F(ServiceTest, a_group_that_cannot_be_opened_leaves_the_others_served) {
   EXPECT_NE(ask("GET", "/metrics").body.find("godwit_ready 0"), std::string::npos);
   const Json groups = ask("GET", "/api/v1/groups").json()["groups"];
   EXPECT_EQ(groups[0]["attention"][0]["kind"], "not_served") << groups.dump();
-  const Told refused = ask("GET", "/api/v1/groups/broken");
+  const Answered refused = ask("GET", "/api/v1/groups/broken");
   EXPECT_EQ(refused.status, 503U);
   EXPECT_TRUE(is_refused(refused, "data_dir")) << refused.body;
   EXPECT_NE(log_.str().find("group is not served group=broken"), std::string::npos) << log_.str();
@@ -92,7 +92,7 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
   EXPECT_TRUE(soon(kGroup, [](const Json& json) {
     return json["targets"][0]["health"] != "healthy" && json["targets"][0]["tasks"] == 1;
   }));
-  const Told short_of = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
+  const Answered short_of = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
   EXPECT_EQ(short_of.status / 100, 5U) << short_of.body;
   EXPECT_EQ(short_of.json()["error"]["outcome"], "applied");
   EXPECT_EQ(short_of.json()["receipt"]["targets"][0]["ack"], "pending") << short_of.body;
@@ -136,7 +136,7 @@ TEST_F(ServiceTest, a_reload_takes_what_it_can_and_says_what_it_cannot) {
   open();
   api = "operate_token = \"act\"\nmax_connections = 7\nmax_body = \"1KiB\"\n";
   group = "mode = \"sync\"\n";
-  const Told first = ask("POST", "/api/v1/reload");
+  const Answered first = ask("POST", "/api/v1/reload");
   ASSERT_EQ(first.status, 200U) << first.body;
   EXPECT_EQ(first.json()["applied"], Json({"api.max_body", "api.operate_token"}));
   ASSERT_EQ(first.json()["refused"].size(), 2U) << first.body;
@@ -145,7 +145,7 @@ TEST_F(ServiceTest, a_reload_takes_what_it_can_and_says_what_it_cannot) {
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
   token = "act";
   EXPECT_EQ(ask("PUT", kGroup + "/objects/k", std::string(1025, 'x')).status, 413U);
-  const Told again = ask("POST", "/api/v1/reload");
+  const Answered again = ask("POST", "/api/v1/reload");
   EXPECT_TRUE(again.json()["applied"].empty()) << again.body;
   EXPECT_EQ(again.json()["refused"].size(), 2U);
   group = "mode = \"nonsense\"\n";
@@ -154,7 +154,6 @@ TEST_F(ServiceTest, a_reload_takes_what_it_can_and_says_what_it_cannot) {
 
 TEST_F(ServiceTest, nobody_else_can_read_what_the_daemon_keeps_whatever_the_umask) {
   namespace fs = std::filesystem;
-  group = "journal_payload = \"inline\"\n";
   // As one that an earlier version has made, and one that an administrator has.
   fs::create_directories(path("data/g/coordinator"));
   for (const char* name : {"data", "data/g"}) fs::permissions(path(name), fs::perms(0755));
@@ -208,25 +207,28 @@ TEST_F(ServiceTest, a_target_that_holds_the_data_dir_is_refused_when_it_is_added
   std::filesystem::create_directories(path("data"));
   std::filesystem::create_directory_symlink(path("data"), path("d"));
   open();
-  const Told added = ask("POST", kGroup + "/targets", R"({"store": "d"})");
+  const Answered added = ask("POST", kGroup + "/targets", R"({"store": "d"})");
   EXPECT_EQ(added.status, 400U);
   EXPECT_TRUE(is_refused(added, "is the store 'd'")) << added.body;
 }
 
 TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take_over_again) {
+  // A store that was filled is `syncing` until its next check.
+  group = "health_check_interval_seconds = 0.2\n";
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
   lose("a");
   ASSERT_EQ(ask("POST", kGroup + "/failover", R"({"to": "b", "dry_run": false})").status, 200U);
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/a").status, 204U);
   std::filesystem::remove(path("a"));
-  const Told added = ask("POST", kGroup + "/targets", R"({"store": "a"})");
+  const Answered added = ask("POST", kGroup + "/targets", R"({"store": "a"})");
   ASSERT_EQ(added.status, 201U) << added.body;
   EXPECT_EQ(added.body.find("config"), std::string::npos) << "it is named there: " << added.body;
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("a/k"), "1");
-  EXPECT_TRUE(is_refused(ask("POST", kGroup + "/targets", R"({"store": "a"})"), "twice"));
-  const Told back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
+  EXPECT_TRUE(
+      is_refused(ask("POST", kGroup + "/targets", R"({"store": "a"})"), "is there already"));
+  const Answered back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
   EXPECT_EQ(back.status, 200U) << back.body;
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "a");
 }
@@ -236,7 +238,7 @@ TEST_F(ServiceTest, a_target_that_is_added_again_is_as_the_config_says) {
       R"({ store = "b" }, { store = "c", region = "far", is_read_replica = true, workers = 3 })";
   open();
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
-  const Told added = ask("POST", kGroup + "/targets", R"({"store": "c", "priority": 7})");
+  const Answered added = ask("POST", kGroup + "/targets", R"({"store": "c", "priority": 7})");
   ASSERT_EQ(added.status, 201U) << added.body;
   const auto config = service_->groups().find("g").value()->config;
   const ReplicaTarget& target = config->targets.back();
@@ -252,7 +254,7 @@ TEST_F(ServiceTest, a_store_that_is_elsewhere_in_the_config_now_is_not_added_whe
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
   stores = {"a", "b"};
   api = "[stores.c]\nurl = \"file://" + path("new") + "\"\n";
-  const Told refused = ask("POST", kGroup + "/targets", R"({"store": "c"})");
+  const Answered refused = ask("POST", kGroup + "/targets", R"({"store": "c"})");
   EXPECT_EQ(refused.status, 409U) << refused.body;
   EXPECT_TRUE(is_refused(refused, "restart the daemon")) << refused.body;
 }
@@ -267,11 +269,10 @@ TEST_F(ServiceTest, a_reload_finds_secrets_that_were_renewed_where_they_are) {
   write("token", "new");
   write("key", "new");
   token = "old";
-  const Told told = ask("POST", "/api/v1/reload");
-  EXPECT_EQ(told.json()["applied"],
-            Json({"api.operate_token_file", "stores.other.secret_key_file"}))
-      << told.body;
-  EXPECT_TRUE(told.json()["refused"].empty()) << told.body;
+  const Answered got = ask("POST", "/api/v1/reload");
+  EXPECT_EQ(got.json()["applied"], Json({"api.operate_token_file", "stores.other.secret_key_file"}))
+      << got.body;
+  EXPECT_TRUE(got.json()["refused"].empty()) << got.body;
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
   token = "new";
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
@@ -287,11 +288,11 @@ TEST_F(ServiceTest, a_reload_never_lets_others_in_without_a_token) {
   ASSERT_TRUE(test::run_task(world_, service_->open()));
   token = "act";
   write("token", "");
-  const Told rotating = ask("POST", "/api/v1/reload");
+  const Answered rotating = ask("POST", "/api/v1/reload");
   EXPECT_EQ(rotating.status, 400U);
   EXPECT_TRUE(is_refused(rotating, path("token") + " is empty")) << rotating.body;
   api = "";
-  const Told removed = ask("POST", "/api/v1/reload");
+  const Answered removed = ask("POST", "/api/v1/reload");
   EXPECT_EQ(removed.json()["refused"][0]["key"], "api.operate_token_file") << removed.body;
   EXPECT_TRUE(is_refused(removed, "others can reach 0.0.0.0:0")) << removed.body;
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
@@ -305,8 +306,8 @@ TEST_F(ServiceTest, a_reload_finds_a_renewed_token_that_the_environment_names) {
   open();
   write("token", "new");
   token = "old";
-  const Told told = ask("POST", "/api/v1/reload");
-  EXPECT_EQ(told.json()["applied"], Json({"api.operate_token_file"})) << told.body;
+  const Answered got = ask("POST", "/api/v1/reload");
+  EXPECT_EQ(got.json()["applied"], Json({"api.operate_token_file"})) << got.body;
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
   token = "new";
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
@@ -319,14 +320,14 @@ TEST_F(ServiceTest, a_reload_adds_and_removes_targets_and_says_which_it_cannot) 
   stores = {"a", "b", "d"};
   targets = R"({ store = "b", priority = 3 }, { store = "d", workers = 3 })";
   group = "queue_alert = 7\nlag_alert = \"9s\"\n";
-  const Told told = ask("POST", "/api/v1/reload");
-  EXPECT_EQ(told.json()["applied"],
+  const Answered got = ask("POST", "/api/v1/reload");
+  EXPECT_EQ(got.json()["applied"],
             Json({"groups.g.lag_alert", "groups.g.queue_alert", "groups.g.targets.c.store",
                   "groups.g.targets.d.store", "groups.g.targets.d.workers", "stores.c.url",
                   "stores.d.url"}))
-      << told.body;
-  ASSERT_EQ(told.json()["refused"].size(), 1U) << told.body;
-  EXPECT_EQ(told.json()["refused"][0]["key"], "groups.g.targets.b.priority");
+      << got.body;
+  ASSERT_EQ(got.json()["refused"].size(), 1U) << got.body;
+  EXPECT_EQ(got.json()["refused"][0]["key"], "groups.g.targets.b.priority");
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("d/k"), "1");
   const Json status = ask("GET", kGroup).json();
@@ -350,7 +351,7 @@ TEST_F(ServiceTest, a_store_inside_of_another_groups_is_refused_before_any_group
   close();
   api = inner + other + "targets = [{ store = \"e\" }]\n";
   open();
-  const Told added = ask("POST", "/api/v1/groups/h/targets", R"({"store": "inner"})");
+  const Answered added = ask("POST", "/api/v1/groups/h/targets", R"({"store": "inner"})");
   EXPECT_TRUE(is_refused(added, "one lies inside the other")) << added.body;
 }
 
@@ -359,13 +360,13 @@ TEST_F(ServiceTest, a_reload_finds_done_what_an_operator_did_before) {
   stores = {"a", "b", "d"};
   targets = R"({ store = "b" })";
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
-  const Told removed = ask("POST", "/api/v1/reload");
+  const Answered removed = ask("POST", "/api/v1/reload");
   EXPECT_EQ(removed.json()["applied"],
             Json({"groups.g.targets.c.store", "stores.c.url", "stores.d.url"}))
       << removed.body;
   ASSERT_EQ(ask("POST", kGroup + "/targets", R"({"store": "d"})").status, 201U);
   targets = R"({ store = "b" }, { store = "d" })";
-  const Told added = ask("POST", "/api/v1/reload");
+  const Answered added = ask("POST", "/api/v1/reload");
   EXPECT_EQ(added.json()["applied"], Json({"groups.g.targets.d.store"})) << added.body;
   EXPECT_TRUE(added.json()["refused"].empty());
 }
@@ -376,8 +377,8 @@ TEST_F(ServiceTest, a_reload_puts_a_target_in_the_stead_of_one_that_is_needed) {
   open();
   ASSERT_TRUE(settled());
   targets = R"({ store = "c" })";
-  const Told told = ask("POST", "/api/v1/reload");
-  EXPECT_TRUE(told.json()["refused"].empty()) << told.body;
+  const Answered got = ask("POST", "/api/v1/reload");
+  EXPECT_TRUE(got.json()["refused"].empty()) << got.body;
   const Json status = ask("GET", kGroup).json();
   ASSERT_EQ(status["targets"].size(), 1U) << status.dump();
   EXPECT_EQ(status["targets"][0]["name"], "c");
@@ -390,13 +391,16 @@ TEST_F(ServiceTest, a_reload_keeps_the_copy_whose_store_has_another_name_now) {
   stores = {"a", "c"};
   api = "[stores.nyc3]\nurl = \"file://" + path("b") + "\"\n";
   targets = R"({ store = "nyc3" }, { store = "c" })";
-  const Told renamed = ask("POST", "/api/v1/reload");
+  const Answered renamed = ask("POST", "/api/v1/reload");
   ASSERT_EQ(renamed.json()["refused"].size(), 2U) << renamed.body;
   EXPECT_TRUE(is_refused(renamed, "its store is 'b' of this group already")) << renamed.body;
   EXPECT_TRUE(is_refused(renamed, "it stays until 'nyc3' is a target")) << renamed.body;
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 2U);
   close();
-  EXPECT_FALSE(try_open()) << "a store keeps its name in the group";
+  open();
+  EXPECT_TRUE(soon(kGroup, [](const Json& json) {
+    return json["targets"][0]["state"] == "failed";
+  })) << "a store keeps its name in the group";
   close();
   targets = R"({ store = "nyc3", name = "b" }, { store = "c" })";
   open();
@@ -411,13 +415,13 @@ TEST_F(ServiceTest, a_reload_keeps_a_target_that_is_primary_or_needed) {
   EXPECT_EQ(ask("POST", "/api/v1/reload").status, 400U) << "the config contradicts itself";
   EXPECT_TRUE(is_refused(ask("DELETE", kGroup + "/targets/c"), "min_sync_replicas"));
   group = "mode = \"semi_sync\"\nmin_sync_replicas = 1\n";
-  Told told = ask("POST", "/api/v1/reload");
-  EXPECT_TRUE(is_refused(told, "min_sync_replicas")) << told.body;
+  Answered got = ask("POST", "/api/v1/reload");
+  EXPECT_TRUE(is_refused(got, "min_sync_replicas")) << got.body;
   targets = R"({ store = "b" }, { store = "c" })";
   ASSERT_EQ(ask("POST", kGroup + "/switchover", R"({"to": "c", "dry_run": false})").status, 200U);
   targets = R"({ store = "b" })";
-  told = ask("POST", "/api/v1/reload");
-  EXPECT_TRUE(is_refused(told, "it is the primary")) << told.body;
+  got = ask("POST", "/api/v1/reload");
+  EXPECT_TRUE(is_refused(got, "it is the primary")) << got.body;
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "c");
 }
 

@@ -7,7 +7,6 @@
 #include "service/attention.h"
 
 namespace godwit::service {
-namespace {}  // namespace
 
 Json shape(const Attention& attention) {
   Json json{{"kind", attention.kind}, {"message", attention.message}};
@@ -16,7 +15,7 @@ Json shape(const Attention& attention) {
   return json;
 }
 
-Json shape(const GroupStatus& status, const ReplicationConfig& config, const Conflicts& conflicts,
+Json shape(const GroupStatus& status, const ReplicationConfig& config,
            const std::string& scan_trouble) {
   Json json = Json::parse(to_json(status));
   json["configured_primary"] = config.primary.name;
@@ -24,30 +23,20 @@ Json shape(const GroupStatus& status, const ReplicationConfig& config, const Con
   json["primary_remote"] = std::ranges::count(remote, status.primary, &PrimaryStore::name) > 0;
   for (std::size_t i = 0; i < status.targets.size(); ++i) {
     const TargetStatus& target = status.targets[i];
-    json["targets"][i]["conflicts"] = conflicts_of(target, conflicts);
-    json["targets"][i]["note"] = note_of(target, conflicts, status);
+    json["targets"][i]["note"] = note_of(target, status);
     json["targets"][i]["compared"] = comparison_of(target, status.at);
   }
   json["attention"] = Json::array();
-  for (const Attention& each : attention_of(status, config, conflicts, scan_trouble)) {
+  for (const Attention& each : attention_of(status, config, scan_trouble)) {
     json["attention"].push_back(shape(each));
   }
   return json;
 }
 
-std::string_view to_string(Ack ack) {
-  switch (ack) {
-    case Ack::acknowledged: return "acknowledged";
-    case Ack::pending: return "pending";
-    case Ack::excluded: return "excluded";
-  }
-  return "";
-}
-
 Json shape(const Receipt& receipt) {
   Json targets = Json::array();
   for (const TargetAck& ack : receipt.targets) {
-    targets.push_back({{"target", ack.target}, {"ack", to_string(ack.ack)}});
+    targets.push_back({{"target", ack.target}, {"ack", enum_name(ack.ack)}});
   }
   return {{"version", receipt.version.to_text()},
           {"etag", receipt.etag},
@@ -55,22 +44,39 @@ Json shape(const Receipt& receipt) {
           {"targets", std::move(targets)}};
 }
 
-Json shape(const DeadLetter& letter) {
-  return {{"key", letter.key},
-          {"version", letter.version.to_text()},
-          {"is_removal", letter.is_removal},
-          {"code", to_string(letter.code)},
-          {"message", letter.message},
-          {"written", timestamp(letter.written)},
-          {"buried", timestamp(letter.buried)}};
+Json shape(const ReviewPage& page) {
+  Json items = Json::array();
+  for (const ReviewItem& item : page.items) {
+    Json json{{"id", item.id},
+              {"kind", to_string(item.kind)},
+              {"key", item.key},
+              {"store", item.store},
+              {"region", item.region},
+              {"reason", item.reason},
+              {"size", item.size},
+              {"written", timestamp(item.written)},
+              {"since", timestamp(item.since)},
+              {"tries", item.tries}};
+    if (item.next_try) json["next_try"] = timestamp(*item.next_try);
+    items.push_back(std::move(json));
+  }
+  return {{"items", std::move(items)}, {"skipped", page.skipped}};
 }
 
-Json shape(const RescuedObject& object) {
-  return {{"name", object.name},
-          {"key", object.key},
-          {"version", object.version.to_text()},
-          {"size", object.size},
-          {"kept_since", timestamp(object.kept_since)}};
+Json shape(const ObjectVersion& version) {
+  Json json{{"key", version.key},
+            {"id", version.id},
+            {"size", version.size},
+            {"written", timestamp(version.written)}};
+  if (version.replaced) json["replaced"] = timestamp(*version.replaced);
+  return json;
+}
+
+Json shape(const RestoreStep& step) {
+  Json json{{"key", step.key}, {"action", step.version ? "restore" : "remove"}};
+  if (step.version) json["version"] = shape(*step.version);
+  if (step.error) json["error"] = step.error->to_string();
+  return json;
 }
 
 Json shape(const MoveReport& report) {
@@ -79,14 +85,10 @@ Json shape(const MoveReport& report) {
     at_risk.push_back(
         {{"key", write.key}, {"version", write.version.to_text()}, {"removal", write.removal}});
   }
-  return {{"from", report.from},
-          {"to", report.to},
-          {"epoch", report.epoch},
-          {"kind", report.kind == MoveKind::failover ? "failover" : "switchover"},
-          {"lacking", report.lacking},
-          {"healed", report.healed},
-          {"at_risk", std::move(at_risk)},
-          {"exact", report.exact}};
+  return {{"from", report.from},           {"to", report.to},
+          {"epoch", report.epoch},         {"kind", enum_name(report.kind)},
+          {"lacking", report.lacking},     {"backfilled", report.backfilled},
+          {"at_risk", std::move(at_risk)}, {"exact", report.exact}};
 }
 
 Json shape(const ListEntry& entry) {

@@ -6,7 +6,6 @@
 
 #include "base/bytes.h"
 #include "base/duration.h"
-#include "base/suggest.h"
 #include "world/disk.h"
 
 namespace godwit::service {
@@ -20,65 +19,6 @@ constexpr double kMostSeconds = 100.0 * 365 * 24 * 3600;
 
 std::unexpected<Error> must_be(const std::string& what) {
   return fail(Code::invalid_argument, "must be " + what);
-}
-
-template <class T>
-using Words = std::vector<std::pair<std::string, T>>;
-
-const Words<Topology> kTopologies = {{"primary_replica", Topology::primary_replica},
-                                     {"multi_primary", Topology::multi_primary},
-                                     {"leaderless", Topology::leaderless}};
-const Words<Mode> kModes = {
-    {"sync", Mode::sync}, {"semi_sync", Mode::semi_sync}, {"async", Mode::async}};
-const Words<OnInsufficientAcks> kOnInsufficientAcks = {{"fail", OnInsufficientAcks::fail},
-                                                       {"degrade", OnInsufficientAcks::degrade}};
-const Words<JournalPayload> kPayloads = {{"none", JournalPayload::none},
-                                         {"inline", JournalPayload::inlined}};
-const Words<ReadPreference> kPreferences = {{"primary", ReadPreference::primary},
-                                            {"secondary", ReadPreference::secondary},
-                                            {"nearest", ReadPreference::nearest},
-                                            {"any", ReadPreference::any},
-                                            {"secondary_only", ReadPreference::secondary_only}};
-const Words<ConflictPolicy> kPolicies = {{"last_write_wins", ConflictPolicy::last_write_wins},
-                                         {"first_write_wins", ConflictPolicy::first_write_wins},
-                                         {"primary_wins", ConflictPolicy::primary_wins},
-                                         {"merge", ConflictPolicy::merge},
-                                         {"manual", ConflictPolicy::manual}};
-const Words<LogLevel> kLevels = {{"debug", LogLevel::debug},
-                                 {"info", LogLevel::info},
-                                 {"warning", LogLevel::warning},
-                                 {"error", LogLevel::error}};
-const Words<LogFormat> kFormats = {{"text", LogFormat::text}, {"json", LogFormat::json}};
-
-template <class T>
-Result<void> read_word(const Value& value, const Words<T>& words, T& into) {
-  const std::string* text = std::get_if<std::string>(&value.any);
-  std::vector<std::string> names;
-  for (const auto& [name, meaning] : words) {
-    if (text != nullptr && *text == name) {
-      into = meaning;
-      return {};
-    }
-    names.push_back(name);
-  }
-  const std::string given = text == nullptr ? std::string("that") : "'" + *text + "'";
-  return fail(Error(Code::invalid_argument, given + " is not one of its values")
-                  .with_hint(suggest(text == nullptr ? "" : *text, names)));
-}
-
-template <class T>
-std::string show_word(const Words<T>& words, T value) {
-  for (const auto& [name, meaning] : words) {
-    if (meaning == value) return name;
-  }
-  return {};
-}
-
-template <class T>
-std::string list_words(const Words<T>& words) {
-  std::string text;
-  for (const auto& [name, meaning] : words) text += (text.empty() ? "`" : ", `") + name + "`";
-  return text;
 }
 
 template <class T>
@@ -201,30 +141,6 @@ Result<void> read_value(const Value& value, std::uint64_t& into) {
   return {};
 }
 
-Result<void> read_value(const Value& value, Topology& into) {
-  return read_word(value, kTopologies, into);
-}
-Result<void> read_value(const Value& value, Mode& into) { return read_word(value, kModes, into); }
-Result<void> read_value(const Value& value, OnInsufficientAcks& into) {
-  return read_word(value, kOnInsufficientAcks, into);
-}
-
-Result<void> read_value(const Value& value, JournalPayload& into) {
-  return read_word(value, kPayloads, into);
-}
-Result<void> read_value(const Value& value, ReadPreference& into) {
-  return read_word(value, kPreferences, into);
-}
-Result<void> read_value(const Value& value, ConflictPolicy& into) {
-  return read_word(value, kPolicies, into);
-}
-Result<void> read_value(const Value& value, LogLevel& into) {
-  return read_word(value, kLevels, into);
-}
-Result<void> read_value(const Value& value, LogFormat& into) {
-  return read_word(value, kFormats, into);
-}
-
 Result<void> read_size(const Value& value, Bytes& into) {
   if (std::holds_alternative<std::int64_t>(value.any)) return read_value(value, into);
   const auto* text = std::get_if<std::string>(&value.any);
@@ -290,14 +206,6 @@ std::string show_value(Duration value) {
 std::string show_value(int value) { return std::to_string(value); }
 std::string show_value(std::uint32_t value) { return std::to_string(value); }
 std::string show_value(std::uint64_t value) { return std::to_string(value); }
-std::string show_value(Topology value) { return show_word(kTopologies, value); }
-std::string show_value(Mode value) { return show_word(kModes, value); }
-std::string show_value(OnInsufficientAcks value) { return show_word(kOnInsufficientAcks, value); }
-std::string show_value(JournalPayload value) { return show_word(kPayloads, value); }
-std::string show_value(ReadPreference value) { return show_word(kPreferences, value); }
-std::string show_value(ConflictPolicy value) { return show_word(kPolicies, value); }
-std::string show_value(LogLevel value) { return show_word(kLevels, value); }
-std::string show_value(LogFormat value) { return show_word(kFormats, value); }
 
 std::string show_size(Bytes value) {
   std::string text = format_bytes(value);
@@ -316,13 +224,5 @@ std::string values_of(Duration) { return "duration"; }
 std::string values_of(int) { return "number"; }
 std::string values_of(std::uint32_t) { return "number"; }
 std::string values_of(std::uint64_t) { return "number"; }
-std::string values_of(Topology) { return list_words(kTopologies); }
-std::string values_of(Mode) { return list_words(kModes); }
-std::string values_of(OnInsufficientAcks) { return list_words(kOnInsufficientAcks); }
-std::string values_of(JournalPayload) { return list_words(kPayloads); }
-std::string values_of(ReadPreference) { return list_words(kPreferences); }
-std::string values_of(ConflictPolicy) { return list_words(kPolicies); }
-std::string values_of(LogLevel) { return list_words(kLevels); }
-std::string values_of(LogFormat) { return list_words(kFormats); }
 
 }  // namespace godwit::service

@@ -2,11 +2,12 @@
 
 #include <cstdint>
 #include <string>
+#include <type_traits>
 #include <variant>
 #include <vector>
 
+#include "base/public_enums.h"
 #include "base/result.h"
-#include "godwit/types.h"
 #include "service/config.h"
 
 namespace godwit::service {
@@ -29,14 +30,19 @@ struct Value {
 [[nodiscard]] Result<void> read_value(const Value& value, int& into);
 [[nodiscard]] Result<void> read_value(const Value& value, std::uint32_t& into);
 [[nodiscard]] Result<void> read_value(const Value& value, std::uint64_t& into);
-[[nodiscard]] Result<void> read_value(const Value& value, Topology& into);
-[[nodiscard]] Result<void> read_value(const Value& value, Mode& into);
-[[nodiscard]] Result<void> read_value(const Value& value, OnInsufficientAcks& into);
-[[nodiscard]] Result<void> read_value(const Value& value, JournalPayload& into);
-[[nodiscard]] Result<void> read_value(const Value& value, ReadPreference& into);
-[[nodiscard]] Result<void> read_value(const Value& value, ConflictPolicy& into);
-[[nodiscard]] Result<void> read_value(const Value& value, LogLevel& into);
-[[nodiscard]] Result<void> read_value(const Value& value, LogFormat& into);
+template <class E>
+  requires std::is_enum_v<E>
+[[nodiscard]] Result<void> read_value(const Value& value, E& into) {
+  const std::string* text = std::get_if<std::string>(&value.any);
+  auto found = parse_enum<E>("value", text == nullptr ? "" : *text);
+  if (!found) {
+    const std::string given = text == nullptr ? std::string("that") : "'" + *text + "'";
+    return fail(Error(Code::invalid_argument, given + " is not one of its values")
+                    .with_hint(found.error().hint()));
+  }
+  into = *found;
+  return {};
+}
 /// "8MiB", or a number of bytes.
 [[nodiscard]] Result<void> read_size(const Value& value, Bytes& into);
 /// A number of `unit`s, fractions too.
@@ -60,14 +66,11 @@ enum class SecretIn : std::uint8_t { value, variable, file };
 [[nodiscard]] std::string show_value(int value);
 [[nodiscard]] std::string show_value(std::uint32_t value);
 [[nodiscard]] std::string show_value(std::uint64_t value);
-[[nodiscard]] std::string show_value(Topology value);
-[[nodiscard]] std::string show_value(Mode value);
-[[nodiscard]] std::string show_value(OnInsufficientAcks value);
-[[nodiscard]] std::string show_value(JournalPayload value);
-[[nodiscard]] std::string show_value(ReadPreference value);
-[[nodiscard]] std::string show_value(ConflictPolicy value);
-[[nodiscard]] std::string show_value(LogLevel value);
-[[nodiscard]] std::string show_value(LogFormat value);
+template <class E>
+  requires std::is_enum_v<E>
+[[nodiscard]] std::string show_value(E value) {
+  return std::string(enum_name(value));
+}
 [[nodiscard]] std::string show_size(Bytes value);
 [[nodiscard]] std::string show_units(Duration value, Duration unit);
 
@@ -79,13 +82,12 @@ enum class SecretIn : std::uint8_t { value, variable, file };
 [[nodiscard]] std::string values_of(int value);
 [[nodiscard]] std::string values_of(std::uint32_t value);
 [[nodiscard]] std::string values_of(std::uint64_t value);
-[[nodiscard]] std::string values_of(Topology value);
-[[nodiscard]] std::string values_of(Mode value);
-[[nodiscard]] std::string values_of(OnInsufficientAcks value);
-[[nodiscard]] std::string values_of(JournalPayload value);
-[[nodiscard]] std::string values_of(ReadPreference value);
-[[nodiscard]] std::string values_of(ConflictPolicy value);
-[[nodiscard]] std::string values_of(LogLevel value);
-[[nodiscard]] std::string values_of(LogFormat value);
+template <class E>
+  requires std::is_enum_v<E>
+[[nodiscard]] std::string values_of(E /*value*/) {
+  std::string text;
+  for (const std::string& name : enum_names<E>()) text += (text.empty() ? "`" : ", `") + name + "`";
+  return text;
+}
 
 }  // namespace godwit::service

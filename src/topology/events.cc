@@ -5,31 +5,6 @@
 
 namespace godwit {
 
-std::string_view to_string(EventType type) {
-  switch (type) {
-    case EventType::target_healthy: return "target_healthy";
-    case EventType::target_degraded: return "target_degraded";
-    case EventType::target_unhealthy: return "target_unhealthy";
-    case EventType::lag_exceeded: return "lag_exceeded";
-    case EventType::queue_exceeded: return "queue_exceeded";
-    case EventType::write_replicated: return "write_replicated";
-    case EventType::write_failed: return "write_failed";
-    case EventType::insufficient_acks: return "insufficient_acks";
-    case EventType::conflict_detected: return "conflict_detected";
-    case EventType::sync_started: return "sync_started";
-    case EventType::sync_completed: return "sync_completed";
-    case EventType::removals_undone: return "removals_undone";
-    case EventType::removals_held: return "removals_held";
-    case EventType::primary_healthy: return "primary_healthy";
-    case EventType::primary_unhealthy: return "primary_unhealthy";
-    case EventType::failover_failed: return "failover_failed";
-    case EventType::failover_triggered: return "failover_triggered";
-    case EventType::primary_moved: return "primary_moved";
-    case EventType::taken_over: return "taken_over";
-  }
-  std::unreachable();
-}
-
 EventRank rank_of(const Event& event) {
   if (event.type == EventType::write_replicated) return EventRank::arrival;
   return event.key.empty() ? EventRank::group : EventRank::key;

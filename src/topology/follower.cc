@@ -1,6 +1,7 @@
 #include "topology/follower.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace godwit::topology {
@@ -48,7 +49,7 @@ Follower::Follower(World& world, Member& member, replica::Peer& peer, Events& ev
       peer_(peer),
       events_(events),
       moving_(moving),
-      window_(member.part_size),
+      window_(member.part_size, member.limits),
       news_(world.executor()),
       tasks_(world.executor()) {}
 
@@ -87,7 +88,7 @@ asio::awaitable<void> Follower::listen(Context context) {
 
 /// Wakes `run` when what has failed may be tried again.
 asio::awaitable<void> Follower::remind(Context context) {
-  (void)co_await context.sleep(kPause);
+  (void)co_await context.sleep(std::clamp(member_.limits.retry_delay, kBetweenPages, kPause));
   is_reminded_ = false;
   news_.notify_all();
 }
@@ -103,7 +104,8 @@ asio::awaitable<void> Follower::work(Context context) {
       window_.end(*turn);
       if (!window_.has_failures()) trouble_.reset();
     } else {
-      note_failure(*turn, applied.error());
+      const Fault fault = co_await fault_of(context, *turn, applied.error());
+      note_failure(*turn, applied.error(), fault);
     }
     news_.notify_all();
   }
@@ -120,18 +122,38 @@ Task<void> Follower::apply(const Context& context, const Window::Turn& turn) {
   co_return co_await replicate_key(context, known);
 }
 
-void Follower::note_failure(const Window::Turn& turn, const Error& error) {
+asio::awaitable<Fault> Follower::fault_of(const Context& context, const Window::Turn& turn,
+                                          const Error& error) const {
   // What is not found is written again and again: it may rest any moment.
-  const bool is_superseded = error.code() == Code::not_found;
-  window_.fail(turn, is_superseded ? Retry::later : error.retry(), world_.mono_now());
-  if (!is_superseded || turn.has_failed) trouble_ = error;
-  // Where the store is out of reach its health tells that.
-  const bool is_passing = error.retry() == Retry::later || error.code() == Code::cancelled;
-  if (turn.has_failed || is_passing || is_superseded) return;
+  constexpr std::array kOfStore{Code::not_found, Code::cancelled, Code::throttled, Code::no_space};
+  if (std::ranges::find(kOfStore, error.code()) != kOfStore.end()) co_return Fault::of_store;
+  if (member_.health.health() != Health::healthy) co_return Fault::of_store;
+  const bool may_pass = error.retry() == Retry::later;
+  Store& store = member_.replica->store();
+  if (error.where().store != store.identity().url) {
+    co_return may_pass ? Fault::of_store : Fault::lasting;
+  }
+  if (!turn.has_failed) member_.replica->note_failure();
+  if (may_pass && member_.replica->status().in_doubt > 0) co_return Fault::of_store;
+  // A store that answers for the key has a reason not to take it.
+  const Context patient = context.with_timeout(kPause);
+  const auto there = co_await look(patient, store, turn.offer.key);
+  if (!there) member_.replica->note_failure();
+  if (!there || !peer_.trouble().empty()) co_return Fault::of_store;
+  co_return may_pass ? Fault::of_key : Fault::lasting;
+}
+
+void Follower::note_failure(const Window::Turn& turn, const Error& error, Fault fault) {
+  window_.fail(turn, error, fault, world_.mono_now());
+  if (error.code() != Code::not_found || turn.has_failed) trouble_ = error;
+  const Window::Failure* const failure = window_.failure_of(turn.offer.key);
+  const bool is_dead = failure != nullptr && failure->dead_since;
+  if (!is_dead || !member_.dead_letters.insert(turn.offer.key).second) return;
+  ++member_.counts.failed;
   events_.emit({.type = EventType::write_failed,
                 .target = member_.name(),
                 .key = turn.offer.key,
-                .message = "it is tried again: " + error.to_string()});
+                .message = "it is a dead letter, and is tried again: " + error.to_string()});
 }
 
 bool Follower::has_all() const {
@@ -141,6 +163,38 @@ bool Follower::has_all() const {
 bool Follower::has_all_up_to(catalog::FeedPosition end) const {
   if (of_ != peer_.self().id) return saved() >= end;
   return (window_.empty() ? last_end_ : applied_end_) >= end;
+}
+
+bool Follower::has_read(catalog::FeedPosition position) const {
+  return (of_ == peer_.self().id ? read_ : saved()) >= position;
+}
+
+bool Follower::has_tried_up_to(catalog::FeedPosition end) const {
+  if (of_ != peer_.self().id) return saved() >= end;
+  return last_end_ >= end && window_.has_tried_up_to(end);
+}
+
+Task<void> Follower::retry(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const catalog::Page known, co_await peer_.read_key(context, key));
+  GODWIT_CO_CHECK(co_await replicate_now(context, known));
+  window_.retry(key);
+  wake();
+  co_return Result<void>();
+}
+
+void Follower::set_retired(bool is_retired) {
+  is_retired_ = is_retired;
+  of_ = 0;
+  clear();
+  trouble_.reset();
+  wake();
+}
+
+void Follower::clear() {
+  for (const Window::DeadLetter& each : window_.dead_letters()) {
+    member_.dead_letters.erase(each.offer.key);
+  }
+  window_.clear();
 }
 
 bool Follower::knows_clock() const {
@@ -164,7 +218,10 @@ bool Follower::has_progress() const {
 Duration Follower::lag(WallTime now) const {
   if (const auto oldest = window_.oldest()) return age_of(*oldest, now);
   const catalog::FeedPosition last = peer_.self().last;
-  return position() >= last ? Duration() : age_of(last, now);
+  if (position() >= last) return {};
+  const catalog::FeedPosition first =
+      catalog::position_of(peer_.self().missing, member_.replica->self().id);
+  return age_of(first != 0 ? first : last, now);
 }
 
 std::uint64_t Follower::waiting() const {
@@ -188,7 +245,7 @@ catalog::FeedPosition Follower::position() const {
 void Follower::begin_feed() {
   of_ = peer_.self().id;
   read_ = last_end_ = applied_end_ = saved();
-  window_.clear();
+  clear();
   end_.reset();
   // After a restart once more: the last report may have been lost.
   acknowledged_position_ = {};
@@ -205,7 +262,7 @@ Task<void> Follower::read_on(const Context& context) {
   for (catalog::Offer& each : page.offers) each.record.context = seen(each.record, page.clock);
   GODWIT_CO_TRY(page.offers,
                 co_await member_.replica->apply_metadata_only(context, std::move(page.offers)));
-  if (peer != peer_.self().id) co_return Result<void>();
+  if (peer != peer_.self().id || peer != of_) co_return Result<void>();
   for (catalog::Offer& each : page.offers) window_.add(std::move(each));
   read_ = page.end;
   if (page.is_last) last_end_ = page.end;
@@ -262,33 +319,43 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::Page& 
 }
 
 Task<void> Follower::apply(const Context& context, const catalog::Offer& offer) {
-  if (member_.is_stopping) co_return fail(Code::unavailable, member_.name() + " is stopping");
-  ++member_.counts.attempts;
+  if (member_.is_stopping || is_retired_) {
+    co_return fail(Code::unavailable, member_.name() + " is stopping");
+  }
   const auto moving = std::chrono::seconds(offer.stored.size / kSlowest);
   const Context patient = context.with_timeout(kPatience + moving);
   const auto applied = co_await member_.replica->apply(patient, peer_, offer);
+  // Older versions are no writes of clients. What another follower has brought was no try.
+  const bool is_of_client = !offer.key.starts_with(kOwnKeys);
+  const bool was_tried = !applied || applied->is_shown || !applied->refusal.empty();
+  if (is_of_client && was_tried) ++member_.counts.attempts;
   if (!applied) co_return std::unexpected(applied.error());
-  if (applied->has_lost) {
+  member_.dead_letters.erase(offer.key);
+  if (is_of_client) note_applied(offer, *applied);
+  co_return Result<void>();
+}
+
+void Follower::note_applied(const catalog::Offer& offer, const replica::Applied& applied) {
+  if (applied.has_lost) {
     ++member_.counts.conflicts;
     events_.emit({.type = EventType::conflict_detected,
                   .target = member_.name(),
                   .key = offer.key,
-                  .message = "its write has lost; `godwit rescued` has it"});
+                  .message = "its write has lost; `godwit review` has it"});
   }
-  if (!applied->refusal.empty()) {
+  if (!applied.refusal.empty()) {
     ++member_.counts.failed;
     events_.emit({.type = EventType::write_failed,
                   .target = member_.name(),
                   .key = offer.key,
-                  .message = "the store cannot hold it: " + applied->refusal});
+                  .message = "the store cannot hold it: " + applied.refusal});
   }
-  if (!applied->is_shown) co_return Result<void>();
-  member_.counts.bytes += applied->bytes;
+  if (!applied.is_shown) return;
+  member_.counts.bytes += applied.bytes;
   ++member_.counts.replicated;
   const Duration age = world_.wall_now() - HybridTime{offer.position}.wall();
   member_.counts.replication_time.add(std::max(age, Duration::zero()));
   events_.emit({.type = EventType::write_replicated, .target = member_.name(), .key = offer.key});
-  co_return Result<void>();
 }
 
 }  // namespace godwit::topology

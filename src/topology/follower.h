@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string>
 #include <utility>
 
@@ -11,13 +12,32 @@
 
 namespace godwit::topology {
 
+/// A time that follows its samples, each by an eighth; 0 until there is one.
+struct Smoothed {
+  Duration value{};
+  void add(Duration sample) {
+    value = value == Duration::zero() ? sample : value + (sample - value) / 8;
+  }
+};
+
 /// A replica of a group, and what is known of how it does.
 struct Member {
   std::unique_ptr<replica::Replica> replica;
-  Bytes part_size = 0;       ///< see replica::ReplicaOptions
+  Bytes part_size = 0;  ///< see replica::ReplicaOptions
+  CopyLimits limits = {};
   bool is_stopping = false;  ///< no further copy to it begins
+  bool is_removed = false;   ///< from the group. Calls under way may still use it
   HealthTracker health = {};
   TargetCounts counts = {};  ///< of what others have brought there
+  WallTime counted_since{};
+  /// Keys that are dead letters in the window of one of its followers, or of several.
+  std::set<std::string> dead_letters = {};
+  Smoothed round_trip = {};
+  Smoothed read_time = {};
+  /// Under ConflictPolicy::manual: the first names in its conflict archive, as of when it had
+  /// archived so many objects. Absent: not listed yet.
+  std::vector<std::string> conflicts = {};
+  std::optional<std::uint64_t> conflicts_as_of = {};
 
   [[nodiscard]] const std::string& name() const { return replica->name(); }
   /// It takes writes, and exchanges nothing with the others.
@@ -55,10 +75,20 @@ class Follower {
   [[nodiscard]] Duration lag(WallTime now) const;
   /// Writes that the peer has and the member lacks, as their clocks tell: at most so many.
   [[nodiscard]] std::uint64_t waiting() const;
-  /// What the feed has told of a key that is not applied yet; null: nothing.
-  [[nodiscard]] const catalog::Offer* waiting(const std::string& key) const {
-    return window_.find(key);
-  }
+  /// What the feed has told, and is not applied yet.
+  [[nodiscard]] const Window& window() const { return window_; }
+  /// Whether it has read the feed up to there.
+  [[nodiscard]] bool has_read(catalog::FeedPosition position) const;
+  /// As `has_all_up_to`, but for dead letters.
+  [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
+  /// Tries a dead letter now. Failure: why it is one still.
+  [[nodiscard]] Task<void> retry(const Context& context, const std::string& key);
+  /// One of the two has left the group, or is back: then the feed is read from where the catalog
+  /// says.
+  void set_retired(bool is_retired);
+  [[nodiscard]] bool is_retired() const { return is_retired_; }
+  /// Its limits have changed.
+  void wake() { news_.notify_all(); }
   /// Why a key has failed that is tried again; absent where none is.
   [[nodiscard]] const std::optional<Error>& trouble() const { return trouble_; }
 
@@ -76,13 +106,17 @@ class Follower {
   [[nodiscard]] Task<void> apply(const Context& context, const Window::Turn& turn);
   [[nodiscard]] Task<void> apply(const Context& context, const catalog::Offer& offer);
   [[nodiscard]] Task<void> replicate_key(const Context& context, const catalog::Page& known);
-  void note_failure(const Window::Turn& turn, const Error& error);
+  [[nodiscard]] asio::awaitable<Fault> fault_of(const Context& context, const Window::Turn& turn,
+                                                const Error& error) const;
+  void note_failure(const Window::Turn& turn, const Error& error, Fault fault);
+  void note_applied(const catalog::Offer& offer, const replica::Applied& applied);
   void begin_feed();
+  void clear();
   [[nodiscard]] Task<void> read_on(const Context& context);
   [[nodiscard]] Task<void> save(const Context& context);
 
   [[nodiscard]] bool is_paused() const {
-    return member_.is_stopping || member_.is_paused() || peer_.self().is_paused;
+    return is_retired_ || member_.is_stopping || member_.is_paused() || peer_.self().is_paused;
   }
   [[nodiscard]] bool knows_clock() const;
   [[nodiscard]] bool has_news() const;
@@ -107,6 +141,7 @@ class Follower {
   std::optional<Error> trouble_;
   std::size_t urgent_ = 0;  ///< at this moment, by `replicate_now`
   bool is_reminded_ = false;
+  bool is_retired_ = false;
   Signal news_;
   TaskGroup tasks_;
 };

@@ -5,19 +5,12 @@ namespace godwit {
 ReplicationMetrics make_metrics(const GroupCounts& counts, const std::vector<TargetStatus>& targets,
                                 MonoTime now) {
   ReplicationMetrics metrics{.writes_to_primary = counts.writes_to_primary,
-                             .writes_replicated = counts.former.replicated,
-                             .writes_failed = counts.former.failed,
                              .writes_degraded = counts.writes_degraded,
-                             .conflicts_detected = counts.former.conflicts,
                              .conflicts_resolved = counts.conflicts_resolved,
-                             .failovers = counts.failovers,
-                             .hedged_reads = counts.hedged_reads,
-                             .hedges_won = counts.hedges_won,
                              .write_time = counts.write_time,
                              .read_time = counts.read_time,
-                             .bytes_replicated = counts.former.bytes,
                              .moving_time = counts.moving.total(now)};
-  DurationHistogram on_the_way = counts.former.replication_time;
+  DurationHistogram on_the_way;
   for (const TargetStatus& each : targets) {
     TargetMetrics target{.name = each.name,
                          .lag = each.lag,

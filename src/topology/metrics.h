@@ -30,15 +30,10 @@ class BusyTime {
 struct GroupCounts {
   std::uint64_t writes_to_primary = 0;
   std::uint64_t writes_degraded = 0;
-  std::uint64_t noticed = 0;  ///< writes and removals behind our back
-  std::uint64_t conflicts_resolved = 0;
-  std::uint64_t failovers = 0;
-  std::uint64_t hedged_reads = 0;
-  std::uint64_t hedges_won = 0;
+  std::uint64_t conflicts_resolved = 0;  ///< by a person
   DurationHistogram write_time;
   DurationHistogram read_time;
-  TargetCounts former;  ///< of targets, up to when they became primary
-  BusyTime moving;      ///< of bodies to targets
+  BusyTime moving;  ///< of bodies to targets
 };
 
 /// The metrics of a group whose targets are as `targets` say.

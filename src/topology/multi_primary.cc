@@ -11,18 +11,23 @@
 namespace godwit::topology {
 namespace {
 
-/// Each must be a place of its own, and keep what its objects say of themselves.
+/// Each store must be a place of its own.
+Result<void> check_beside(const ReplicaStore& one, const std::string& name, const Store& other) {
+  auto apart = check_apart(one.store->identity(), other.identity());
+  if (apart) return {};
+  return fail(std::move(apart).error().because_of("'" + name + "' and '" + one.name + "'"));
+}
+
+Result<void> check_metadata(const ReplicaStore& one) {
+  if (one.store->capabilities().user_metadata) return {};
+  return fail(Code::invalid_argument, one.name + ": the store keeps no metadata of objects");
+}
+
 Result<void> check_stores(const std::vector<ReplicaStore>& stores) {
   for (std::size_t i = 0; i < stores.size(); ++i) {
-    const ReplicaStore& one = stores[i];
-    if (!one.store->capabilities().user_metadata) {
-      return fail(Code::invalid_argument, one.name + ": the store keeps no metadata of objects");
-    }
+    GODWIT_CHECK(check_metadata(stores[i]));
     for (std::size_t j = 0; j < i; ++j) {
-      auto apart = check_apart(one.store->identity(), stores[j].store->identity());
-      if (apart) continue;
-      const std::string both = "'" + stores[j].name + "' and '" + one.name + "'";
-      return fail(std::move(apart).error().because_of(both));
+      GODWIT_CHECK(check_beside(stores[i], stores[j].name, *stores[j].store));
     }
   }
   return {};
@@ -36,14 +41,16 @@ asio::awaitable<void> note_if_outdated(const Context& context, Member& member,
 
 }  // namespace
 
-MultiPrimary::MultiPrimary(World& world, MultiPrimaryOptions options)
+MultiPrimary::MultiPrimary(World& world, kv::Engine& engine, MultiPrimaryOptions options)
     : world_(world),
+      engine_(engine),
       options_(std::move(options)),
       clock_(options_.max_clock_drift, {}),
       events_(world),
       watch_(events_),
+      roles_{.has_primary = options_.topology == Topology::primary_replica,
+             .primary = options_.primary},
       turns_(world),
-      opened_(world.wall_now()),
       tasks_(world.executor()) {}
 
 MultiPrimary::~MultiPrimary() = default;
@@ -53,32 +60,18 @@ Task<std::unique_ptr<MultiPrimary>> MultiPrimary::open(const Context& context, k
                                                        std::vector<ReplicaStore> stores) {
   World& world = context.world();
   GODWIT_CO_CHECK(check_stores(stores));
-  auto group = std::unique_ptr<MultiPrimary>(new MultiPrimary(world, std::move(options)));
+  auto group = std::unique_ptr<MultiPrimary>(new MultiPrimary(world, engine, std::move(options)));
   const MultiPrimaryOptions& how = group->options_;
   LastMarkers::Options markers{
       .directory = how.data_dir, .group = how.group, .late_write_window = how.late_write_window};
   GODWIT_CO_TRY(group->markers_, co_await LastMarkers::open(world, std::move(markers)));
-  const replica::Shared shared{engine, *group->markers_, group->clock_, how.primary};
   for (ReplicaStore& store : stores) {
-    replica::ReplicaOptions each{
-        .group = how.group,
-        .name = store.name,
-        .region = store.region,
-        .directory = how.data_dir + "/catalog-" + how.group + "-" + store.name,
-        .state_directory = how.data_dir,
-        .part_size = how.part_size,
-        .policy = how.policy,
-        .joiner = how.joiner,
-        .late_write_window = how.late_write_window,
-        .probe_timeout = how.health_check_timeout};
-    auto replica =
-        co_await replica::Replica::open(world, shared, std::move(store.store), std::move(each));
-    if (!replica) {
+    auto member = co_await group->open_member(std::move(store));
+    if (!member) {
       (void)co_await group->close();
-      co_return fail(std::move(replica).error().because_of(store.name));
+      co_return std::unexpected(std::move(member).error());
     }
-    group->members_.push_back(std::make_unique<Member>(
-        Member{.replica = *std::move(replica), .part_size = how.part_size}));
+    (*member)->is_removed = false;
   }
   group->connect_members();
   auto started = co_await group->start(context);
@@ -87,13 +80,101 @@ Task<std::unique_ptr<MultiPrimary>> MultiPrimary::open(const Context& context, k
   co_return std::unexpected(std::move(started).error());
 }
 
+/// It is no member until it is connected.
+Task<Member*> MultiPrimary::open_member(ReplicaStore store) {
+  replica::ReplicaOptions options{
+      .group = options_.group,
+      .name = store.name,
+      .region = store.region,
+      .directory = options_.data_dir + "/catalog-" + options_.group + "-" + store.name,
+      .state_directory = options_.data_dir,
+      .part_size = options_.part_size,
+      .policy = options_.policy,
+      .joiner = options_.joiner,
+      .late_write_window = options_.late_write_window,
+      .probe_timeout = options_.health_check_timeout,
+      .detection = options_.detection,
+      .keep_versions = options_.keep_versions};
+  const replica::Shared shared{engine_, *markers_, clock_, roles_};
+  auto replica =
+      co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
+  if (!replica) co_return fail(std::move(replica).error().because_of(store.name));
+  all_members_.push_back({.replica = *std::move(replica),
+                          .part_size = options_.part_size,
+                          .limits = role_of(store.name).limits,
+                          .is_removed = true,
+                          .counted_since = world_.wall_now()});
+  co_return &all_members_.back();
+}
+
+Context MultiPrimary::background() const {
+  return Context(world_).with_cancel(stopped_.token()).with_request_id("replication");
+}
+
+Task<void> MultiPrimary::add(const Context& context, ReplicaStore store, TargetRole role) {
+  const std::string name = store.name;
+  if (find(name)) co_return fail(Code::invalid_argument, "'" + name + "' is there already");
+  GODWIT_CO_CHECK(check_metadata(store));
+  for (Member* const each : members_) {
+    GODWIT_CO_CHECK(check_beside(store, each->name(), each->replica->store()));
+  }
+  const auto former = std::ranges::find(all_members_, name, &Member::name);
+  Member* member = former == all_members_.end() ? nullptr : &*former;
+  if (member == nullptr) {
+    GODWIT_CO_TRY(member, co_await open_member(std::move(store)));
+    tasks_.spawn(look_after(background(), *member));
+  } else {
+    const bool is_same = member->replica->store().identity().url == store.store->identity().url;
+    (void)co_await store.store->close();
+    if (!is_same) {
+      co_return fail(Error(Code::precondition_failed, "'" + name + "' has had another URL")
+                         .with_hint("give it another name, or restart with it in the config"));
+    }
+  }
+  // One that does not answer is found out later.
+  const auto own = co_await member->replica->verifier().is_outdated(context);
+  if (!own && own.error().code() == Code::precondition_failed) co_return fail(Error(own.error()));
+  has_forgotten_ = false;
+  GODWIT_CO_CHECK(co_await forget_others());
+  options_.roles[name] = role;
+  member->limits = role.limits;
+  member->health = {};
+  member->is_removed = false;
+  member->replica->note_failure();
+  const std::size_t running = all_followers_.size();
+  connect_members();
+  for (std::size_t i = running; i < all_followers_.size(); ++i) {
+    tasks_.spawn(all_followers_[i].run(background()));
+  }
+  co_return Result<void>();
+}
+
+Task<void> MultiPrimary::remove(const std::string& store) {
+  GODWIT_CO_TRY(Member* const member, find(store));
+  member->is_removed = true;
+  connect_members();
+  // If it is added again, it may be on a new disk.
+  if (MountPoint* const mount = member->replica->store().mount_point()) mount->bind("");
+  if (markers_->of(store)) GODWIT_CO_CHECK(co_await markers_->move(store, ""));
+  has_forgotten_ = false;
+  co_return co_await forget_others();
+}
+
+Result<void> MultiPrimary::set_workers(const std::string& store, std::size_t workers) {
+  GODWIT_TRY(Member* const member, find(store));
+  member->limits.workers = workers;
+  for (Follower* const follower : followers_) follower->wake();
+  return {};
+}
+
 /// A store that returns to the group after a while may have what was removed since. So its feed is
 /// read from the start then.
 Task<void> MultiPrimary::forget_others() {
   const auto is_known = [](const replica::Peer* each) { return each->self().id != 0; };
   if (has_forgotten_ || !std::ranges::all_of(options_.remote, is_known)) co_return Result<void>();
   has_forgotten_ = true;
-  for (const auto& member : members_) {
+  const std::vector<Member*> members = members_;
+  for (Member* const member : members) {
     if (was_away(*member)) GODWIT_CO_CHECK(co_await member->replica->verifier().stop_voting());
     GODWIT_CO_CHECK(co_await member->replica->forget_former_peers());
   }
@@ -105,20 +186,34 @@ bool MultiPrimary::was_away(const Member& member) const {
   const catalog::ReplicaId id = member.replica->self().id;
   return std::ranges::any_of(members_, [&](const auto& each) {
     const catalog::ReplicaState& self = each->replica->self();
-    return each.get() != &member && self.may_vote && !self.read_by.contains(id);
+    return each != &member && self.may_vote && !self.read_by.contains(id);
   });
 }
 
 /// Each follows all others.
 void MultiPrimary::connect_members() {
-  for (const auto& member : members_) {
+  members_.clear();
+  for (Member& each : all_members_) {
+    if (!each.is_removed) members_.push_back(&each);
+  }
+  followers_.clear();
+  for (Member* const member : members_) {
     std::vector<replica::Peer*> others = peers();
     std::erase(others, member->replica.get());
     for (replica::Peer* const peer : others) {
+      const auto found = std::ranges::find_if(all_followers_, [&](const Follower& each) {
+        return &each.member() == member && &each.peer() == peer;
+      });
       followers_.push_back(
-          std::make_unique<Follower>(world_, *member, *peer, events_, counts_.moving));
+          found != all_followers_.end()
+              ? &*found
+              : &all_followers_.emplace_back(world_, *member, *peer, events_, counts_.moving));
     }
     member->replica->set_peers(std::move(others));
+  }
+  for (Follower& each : all_followers_) {
+    const bool is_retired = std::ranges::find(followers_, &each) == followers_.end();
+    if (is_retired != each.is_retired()) each.set_retired(is_retired);
   }
 }
 
@@ -129,12 +224,13 @@ Task<void> MultiPrimary::start(const Context& opening) {
     if (!marked->empty()) GODWIT_CO_CHECK(co_await take_over(opening, *marked));
   }
   GODWIT_CO_CHECK(co_await forget_others());
-  const Context context =
-      Context(world_).with_cancel(stopped_.token()).with_request_id("replication");
-  for (const auto& follower : followers_) tasks_.spawn(follower->run(context));
+  const Context context = background();
+  for (Follower* const follower : followers_) tasks_.spawn(follower->run(context));
   tasks_.spawn(verify_catalogs(context, std::move(marked)));
   tasks_.spawn(watch(context));
   tasks_.spawn(drop_old_conflicts(context));
+  tasks_.spawn(watch_conflicts(context));
+  tasks_.spawn(expire_versions(context));
   co_return Result<void>();
 }
 
@@ -143,7 +239,7 @@ Task<void> MultiPrimary::start(const Context& opening) {
 asio::awaitable<std::vector<Member*>> MultiPrimary::marked_by_others(const Context& context) {
   std::vector<Member*> marked;
   TaskGroup looks(world_.executor());
-  for (const auto& member : members_) looks.spawn(note_if_outdated(context, *member, marked));
+  for (Member* const member : members_) looks.spawn(note_if_outdated(context, *member, marked));
   co_await looks.join();
   co_return marked;
 }
@@ -157,8 +253,10 @@ Task<void> MultiPrimary::take_over(const Context& context,
   for (const Member* const each : stores) asked.push_back(&each->replica->store());
   GODWIT_CO_TRY(const bool is_taken, co_await is_served(context, asked, patience));
   if (is_taken) {
-    co_return fail(Error(Code::precondition_failed, "the group is served by another node")
-                       .with_hint("use that one, or stop it first"));
+    co_return fail(
+        Error(Code::precondition_failed, "the group is served by another node")
+            .with_hint("one process serves a store, and others go through it (`godwit run` "
+                       "serves many): call that one; to serve the group here, stop it first"));
   }
   // One that fails now is marked after its comparison.
   const Context patient = context.with_timeout(options_.health_check_timeout);
@@ -171,8 +269,9 @@ Task<void> MultiPrimary::take_over(const Context& context,
 /// other nodes can tell. `marked`: absent if the stores were not asked yet.
 asio::awaitable<void> MultiPrimary::verify_catalogs(Context context,
                                                     std::optional<std::vector<Member*>> marked) {
+  const std::vector<Member*> members = members_;
   std::vector<const replica::Peer*> own;
-  for (const auto& member : members_) own.push_back(member->replica.get());
+  for (Member* const member : members) own.push_back(member->replica.get());
   if (!marked) marked = co_await marked_by_others(context);
   const Context patient = context.with_timeout(options_.health_check_timeout);
   const std::optional<bool> was_restored =
@@ -182,18 +281,19 @@ asio::awaitable<void> MultiPrimary::verify_catalogs(Context context,
   // It goes on voting: else, when all nodes begin anew, the first one would wait for all others.
   const bool is_unsure = !is_outdated && !was_restored;
   if (is_unsure) co_await renew_all(nullptr, replica::Outdated::maybe);
-  for (const auto& member : members_) tasks_.spawn(look_after(context, *member));
+  for (Member* const member : members) tasks_.spawn(look_after(context, *member));
 }
 
 /// But of one that is renewed already.
 asio::awaitable<void> MultiPrimary::renew_all(const Member* renewed, replica::Outdated outdated) {
-  for (const auto& member : members_) {
-    if (member.get() != renewed) (void)co_await member->replica->verifier().renew(outdated);
+  const std::vector<Member*> members = members_;
+  for (Member* const member : members) {
+    if (member != renewed) (void)co_await member->replica->verifier().renew(outdated);
   }
 }
 
 asio::awaitable<void> MultiPrimary::finish_copies(const Context& context) {
-  for (const auto& member : members_) member->is_stopping = true;
+  for (Member* const member : members_) member->is_stopping = true;
   const auto is_busy = [](const auto& each) {
     const replica::ReplicaStatus status = each->replica->status();
     return status.pending.size() > status.in_doubt;
@@ -207,25 +307,57 @@ asio::awaitable<void> MultiPrimary::finish_copies(const Context& context) {
 
 Task<void> MultiPrimary::close() {
   stopped_.cancel();
-  for (const auto& member : members_) member->replica->wake();
+  for (Member& member : all_members_) member.replica->wake();
   for (replica::Peer* const peer : options_.remote) peer->wake();
   co_await tasks_.join();
-  for (const auto& member : members_) co_await member->replica->stop();
+  for (Member& member : all_members_) co_await member.replica->stop();
   Result<void> first;
-  for (const auto& member : members_) {
-    auto closed = co_await member->replica->close();
+  for (Member& member : all_members_) {
+    auto closed = co_await member.replica->close();
     if (first) first = std::move(closed);
   }
   members_.clear();
+  all_members_.clear();
   if (first && markers_) first = co_await markers_->close();
   co_return first;
 }
 
 std::vector<replica::Peer*> MultiPrimary::peers() const {
   std::vector<replica::Peer*> all;
-  for (const auto& member : members_) all.push_back(member->replica.get());
+  for (Member* const member : members_) all.push_back(member->replica.get());
   std::ranges::copy(options_.remote, std::back_inserter(all));
   return all;
+}
+
+void MultiPrimary::set_primary(const std::string& store, std::uint32_t epoch) {
+  const auto former = find(roles_.primary);
+  if (former && roles_.primary != store) (*former)->replica->note_demotion();
+  roles_.primary = store;
+  roles_.epoch = epoch;
+}
+
+Member& MultiPrimary::home() const {
+  const auto primary = find(roles_.primary);
+  return primary ? **primary : *nearest("").front();
+}
+
+Result<MultiPrimary::Pair> MultiPrimary::pair_of(const std::string& target) const {
+  if (target == roles_.primary) {
+    return fail(Code::not_found, "'" + target + "' is no target: it is the primary");
+  }
+  const auto member = find(target);
+  const std::vector<replica::Peer*> all = peers();
+  if (!member && std::ranges::find(all, target, &replica::Peer::name) != all.end()) {
+    return fail(Error(Code::precondition_failed, member.error().message())
+                    .with_hint(member.error().hint()));
+  }
+  if (!member) return std::unexpected(member.error());
+  for (replica::Peer* const each : all) {
+    const bool is_source =
+        roles_.has_primary ? each->name() == roles_.primary : each->name() != target;
+    if (is_source) return Pair{*each, **member};
+  }
+  return fail(Code::unavailable, "there is no store to compare '" + target + "' with");
 }
 
 TargetRole MultiPrimary::role_of(const std::string& store) const {
@@ -250,7 +382,7 @@ Result<void> MultiPrimary::check_membership() const {
 Result<Member*> MultiPrimary::find(const std::string& store) const {
   const auto found =
       std::ranges::find(members_, store, [](const auto& each) { return each->name(); });
-  if (found != members_.end()) return found->get();
+  if (found != members_.end()) return *found;
   if (std::ranges::find(options_.remote, store, &replica::Peer::name) != options_.remote.end()) {
     return fail(Error(Code::not_found, "another node serves the store '" + store + "'")
                     .with_hint("ask the daemon of " + store));
@@ -264,16 +396,16 @@ Result<Member*> MultiPrimary::find(const std::string& store) const {
 /// Those of a region first ("": this node's), then in the order of the config; who does not answer
 /// comes last.
 std::vector<Member*> MultiPrimary::nearest(const std::string& region) const {
-  std::vector<Member*> order;
-  for (const auto& member : members_) order.push_back(member.get());
+  std::vector<Member*> order = members_;
   const std::string& home = region.empty() ? options_.region : region;
   // Where any store may take any write, who seems to be away is asked last at once.
   const bool is_bound = options_.topology == Topology::multi_primary;
   const auto is_away = [is_bound](const Member& member) {
     const Health health = member.health.health();
     return health == Health::unhealthy ||
-           (!is_bound && (health == Health::degraded || member.replica->verifier().is_suspect() ||
-                          member.is_paused()));
+           (!is_bound &&
+            (health == Health::degraded || member.replica->verifier().has_failed().cancelled() ||
+             member.is_paused()));
   };
   std::ranges::stable_sort(order, {}, [&](const Member* each) {
     return std::pair(is_away(*each), each->replica->region() != home);

@@ -1,11 +1,13 @@
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "godwit/review.h"
 #include "quorum/quorum.h"
 #include "topology/follower.h"
 #include "topology/metrics.h"
@@ -24,10 +26,10 @@ struct ReplicaStore {
 
 /// What a store is to a group with a primary while it is a target.
 struct TargetRole {
-  int priority = 1;               ///< in a failover: lower first
-  std::uint32_t read_weight = 1;  ///< of reads by turns; 0: none
-  bool is_read_replica = false;   ///< never primary, and does not count for Mode::semi_sync
-  Duration sync_timeout{};        ///< that a write waits for its ack; 0: as long as the call may
+  int priority = 1;              ///< in a failover: lower first
+  bool is_read_replica = false;  ///< never primary, and does not count for Mode::semi_sync
+  Duration sync_timeout{};       ///< that a write waits for its ack; 0: as long as the call may
+  CopyLimits limits = {};
 };
 
 struct MultiPrimaryOptions {
@@ -35,7 +37,7 @@ struct MultiPrimaryOptions {
   std::string region;    ///< of this node; "": that of the first store
   std::string data_dir;  ///< catalogs are kept there
   Topology topology = Topology::multi_primary;
-  std::string primary = {};  ///< of primary_replica: see `set_primary`
+  std::string primary = {};  ///< of primary_replica, until `set_primary`; "": not known yet
   Mode mode = Mode::async;   ///< of writes that name none
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   std::size_t min_sync_replicas = 1;  ///< stores beside the first one that semi_sync waits for
@@ -50,8 +52,10 @@ struct MultiPrimaryOptions {
   AlertLimits alerts = {};
   Duration max_replication_lag = std::chrono::seconds(5);  ///< where `alerts` has no other limit
   Duration archive_retention = std::chrono::days(30);      ///< of lost conflicts; 0: for ever
-  std::vector<replica::RemoteReplica*> remote = {};        ///< they outlive the group
-  std::map<std::string, TargetRole> roles = {};            ///< by store
+  Duration keep_versions{};                                ///< 0: none are
+  Detection detection = {};
+  std::vector<replica::RemoteReplica*> remote = {};  ///< they outlive the group
+  std::map<std::string, TargetRole> roles = {};      ///< by store
   /// Where one process serves all stores, and pings them (store_check.h): so long `open`
   /// waits for such a process to answer, if one has marked the stores. 0: this one takes over.
   Duration other_process_patience{};
@@ -109,9 +113,9 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Task<Receipt> remove_from(const Context& context, const std::vector<Member*>& order,
                                           const std::string& key, const WriteOptions& options,
                                           const catalog::Clock& replaced);
-  [[nodiscard]] Task<Answer> get_from(const Context& context, const std::vector<Member*>& order,
+  [[nodiscard]] Task<Answer> get_from(const Context& context, std::vector<Member*> order,
                                       const std::string& key, const ReadOptions& options);
-  [[nodiscard]] Task<Head> head_from(const Context& context, const std::vector<Member*>& order,
+  [[nodiscard]] Task<Head> head_from(const Context& context, std::vector<Member*> order,
                                      const std::string& key, const ReadOptions& options);
   /// Of the first that answers. Fails as `order` does.
   [[nodiscard]] static std::unique_ptr<Listing> list_of(Result<std::vector<Member*>> order,
@@ -119,13 +123,23 @@ class MultiPrimary final : public ReplicaGroup {
   /// Failure: not_found, with the nearest name.
   [[nodiscard]] Result<Member*> find(const std::string& store) const;
   /// Who brings `member` what `peer` has.
-  [[nodiscard]] Follower& follower(const Member& member, const replica::Peer& peer) const;
+  [[nodiscard]] Follower& follower(const Member& member, const replica::Peer& peer);
   /// All replicas of the group, this node's first.
   [[nodiscard]] std::vector<replica::Peer*> peers() const;
   [[nodiscard]] TargetRole role_of(const std::string& store) const;
   [[nodiscard]] const MultiPrimaryOptions& options() const { return options_; }
   /// From now on what others put into the other stores replaces no version of the group.
-  void set_primary(const std::string& store) { options_.primary = store; }
+  void set_primary(const std::string& store, std::uint32_t epoch);
+  /// With whom a store is compared: the primary; without one the first other store, of this node if
+  /// it has one. Failure: not_found for a name that is no target's; precondition_failed for one
+  /// that another node serves.
+  struct Pair {
+    replica::Peer& source;
+    Member& target;
+  };
+  [[nodiscard]] Result<Pair> pair_of(const std::string& target) const;
+  /// The store of this node whose catalog is best asked: the primary, else the nearest.
+  [[nodiscard]] Member& home() const;
   /// That gives the writes of this node their times.
   [[nodiscard]] HybridClock& clock() { return clock_; }
   /// Failure: unavailable where the others take another process for this node, or where half of the
@@ -140,14 +154,19 @@ class MultiPrimary final : public ReplicaGroup {
   /// cut off would leave its key in doubt after the restart.
   [[nodiscard]] asio::awaitable<void> finish_copies(const Context& context);
 
-  /// Objects that a store cannot hold under their keys, behind `start_after`. Only the node of a
-  /// store knows them: others tell none. Failure: not_found.
-  [[nodiscard]] Task<std::vector<DeadLetter>> dead_letters(const std::string& store,
-                                                           const std::string& start_after,
-                                                           std::size_t most) const;
-  /// Has the store try one of them again, and does not wait for that. Failure: not_found.
-  [[nodiscard]] Result<void> redrive(const std::string& store, const std::string& key);
-  /// Compares each store with its catalog: what others have written there is taken in. A store that
+  /// A store more, of this node; it is filled by the feeds. Failure: as `open`; invalid_argument
+  /// for a name that is taken; precondition_failed for a store of another group, and for a name
+  /// that was removed with another URL.
+  [[nodiscard]] Task<void> add(const Context& context, ReplicaStore store, TargetRole role);
+  /// Its objects stay. It is closed with the group. Failure: not_found.
+  [[nodiscard]] Task<void> remove(const std::string& store);
+  /// See CopyLimits. Failure: not_found.
+  [[nodiscard]] Result<void> set_workers(const std::string& store, std::size_t workers);
+
+  /// See ReplicatedStore::import_change.
+  [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
+                                                   const ChangeHint& hint);
+  /// Compares each store with its catalog: what others have written there is imported. A store that
   /// cannot be compared is in `skipped`.
   [[nodiscard]] asio::awaitable<ScanReport> scan(const Context& context);
 
@@ -156,31 +175,26 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Task<void> take(const Context& context, const std::string& store,
                                 const std::string& from, const catalog::Page& known);
 
-  // What has lost a conflict, and is kept in a store: replica/archive.h. Failure also: not_found
-  // for a store that is none.
-
-  [[nodiscard]] Task<std::vector<RescuedObject>> conflicts(const Context& context,
-                                                           const std::string& store,
-                                                           const std::string& start_after,
-                                                           std::size_t most);
-  /// `writer`: the store that takes it as a new write.
-  [[nodiscard]] Task<Receipt> restore_conflict(const Context& context, const std::string& store,
-                                               const std::string& name, const std::string& writer);
-  [[nodiscard]] Task<void> drop_conflict(const Context& context, const std::string& store,
-                                         const std::string& name);
+  /// See ReplicatedStore::review and `resolve`.
+  [[nodiscard]] Task<ReviewPage> review(const Context& context, const ReviewQuery& query);
+  [[nodiscard]] Task<void> resolve(const Context& context, const std::string& id,
+                                   ReviewAction action);
 
   /// How a store of this node is doing, for those of others.
   [[nodiscard]] replica::SelfReport report_of(const std::string& store) const;
   void set_alerts(const AlertLimits& alerts) { options_.alerts = alerts; }
 
-  /// In the order of the stores.
-  [[nodiscard]] const std::vector<std::unique_ptr<Member>>& members() const { return members_; }
+  /// In the order of the stores. Copy it before you wait: stores come and go. Each lives as long as
+  /// the group.
+  [[nodiscard]] const std::vector<Member*>& members() const { return members_; }
 
  private:
   class Walk;
 
-  MultiPrimary(World& world, MultiPrimaryOptions options);
+  MultiPrimary(World& world, kv::Engine& engine, MultiPrimaryOptions options);
+  [[nodiscard]] Task<Member*> open_member(ReplicaStore store);
   void connect_members();
+  [[nodiscard]] Context background() const;
   [[nodiscard]] Task<void> forget_others();
   [[nodiscard]] bool was_away(const Member& member) const;
   [[nodiscard]] Task<void> start(const Context& opening);
@@ -190,7 +204,13 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] asio::awaitable<void> verify_catalogs(Context context,
                                                       std::optional<std::vector<Member*>> marked);
   [[nodiscard]] asio::awaitable<void> renew_all(const Member* renewed, replica::Outdated outdated);
-  [[nodiscard]] asio::awaitable<void> drop_copies(const Context& context, const std::string& name);
+  [[nodiscard]] std::vector<ReviewItem> dead_letters(const Member& member) const;
+  [[nodiscard]] Task<void> resolve_conflict(const Context& context, const std::string& name,
+                                            ReviewAction action);
+  [[nodiscard]] Task<void> restore_conflict(const Context& context, Member& keeper,
+                                            const std::string& name);
+  [[nodiscard]] Task<void> retry(const Context& context, Member& member, const std::string& key);
+  [[nodiscard]] asio::awaitable<void> count_conflicts(const Context& context, Member& member) const;
   [[nodiscard]] std::vector<Member*> nearest(const std::string& region) const;
   [[nodiscard]] Result<std::vector<Member*>> writers(const WriteOptions& options) const;
   [[nodiscard]] Result<std::vector<Member*>> readers(const ReadOptions& options) const;
@@ -223,26 +243,31 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Task<std::vector<Member*>> holders(const Context& context, const std::string& key,
                                                    const ReadOptions& options) const;
   [[nodiscard]] asio::awaitable<void> look_after(Context context, Member& member);
-  [[nodiscard]] asio::awaitable<void> retry_refused(replica::Replica& replica, std::string key);
+  [[nodiscard]] asio::awaitable<void> check_store(const Context& context, Member& member);
   [[nodiscard]] static asio::awaitable<void> scan(const Context& context, Member& member,
                                                   ScanReport& report);
   [[nodiscard]] asio::awaitable<void> drop_old_conflicts(Context context);
+  [[nodiscard]] asio::awaitable<void> watch_conflicts(Context context);
+  [[nodiscard]] asio::awaitable<void> expire_versions(Context context);
   [[nodiscard]] asio::awaitable<void> watch(Context context);
   void tell_changes();
   [[nodiscard]] TargetStatus status_of(const Member& member, WallTime now) const;
   [[nodiscard]] TargetStatus status_of(const replica::RemoteReplica& remote, WallTime now) const;
 
   World& world_;
+  kv::Engine& engine_;
   MultiPrimaryOptions options_;
   HybridClock clock_;
   Events events_;
   StatusWatch watch_;
   std::unique_ptr<LastMarkers> markers_;
-  std::vector<std::unique_ptr<Member>> members_;
-  std::vector<std::unique_ptr<Follower>> followers_;
+  replica::Roles roles_;
+  std::deque<Member> all_members_;  ///< also those that were removed
+  std::vector<Member*> members_;
+  std::deque<Follower> all_followers_;  ///< the same
+  std::vector<Follower*> followers_;
   WriteTurns turns_;
   GroupCounts counts_;
-  WallTime opened_;
   bool has_forgotten_ = false;  ///< those who have left the group
   CancelSource stopped_;
   TaskGroup tasks_;

@@ -83,11 +83,12 @@ Task<void> MultiPrimary::replicate_newest(const Context& context, const std::str
                                           const quorum::Newest& newest, const Member& to) const {
   const auto& sources = newest.holders.empty() ? newest.answered : newest.holders;
   for (Duration pause = kFirstAgain;; pause *= 2) {
-    for (const auto& follower : followers_) {
+    const std::vector<Follower*> followers = followers_;
+    for (Follower* const follower : followers) {
       const bool is_source = std::ranges::find(sources, &follower->peer()) != sources.end();
       if (&follower->member() != &to || !is_source) continue;
-      GODWIT_CO_TRY(const catalog::Page told, co_await follower->peer().read_key(context, key));
-      GODWIT_CO_CHECK(co_await follower->replicate_now(context, told));
+      GODWIT_CO_TRY(const catalog::Page known, co_await follower->peer().read_key(context, key));
+      GODWIT_CO_CHECK(co_await follower->replicate_now(context, known));
     }
     // A source may show it already, and not have heard so from its store.
     GODWIT_CO_TRY(const auto record,
@@ -103,7 +104,7 @@ Task<Answer> MultiPrimary::get(const Context& context, const std::string& key,
   co_return co_await get_from(context, order, key, options);
 }
 
-Task<Answer> MultiPrimary::get_from(const Context& context, const std::vector<Member*>& order,
+Task<Answer> MultiPrimary::get_from(const Context& context, std::vector<Member*> order,
                                     const std::string& key, const ReadOptions& options) {
   const MonoTime begun = world_.mono_now();
   const GetOptions what{.range = options.range, .if_match = {}};
@@ -121,7 +122,7 @@ Task<Head> MultiPrimary::head(const Context& context, const std::string& key,
   co_return co_await head_from(context, order, key, options);
 }
 
-Task<Head> MultiPrimary::head_from(const Context& context, const std::vector<Member*>& order,
+Task<Head> MultiPrimary::head_from(const Context& context, std::vector<Member*> order,
                                    const std::string& key, const ReadOptions& options) {
   const auto read = [&](Member& from) { return from.replica->head(context, key); };
   GODWIT_CO_TRY(auto got, co_await read_first<Head>(order, options, read));
@@ -131,7 +132,7 @@ Task<Head> MultiPrimary::head_from(const Context& context, const std::vector<Mem
 }
 
 /// The objects of one store, without our own. When it fails the next one goes on behind the last
-/// key that was told.
+/// key that was listed.
 class MultiPrimary::Walk final : public Listing {
  public:
   Walk(Result<std::vector<Member*>> order, ListOptions range)
@@ -157,7 +158,7 @@ class MultiPrimary::Walk final : public Listing {
  private:
   /// A short list would be taken for the whole one.
   Task<std::vector<ListEntry>> next_of(const Context& context, replica::Replica& replica) {
-    GODWIT_CO_CHECK(co_await replica.verifier().until_known(context));
+    GODWIT_CO_CHECK(co_await replica.verifier().until_open(context));
     if (!listing_) listing_ = replica.store().list(range_);
     auto page = co_await listing_->next(context);
     if (!replica.verifier().lacks_objects()) co_return page;

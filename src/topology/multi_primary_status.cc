@@ -1,6 +1,7 @@
 #include "topology/multi_primary.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "topology/probe.h"
@@ -23,19 +24,30 @@ TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
                       .state = member.is_paused() ? State::paused : State::active,
                       .last_error = member.health.last_error(),
                       .counts = member.counts,
-                      .counted_since = opened_,
-                      .dead_letters = member.replica->self().refused,
+                      .counted_since = member.counted_since,
+                      .dead_letters = member.replica->self().refused + member.dead_letters.size(),
                       .in_doubt = member.replica->status().in_doubt,
-                      .caught_up = verifier.incomplete().empty()};
+                      .caught_up = verifier.incomplete().empty(),
+                      .last_comparison = verifier.last_comparison(),
+                      .round_trip = member.round_trip.value,
+                      .workers = member.limits.workers};
   if (status.last_error.empty()) status.last_error = verifier.incomplete();
   if (status.dead_letters > 0) status.caught_up = false;
+  if (status.last_comparison && !member.replica->knows_strays()) status.last_comparison->extra = 0;
+  if (member.replica->is_target() && !member.is_paused()) {
+    if (!verifier.incomplete().empty()) status.state = State::syncing;
+    if (verifier.refusal()) status.state = State::failed;
+    if (verifier.refusal()) status.why_failed = verifier.refusal()->to_string();
+  }
   // It may have been emptied while no process of ours ran.
   if (status.health == Health::unknown) status.caught_up = false;
   status.counts.put_back = member.replica->status().put_back;
-  for (const auto& follower : followers_) {
+  for (Follower* const follower : followers_) {
     if (&follower->member() != &member) continue;
-    const bool is_told = follower->peer().unrecorded() == 0;
-    status.caught_up = status.caught_up && is_told && follower->has_all();
+    const bool is_recorded = follower->peer().unrecorded() == 0;
+    status.caught_up = status.caught_up && is_recorded && follower->has_all();
+    // Mostly they are at the same keys.
+    status.active = std::max(status.active, follower->window().active());
     // That a peer is paused is not this store's lag.
     if (follower->peer().self().is_paused) continue;
     status.tasks = std::max(status.tasks, follower->waiting());
@@ -43,6 +55,10 @@ TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
     if (trouble && status.last_error.empty()) status.last_error = trouble->to_string();
     if (trouble && trouble->code() == Code::no_space) status.is_full = true;
     status.lag = std::max(status.lag, follower->lag(now));
+  }
+  for (const Member* const other : members_) {
+    const Duration waited = other->replica->status().external.longest_wait(world_.mono_now());
+    if (other != &member) status.lag = std::max(status.lag, waited);
   }
   const std::string missing = reads_see_all() ? verifier.missing_for_vote() : "";
   if (!missing.empty()) {
@@ -81,7 +97,7 @@ replica::SelfReport MultiPrimary::report_of(const std::string& store) const {
 /// A replica of another node: as that sees it, and as far as it follows those of this one. Of one
 /// that does not answer only the latter is known.
 TargetStatus MultiPrimary::status_of(const replica::RemoteReplica& remote, WallTime now) const {
-  const replica::SelfReport& told = remote.report();
+  const replica::SelfReport& report = remote.report();
   const bool answers = remote.trouble().empty();
   const bool is_known = remote.self().id != 0;
   const auto& refusal = remote.refusal();
@@ -89,23 +105,23 @@ TargetStatus MultiPrimary::status_of(const replica::RemoteReplica& remote, WallT
                       .region = remote.region(),
                       .is_remote = true,
                       .is_known = is_known,
-                      .health = answers ? told.health : Health::unhealthy,
+                      .health = answers ? report.health : Health::unhealthy,
                       .state = remote.self().is_paused ? State::paused : State::active,
-                      .last_error = answers ? told.last_error : remote.trouble(),
-                      .counted_since = told.counted_since,
-                      .tasks = answers ? told.tasks : 0,
-                      .in_doubt = told.in_doubt,
-                      .caught_up = is_known && told.caught_up};
+                      .last_error = answers ? report.last_error : remote.trouble(),
+                      .counted_since = report.counted_since,
+                      .tasks = answers ? report.tasks : 0,
+                      .in_doubt = report.in_doubt,
+                      .caught_up = is_known && report.caught_up};
   if (refusal) status.last_error = refusal->to_string();
   if (remote.has_duplicate()) status.last_error = "this node" + kDuplicate;
   if (is_known && reads_see_all() && !remote.self().may_vote) {
     status.caught_up = false;
     if (status.last_error.empty()) status.last_error = kBeingFilled;
   }
-  status.counts.replicated = told.replicated;
-  status.counts.bytes = told.bytes;
-  if (told.lacks_since != WallTime()) status.lag = std::max(now - told.lacks_since, Duration());
-  for (const auto& member : members_) {
+  status.counts.replicated = report.replicated;
+  status.counts.bytes = report.bytes;
+  if (report.lacks_since != WallTime()) status.lag = std::max(now - report.lacks_since, Duration());
+  for (Member* const member : members_) {
     const catalog::ReplicaState& self = member->replica->self();
     status.tasks = std::max(status.tasks, remote.self().clock.lacks_of(self.clock));
     const auto read_by = self.read_by.find(remote.self().id);
@@ -124,10 +140,16 @@ GroupStatus MultiPrimary::status() const {
                      .at = world_.wall_now(),
                      .write_quorum = stores_of(options_.mode),
                      .read_quorum = options_.read_quorum};
-  for (const auto& member : members_) {
+  std::set<std::string_view> conflicts;
+  for (const Member* const member : members_) {
     status.targets.push_back(status_of(*member, status.at));
-    status.unsettled += member->replica->status().in_doubt;
+    status.in_doubt += member->replica->status().in_doubt;
+    status.being_written += member->replica->status().external.being_written();
+    status.removals_held += member->replica->self().held;
+    conflicts.insert(member->conflicts.begin(), member->conflicts.end());
   }
+  status.conflicts = conflicts.size();
+  status.writes_degraded = counts_.writes_degraded;
   for (const replica::RemoteReplica* const each : options_.remote) {
     status.targets.push_back(status_of(*each, status.at));
   }
@@ -139,14 +161,17 @@ ReplicationMetrics MultiPrimary::metrics() const {
   for (TargetStatus& each : stores) {
     if (each.is_remote) each.counts = {};  // its own node tells them
   }
-  return make_metrics(counts_, stores, world_.mono_now());
+  ReplicationMetrics metrics = make_metrics(counts_, stores, world_.mono_now());
+  const bool is_by_policy = options_.policy != ConflictPolicy::manual;
+  if (is_by_policy) metrics.conflicts_resolved = metrics.conflicts_detected;
+  return metrics;
 }
 
 asio::awaitable<std::vector<StoreProbe>> MultiPrimary::probe(const Context& context) {
   std::vector<StoreProbe> probes;
   probes.reserve(members_.size());
   TaskGroup tasks(world_.executor());
-  for (const auto& member : members_) {
+  for (Member* const member : members_) {
     probes.push_back({.store = member->name()});
     tasks.spawn(probe_store(context, options_.health_check_timeout, member->replica->store(),
                             probes.back()));

@@ -164,7 +164,7 @@ TEST_F(MultiPrimaryTest, a_key_that_is_set_aside_is_not_lost_when_its_peer_gets_
   wait(std::chrono::seconds(5));
   replica::Replica& renewed = *group_->members().front()->replica;
   EXPECT_TRUE(test::run_task(world_, renewed.verifier().renew(replica::Outdated::maybe)));
-  renewed.suspect();
+  renewed.note_failure();
   wait(std::chrono::seconds(5));
   locked_ = false;
   wait(std::chrono::seconds(5));
@@ -292,7 +292,8 @@ TEST_F(MultiPrimaryTest, what_has_lost_a_conflict_is_kept_for_a_while) {
   (void)put("fra1", "a", "2");
   EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
   const auto kept = [this] {
-    return test::run_task(world_, group_->conflicts(context_, "sgp1", "", 10)).value().size();
+    const ReviewQuery there{.store = "sgp1"};
+    return test::run_task(world_, group_->review(context_, there))->items.size();
   };
   wait(std::chrono::seconds(5));
   EXPECT_EQ(kept(), 1U);

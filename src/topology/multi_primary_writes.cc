@@ -30,6 +30,11 @@ Result<void> check_time(const std::optional<WallTime>& time, WallTime latest) {
                   .with_hint("it counts from 1970, and may be ahead by max_clock_drift"));
 }
 
+/// Nobody waits for it: what fails, the feed brings.
+asio::awaitable<void> push(Context context, quorum::Acks::Ask store) {
+  if (!store.seems_away) (void)co_await store.replicate_now(context);
+}
+
 }  // namespace
 
 /// The store of the write's region. If it names none: that of this node's, and then the others, for
@@ -39,7 +44,7 @@ Result<std::vector<Member*>> MultiPrimary::writers(const WriteOptions& options) 
   std::vector<Member*> order = nearest(options.region);
   if (options.region.empty()) return order;
   std::vector<std::string> regions;
-  for (const auto& each : members_) regions.push_back(each->replica->region());
+  for (Member* const each : members_) regions.push_back(each->replica->region());
   const auto there = std::ranges::find(order, options.region,
                                        [](const Member* each) { return each->replica->region(); });
   const bool is_bound = options_.topology == Topology::multi_primary;
@@ -52,11 +57,11 @@ Receipt MultiPrimary::receipt_of(const Member& member, replica::Written written)
   Receipt receipt{.version = std::move(written.stamp.version),
                   .etag = std::move(written.etag),
                   .superseded = written.is_superseded};
-  for (const auto& each : members_) {
+  for (Member* const each : members_) {
     // A primary is no target.
-    if (each.get() == &member && options_.topology == Topology::primary_replica) continue;
+    if (each == &member && options_.topology == Topology::primary_replica) continue;
     Ack ack = each->is_paused() ? Ack::excluded : Ack::pending;
-    if (each.get() == &member) ack = Ack::acknowledged;
+    if (each == &member) ack = Ack::acknowledged;
     receipt.targets.push_back({each->name(), ack});
   }
   for (const auto* const each : options_.remote) {
@@ -111,7 +116,7 @@ Task<Receipt> MultiPrimary::put_to(const Context& context, const std::vector<Mem
     if (is_last || !goes_elsewhere(context, written.error(), options)) {
       co_return std::unexpected(written.error());
     }
-    replica.suspect();
+    replica.note_failure();
     if (is_unknown) world_.mark("a put that was not answered is made elsewhere");
   }
 }
@@ -181,8 +186,8 @@ Task<void> MultiPrimary::prepare(const Context& context, const Member& to, const
                                  const std::optional<Expected>& expected) {
   if (!expected) co_return Result<void>();
   std::vector<const Member*> others;
-  for (const auto& each : members_) {
-    if (each.get() != &to) others.push_back(each.get());
+  for (Member* const each : members_) {
+    if (each != &to) others.push_back(each);
   }
   // Who is busy with the key may be so with what one of the others has.
   std::ranges::stable_partition(others, [&key](const Member* each) {
@@ -204,13 +209,13 @@ Task<void> MultiPrimary::replicate_from(const Context& context, const Member& fr
     co_return fail(Error(Code::unavailable, paused + " is paused, and the stores differ")
                        .with_hint("resume it before you write with a condition"));
   }
-  GODWIT_CO_TRY(const catalog::Page known, co_await from.replica->read_settled_key(context, key));
+  GODWIT_CO_TRY(const catalog::Page known, co_await from.replica->read_resolved_key(context, key));
   co_return co_await follower(to, *from.replica).replicate_now(context, known);
 }
 
-Follower& MultiPrimary::follower(const Member& member, const replica::Peer& peer) const {
-  return **std::ranges::find_if(followers_, [&](const auto& each) {
-    return &each->member() == &member && &each->peer() == &peer;
+Follower& MultiPrimary::follower(const Member& member, const replica::Peer& peer) {
+  return *std::ranges::find_if(all_followers_, [&](const Follower& each) {
+    return &each.member() == &member && &each.peer() == &peer;
   });
 }
 
@@ -220,7 +225,8 @@ Task<catalog::Clock> MultiPrimary::known_of(const Context& context, const std::s
   catalog::Clock all;
   if (options_.topology == Topology::multi_primary) co_return all;
   std::vector<replica::Peer*> others;
-  for (const auto& member : members_) {
+  const std::vector<Member*> members = members_;
+  for (Member* const member : members) {
     if (!member->replica->self().may_vote) others.push_back(member->replica.get());
     GODWIT_CO_TRY(const auto record,
                   co_await member->replica->record_of(key, replica::Pending::left_out));
@@ -277,24 +283,32 @@ Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& wr
     // Who follows now: one may have been paused, or resumed, since the write began.
     if (mode == Mode::sync) enough = std::max(1 + others.size(), least);
   }
+  if (enough == 1 && options.priority == Priority::urgent && !writer.is_paused()) {
+    GODWIT_CO_TRY(auto all, co_await others_of(context, writer, key, mode));
+    for (quorum::Acks::Ask& each : all) tasks_.spawn(push(background(), std::move(each)));
+  }
+  const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
+  if (may_degrade) std::erase_if(others, [](const auto& each) { return each.seems_away; });
   Receipt receipt = receipt_of(writer, std::move(written));
   const auto acks = std::make_shared<quorum::Acks>(enough - 1, std::move(others));
   quorum::Acks::ask(acks, tasks_, context.with_cancel(stopped_.token()));
   const auto waited = co_await acks->wait(context);
   for (const std::string& store : acks->have()) {
     const auto target = std::ranges::find(receipt.targets, store, &TargetAck::target);
-    target->ack = Ack::acknowledged;
+    if (target != receipt.targets.end()) target->ack = Ack::acknowledged;
   }
   if (options.receipt != nullptr) *options.receipt = receipt;
   if (acks->is_enough()) co_return receipt;
   const std::string have = std::to_string(1 + acks->have().size()) + " of " +
                            std::to_string(enough) + " stores have the write";
   events_.emit({.type = EventType::insufficient_acks, .target = {}, .key = key, .message = have});
-  if (options_.on_insufficient_acks == OnInsufficientAcks::degrade) {
+  if (may_degrade) {
     ++counts_.writes_degraded;
     co_return receipt;
   }
-  const Code code = waited ? Code::unavailable : waited.error().code();
+  // With a primary it is one answer, whether a target has failed or was too slow.
+  const Code of_failures = roles_.has_primary ? Code::timed_out : Code::unavailable;
+  const Code code = waited ? of_failures : waited.error().code();
   const std::string reason = acks->trouble().empty() ? "" : "; " + acks->trouble();
   co_return fail(Error(code, "insufficient_acks: " + have + reason)
                      .with(Retry::never)
@@ -308,7 +322,7 @@ Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& cont
                                                              const std::string& key, Mode mode) {
   GODWIT_CO_TRY(const catalog::Page known, co_await writer.replica->read_key(context, key));
   std::vector<quorum::Acks::Ask> others;
-  for (const auto& follower : followers_) {
+  for (Follower* const follower : followers_) {
     const Member& to = follower->member();
     if (&follower->peer() != writer.replica.get() || to.is_paused()) continue;
     auto replicate_now = [&by = *follower, known](const Context& patient) {
@@ -339,7 +353,7 @@ Task<void> MultiPrimary::take(const Context& context, const std::string& store,
                               const std::string& from, const catalog::Page& known) {
   GODWIT_CO_TRY(const Member* const member, find(store));
   if (member->is_paused()) co_return fail(Code::unavailable, store + " is paused");
-  for (const auto& follower : followers_) {
+  for (Follower* const follower : followers_) {
     const bool is_asked = &follower->member() == member && follower->peer().name() == from;
     if (is_asked) co_return co_await follower->replicate_now(context, known);
   }

@@ -70,9 +70,9 @@ asio::awaitable<bool> is_known_at(const Context& context, replica::Peer& store,
   co_return known && !is_news(record, known->record());
 }
 
-asio::awaitable<void> note_if_silent(Context context, const Member& member, Duration timeout,
+asio::awaitable<void> note_if_silent(Context context, Member& member, Duration timeout,
                                      std::set<std::string>& silent) {
-  const auto answer = co_await ping(context, member.replica->store(), timeout);
+  const auto answer = co_await ping(context, member, timeout);
   if (!answer) silent.insert(member.name());
 }
 
@@ -84,7 +84,7 @@ asio::awaitable<void> note_if_silent(Context context, const Member& member, Dura
 asio::awaitable<std::set<std::string>> PrimaryReplica::silent_targets(const Context& context) {
   std::set<std::string> silent;
   TaskGroup pings(world_.executor());
-  for (const auto& member : stores_->members()) {
+  for (Member* const member : stores_->members()) {
     if (member->name() == role_.primary()) continue;
     pings.spawn(note_if_silent(context, *member, options_.failover.check_timeout, silent));
   }
@@ -175,6 +175,7 @@ Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& t
   GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to, now));
   const Context patient = lease_ ? context.with_timeout(kPatienceWithOthers) : context;
   for (const auto& [key, changed] : unread) {
+    if (key.starts_with(kOwnKeys)) continue;
     GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));
     bool is_safe = co_await is_known_at(patient, to, key, record);
     if (is_safe) continue;
@@ -184,12 +185,13 @@ Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& t
     }
     if (is_safe) continue;
     const auto* const last = chosen(ConflictPolicy::last_write_wins, record.versions);
-    const HybridTime time = last == nullptr ? changed : last->time;
+    const catalog::Version removal{.dot = {}, .time = changed};
+    const catalog::Version& version = last == nullptr ? removal : *last;
     report.at_risk.push_back({.key = key,
-                              .version = {.epoch = 1, .time = time, .region = primary.region()},
+                              .version = replica::public_version(version, primary.region()),
                               .removal = last == nullptr});
   }
-  report.healed = report.lacking - report.at_risk.size();
+  report.backfilled = report.lacking - report.at_risk.size();
   report.exact = report.at_risk.empty() || patient.check().has_value();
   co_return Result<void>();
 }
@@ -228,9 +230,12 @@ Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
     if (role_.epoch() + 1 == report.epoch) return {};
     return fail(Code::precondition_failed, "'" + role_.primary() + "' has taken over meanwhile");
   };
-  // A switchover finds out by itself whether the store that it names takes writes.
   std::set<std::string> silent;
-  if (is_failover || options.to.empty() || lease_) silent = co_await silent_targets(context);
+  if (is_failover || options.to.empty() || lease_) {
+    silent = co_await silent_targets(context);
+  } else if (const auto named = stores_->find(options.to)) {
+    co_await note_if_silent(context, **named, options_.failover.check_timeout, silent);
+  }
   GODWIT_CO_CHECK(check_unmoved());
   if (options.automatic) GODWIT_CO_CHECK(check_enough_answer(silent));
   GODWIT_CO_TRY(replica::Peer* const to, candidate(options.to, silent));
@@ -311,6 +316,43 @@ asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
     (void)co_await context.sleep(options_.failover.check_timeout / 2);
   }
   co_await stores_->finish_copies(context);
+}
+
+Result<void> PrimaryReplica::check_may_change() const {
+  if (lease_) {
+    return fail(Error(Code::unsupported, "each store of this group has a daemon of its own")
+                    .with_hint("to add or remove a target, change all configs and restart"));
+  }
+  if (!is_moving_) return {};
+  return fail(Code::precondition_failed,
+              "the primary is being moved, or a target added or removed");
+}
+
+Task<void> PrimaryReplica::add_target(const Context& context, ReplicaStore store,
+                                      const TargetRole& role) {
+  GODWIT_CO_CHECK(check_may_change());
+  role_.add_store(store.name);
+  is_moving_ = true;
+  auto added = co_await stores_->add(context, std::move(store), role);
+  is_moving_ = false;
+  co_return added;
+}
+
+Task<void> PrimaryReplica::remove_target(const std::string& target) {
+  GODWIT_CO_CHECK(check_may_change());
+  GODWIT_CO_CHECK(stores_->pair_of(target));
+  const MultiPrimaryOptions& group = stores_->options();
+  const auto counts = [&](const Member* each) {
+    const std::string& name = each->name();
+    return name != target && name != role_.primary() && !stores_->role_of(name).is_read_replica;
+  };
+  const auto left = std::ranges::count_if(stores_->members(), counts);
+  if (group.mode == Mode::semi_sync && std::cmp_less(left, group.min_sync_replicas)) {
+    co_return fail(Code::invalid_argument,
+                   "min_sync_replicas is " + std::to_string(group.min_sync_replicas) + ", but " +
+                       std::to_string(left) + " targets would be left to acknowledge");
+  }
+  co_return co_await stores_->remove(target);
 }
 
 Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused) {

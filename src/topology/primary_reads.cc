@@ -11,15 +11,22 @@ std::unexpected<Error> no_target() {
   return fail(Error(Code::unavailable, "no target can answer now").with(Retry::later));
 }
 
-/// Another store would say the same.
-template <class T>
-bool is_final(const Result<T>& got) {
-  return got || got.error().code() == Code::not_found ||
-         got.error().code() == Code::invalid_argument;
+/// How long one store is waited for, before the next one is asked too.
+Duration patience_of(ReadPreference preference, const std::vector<Member*>& order) {
+  constexpr Duration kSilence = std::chrono::seconds(1);
+  constexpr Duration kUnmeasured = std::chrono::milliseconds(100);
+  constexpr Duration kLeast = std::chrono::milliseconds(2);
+  if (preference != ReadPreference::any) return kSilence;
+  Duration usual = kUnmeasured;
+  for (const Member* const each : order) {
+    if (each->read_time.value > Duration::zero()) usual = std::min(usual, each->read_time.value);
+  }
+  return std::clamp(3 * usual, kLeast, kUnmeasured);
 }
 
-Task<NewestRecord> settled_record(const replica::Replica& primary, const std::string& key) {
-  if (primary.status().pending.contains(key)) co_return std::nullopt;
+Task<NewestRecord> resolved_record(const replica::Replica& primary, const std::string& key) {
+  const bool is_recorded = primary.self().is_complete && !primary.status().pending.contains(key);
+  if (!is_recorded) co_return std::nullopt;
   co_return co_await primary.record_of(key, replica::Pending::left_out);
 }
 
@@ -62,7 +69,7 @@ Task<T> PrimaryReplica::at_primary(const Context& context, const Here& here, con
 }
 
 Task<NewestRecord> PrimaryReplica::newest(const Context& context, const std::string& key) {
-  const auto record = [&](Member& primary) { return settled_record(*primary.replica, key); };
+  const auto record = [&](Member& primary) { return resolved_record(*primary.replica, key); };
   const auto here = [&](Member& primary) {
     return when_fresh<NewestRecord>(context, takeover_, primary, key, record);
   };
@@ -76,8 +83,7 @@ bool PrimaryReplica::may_be_read(const Member& target) const {
   const Health health = target.health.health();
   const bool is_well = health == Health::healthy || health == Health::degraded;
   const Duration lag = stores_->follower(target, primary_peer()).lag(world_.wall_now());
-  return is_well && !target.is_paused() && stores_->role_of(target.name()).read_weight > 0 &&
-         lag <= stores_->options().max_replication_lag;
+  return is_well && !target.is_paused() && lag <= stores_->options().max_replication_lag;
 }
 
 /// Of ReadOptions::from.
@@ -99,20 +105,21 @@ std::vector<Member*> PrimaryReplica::in_order(const ReadOptions& options) {
   if (preference == ReadPreference::primary || !options.from.empty()) return {};
   Member* const primary = locate().here;
   std::vector<Member*> order;
-  for (const auto& each : stores_->members()) {
-    if (each.get() != primary && may_be_read(*each)) order.push_back(each.get());
+  for (Member* const each : stores_->members()) {
+    if (each != primary && may_be_read(*each)) order.push_back(each);
   }
   if (order.empty()) return order;
   std::ranges::rotate(order, order.begin() + static_cast<std::ptrdiff_t>(turn_++ % order.size()));
   if (preference == ReadPreference::nearest || preference == ReadPreference::any) {
     if (primary != nullptr) order.push_back(primary);
-    std::ranges::stable_sort(
-        order, {}, [&](const Member* each) { return each->replica->region() != options.region; });
+    std::ranges::stable_sort(order, {}, [&](const Member* each) {
+      return std::pair(each->replica->region() != options.region, each->round_trip.value);
+    });
   }
   return order;
 }
 
-/// `from` reads at the first of some stores that answers, `there` at another node.
+/// `from` reads at a store of this node, `there` at another node.
 template <class T, class From, class There>
 Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
                              const ReadOptions& options, const From& from, const There& there) {
@@ -122,11 +129,10 @@ Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
     const auto* const target = lease_ ? lease_->find(options.from) : nullptr;
     if (target != nullptr) co_return co_await there(context, *target->node);
     GODWIT_CO_TRY(order, named(options.from));
-    co_return co_await from(order);
+    co_return co_await from(context, *order.front());
   }
-  const bool spares_primary =
-      !names_remote_primary &&
-      options.preference.value_or(options_.read_preference) == ReadPreference::secondary_only;
+  const ReadPreference preference = options.preference.value_or(options_.read_preference);
+  const bool spares_primary = !names_remote_primary && preference == ReadPreference::secondary_only;
   const std::vector<Member*> allowed = in_order(options);
   NewestRecord wanted;
   if (!allowed.empty()) {
@@ -134,16 +140,17 @@ Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
     GODWIT_CO_TRY(order, co_await those_that_know(allowed, key, wanted));
   }
   if (!order.empty()) {
-    Result<T> got = co_await from(order);
+    Member* const primary = locate().here;
+    const bool lacks_primary = primary != nullptr && std::ranges::count(order, primary) == 0;
+    if (lacks_primary && !spares_primary) order.push_back(primary);
+    HedgedRead<T, From> hedged(context, order, from);
+    Result<T> got = co_await hedged.run(patience_of(preference, order), hedges_);
     // A target that knows nothing of the key may just have got a version that was removed since.
     const bool is_removed = got && wanted->versions.empty();
     if (!is_removed && (is_final(got) || spares_primary)) co_return got;
   }
   if (spares_primary) co_return no_target();
-  const auto alone = [&](Member& primary) {
-    order = {&primary};
-    return from(order);
-  };
+  const auto alone = [&](Member& primary) { return from(context, primary); };
   const auto here = [&](Member& primary) {
     return when_fresh<T>(context, takeover_, primary, key, alone);
   };
@@ -152,8 +159,8 @@ Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
 
 Task<Answer> PrimaryReplica::get(const Context& context, const std::string& key,
                                  const ReadOptions& options) {
-  const auto from = [&](const std::vector<Member*>& order) {
-    return stores_->get_from(context, order, key, options);
+  const auto from = [&](const Context& patient, Member& store) {
+    return stores_->get_from(patient, {&store}, key, options);
   };
   const auto there = [&](const Context& patient, OtherNode& node) {
     return node.get(patient, role_.state(), key, options);
@@ -163,8 +170,8 @@ Task<Answer> PrimaryReplica::get(const Context& context, const std::string& key,
 
 Task<Head> PrimaryReplica::head(const Context& context, const std::string& key,
                                 const ReadOptions& options) {
-  const auto from = [&](const std::vector<Member*>& order) {
-    return stores_->head_from(context, order, key, options);
+  const auto from = [&](const Context& patient, Member& store) {
+    return stores_->head_from(patient, {&store}, key, options);
   };
   const auto there = [&](const Context& patient, OtherNode& node) {
     return node.head(patient, role_.state(), key, options);
@@ -199,7 +206,7 @@ class PrimaryReplica::Pages final : public Listing {
     for (Result<void> slept; slept && !group_.takeover_.is_done();) {
       slept = co_await patient.sleep(std::chrono::milliseconds(5));
     }
-    GODWIT_CO_CHECK(co_await primary.replica->verifier().until_known(context));
+    GODWIT_CO_CHECK(co_await primary.replica->verifier().until_open(context));
     if (group_.takeover_.is_rebuilding()) {
       co_return fail(Code::unavailable,
                      "data_dir was lost, and the stores are still being compared");
@@ -209,7 +216,7 @@ class PrimaryReplica::Pages final : public Listing {
     std::vector<Member*> order = group_.in_order(options_);
     std::erase_if(order, [&](const Member* each) {
       if (each == &primary) return false;
-      return primary.replica->unrecorded() > 0 ||
+      return primary.replica->unrecorded() > 0 || !primary.replica->verifier().is_known() ||
              !group_.stores_->follower(*each, *primary.replica).has_all();
     });
     const auto preference = options_.preference.value_or(group_.options_.read_preference);

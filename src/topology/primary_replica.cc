@@ -22,9 +22,14 @@ Result<void> check_options(const WriteOptions& options) {
   return {};
 }
 
-PrimaryRole::Options role_options(const PrimaryReplicaOptions& options,
-                                  const MultiPrimary& stores) {
+PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, MultiPrimary& stores) {
   PrimaryRole::Options role{.group = stores.options().group, .first = options.first};
+  role.on_change = [&stores](const GroupState& state) {
+    stores.set_primary(state.primary, state.epoch);
+    for (const std::string& former : state.fenced) {
+      if (const auto member = stores.find(former)) (*member)->replica->note_demotion();
+    }
+  };
   for (const replica::Peer* const each : stores.peers()) role.stores.insert(each->name());
   return role;
 }
@@ -148,10 +153,9 @@ asio::awaitable<bool> PrimaryReplica::is_worth_retrying(const Context& context, 
     co_await lease_->exchange(until_given_up.context(), primary.there->replica().name());
     co_return is_moving() || !check_serving();
   }
-  replica::Replica& replica = *primary.here->replica;
-  replica.suspect();
+  primary.here->replica->note_failure();
   const auto answer =
-      co_await ping(until_given_up.context(), replica.store(), options_.failover.check_timeout);
+      co_await ping(until_given_up.context(), *primary.here, options_.failover.check_timeout);
   if (answer) co_return is_moving();
   const MonoTime failed = world_.mono_now();
   while (!is_moving() && check_.answered() < failed) {
@@ -239,8 +243,9 @@ Task<Receipt> PrimaryReplica::write_here(const Context& context, Member& primary
     refusal_.reset();
   } else if (put.error().code() == Code::no_space ||
              put.error().code() == Code::permission_denied) {
+    const bool is_of_store = put.error().where().store == primary.replica->store().identity().url;
     refusal_ = {.since = refusal_ ? refusal_->since : world_.wall_now(),
-                .store = primary.name(),
+                .store = is_of_store ? primary.name() : "",
                 .why = put.error().to_string()};
   }
   co_return put;
@@ -281,6 +286,8 @@ GroupStatus PrimaryReplica::status() const {
   }
   status.refusal = refusal_;
   status.failover_hold = hold_;
+  const WallTime last_failover = role_.state().failovers.last;
+  if (last_failover != WallTime()) status.last_failover = last_failover;
   status.failover_is_paused = role_.state().failover_is_paused;
   if (options_.has_etcd && lease_->trouble()) status.etcd_error = lease_->trouble()->to_string();
   return status;
@@ -291,6 +298,8 @@ ReplicationMetrics PrimaryReplica::metrics() const {
   std::erase_if(metrics.targets,
                 [this](const TargetMetrics& each) { return each.name == role_.primary(); });
   metrics.failovers = failovers_;
+  metrics.hedged_reads = hedges_.begun;
+  metrics.hedges_won = hedges_.won;
   return metrics;
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "topology/hedged_read.h"
 #include "topology/multi_primary.h"
 #include "topology/primary_lease.h"
 #include "topology/primary_role.h"
@@ -60,6 +61,10 @@ class PrimaryReplica final : public ReplicaGroup {
   /// See ReplicatedStore::move_primary.
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const MoveOptions& options);
   [[nodiscard]] Task<void> pause_failover(const Context& context, bool is_paused);
+  /// See ReplicatedStore::add_target and `remove_target`.
+  [[nodiscard]] Task<void> add_target(const Context& context, ReplicaStore store,
+                                      const TargetRole& role);
+  [[nodiscard]] Task<void> remove_target(const std::string& target);
   /// Before a planned stop: if this node is the primary, another one takes over. An event tells if
   /// none could until `context` ended.
   [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
@@ -112,6 +117,7 @@ class PrimaryReplica final : public ReplicaGroup {
   [[nodiscard]] bool may_be_read(const Member& target) const;
 
   // primary_moves.cc
+  [[nodiscard]] Result<void> check_may_change() const;
   [[nodiscard]] asio::awaitable<std::set<std::string>> silent_targets(const Context& context);
   [[nodiscard]] std::string why_not(const replica::Peer& target,
                                     const std::set<std::string>& silent) const;
@@ -147,6 +153,7 @@ class PrimaryReplica final : public ReplicaGroup {
   std::optional<FailoverHold> hold_;  ///< why nobody takes the place of one that is lost
   std::optional<Refusal> refusal_;    ///< of the last put
   std::uint64_t failovers_ = 0;
+  Hedges hedges_;
   std::size_t turn_ = 0;     ///< of reads by turns
   std::size_t uploads_ = 0;  ///< writes under way here whose bodies still come in
   bool is_moving_ = false;

@@ -1,181 +1,7 @@
-#include "topology/primary_replica.h"
-
-#include <gmock/gmock.h>
-#include <gtest/gtest.h>
-
-#include "coordination/local_coordinator.h"
-#include "kv/sim_engine.h"
-#include "store/layers/forwarding.h"
-#include "store/memory/memory_store.h"
-#include "support/run_task.h"
-#include "world/sim/sim_world.h"
+#include "support/primary_fixture.h"
 
 namespace godwit::topology {
 namespace {
-
-using namespace std::chrono_literals;
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::IsEmpty;
-
-const std::vector<std::string> kStores = {"sgp1", "nyc3", "fra1"};
-
-enum class Outage : std::uint8_t { none, is_slow, refuses, hangs };
-
-/// Answers nothing during an outage.
-class FailingStore final : public ForwardingStore {
- public:
-  FailingStore(std::unique_ptr<Store> inner, const Outage& outage)
-      : ForwardingStore(std::move(inner)), outage_(outage) {}
-  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    GODWIT_CO_CHECK(co_await answer(context));
-    co_return co_await inner().head(context, key);
-  }
-  Task<GetResult> get(const Context& context, const std::string& key,
-                      const GetOptions& options) override {
-    GODWIT_CO_CHECK(co_await answer(context));
-    co_return co_await inner().get(context, key, options);
-  }
-  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
-                      const PutOptions& options) override {
-    GODWIT_CO_CHECK(co_await answer(context));
-    co_return co_await inner().put(context, key, upload, options);
-  }
-  Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
-                                         const RemoveOptions& options) override {
-    GODWIT_CO_CHECK(co_await answer(context));
-    co_return co_await inner().remove(context, keys, options);
-  }
-
- private:
-  Task<void> answer(const Context& context) const {
-    if (outage_ == Outage::hangs) {
-      GODWIT_CO_CHECK(co_await context.sleep(std::chrono::hours(24)));
-    }
-    if (outage_ == Outage::is_slow) co_return co_await context.sleep(200ms);
-    if (outage_ == Outage::none) co_return Result<void>();
-    co_return fail(Error(Code::unavailable, "refused").with(Outcome::not_applied));
-  }
-  const Outage& outage_;
-};
-
-class PrimaryReplicaTest : public testing::Test {
- protected:
-  PrimaryReplicaTest() {
-    registry_.add(memory_scheme());
-    options_.first = "sgp1";
-    coordinator_ = run(LocalCoordinator::open(context_, "/coordinator")).value();
-  }
-  ~PrimaryReplicaTest() override {
-    if (group_) (void)run(group_->close());
-    (void)run(coordinator_->close());
-  }
-  Result<std::unique_ptr<MultiPrimary>> open_stores(const std::string& data_dir) {
-    std::vector<ReplicaStore> stores;
-    for (const std::string& name : kStores) {
-      auto store = registry_.open(world_, {.scheme = "memory", .name = name}).value();
-      static const Outage hidden = Outage::refuses;
-      const bool is_hidden = is_primary_hidden_ && name == options_.first;
-      store = std::make_unique<FailingStore>(std::move(store), is_hidden ? hidden : outages_[name]);
-      stores.push_back({.name = name, .region = name, .store = std::move(store)});
-    }
-    MultiPrimaryOptions all{.group = "g",
-                            .data_dir = data_dir,
-                            .topology = Topology::primary_replica,
-                            .primary = options_.first,
-                            .mode = mode_,
-                            .late_write_window = 1s,
-                            .health_check_interval = 1s,
-                            .health_check_timeout = 1s,
-                            .roles = roles_,
-                            .other_process_patience = 4s};
-    return run(MultiPrimary::open(context_, engine_, std::move(all), std::move(stores)));
-  }
-  void open(const std::string& data_dir = "/data") {
-    auto opened = open_stores(data_dir);
-    group_ =
-        run(PrimaryReplica::open(context_, *coordinator_, options_, *std::move(opened))).value();
-    wait(settling_);
-  }
-  void reopen() {
-    ASSERT_TRUE(run(group_->close()));
-    group_.reset();
-    open();
-  }
-
-  template <class T>
-  Result<T> run(Task<T> task) {
-    return test::run_task(world_, std::move(task));
-  }
-  void only_fails(const std::string& store) {
-    for (auto& [name, outage] : outages_) outage = name == store ? Outage::refuses : Outage::none;
-  }
-  void wait(Duration duration) { (void)run(context_.sleep(duration)); }
-  Task<Receipt> write(std::string key, std::string text) {
-    MemoryBody body(text);
-    const transfer::Incoming incoming{.body = &body, .size = text.size()};
-    const Context patient = context_.with_timeout(1min);
-    const WriteOptions as_usual;
-    co_return co_await group_->put(patient, key, incoming, as_usual);
-  }
-  Result<Receipt> put(const std::string& key, const std::string& text) {
-    return run(write(key, text));
-  }
-  Result<Receipt> remove(const std::string& key) {
-    const WriteOptions as_usual;
-    return run(group_->remove(context_, key, as_usual));
-  }
-  Task<std::string> read(std::string key, ReadOptions options) {
-    auto got = co_await group_->get(context_, key, options);
-    if (!got) co_return std::string(to_string(got.error().code()));
-    co_return co_await read_all(*got->object.body, kMiB);
-  }
-  std::string get(const std::string& key, const ReadOptions& options = {}) {
-    return run(read(key, options)).value();
-  }
-  /// The keys of the first page, or the code of the failure.
-  std::string list() {
-    const auto listing = group_->list({}, {});
-    const auto page = run(listing->next(context_));
-    if (!page) return std::string(to_string(page.error().code()));
-    std::string keys;
-    for (const ListEntry& each : *page) keys += each.key;
-    return keys;
-  }
-  /// Behind the back of the group.
-  void scribble(const std::string& store, const std::string& key, const std::string& text) {
-    MemoryBody body(text);
-    const Upload upload{.body = &body, .size = text.size()};
-    const PutOptions plainly;
-    const auto there = registry_.open(world_, {.scheme = "memory", .name = store}).value();
-    ASSERT_TRUE(run(there->put(context_, key, upload, plainly)));
-  }
-  Result<MoveReport> move(const MoveOptions& options) {
-    return run(group_->move_primary(context_, options));
-  }
-  static std::vector<std::string> keys_of(const MoveReport& report) {
-    std::vector<std::string> keys;
-    for (const WriteAtRisk& write : report.at_risk) keys.push_back(write.key);
-    return keys;
-  }
-  bool has_happened(EventType type) {
-    const std::vector<Event> events = group_->events().recent();
-    return std::ranges::find(events, type, &Event::type) != events.end();
-  }
-
-  SimWorld world_{1};
-  Context context_{world_};
-  kv::SimEngine engine_{[this] { return world_.random(); }};
-  StoreRegistry registry_;
-  std::map<std::string, Outage> outages_;
-  PrimaryReplicaOptions options_;
-  std::map<std::string, TargetRole> roles_;
-  bool is_primary_hidden_ = false;  ///< from the process that is opened next
-  Duration settling_ = 3s;          ///< after each opening
-  Mode mode_ = Mode::async;
-  std::unique_ptr<LocalCoordinator> coordinator_;
-  std::unique_ptr<PrimaryReplica> group_;
-};
 
 TEST_F(PrimaryReplicaTest, the_primary_takes_the_writes_and_the_others_get_them) {
   open();
@@ -219,8 +45,8 @@ TEST_F(PrimaryReplicaTest, a_switchover_loses_nothing_and_survives_a_restart) {
 
 TEST_F(PrimaryReplicaTest, a_switchover_to_a_store_that_does_not_catch_up_changes_nothing) {
   open();
-  outages_["nyc3"] = Outage::hangs;
-  ASSERT_TRUE(put("k", "1"));
+  outages_["nyc3"] = Outage::fails_bad;
+  ASSERT_TRUE(put("bad", "1"));
   const auto refused = move({.to = "nyc3", .patience = 1s});
   ASSERT_FALSE(refused);
   EXPECT_THAT(refused.error().message(), HasSubstr("nothing was changed"));
@@ -244,7 +70,7 @@ TEST_F(PrimaryReplicaTest, a_lost_primary_is_replaced_and_writes_wait_for_the_ne
     EXPECT_EQ(get("k"), "2");
     EXPECT_EQ(group_->metrics().failovers, 1U);
     outages_[primary] = Outage::none;
-    wait(10s);
+    wait(kUntilGivenUp + 10s);
     EXPECT_EQ(get("k", {.from = primary}), "2") << "it follows like any other";
     ASSERT_TRUE(run(group_->close()));
     group_.reset();
@@ -343,6 +169,53 @@ TEST_F(PrimaryReplicaTest, a_second_failover_waits_for_the_cooldown_or_an_operat
   EXPECT_NE(group_->primary(), second);
 }
 
+TEST_F(PrimaryReplicaTest, a_stall_below_the_detection_window_is_none) {
+  open();
+  only_fails("sgp1");
+  wait(1s);
+  only_fails("");
+  wait(10s);
+  EXPECT_EQ(group_->status().epoch, 1U);
+}
+
+TEST_F(PrimaryReplicaTest, failovers_have_a_daily_limit_and_can_be_turned_off) {
+  options_.failover = {.automatic = false, .cooldown = 1s, .most_per_day = 1};
+  open();
+  only_fails("sgp1");
+  wait(10s);
+  EXPECT_THAT(group_->status().failover_hold->why, HasSubstr("is off"));
+  options_.failover.automatic = true;
+  reopen();
+  wait(10s);
+  EXPECT_TRUE(group_->status().last_failover);
+  only_fails(group_->primary());
+  wait(20s);
+  EXPECT_EQ(group_->status().epoch, 2U);
+  EXPECT_THAT(group_->status().failover_hold->why, HasSubstr("1 failovers today"));
+}
+
+TEST_F(PrimaryReplicaTest, a_store_that_is_gone_takes_no_switchover) {
+  open();
+  only_fails("nyc3");
+  EXPECT_EQ(move({.to = "nyc3"}).error().message(), "'nyc3' does not answer");
+}
+
+TEST_F(PrimaryReplicaTest, a_primary_that_is_set_back_to_an_old_copy_rolls_no_target_back) {
+  detection_ = {.others_write = true, .propagate_removals = true};
+  open();
+  ASSERT_TRUE(put("k", "old"));
+  wait(3s);
+  const std::string marker = held("sgp1", ".godwit/group");
+  for (const char* key : {"k", "later"}) ASSERT_TRUE(put(key, "new"));
+  wait(10s);
+  scribble("sgp1", ".godwit/group", marker);
+  scribble("sgp1", "k", "old");
+  erase("sgp1", "later");
+  EXPECT_EQ(get("later"), "new");
+  wait(10s);
+  EXPECT_EQ(held("k") + held("later"), "new|new|newnew|new|new");
+}
+
 TEST_F(PrimaryReplicaTest, a_second_process_is_refused_while_the_first_one_lives) {
   open();
   ASSERT_TRUE(put("k", "1"));
@@ -368,7 +241,7 @@ TEST_F(PrimaryReplicaTest,
   EXPECT_EQ(get("k", {.from = "nyc3"}), "good");
   wait(3s);
   for (const std::string& store : kStores) EXPECT_EQ(get("k", {.from = store}), "good");
-  EXPECT_EQ(run(group_->stores().conflicts(context_, "nyc3", "", 10))->size(), 1U);
+  EXPECT_EQ(review({.store = "nyc3"}).size(), 1U);
 }
 
 TEST_F(PrimaryReplicaTest, a_target_that_was_filled_from_an_old_backup_rolls_nothing_back) {

@@ -39,6 +39,7 @@ Result<void> PrimaryRole::learn(const GroupState& heard) {
   // Two nodes without etcd have each made another store the primary.
   if (state_.epoch == before.epoch && state_.primary != before.primary) ++state_.epoch;
   if (state_.epoch != before.epoch || state_.lease != before.lease) since_ = world_.mono_now();
+  if (options_.on_change) options_.on_change(state_);
   if (state_.fenced.contains(before.primary)) give_up();
   wake();
   return {};

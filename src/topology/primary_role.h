@@ -25,6 +25,7 @@ class PrimaryRole {
     std::string group;
     std::string first;  ///< the primary of a new group
     std::set<std::string> stores = {};
+    std::function<void(const GroupState&)> on_change = {};  ///< before anybody acts on it
   };
   /// The epoch is 0 until `sync` or `learn`. `coordinator` outlives this.
   PrimaryRole(World& world, Coordinator& coordinator, Options options);
@@ -35,6 +36,9 @@ class PrimaryRole {
   [[nodiscard]] std::uint32_t epoch() const { return state_.epoch; }
   /// When this node last learned of another primary or lease, or began.
   [[nodiscard]] MonoTime since() const { return since_; }
+
+  /// One more that may become the primary.
+  void add_store(const std::string& store) { options_.stores.insert(store); }
 
   /// Takes a state if it is newer. Failure: not_found for a primary that this node does not know.
   Result<void> learn(const GroupState& heard);

@@ -27,9 +27,9 @@ asio::awaitable<void> PrimaryReplica::watch(Context context) {
   while (context.check()) {
     const MonoTime next = world_.mono_now() + options_.failover.check_interval / kTicks;
     if (!is_moving_) note_move("from " + watched_.primary);
-    const Member* const here = locate().here;
+    Member* const here = locate().here;
     if (role_.has_writes()) check_.note_use();  // one may hang, and no further one begins
-    check_.tick(context, (here != nullptr ? *here : *stores_->members().front()).replica->store());
+    check_.tick(context, here != nullptr ? *here : *stores_->members().front());
     note_health();
     if (options_.has_etcd) note_etcd();
     bool is_lost = here != nullptr ? check_.is_lost() : lease_->is_primary_lost();
@@ -60,7 +60,6 @@ asio::awaitable<void> PrimaryReplica::ping_targets(Context context) {
 void PrimaryReplica::note_move(const std::string& story) {
   if (watched_.epoch == role_.epoch()) return;
   const GroupState before = std::exchange(watched_, role_.state());
-  stores_->set_primary(watched_.primary);
   health_ = {};
   is_lost_ = false;
   refusal_.reset();

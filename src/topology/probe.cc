@@ -32,7 +32,7 @@ Task<Duration> clock_offset(const Context& context, Store& store, const std::str
 
 std::string probe_key(World& world) {
   char text[40];
-  std::snprintf(text, sizeof text, "rescue/probe-%016llx",
+  std::snprintf(text, sizeof text, "probes/%016llx",
                 static_cast<unsigned long long>(world.random()));
   return std::string(kOwnKeys) + text;
 }

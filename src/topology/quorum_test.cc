@@ -39,15 +39,19 @@ class MoodyStore final : public ForwardingStore {
     if (mood_ == Mood::refuses) co_return refusal();
     auto put = co_await inner().put(context, key, upload, options);
     if (mood_ == Mood::well) co_return put;
-    (void)co_await context.sleep(std::chrono::hours(1));
-    co_return fail(Error(Code::timed_out, "no answer").with(Outcome::unknown));
+    co_return co_await no_answer(context);
   }
 
  private:
   Task<void> reach(const Context& context) const {
     if (mood_ == Mood::refuses) co_return refusal();
-    if (mood_ == Mood::hangs) co_return co_await context.sleep(std::chrono::hours(1));
+    if (mood_ == Mood::hangs) co_return co_await no_answer(context);
     co_return Result<void>();
+  }
+  /// A transport gives up a request that moves no byte.
+  static asio::awaitable<std::unexpected<Error>> no_answer(const Context& context) {
+    (void)co_await context.sleep(std::chrono::minutes(1));
+    co_return fail(Error(Code::timed_out, "no answer").with(Outcome::unknown));
   }
   static std::unexpected<Error> refusal() {
     return fail(Error(Code::unavailable, "it is away").with(Retry::later));
@@ -96,7 +100,8 @@ class QuorumTest : public testing::Test {
   std::size_t conflicts() {
     std::size_t count = 0;
     for (const std::string region : {"sgp1", "nyc3", "fra1"}) {
-      count += test::run_task(world_, group_->conflicts(context_, region, "", 10))->size();
+      const ReviewQuery there{.store = region};
+      count += test::run_task(world_, group_->review(context_, there))->items.size();
     }
     return count;
   }

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/sim_engine.h"
+#include "replica/archive.h"
 #include "store/file/file_store.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
@@ -57,11 +58,14 @@ class RefusalsTest : public testing::Test {
     for (const ListEntry& each : *page) keys.push_back(each.key);
     return keys;
   }
-  Keys dead_letters(const std::string& region) {
+  Keys to_review(ReviewKind kind, const std::string& region) {
     Keys keys;
-    const auto letters = run(group_->dead_letters(region, "", 100));
-    for (const DeadLetter& each : *letters) keys.push_back(each.key);
+    const auto page = run(group_->review(context_, {.kind = kind, .store = region}));
+    for (const ReviewItem& each : page->items) keys.push_back(each.key);
     return keys;
+  }
+  Keys dead_letters(const std::string& region) {
+    return to_review(ReviewKind::dead_letter, region);
   }
 
   StoreRegistry registry_;
@@ -86,9 +90,9 @@ TEST_F(RefusalsTest, of_a_file_and_a_folder_with_one_name_the_folder_stays_and_t
     EXPECT_EQ(dead_letters(store.name), Keys{"report"});
     EXPECT_EQ(store.dead_letters, 1U);
     EXPECT_EQ(store.lag, 0s);
-    const auto kept = run(group_->conflicts(context_, store.name, "", 10)).value();
-    ASSERT_EQ(kept.size(), 1U);
-    EXPECT_EQ(kept.front().key, "report");
+    EXPECT_EQ(to_review(ReviewKind::conflict, store.name), Keys{}) << "it is listed once";
+    Store& files = (*group_->find(store.name))->replica->store();
+    EXPECT_EQ(run(replica::list_archive(context_, files, "", 10))->at(0).key, "report");
   }
 }
 
@@ -116,7 +120,7 @@ TEST_F(RefusalsTest, a_directory_lacks_what_no_file_can_be_until_that_is_gone) {
   remove("a/b");
   wait(5s);
   EXPECT_EQ(dead_letters("files"), Keys{"a"});
-  EXPECT_TRUE(group_->redrive("files", "a"));
+  EXPECT_TRUE(run(group_->resolve(context_, "dead_letter/files/a", ReviewAction::retry)));
   wait(1s);
   EXPECT_EQ(keys("files"), Keys{"a"});
   EXPECT_TRUE(group_->status().targets.back().caught_up);

@@ -53,13 +53,21 @@ void StatusWatch::look_at_health(const TargetStatus& store, WallTime now, Seen& 
       {.type = event_of(store.health), .target = store.name, .message = std::move(message)});
 }
 
-/// Told when it rests: there may be thousands at once.
+void StatusWatch::look_at_held(const std::string& store, std::uint64_t held) {
+  if (std::exchange(seen_[store].has_held, held > 0) || held == 0) return;
+  events_.emit({.type = EventType::removals_held,
+                .target = store,
+                .message = "others removed more than most_removals objects there. The other "
+                           "stores keep the rest: see `godwit review`"});
+}
+
+/// Reported when it rests: there may be thousands at once.
 void StatusWatch::look_at_removals(const TargetStatus& store, WallTime now, Seen& seen) {
   const std::uint64_t put_back = store.counts.put_back;
   const bool grows = put_back != std::exchange(seen.put_back, put_back);
-  if (grows || put_back == seen.told_back || now - seen.told_at < kBetweenRemovals) return;
-  const std::uint64_t count = put_back - std::exchange(seen.told_back, put_back);
-  seen.told_at = now;
+  if (grows || put_back == seen.reported_back || now - seen.reported_at < kBetweenRemovals) return;
+  const std::uint64_t count = put_back - std::exchange(seen.reported_back, put_back);
+  seen.reported_at = now;
   events_.emit({.type = EventType::removals_undone,
                 .target = store.name,
                 .message = "others, or an expiry rule, removed " + std::to_string(count) +

@@ -40,6 +40,8 @@ class StatusWatch {
   explicit StatusWatch(Events& events) : events_(events) {}
   /// To be called each second or so.
   void look(const GroupStatus& status, const StatusLimits& limits);
+  /// The same with the removals by others that wait for a person at a store.
+  void look_at_held(const std::string& store, std::uint64_t held);
 
  private:
   struct Seen {
@@ -48,8 +50,9 @@ class StatusWatch {
     Alarm lag;
     Alarm queue;
     std::uint64_t put_back = 0;  ///< at the last look
-    std::uint64_t told_back = 0;
-    WallTime told_at{};
+    std::uint64_t reported_back = 0;
+    WallTime reported_at{};
+    bool has_held = false;
   };
   void look_at_health(const TargetStatus& store, WallTime now, Seen& seen);
   void look_at_removals(const TargetStatus& store, WallTime now, Seen& seen);

@@ -29,10 +29,17 @@ asio::awaitable<void> ask_if_served(const Context& context, Store& store, Durati
 
 }  // namespace
 
-Task<void> ping(const Context& context, Store& store, Duration timeout) {
+Task<void> ping(const Context& context, Member& member, Duration timeout) {
+  Store& store = member.replica->store();
   const Context patient = context.with_timeout(timeout);
-  GODWIT_CO_TRY(const auto candidate, co_await look(patient, store, kCandidateKey));
-  if (candidate) (void)co_await remove_one(patient, store, kCandidateKey);
+  const MonoTime begun = context.world().mono_now();
+  const auto candidate = co_await look(patient, store, kCandidateKey);
+  if (!candidate) {
+    member.replica->note_failure();
+    co_return std::unexpected(candidate.error());
+  }
+  member.round_trip.add(context.world().mono_now() - begun);
+  if (*candidate) (void)co_await remove_one(patient, store, kCandidateKey);
   co_return Result<void>();
 }
 
@@ -46,7 +53,7 @@ Task<bool> is_served(const Context& context, const std::vector<Store*>& stores, 
   co_return answered.token().cancelled();
 }
 
-void StoreCheck::tick(const Context& context, Store& store) {
+void StoreCheck::tick(const Context& context, Member& store) {
   // A disk that hangs keeps a thread for each check, whatever its timeout.
   constexpr std::size_t kMostAtOnce = 4;
   if (std::exchange(store_, &store) != &store) {
@@ -60,7 +67,7 @@ void StoreCheck::tick(const Context& context, Store& store) {
   }
 }
 
-asio::awaitable<void> StoreCheck::check(Context context, Store& store) {
+asio::awaitable<void> StoreCheck::check(Context context, Member& store) {
   const MonoTime begun = world_.mono_now();
   Result<void> answer = co_await ping(context, store, config_.check_timeout);
   if (&store != store_ || begun < answered_) co_return;

@@ -5,12 +5,14 @@
 
 #include "godwit/types.h"
 #include "store/store.h"
+#include "topology/follower.h"
 #include "world/signal.h"
 
 namespace godwit::topology {
 
-/// One request to a store: that it answers counts. It also answers a process that asks `is_served`.
-[[nodiscard]] Task<void> ping(const Context& context, Store& store, Duration timeout);
+/// One request to a store: that it answers counts, and how soon. It also answers a process that
+/// asks `is_served`.
+[[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
 
 /// Whether a living process pings one of these stores. Puts `.godwit/candidate` into each, which a
 /// ping removes, and waits for that so long. A store that fails tells nothing. Failure: cancelled,
@@ -30,7 +32,7 @@ class StoreCheck {
 
   /// Call it several times in each `check_interval`. It begins a check each time while the store is
   /// in use or in doubt, else once in that interval. Another store than before starts anew.
-  void tick(const Context& context, Store& store);
+  void tick(const Context& context, Member& store);
   void note_use() { is_used_ = true; }
   /// Of the last check; absent: none has ended yet.
   [[nodiscard]] const std::optional<Result<void>>& answer() const { return answer_; }
@@ -40,11 +42,11 @@ class StoreCheck {
   [[nodiscard]] asio::awaitable<void> join() { return checks_.join(); }
 
  private:
-  [[nodiscard]] asio::awaitable<void> check(Context context, Store& store);
+  [[nodiscard]] asio::awaitable<void> check(Context context, Member& store);
 
   World& world_;
   FailoverConfig config_;
-  Store* store_ = nullptr;
+  Member* store_ = nullptr;
   bool is_used_ = false;
   std::optional<Result<void>> answer_;
   MonoTime answered_{};

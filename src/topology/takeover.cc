@@ -11,28 +11,24 @@ constexpr Duration kBetweenQuestions = std::chrono::milliseconds(20);
 
 }  // namespace
 
-/// Each epoch begins anew.
-std::vector<Takeover::Source>& Takeover::sources() {
+/// Each epoch begins anew. A store that is added meanwhile has acknowledged nothing.
+std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
-  const std::vector<replica::Peer*> peers = stores_.peers();
   const bool is_elsewhere = lease_ != nullptr && lease_->find(role_.primary()) != nullptr;
-  sources_.resize(peers.size());
-  for (std::size_t i = 0; i < peers.size(); ++i) {
-    sources_[i] = {.peer = peers[i],
-                   .is_read = is_elsewhere || peers[i]->name() == role_.primary()};
+  for (replica::Peer* const peer : stores_.peers()) {
+    if (std::ranges::count(sources_, peer, &Source::peer) > 0) continue;
+    sources_.push_back({.peer = peer, .member = stores_.find(peer->name()).value_or(nullptr)});
+  }
+  for (Source& each : sources_) {
+    const bool is_read = is_elsewhere || each.peer->name() == role_.primary();
+    each = {.peer = each.peer, .member = each.member, .is_read = is_read};
   }
   return sources_;
 }
 
-/// Null for a store of another node.
-const Member* Takeover::member_of(const Source& source) const {
-  const auto& members = stores_.members();
-  const auto found = std::ranges::find(members, source.peer->name(), &Member::name);
-  return found == members.end() ? nullptr : found->get();
-}
-
 bool Takeover::counts(const Source& source) const {
-  return !source.is_read && !role_.state().fenced.contains(source.peer->name());
+  const bool is_removed = source.member != nullptr && source.member->is_removed;
+  return !source.is_read && !is_removed && !role_.state().fenced.contains(source.peer->name());
 }
 
 bool Takeover::is_asked(const Source& source) const {
@@ -49,23 +45,23 @@ bool Takeover::is_done() {
 
 bool Takeover::is_rebuilding() {
   return std::ranges::any_of(sources(), [this](const Source& each) {
-    const Member* const member = member_of(each);
+    const Member* const member = each.member;
     return counts(each) && member != nullptr && member->replica->verifier().is_renewed() &&
            member->health.health() != Health::unhealthy;
   });
 }
 
-/// A catalog that was lost with `data_dir` knows nothing until its store has been compared.
+/// A catalog that was lost with `data_dir` knows nothing of a key until that has been compared.
 Task<void> Takeover::until_compared(const Context& context, const Member& primary,
-                                    const Source& source) const {
-  const Member* const member = member_of(source);
+                                    const Source& source, const std::string& key) const {
+  const Member* const member = source.member;
   if (!counts(source) || member == nullptr) co_return Result<void>();
   // All catalogs of this node are renewed before any store is known.
-  GODWIT_CO_CHECK(co_await primary.replica->verifier().until_known(context));
+  GODWIT_CO_CHECK(co_await primary.replica->verifier().until_open(context));
   replica::Verifier& verifier = member->replica->verifier();
   if (!verifier.is_renewed() || member->health.health() != Health::unknown)
     co_return Result<void>();
-  auto known = co_await verifier.until_known(context);
+  auto known = co_await member->replica->reconcile(context, key);
   // A store that does not answer is left out.
   if (member->health.health() != Health::unknown) co_return Result<void>();
   co_return known;
@@ -75,7 +71,7 @@ Task<void> Takeover::until_compared(const Context& context, const Member& primar
 Task<std::optional<catalog::Page>> Takeover::ask(const Context& context, const Member& primary,
                                                  const Source& source,
                                                  const std::string& key) const {
-  GODWIT_CO_CHECK(co_await until_compared(context, primary, source));
+  GODWIT_CO_CHECK(co_await until_compared(context, primary, source, key));
   while (is_asked(source)) {
     const MonoTime begun = world_.mono_now();
     const Context patient = context.with_timeout(kSourceTimeout);
@@ -86,7 +82,7 @@ Task<std::optional<catalog::Page>> Takeover::ask(const Context& context, const M
     co_return fail(std::move(known).error().with(Outcome::not_applied));
   }
   const catalog::Offer* const offer =
-      counts(source) ? stores_.follower(primary, *source.peer).waiting(key) : nullptr;
+      counts(source) ? stores_.follower(primary, *source.peer).window().find(key) : nullptr;
   if (offer == nullptr) co_return std::nullopt;
   catalog::Page known;
   known.offers.push_back(*offer);
@@ -94,7 +90,7 @@ Task<std::optional<catalog::Page>> Takeover::ask(const Context& context, const M
 }
 
 Task<void> Takeover::fetch(const Context& context, const Member& primary, const std::string& key) {
-  const std::vector<Source> others = sources();
+  const std::deque<Source> others = sources();
   for (const Source& source : others) {
     GODWIT_CO_TRY(const auto known, co_await ask(context, primary, source, key));
     if (!known) continue;
@@ -114,7 +110,7 @@ Task<void> Takeover::fetch(const Context& context, const Member& primary, const 
 Task<catalog::Clock> Takeover::known_of(const Context& context, const Member& primary,
                                         const std::string& key) {
   catalog::Clock all;
-  const std::vector<Source> others = sources();
+  const std::deque<Source> others = sources();
   for (const Source& source : others) {
     GODWIT_CO_TRY(const auto known, co_await ask(context, primary, source, key));
     if (!known) continue;
@@ -129,7 +125,7 @@ Task<catalog::Clock> Takeover::known_of(const Context& context, const Member& pr
 
 asio::awaitable<void> Takeover::run(Context context) {
   while (context.check()) {
-    for (Source& source : sources()) (void)co_await advance(context, source);
+    for (std::size_t i = 0; i < sources().size(); ++i) (void)co_await advance(context, sources_[i]);
     const bool is_busy =
         std::ranges::any_of(sources(), [this](const Source& each) { return is_asked(each); });
     (void)co_await role_.until_changed(context, is_busy ? kBetweenQuestions : kSourceTimeout);
@@ -142,8 +138,10 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   const catalog::ReplicaId feed = peer.self().id;
   if (epoch_ != epoch || source.is_read || feed == 0) co_return Result<void>();
   // Its feed tells what its store has only after the first look at that.
-  const Member* const member = member_of(source);
-  if (member != nullptr && member->health.health() == Health::unknown) co_return Result<void>();
+  const Member* const member = source.member;
+  const bool waits =
+      member != nullptr && (member->health.health() == Health::unknown || member->is_removed);
+  if (waits) co_return Result<void>();
   const Context patient = context.with_timeout(kSourceTimeout);
   if (source.feed != feed) {
     // Until a node knows of this epoch, it may acknowledge writes of the former primary.
@@ -153,7 +151,7 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
     GODWIT_CO_TRY(const catalog::Page end,
                   co_await peer.read_feed(patient, catalog::kEndOfFeed, 1));
     if (epoch != role_.epoch()) co_return Result<void>();
-    source = {.peer = &peer, .feed = feed, .end = end.end};
+    source = {.peer = &peer, .member = member, .feed = feed, .end = end.end};
   }
   GODWIT_CO_TRY(const Member* const primary, stores_.find(role_.primary()));
   if (!stores_.follower(*primary, peer).has_all_up_to(source.end)) co_return Result<void>();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <deque>
 #include <optional>
 #include <string>
 #include <vector>
@@ -42,14 +43,14 @@ class Takeover {
  private:
   struct Source {
     replica::Peer* peer = nullptr;
-    catalog::ReplicaId feed = 0;  ///< 0: it has not told where its feed ends
+    const Member* member = nullptr;  ///< null for a store of another node
+    catalog::ReplicaId feed = 0;     ///< 0: it has not told where its feed ends
     catalog::FeedPosition end = 0;
     bool is_read = false;
   };
-  [[nodiscard]] std::vector<Source>& sources();
-  [[nodiscard]] const Member* member_of(const Source& source) const;
+  [[nodiscard]] std::deque<Source>& sources();
   [[nodiscard]] Task<void> until_compared(const Context& context, const Member& primary,
-                                          const Source& source) const;
+                                          const Source& source, const std::string& key) const;
   [[nodiscard]] bool counts(const Source& source) const;
   [[nodiscard]] bool is_asked(const Source& source) const;
   [[nodiscard]] Task<std::optional<catalog::Page>> ask(const Context& context,
@@ -62,7 +63,8 @@ class Takeover {
   PrimaryRole& role_;
   const PrimaryLease* lease_;
   std::optional<std::uint32_t> epoch_;  ///< of `sources_`
-  std::vector<Source> sources_;         ///< one for each store; they stay where they are
+  std::deque<Source>
+      sources_;  ///< one for each store that there ever was; they stay where they are
 };
 
 }  // namespace godwit::topology

@@ -5,15 +5,10 @@
 namespace godwit::topology {
 namespace {
 
-/// Until a key is tried again that has failed.
+/// While a store is out of reach.
 constexpr Duration kPause = std::chrono::seconds(1);
-constexpr Duration kLongestPause = std::chrono::minutes(1);
-constexpr std::size_t kMostDoublings = 6;
-
-Duration pause_after(std::size_t failures, Retry retry) {
-  if (retry == Retry::later) return kPause;
-  return std::min(kLongestPause, kPause * (1U << std::min(failures - 1, kMostDoublings)));
-}
+/// Failures in a row, after which it is taken for that.
+constexpr std::size_t kMostMisses = 64;
 
 }  // namespace
 
@@ -33,7 +28,7 @@ void Window::add(catalog::FeedPosition since, catalog::Offer offer) {
 }
 
 const Window::Lane* Window::next_lane(MonoTime now) const {
-  const bool is_full = small_.active + large_.active >= kMostActive;
+  const bool is_full = active() >= limits_.workers;
   if (is_full || now < pause_until_) return nullptr;
   if (small_.is_due(now)) return &small_;
   return large_.is_due(now) && large_.active < kMostLarge ? &large_ : nullptr;
@@ -47,7 +42,7 @@ std::optional<Window::Turn> Window::begin(MonoTime now) {
   item->second.is_active = true;
   item->second.next = 0;
   ++lane_of(item->second.offer).active;
-  return Turn{.offer = item->second.offer, .has_failed = item->second.failures > 0};
+  return Turn{.offer = item->second.offer, .has_failed = item->second.failure != nullptr};
 }
 
 void Window::end(const Turn& turn) {
@@ -57,7 +52,10 @@ void Window::end(const Turn& turn) {
   if (known == places_.end()) return;
   const auto item = items_.find(known->second);
   stop_waiting(item);
-  if (item->second.failures > 0) --failing_;
+  if (const auto& failure = item->second.failure) {
+    --failing_;
+    dead_ -= failure->dead_since ? 1 : 0;
+  }
   const catalog::FeedPosition next = item->second.next;
   catalog::Offer offer = std::move(item->second.offer);
   items_.erase(item);
@@ -66,17 +64,74 @@ void Window::end(const Turn& turn) {
   if (next != 0) add(next, std::move(offer));
 }
 
-void Window::fail(const Turn& turn, Retry retry, MonoTime now) {
+void Window::fail(const Turn& turn, const Error& error, Fault fault, MonoTime now) {
   --lane_of(turn.offer).active;
   // Where nothing gets through it is the store that is out of reach, not a key.
-  if (++misses_ >= kMostActive) pause_until_ = now + kPause;
+  if (fault != Fault::of_key && ++misses_ >= kMostMisses) pause_until_ = now + kPause;
   const auto known = places_.find(turn.offer.key);
   if (known == places_.end()) return;
   const auto item = items_.find(known->second);
   stop_waiting(item);
   item->second.is_active = false;
-  if (item->second.failures++ == 0) ++failing_;
-  wait(item, now + pause_after(item->second.failures, retry));
+  std::unique_ptr<Failure>& failure = item->second.failure;
+  if (!failure) {
+    failure = std::make_unique<Failure>(error);
+    ++failing_;
+  }
+  ++failure->tries;
+  if (fault != Fault::of_store || !failure->dead_since) failure->error = error;
+  if (fault != Fault::of_store) ++failure->counted;
+  const bool is_dead = fault == Fault::lasting || failure->counted >= limits_.attempts;
+  if (is_dead && !failure->dead_since) {
+    failure->dead_since = now;
+    ++dead_;
+  }
+  wait(item, now + pause_after(item->second, fault));
+}
+
+Duration Window::pause_after(const Item& item, Fault fault) const {
+  if (fault == Fault::of_store) return kPause;
+  constexpr std::uint32_t kMostDoublings = 20;
+  const std::uint32_t counted = item.failure->counted;
+  if (counted >= limits_.attempts) return limits_.longest_retry_delay;
+  const Duration pause =
+      std::min(limits_.retry_delay * (1U << std::min(counted - 1, kMostDoublings)),
+               limits_.longest_retry_delay);
+  // Up to a quarter less, so that keys which failed together do not come back together.
+  return pause - pause / 64 * static_cast<int>(std::hash<std::string>()(item.offer.key) % 16);
+}
+
+void Window::retry(const std::string& key) {
+  const auto known = places_.find(key);
+  if (known == places_.end()) return;
+  const auto item = items_.find(known->second);
+  if (const auto& failure = item->second.failure; failure && failure->dead_since) {
+    failure->dead_since.reset();
+    --dead_;
+  }
+  if (item->second.is_active) return;
+  stop_waiting(item);
+  wait(item, {});
+}
+
+std::vector<Window::DeadLetter> Window::dead_letters() const {
+  std::vector<DeadLetter> all;
+  for (const auto& [position, item] : items_) {
+    const bool is_dead = item.failure && item.failure->dead_since;
+    if (is_dead) all.push_back({item.offer, *item.failure, item.due});
+  }
+  return all;
+}
+
+const Window::Failure* Window::failure_of(const std::string& key) const {
+  const auto found = places_.find(key);
+  return found == places_.end() ? nullptr : items_.at(found->second).failure.get();
+}
+
+bool Window::has_tried_up_to(catalog::FeedPosition end) const {
+  return std::all_of(items_.begin(), items_.upper_bound(end), [](const auto& each) {
+    return each.second.failure && each.second.failure->dead_since;
+  });
 }
 
 void Window::clear() {
@@ -84,7 +139,7 @@ void Window::clear() {
   places_.clear();
   small_.waiting.clear();
   large_.waiting.clear();
-  failing_ = 0;
+  failing_ = dead_ = 0;
 }
 
 std::optional<catalog::FeedPosition> Window::oldest() const {

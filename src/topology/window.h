@@ -1,16 +1,33 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "catalog/tables.h"
 #include "world/time.h"
 
 namespace godwit::topology {
+
+/// How a store is given what it lacks: see ReplicaTarget.
+struct CopyLimits {
+  std::size_t workers = 64;
+  std::uint32_t attempts = 8;
+  Duration retry_delay = std::chrono::seconds(1);
+  Duration longest_retry_delay = std::chrono::minutes(1);
+};
+
+/// Why a key was not applied.
+enum class Fault : std::uint8_t {
+  of_store,  ///< a store is out of reach, busy or full: the key is tried again after a second
+  of_key,  ///< the stores answer: it is tried less and less often, and is a dead letter in the end
+  lasting  ///< it will not pass by itself: a dead letter at once
+};
 
 /// The keys of a peer's feed that were read and are not applied yet: they wait, are under way, or
 /// have failed and are tried again.
@@ -22,13 +39,11 @@ class Window {
  public:
   /// Keys in all; then the feed is read no further.
   static constexpr std::size_t kMost = 10'000;
-  /// That are applied at once.
-  static constexpr std::size_t kMostActive = 64;
-  /// Of these, large ones.
+  /// Large ones that are applied at once.
   static constexpr std::size_t kMostLarge = 16;
 
-  /// Objects of more than `large` bytes are large.
-  explicit Window(Bytes large) : large_from_(large) {}
+  /// Objects of more than `large` bytes are large. `limits` outlives this, and may change.
+  Window(Bytes large, const CopyLimits& limits) : large_from_(large), limits_(limits) {}
 
   /// The feed is to be read on: there is room, and nothing small waits for its turn.
   [[nodiscard]] bool wants_more(MonoTime now) const {
@@ -46,9 +61,32 @@ class Window {
   /// or `fail`, also after `clear`.
   [[nodiscard]] std::optional<Turn> begin(MonoTime now);
   void end(const Turn& turn);
-  /// It is tried again: after a second where the error may pass, else less and less often.
-  void fail(const Turn& turn, Retry retry, MonoTime now);
+  /// It is tried again, also as a dead letter.
+  void fail(const Turn& turn, const Error& error, Fault fault, MonoTime now);
+  /// Its next try is now, and it is no dead letter until that has failed.
+  void retry(const std::string& key);
   void clear();
+
+  /// A key whose last try has failed.
+  struct Failure {
+    Error error;
+    std::uint32_t tries = 0;
+    std::uint32_t counted = 0;  ///< of those, the ones that were not for Fault::of_store
+    std::optional<MonoTime> dead_since = {};
+  };
+  struct DeadLetter {
+    const catalog::Offer& offer;
+    const Failure& failure;
+    MonoTime next_try;
+  };
+  /// Valid until the next call that changes anything.
+  [[nodiscard]] std::vector<DeadLetter> dead_letters() const;
+  [[nodiscard]] std::size_t dead() const { return dead_; }
+  /// Null where it has not failed.
+  [[nodiscard]] const Failure* failure_of(const std::string& key) const;
+  /// Whether all changes up to there are applied, or dead letters.
+  [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
+  [[nodiscard]] std::size_t active() const { return small_.active + large_.active; }
 
   /// The newest row of a key; null where it has none here.
   [[nodiscard]] const catalog::Offer* find(const std::string& key) const {
@@ -64,10 +102,10 @@ class Window {
  private:
   struct Item {
     catalog::Offer offer;
-    std::size_t failures = 0;
+    std::unique_ptr<Failure> failure;
     bool is_active = false;
-    catalog::FeedPosition next =
-        0;  ///< of the first change since it became active; 0: there is none
+    /// Of the first change since it became active; 0: there is none.
+    catalog::FeedPosition next = 0;
     MonoTime due = {};
   };
   using Items = std::map<catalog::FeedPosition, Item>;
@@ -86,12 +124,16 @@ class Window {
   void wait(Items::iterator item, MonoTime due);
   void stop_waiting(Items::iterator item);
 
+  [[nodiscard]] Duration pause_after(const Item& item, Fault fault) const;
+
   const Bytes large_from_;
+  const CopyLimits& limits_;
   Items items_;  ///< by the oldest change of the key that is not applied
   std::unordered_map<std::string, catalog::FeedPosition> places_;  ///< of each key in `items_`
   Lane small_;
   Lane large_;
   std::size_t failing_ = 0;  ///< keys whose last try has failed
+  std::size_t dead_ = 0;     ///< of those
   std::size_t misses_ = 0;   ///< failures since something was applied
   MonoTime pause_until_{};
 };

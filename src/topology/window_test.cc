@@ -30,9 +30,12 @@ class WindowTest : public testing::Test {
     return keys;
   }
   void end(const std::string& key) { window_.end(turns_.at(key)); }
-  void fail(const std::string& key, Retry retry) { window_.fail(turns_.at(key), retry, now_); }
+  void fail(const std::string& key, Fault fault) {
+    window_.fail(turns_.at(key), Error(Code::unavailable, "no"), fault, now_);
+  }
 
-  Window window_{kLarge};
+  CopyLimits limits_;
+  Window window_{kLarge, limits_};
   MonoTime now_{};
   std::map<std::string, Window::Turn> turns_;
 };
@@ -75,16 +78,17 @@ TEST_F(WindowTest, a_key_that_is_written_again_is_applied_once_more_and_never_tw
   EXPECT_TRUE(window_.empty());
 }
 
-TEST_F(WindowTest, what_a_store_refuses_is_tried_less_and_less_often) {
+TEST_F(WindowTest, a_key_that_fails_is_tried_less_and_less_often_and_is_a_dead_letter_in_the_end) {
   add("a", 1);
-  std::vector<Duration> pauses;
-  for (int i = 0; i < 8; ++i) {
+  for (const Duration pause : {0s, 1s, 2s, 4s, 8s, 16s, 32s, 60s}) {
+    EXPECT_EQ(window_.dead(), 0U);
     const MonoTime since = now_;
-    while (begin().empty()) now_ += 1s;
-    pauses.push_back(now_ - since);
-    fail("a", Retry::never);
+    while (begin().empty()) now_ += 10ms;
+    EXPECT_LE(now_ - since, pause);
+    EXPECT_GE(now_ - since, pause * 3 / 4);
+    fail("a", Fault::of_key);
   }
-  EXPECT_EQ(pauses, (std::vector<Duration>{0s, 1s, 2s, 4s, 8s, 16s, 32s, 60s}));
+  EXPECT_EQ(window_.dead(), 1U);
   EXPECT_TRUE(window_.has_failures());
   add("a", 2);  // perhaps it takes this one
   EXPECT_EQ(begin(), Keys{"a"});
@@ -99,11 +103,12 @@ TEST_F(WindowTest, a_store_that_is_out_of_reach_gets_no_more_than_some_tries_a_s
   std::size_t tries = 0;
   for (Keys keys = begin(); !keys.empty(); keys = begin()) {
     tries += keys.size();
-    for (const std::string& key : keys) fail(key, Retry::later);
+    for (const std::string& key : keys) fail(key, Fault::of_store);
   }
-  EXPECT_EQ(tries, Window::kMostActive);
+  EXPECT_EQ(tries, limits_.workers);
+  EXPECT_EQ(window_.dead(), 0U);
   now_ += 1s;
-  EXPECT_EQ(begin().size(), Window::kMostActive);
+  EXPECT_EQ(begin().size(), limits_.workers);
 }
 
 TEST_F(WindowTest, what_is_under_way_when_the_feed_begins_anew_does_no_harm) {

@@ -142,6 +142,20 @@ Task<bool> same_content(const Context& context, const StorePair& stores, const L
   co_return co_await prove(context, stores, source.key, sides, bytes_read);
 }
 
+Task<bool> same_content(const Context& context, Store& store, const ObjectInfo& one,
+                        const ObjectInfo& other) {
+  if (store.capabilities().etag_is_md5) {
+    const Verdict verdict = compare_tokens(one.etag, other.etag, one.size);
+    if (verdict != Verdict::unproven) co_return verdict == Verdict::same;
+  }
+  Bytes bytes_read = 0;
+  GODWIT_CO_TRY(const Xxh128Digest first,
+                co_await fingerprint(context, store, one.key, bytes_read));
+  GODWIT_CO_TRY(const Xxh128Digest second,
+                co_await fingerprint(context, store, other.key, bytes_read));
+  co_return first == second;
+}
+
 Task<bool> same_time(const Context& context, const StorePair& stores, const ListEntry& source,
                      const ListEntry& target) {
   const bool is_upload = stores.source.capabilities().keeps_modified;

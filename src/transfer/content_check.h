@@ -13,6 +13,10 @@ enum class PairClass : std::uint8_t { same, different, metadata_only };
 [[nodiscard]] Task<bool> same_content(const Context& context, const StorePair& stores,
                                       const ListEntry& source, const ListEntry& target);
 
+/// The same of two objects of one store, and of one size.
+[[nodiscard]] Task<bool> same_content(const Context& context, Store& store, const ObjectInfo& one,
+                                      const ObjectInfo& other);
+
 /// Whether the one of a pair that is an object of a bucket was put with the time that the other
 /// one, a file, has. Cost: a HEAD of the object. Failure: of that; one that has gone, or may not be
 /// asked, has no time.

@@ -80,18 +80,18 @@ struct Copier::Impl {
         resources(shared),
         bandwidth(shared.world, chosen.bandwidth) {}
 
+  /// `info`: the version to copy; null: whatever the source has, with its own metadata.
   Task<Bytes> in_service(const Context& context, const ListEntry& entry,
-                         const std::string& target_key) {
+                         const std::string& target_key, const ObjectInfo* info) {
     CopySource from;
     from.store = &stores.source;
     from.key = entry.key;
     PutOptions put;
-    if (resources.annotate != nullptr) {
-      GODWIT_CO_TRY(const ObjectInfo info, co_await stores.source.head(context, entry.key));
-      put = put_options_for(stores, info, resources.annotate);
+    if (info != nullptr) {
+      put = put_options_for(stores, *info, resources.annotate);
       from.metadata = MetadataFrom::options;
       // What is said of it must be true of what is copied.
-      from.if_match = info.etag;
+      from.if_match = info->etag;
     }
     auto done = co_await stores.target.copy(context, target_key, from, put);
     if (!done && done.error().code() == Code::precondition_failed && !from.if_match.empty()) {
@@ -170,11 +170,28 @@ Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
     co_return co_await copy_in_parts(context, needs, entry.key, target_key);
   }
   if (same_service(impl_->stores)) {
-    co_return co_await impl_->in_service(context, entry, target_key);
+    if (impl_->resources.annotate == nullptr) {
+      co_return co_await impl_->in_service(context, entry, target_key, nullptr);
+    }
+    const Fits any;
+    co_return co_await copy_in_service(context, entry, target_key, any);
   }
   const CopyGuard guard{.target = replaced, .fits = {}};
   GODWIT_CO_TRY(const Copied copied, co_await impl_->stream(context, entry, target_key, guard));
   co_return copied.source.size;
+}
+
+Task<Bytes> Copier::copy_in_service(const Context& context, const ListEntry& entry,
+                                    const std::string& target_key, const Fits& fits) {
+  Store& source = impl_->stores.source;
+  GODWIT_CO_TRY(const ObjectInfo info, co_await source.head(context, entry.key));
+  if (fits && !fits(info)) co_return fail(not_wanted(source, entry.key));
+  if (!impl_->wants_parts(entry)) {
+    co_return co_await impl_->in_service(context, entry, target_key, &info);
+  }
+  const PartsCopyNeeds needs{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
+                             nullptr,       kAnything,      info.etag};
+  co_return co_await copy_in_parts(context, needs, entry.key, target_key);
 }
 
 bool Copier::goes_in_one_put(const ListEntry& entry) const {

@@ -33,11 +33,13 @@ struct Precondition {
 /// A name, for a temporary as the default of a coroutine's parameter is destroyed twice (GCC 12).
 inline const Precondition kAnything{};
 
+/// Whether the version of the source that was found is one to copy. Empty: any is.
+using Fits = std::function<bool(const ObjectInfo&)>;
+
 /// When a copy is to be made.
 struct CopyGuard {
   Precondition target;
-  /// Whether the version of the source that was found is one to copy.
-  std::function<bool(const ObjectInfo&)> fits;
+  Fits fits;
 };
 
 /// What a copy on a condition was made of, and its token at the target.
@@ -84,6 +86,10 @@ class Copier {
   [[nodiscard]] Task<Bytes> copy(const Context& context, const ListEntry& entry,
                                  const std::string& target_key,
                                  const Precondition& replaced = kAnything);
+  /// Between stores of one service: copies the version that a HEAD finds, if that `fits`, and no
+  /// other. Failure: as `copy`; precondition_failed, of the source, where it does not fit.
+  [[nodiscard]] Task<Bytes> copy_in_service(const Context& context, const ListEntry& entry,
+                                            const std::string& target_key, const Fits& fits);
   /// Whether `copy_if` can move it: by case 3.
   [[nodiscard]] bool goes_in_one_put(const ListEntry& entry) const;
   /// Copies an object that goes in one put where `guard` allows it: one GET, one PUT, no look at

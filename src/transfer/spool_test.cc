@@ -75,7 +75,7 @@ TEST_F(SpoolTest, what_memory_does_not_take_comes_back_from_the_file_each_key_on
 
 TEST_F(SpoolTest, a_file_that_a_crash_left_is_replaced) {
   const std::size_t count = 2 * KeySpool::kInMemory;
-  for (int life = 0; life < 2; ++life) {
+  for (int process = 0; process < 2; ++process) {
     KeySpool spool(world, kDirectory, "keys");
     ASSERT_TRUE(fill(spool, count));
     const auto found = drain(spool, 5000);

@@ -1,6 +1,6 @@
 godwit_add_library(version
-  SOURCES builtin_mergers.cc conflict.cc hybrid_clock.cc json_merger.cc json_text.cc merge.cc
+  SOURCES builtin_mergers.cc hybrid_clock.cc json_merger.cc json_text.cc merge.cc
           version.cc
   DEPS base world
   LINK nlohmann_json::nlohmann_json
-  TESTS conflict_test.cc merge_test.cc version_test.cc)
+  TESTS merge_test.cc version_test.cc)

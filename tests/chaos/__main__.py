@@ -1,13 +1,14 @@
 """Runs the real daemon under load, hurts it and its stores, and checks every answer.
 
-Each round: clients write, remove and read, while faults happen. Then everything is healed; the
-daemon must say by itself, within --heal seconds, that every target has everything; and all answers
+Each round: clients write, remove and read, while faults happen. Then the faults end; the
+daemon must say by itself, within --recovery seconds, that every target has everything; and all answers
 must fit together:
   no acknowledged write is lost, and nothing that was removed comes back
   a refused write has no effect, and bodies are whole
   reads of the primary are linearizable, key by key; other reads show all that was acknowledged
   a target that is said to be caught up is
   the daemon does not die, and starts again
+  what was overwritten or removed is kept for --keep-versions seconds in every store, and no longer
 Where all stores take writes, reads show what their store knows, and what loses a conflict is kept.
 
 examples:
@@ -36,13 +37,14 @@ import traceback
 
 from cluster import KINDS, Cluster
 from faults import FAULTS
-from primaries import CatalogRound, LeaderlessRound, PrimariesRound
-from rounds import Round
+from primaries import LeaderlessRound, PrimariesRound
+from rounds import PrimaryRound
 
-# What --suite runs. Each of these has once been the end of acknowledged writes.
+# What --suite runs. Most of these have once been the end of acknowledged writes.
 SUITE = [
     "--plan 1:target_unmounted:3",
     "--plan 1:target_set_back:2",
+    "--plan 1:kill:0.2,2.5:kill:0.2,4:kill_at_start --stores mixed",
     "--plan 1:boot_emptied:1",
     "--plan 1:boot_unmounted:4",
     "--plan 1:data_restored:3,2:pause:5",
@@ -56,10 +58,10 @@ SUITE = [
     "--topology multi_primary --plan 1:restored:2 --stores file",
     "--topology multi_primary --nodes --plan 1:cloned:4,2:kill:1",
     "--topology leaderless --plan 1:store_s3_hang:4,3:kill:1",
-    "--on-catalog --plan 1:primary_gone:3",
+    "--plan 1:primary_gone:3,2:kill:1 --keep-versions 20",
     "--nodes --plan 1:cut_off:5",
 ]
-SHORT = "--rounds 1 --load 6 --window 6 --reads 40"
+SHORT = "--rounds 1 --load 6 --window 6 --reads 40 --keep-versions 0"
 
 
 def main():
@@ -87,8 +89,7 @@ def run_cluster(options, seeds):
     """Takes one seed after the other, until a round is violated. Whether none was."""
     options.home = tempfile.mkdtemp(prefix="godwit-chaos.", dir=options.dir)
     cluster, values, keep = Cluster(options), {}, True
-    kind = {"primary_replica": CatalogRound if options.on_catalog or options.nodes else Round,
-            "multi_primary": PrimariesRound, "leaderless": LeaderlessRound}
+    kind = {"primary_replica": PrimaryRound, "multi_primary": PrimariesRound, "leaderless": LeaderlessRound}
     try:
         if not cluster.start(patience=90):
             raise RuntimeError("the daemon does not start")
@@ -97,6 +98,8 @@ def run_cluster(options, seeds):
             plan = options.plan or random_plan(options, random.Random(f"{seed} plan"))
             this = kind[options.topology](cluster, seed, plan, values)
             values = this.run()
+            if not seeds and not cluster.violations:
+                this.outwait_versions(values)
             report(this, cluster.now() - begin)
         keep = options.keep or bool(cluster.violations)
     finally:
@@ -121,11 +124,10 @@ def report(this, seconds):
     print(f"\n{len(violations)} violations. What happened:", *events[-40:], sep="\n    ")
     again = ["python3", os.path.dirname(__file__), options.godwit, "--rounds", 1, "--seed", this.seed,
              "--plan", plan, "--topology", options.topology, "--stores", options.stores, "--reads", this.reads,
-             "--load", options.load, "--window", options.window]
+             "--load", options.load, "--window", options.window, "--keep-versions", options.keep_versions]
     again += ["--group", options.group] if options.group else []
     again += ["--small-disks"] if options.small_disks else []
     again += ["--nodes"] if options.nodes else []
-    again += ["--on-catalog"] if options.on_catalog else []
     print("Once more:", shlex.join(map(str, again)), "\n", flush=True)
 
 
@@ -160,7 +162,7 @@ def parse_options(arguments):
     add("--seed", type=int, default=1, metavar="N", help="of the first round; the next has the next one")
     add("--topology", choices=["primary_replica", "multi_primary", "leaderless"], default="primary_replica")
     add("--nodes", action="store_true", help="a daemon for each store; with a primary also etcd")
-    add("--on-catalog", action="store_true", help="on_catalog of a group with a primary")
+    add("--keep-versions", type=int, default=40, metavar="SECONDS", help="keep_versions of the group; 0: none")
     add("--stores", choices=KINDS, help="else file; without a primary one of each")
     add("--plan", type=parse_plan, default=[], metavar="START:FAULT:SECONDS,...",
         help="what happens in each round, instead of chance")
@@ -169,8 +171,8 @@ def parse_options(arguments):
     add("--reads", type=int, metavar="PERCENT", help="of all calls; else 0 or 40, by chance")
     add("--load", type=float, default=12, metavar="SECONDS", help="how long clients write")
     add("--window", type=float, default=10, metavar="SECONDS", help="late_write_window of the group")
-    add("--heal", type=float, default=100, metavar="SECONDS", help="within which all must be well again")
-    add("--group", default="", metavar="LINES", help="more of [groups.g], as 'journal_payload = \"inline\"'")
+    add("--recovery", type=float, default=100, metavar="SECONDS", help="within which all must be well again")
+    add("--group", default="", metavar="LINES", help="more of [groups.g], as 'mode = \"sync\"'")
     add("--small-disks", action="store_true", help="stores on tmpfs, which can be full; needs root")
     add("--dir", metavar="DIR", help="where a directory for each run is made")
     add("--port", type=int, help="of the first daemon; else one that is free")

@@ -27,7 +27,7 @@ class Excuses:
 
 
 def check(history, kept=(), excuses=Excuses()):
-    """The violations in the operations of one key. `kept`: versions that are losers of conflicts."""
+    """The violations in the operations of one key. `kept`: values that are losers of conflicts."""
     return [each for each in _Judge(history, kept, excuses).judge() if each]
 
 
@@ -38,7 +38,7 @@ class _Judge:
         self.changes = [each for each in history if each.kind != "read" and each.outcome != "refused"]
         self.removals = [each for each in self.changes if each.kind == "remove"]
         self.puts = {each.value: each for each in history if each.kind == "put"}
-        self.kept = {each.value for each in self.puts.values() if each.note.get("version") in kept}
+        self.kept = {*kept}
         self.seen = {}  # when it was sure that a store has a value, because it has shown it
         for read in self.reads:
             if read.value and read.store:
@@ -58,9 +58,9 @@ class _Judge:
         if impossible:
             return impossible
         for change in self.changes:
-            is_told = (change.store == read.store or read.final) and change.end < read.begin
+            is_known = (change.store == read.store or read.final) and change.end < read.begin
             is_asked_for = read.at_least is not None and change.value == read.at_least
-            if (is_told or is_asked_for) and self.replaces(change, put):
+            if (is_known or is_asked_for) and self.replaces(change, put):
                 return Violation(f"stale: a {change.kind} has replaced it", read, change)
         return None
 

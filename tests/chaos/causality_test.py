@@ -7,7 +7,7 @@ from checker import Operation
 
 
 def put(value, store, begin, end, **more):
-    return Operation("put", value, begin, end, store=store, note={"version": f"v{value}"}, **more)
+    return Operation("put", value, begin, end, store=store, **more)
 
 
 def remove(store, begin, end, **more):
@@ -70,7 +70,7 @@ class Causality(unittest.TestCase):
         history = [put("x", "a", 2, 3), put("y", "b", 4, 5), last("y")]
         self.expect(history)
         self.expect(history, "lost", pauses=(("a", 1, 6),))
-        self.expect(history, kept={"vx"}, pauses=(("a", 1, 6),))
+        self.expect(history, kept={"x"}, pauses=(("a", 1, 6),))
         self.expect(history, pauses=(("a", 1, 6),), emptied=7)
 
     def test_a_refused_write_has_no_effect_and_explains_nothing(self):

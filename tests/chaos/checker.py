@@ -65,7 +65,7 @@ def check(history, lost=()):
 
     `lost` may have
       "primary"  it was away for a while, and with it, until it is back, what no target had
-      "journal"  the data_dir: a removal that a target had not heard of is undone (known-limits.md)
+      "catalog"  with the data_dir: a removal that a target had not heard of is undone (known-limits.md)
       "node"     the primary's: a put that no target had outlives a removal at the next one (the same)
     """
     return _Judge(history, lost).judge()
@@ -155,13 +155,13 @@ class _Judge:
             end = removal.end if removal.outcome == "done" else math.inf
             is_last = (shown.begin < end and removal.begin < read.end
                        and not self.newer(read, shown, end, kind="put"))
-            was_unheard = ("journal" in self.lost and removal.copies < TARGETS
+            was_unheard = ("catalog" in self.lost and removal.copies < TARGETS
                            or "node" in self.lost and shown.copies == 0)
             if is_last and was_unheard:
                 return True
         return False
 
     def is_excused(self, missing, read):
-        if "journal" in self.lost and missing.kind == "remove" and missing.copies < TARGETS:
+        if "catalog" in self.lost and missing.kind == "remove" and missing.copies < TARGETS:
             return True
         return "primary" in self.lost and missing.copies == 0 and not read.final

@@ -95,13 +95,13 @@ class Checker(unittest.TestCase):
         self.expect([alone, remove(2, 3), put("y", 4, 5), back], "stale", lost={"node"})
         self.expect([put("x", 0, 1, copies=1), remove(2, 3), back], "stale", lost={"node"})
 
-    def test_a_lost_journal_undoes_removals_that_a_target_had_not_heard_of(self):
+    def test_a_lost_catalog_undoes_removals_that_a_target_had_not_heard_of(self):
         def history(copies):
             return [put("x", 0, 1), remove(2, 3, copies=copies), read("x", 4, 5, final=True)]
         self.expect(history(copies=1), "stale")
-        self.expect(history(copies=1), lost={"journal"}, excused=1)
-        self.expect(history(copies=2), "stale", lost={"journal"})
-        self.expect([put("x", 0, 1), put("y", 2, 3, copies=0), read("x", 4, 5)], "stale", lost={"journal"})
+        self.expect(history(copies=1), lost={"catalog"}, excused=1)
+        self.expect(history(copies=2), "stale", lost={"catalog"})
+        self.expect([put("x", 0, 1), put("y", 2, 3, copies=0), read("x", 4, 5)], "stale", lost={"catalog"})
 
 
 if __name__ == "__main__":

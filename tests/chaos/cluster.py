@@ -4,16 +4,19 @@ import glob
 import http.client
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
+import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from etcd_server import Etcd
 from links import Link, free_port
-from stores import BucketStore, DirectoryStore
+from older_versions import OlderVersions
+from stores import BucketStore, DirectoryStore, read_tree
 
 NAMES = ("a", "b", "c")
 KINDS = {"file": ("file",) * 3, "rocksdb": ("rocksdb",) * 3, "s3": ("s3",) * 3,
@@ -62,6 +65,7 @@ class Cluster:
         self.stores = {name: self.make_store(name, kind)
                        for name, kind in zip(NAMES, KINDS[options.stores])}
         self.primary = "a"
+        self.versions = OlderVersions(options.keep_versions)
         self.etcd = Etcd(self.home) if options.nodes and options.topology == "primary_replica" else None
         self.links = {}  # by who asks, and the port that answers
         shares = [[store] for store in self.stores.values()] if options.nodes else [[*self.stores.values()]]
@@ -146,14 +150,14 @@ class Cluster:
     def status(self, patience=10):
         """The group's, or None where a daemon does not serve it or knows another primary.
         `targets` has what each daemon says."""
-        told = [daemon.status(patience) for daemon in self.daemons]
-        if None in told:
+        statuses = [daemon.status(patience) for daemon in self.daemons]
+        if None in statuses:
             return None
-        self.primary = max(told, key=lambda each: each["epoch"])["primary"]
-        if any(each["primary"] != self.primary for each in told):
+        self.primary = max(statuses, key=lambda each: each["epoch"])["primary"]
+        if any(each["primary"] != self.primary for each in statuses):
             return None
-        return {**told[0], "unsettled": sum(each["unsettled"] for each in told),
-                "targets": [target for each in told for target in each["targets"]]}
+        return {**statuses[0], "in_doubt": sum(each["in_doubt"] for each in statuses),
+                "targets": [target for each in statuses for target in each["targets"]]}
 
     def read_store(self, name, key):
         """What a store holds: looked up beside the daemon, but where only that can read it."""
@@ -163,6 +167,18 @@ class Cluster:
         if code not in (200, 404):
             raise OSError(f"{name} does not show {key}: {body}")
         return body if code == 200 else None
+
+    def read_below(self, name, prefix):
+        """The bodies of a store's objects, by the rest of their keys. Of a database: from a copy of it."""
+        store, daemon = self.stores[name], self.daemon_of(name)
+        if store.kind != "rocksdb":
+            return store.read_below(prefix)
+        with tempfile.TemporaryDirectory(dir=self.home) as home:
+            with daemon.lock, daemon.stopped():
+                shutil.copytree(store.path, f"{home}/copy")
+            subprocess.run([self.options.godwit, "-q", "sync", f"rocksdb://{home}/copy//{prefix}",
+                            f"file://{home}/objects?fsync=never"], check=True, env={"HOME": home})
+            return read_tree(f"{home}/objects")
 
 
 class Daemon:
@@ -190,7 +206,6 @@ class Daemon:
             targets = ", ".join(f"{{ {self.replica(name)}, sync_timeout_seconds = 5 }}"
                                 for name in NAMES if name != primary)
             members = PRIMARY.format(primary=primary, targets=targets)
-            members += "\non_catalog = true" * options.on_catalog
             if primary not in self.names:
                 members += f'\nprimary_node = "{self.cluster.url(self, self.cluster.daemon_of(primary))}"'
             if self.cluster.etcd:
@@ -198,6 +213,7 @@ class Daemon:
         else:
             replicas = ", ".join(f"{{ {self.replica(name)} }}" for name in NAMES)
             members = PRIMARIES.format(topology=options.topology, replicas=replicas)
+        members += f'\nkeep_versions = "{options.keep_versions}s"' if options.keep_versions else ""
         members += NODES.format(link=self.link) if options.nodes else ""
         stores = "".join(STORE.format(name=store.name, url=store.url)
                          + (KEYS if store.kind == "s3" else "") for store in self.stores)

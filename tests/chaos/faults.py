@@ -197,9 +197,11 @@ def clock(round_, seconds, chance):
     cluster, daemon = round_.cluster, choose_daemon(round_, chance)
     step = chance.choice([-3700, -60, -5, 5, 45, 3700])
     cluster.log(f"the clock of {daemon}: {step:+d} s for {seconds:.1f} s")
+    begin = cluster.now()
     daemon.clock.step(step)
     time.sleep(seconds)
     daemon.clock.step(0)
+    cluster.versions.clock_steps.append((begin, cluster.now(), step))
     cluster.log(f"the clock of {daemon}: right again")
 
 
@@ -226,7 +228,6 @@ def data_restored(round_, seconds, chance):
         cluster.log(f"{daemon} was killed, data_dir set back")
         if not daemon.start(patience=8):  # it may refuse, and must not believe it
             cluster.log("refused; begins with an empty data_dir")
-            round_.lost.add("journal")
             round_.restored = cluster.now()
             if daemon.is_running():
                 daemon.kill()
@@ -412,7 +413,7 @@ def restored(round_, seconds, chance):
 
 
 def wait_for_marker(store):
-    """A copy that has the last marker is not told from the store (docs/known-limits.md). There is no
+    """A copy that has the last marker looks like the store itself (docs/known-limits.md). There is no
     new one where nothing has changed since."""
     deadline = time.monotonic() + 10
     while time.monotonic() < deadline and not store.has_new_marker():

@@ -12,7 +12,7 @@ from ports import free_port  # noqa: E402
 
 
 class Link:
-    """Passes connections on from `port` to another one. While `is_cut()` nothing moves, and nobody is told."""
+    """Passes connections on from `port` to another one. While `is_cut()` nothing moves, and nobody knows."""
 
     def __init__(self, to, is_cut):
         self.port, self.to, self.is_cut, self.listener = free_port(), to, is_cut, None

@@ -187,15 +187,15 @@ def judge(answer):
         return "unknown", [], {"answer": "none"}
     status, _, body = answer
     try:
-        told = json.loads(body)
+        said = json.loads(body)
     except ValueError:
         return "unknown", [], {"answer": status}
     if status == 200:
-        note = {"version": told["version"]}
-        return "done", told["targets"], note | ({"superseded": "yes"} if told["superseded"] else {})
-    error = told.get("error", {})
+        note = {"version": said["version"]}
+        return "done", said["targets"], note | ({"superseded": "yes"} if said["superseded"] else {})
+    error = said.get("error", {})
     outcome = {"applied": "done", "not_applied": "refused"}.get(error.get("outcome"), "unknown")
-    targets = (told.get("receipt") or {}).get("targets", [])
+    targets = (said.get("receipt") or {}).get("targets", [])
     return outcome, targets, {"answer": status, "code": error.get("code"),
                               "message": error.get("message")}
 

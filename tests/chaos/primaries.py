@@ -1,16 +1,11 @@
-"""Rounds of groups on the catalog: all stores take writes, or one does."""
-import contextlib
-import json
-import math
-import threading
-import time
+"""Rounds of groups without a primary: all stores take writes."""
 import urllib.parse
 
 from causality import Excuses, check
 from checker import Operation
-from cluster import GROUP, NAMES
+from cluster import NAMES
 from load import Client, judge, name_of
-from rounds import LOOKS, Round, is_healed
+from rounds import Round
 
 
 def writers(key):
@@ -64,66 +59,14 @@ class RegionClient(Client):
 class PrimariesRound(Round):
     client, claim = RegionClient, {"final": True}
 
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.pauses, self.emptied = [], -math.inf
-        self.resting, self.is_at_rest = threading.RLock(), False
-
-    def caught_up(self, status):
-        return [] if status["unsettled"] else super().caught_up(status)
-
-    @contextlib.contextmanager
-    def at_rest(self):
-        """Clients wait, and all stores have everything. It may be asked for once more within."""
-        with self.resting:
-            if self.is_at_rest:
-                yield
-                return
-            try:
-                self.load.hold(patience=60)
-                self.wait_for_rest()
-                self.is_at_rest, self.emptied = True, self.cluster.now()
-                yield
-            finally:
-                self.is_at_rest = False
-                self.load.go_on()
-
-    def wait_for_rest(self):
-        status, deadline = None, self.cluster.now() + self.options.heal
-        while self.cluster.now() < deadline:
-            status = self.cluster.status()
-            if status and is_healed(status):
-                return
-            time.sleep(0.1)
-        self.cluster.violation(f"no rest in {self.options.heal} s: {json.dumps(status)}")
-
-    def wait_healed(self):
-        """Writes that a data_dir does not know of, because it was restored, may land late too."""
-        time.sleep(max(0, self.set_back + self.options.window + LOOKS - self.cluster.now()))
-        super().wait_healed()
-
     def check_history(self):
         excuses = Excuses(tuple(self.pauses), self.emptied, self.restored)
-        kept = {each["version"] for name in NAMES for each in self.rescued(name)}
+        kept = self.losers()
         self.load.counts["losers kept"] = len(kept)
         for key, history in self.load.history.items():
-            for each in check(history, kept, excuses)[:1]:
+            for each in check(history, {value for of, value in kept if of == key}, excuses)[:1]:
                 self.cluster.violation(f"{key}: {each.what}\n  read   {each.read}\n  other  {each.other}",
                                        self.story(key))
-
-    def rescued(self, name):
-        """What a store keeps of lost conflicts."""
-        after = ""
-        while True:
-            path = f"{GROUP}/targets/{name}/rescued?limit=500&start_after={urllib.parse.quote(after)}"
-            status, _, body = self.cluster.daemon_of(name).ask("GET", path)
-            if status != 200:
-                raise OSError(f"{name} does not tell what it has rescued: {body}")
-            page = json.loads(body)["rescued"]
-            yield from page
-            if not page:
-                return
-            after = page[-1]["name"]
 
 
 class QuorumClient(Client):
@@ -152,35 +95,6 @@ class QuorumClient(Client):
                                         outcome if is_sure else "unknown", copies=copies - 1, note=note))
 
 
-class LeaderlessRound(PrimariesRound):
+class LeaderlessRound(Round):
     """All stores together are one register for each key."""
-    client = QuorumClient
-
-    def check_history(self):
-        self.lost = {"journal"} if self.restored > -math.inf else set()
-        Round.check_history(self)
-
-
-class RoamingClient(Client):
-    """Asks any daemon of a group with a primary."""
-
-    def ask(self, method, key, query, body=None, store=None):
-        return super().ask(method, key, query, body, self.chance.choice(NAMES))
-
-
-class CatalogRound(PrimariesRound):
-    """A group with a primary, on the catalog."""
-    client, claim = RoamingClient, Round.claim
-
-    def run(self):
-        self.epoch = self.cluster.status()["epoch"]
-        return super().run()
-
-    def check_history(self):
-        status = self.cluster.status()
-        self.load.counts["moves"] = status["epoch"] - self.epoch if status else 0
-        if self.restored > -math.inf:
-            self.lost.add("journal")
-        if self.options.nodes and self.load.counts["moves"]:
-            self.lost |= {"primary", "node"}
-        Round.check_history(self)
+    client, claim = QuorumClient, PrimariesRound.claim

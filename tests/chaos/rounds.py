@@ -1,6 +1,5 @@
-"""One round: load and faults, then all is healed, and every answer is checked."""
+"""One round: load and faults, then the faults end, and every answer is checked."""
 import contextlib
-import http.client
 import json
 import math
 import random
@@ -13,12 +12,15 @@ from checker import Operation, check
 from cluster import GROUP, NAMES
 from faults import FAULTS, order
 from load import COLD, HOT, Client, Load, name_of
+from older_versions import Snapshot
 
-LOOKS = 4  # seconds in which a store is looked at a few times, and noticed to be another place
+LOOKS = 4  # seconds in which a store is looked at a few times, and found to be not the same
+EXPIRY = 20  # seconds from the begin of a sweep until all stores have removed what was overdue
 
 
 class Round:
-    client, claim = Client, {"strict": False}
+    client = Client  # the class of its clients
+    claim = {}       # of the reads that check a target which is said to be caught up: see Operation
 
     def __init__(self, cluster, seed, plan, initial):
         """`plan`: (start, fault, seconds) each. `initial`: the values of all keys, by key."""
@@ -30,12 +32,15 @@ class Round:
         for store in cluster.stores.values():
             store.at_rest = self.at_rest
         # What the faults did, for a fair judgement.
-        self.lost = set()       # "primary", "journal": see checker.check
-        self.replaced = set()   # stores that were another place for a while
-        self.last_replaced = 0  # when the last of them was well again
+        self.lost = set()       # see checker.check
+        self.replaced = set()   # stores that were not the same for a while
+        self.last_replaced = -math.inf  # when the last of them was well again
         self.paused = set()
         self.set_back = -math.inf  # when the data_dir was
         self.restored = -math.inf  # the same, while targets lacked something
+        self.emptied = -math.inf   # when a store may have lost what it alone had
+        self.pauses = []           # see causality.Excuses
+        self.resting, self.is_at_rest = threading.RLock(), False
         self.away, self.lock = set(), threading.Lock()
         for key, value in initial.items():
             if value is not None:
@@ -59,9 +64,11 @@ class Round:
             fault.result()  # raises what went wrong with the test itself
         for name in self.paused:
             order(self.cluster.daemon_of(name), f"targets/{name}/resume")
-        self.wait_healed()
+        self.wait_for_recovery()
         values = self.check_stores()
         self.check_history()
+        if self.options.keep_versions:
+            self.check_versions(values)
         return values
 
     def inflict(self, number, start, name, seconds):
@@ -81,9 +88,30 @@ class Round:
             if taken:
                 self.away.discard(name)
 
+    @contextlib.contextmanager
     def at_rest(self):
-        """A block in which a store may lose what it alone has."""
-        return contextlib.nullcontext()
+        """Clients wait, and all stores have everything. It may be asked for once more within."""
+        with self.resting:
+            if self.is_at_rest:
+                yield
+                return
+            try:
+                self.load.hold(patience=60)
+                self.wait_for_rest()
+                self.is_at_rest, self.emptied = True, self.cluster.now()
+                yield
+            finally:
+                self.is_at_rest = False
+                self.load.go_on()
+
+    def wait_for_rest(self):
+        status, deadline = None, self.cluster.now() + self.options.recovery
+        while self.cluster.now() < deadline:
+            status = self.cluster.status()
+            if status and is_at_rest(status):
+                return
+            time.sleep(0.1)
+        self.cluster.violation(f"no rest in {self.options.recovery} s: {json.dumps(status)}")
 
     def check_daemons_live(self):
         for daemon in self.cluster.daemons:
@@ -113,34 +141,24 @@ class Round:
         self.load.go_on()
 
     def caught_up(self, status):
-        targets = status["targets"]
+        targets = [] if status["in_doubt"] else status["targets"]
         behind = {target["name"] for target in targets
                   if not target["caught_up"] or target["lag_ms"] or target["tasks"]}
         return sorted({target["name"] for target in targets} - behind)
 
-    def wait_healed(self):
-        """By itself, but for dead letters, which an operator would redrive."""
-        if self.replaced:
-            time.sleep(max(0, self.last_replaced + LOOKS - self.cluster.now()))
-        begin, redriven = self.cluster.now(), False
-        while self.cluster.now() < begin + self.options.heal:
+    def wait_for_recovery(self):
+        """By itself. Writes that a data_dir does not know of, because it was restored, may land late too."""
+        quiet = max(self.set_back + self.options.window, self.last_replaced) + LOOKS
+        time.sleep(max(0, quiet - self.cluster.now()))
+        begin = self.cluster.now()
+        while self.cluster.now() < begin + self.options.recovery:
             self.check_daemons_live()
             status = self.cluster.status()
-            if status and is_healed(status):
-                self.cluster.log(f"healed after {self.cluster.now() - begin:.1f} s")
+            if status and is_at_rest(status):
+                self.cluster.log(f"recovered after {self.cluster.now() - begin:.1f} s")
                 return
-            if status and not redriven and self.cluster.now() > begin + self.options.window + 15:
-                redriven = self.redrive(status)
             time.sleep(0.3)
-        self.cluster.violation(f"not healed in {self.options.heal} s: {json.dumps(status)}")
-
-    def redrive(self, status):
-        having = [each for each in status["targets"] if each["dead_letters"]]
-        for name, count in {each["name"]: each["dead_letters"] for each in having}.items():
-            self.cluster.log(f"dead letters of {name}: {count}")
-            path = f"{GROUP}/targets/{name}/dead-letters/redrive"
-            self.cluster.daemon_of(name).ask("POST", path, {"all": True})
-        return bool(having)
+        self.cluster.violation(f"not recovered in {self.options.recovery} s: {json.dumps(status)}")
 
     def check_stores(self):
         """All are the same, and what a daemon reads. Returns that."""
@@ -168,7 +186,7 @@ class Round:
         return values
 
     def check_history(self):
-        lost = self.lost - ({"primary"} if "inline" in self.options.group else set())
+        lost = self.lost | ({"catalog"} if self.restored > -math.inf else set())
         for key, history in self.load.history.items():
             violations, excused = check(history, lost)
             if excused:
@@ -179,16 +197,92 @@ class Round:
                                        self.story(key))
 
     def is_from_replaced(self, read):
-        """That a target is another place is noticed at the next look at it, not at each read."""
+        """That a target is not the same any more is found at the next look at it, not at each read."""
         return (not read.strict and "preference" in read.note and bool(self.replaced)
-                and read.note["from"] in {None, *self.replaced})  # None: who found nothing is not told
+                and read.note["from"] in {None, *self.replaced})  # None: who found nothing is not said
+
+    def losers(self):
+        """(key, value) of all that the stores keep of lost conflicts, as .godwit/conflicts/WRITE/KEY."""
+        return {(name.partition("/")[2], name_of(body)) for store in NAMES
+                for name, body in self.cluster.read_below(store, ".godwit/conflicts/").items()}
+
+    def snapshot(self, values, losers=frozenset()):
+        """Older versions are .godwit/versions/KEY/~ID."""
+        begin = self.cluster.now()
+        older = {store: {(name.rpartition("/")[0], name_of(body)) for name, body in
+                         self.cluster.read_below(store, ".godwit/versions/").items()} for store in NAMES}
+        snapshot = Snapshot(begin, self.cluster.now(), values, older, losers)
+        self.cluster.versions.observe(snapshot)
+        return snapshot
+
+    def may_have_conflicts(self):
+        return True
+
+    def check_versions(self, values):
+        versions = self.cluster.versions
+        versions.add(self.load.history)
+        if self.may_have_conflicts():
+            versions.losers_lost = max(versions.losers_lost, self.emptied)
+        snapshot = self.snapshot(values, self.losers())
+        self.load.counts["older versions due"] = len(versions.due(snapshot))
+        self.report_versions([*versions.lost(snapshot), *versions.strange(snapshot)])
+        self.check_expiry(snapshot)
+
+    def check_expiry(self, snapshot):
+        """What is overdue goes at the next sweep: the daemon may have been away at the last one."""
+        since = snapshot.begin
+        deadline = self.cluster.now() + self.options.keep_versions / 10 + EXPIRY
+        while (overdue := [*self.cluster.versions.overdue(snapshot, since)]) and snapshot.begin < deadline:
+            time.sleep(2)
+            snapshot = self.snapshot(snapshot.current)
+        self.report_versions(overdue)
+
+    def outwait_versions(self, values):
+        """After the last round: until the time of all older versions is over."""
+        if self.options.keep_versions:
+            time.sleep(self.options.keep_versions)
+            self.check_expiry(self.snapshot(values))
+
+    def report_versions(self, wrong):
+        for key, what in wrong[:1]:
+            story = sorted(self.cluster.versions.changes[key], key=lambda each: each.begin)
+            for store in NAMES:
+                kept = self.cluster.read_below(store, f".godwit/versions/{key}/")
+                story.append(f"{store} keeps " + ", ".join(f"{name_of(kept[name])} as {name}" for name in sorted(kept)))
+            self.cluster.violation(f"{len(wrong)} older versions are wrong; {key}: {what}", [*map(str, story)])
 
     def story(self, key):
         return [str(each) for each in sorted(self.load.history[key], key=lambda each: each.begin)]
 
 
-def is_healed(status):
+class RoamingClient(Client):
+    """Asks any daemon of a group with a primary."""
+
+    def ask(self, method, key, query, body=None, store=None):
+        return super().ask(method, key, query, body, self.chance.choice(NAMES))
+
+
+class PrimaryRound(Round):
+    """A group with a primary."""
+    client, claim = RoamingClient, {"strict": False}
+
+    def run(self):
+        self.epoch = self.cluster.status()["epoch"]
+        return super().run()
+
+    def check_history(self):
+        status = self.cluster.status()
+        self.load.counts["moves"] = status["epoch"] - self.epoch if status else 0
+        if self.options.nodes and self.load.counts["moves"]:
+            self.lost |= {"primary", "node"}
+        super().check_history()
+
+    def may_have_conflicts(self):
+        return self.load.counts["moves"] > 0 or self.set_back > -math.inf
+
+
+def is_at_rest(status):
     stores = {target["name"] for target in status["targets"]} | {status["primary"]} - {"", None}
-    return not status["unsettled"] and len(stores) == len(NAMES) and all(
+    return not status["in_doubt"] and len(stores) == len(NAMES) and all(
         target["caught_up"] and not target["lag_ms"] and target["state"] == "active"
         for target in status["targets"])

@@ -162,6 +162,8 @@ class S3Service:
         original = self.objects.get(urllib.parse.unquote(source).lstrip("/").split("/", 1)[1])
         if original is None:
             return error(404, "NoSuchKey")
+        if request.headers.get("x-amz-copy-source-if-match", original.etag).strip('"') != original.etag:
+            return error(412, "PreconditionFailed")
         if request.headers.get("x-amz-metadata-directive") != "REPLACE":
             kept = original.headers
         made = self.objects[request.key] = Object(original.body, kept, time.time())

@@ -28,6 +28,9 @@ class DirectoryStore:
     def read(self, key):
         return read_file(os.path.join(self.data, key))
 
+    def read_below(self, prefix):
+        return read_tree(os.path.join(self.data, prefix))
+
     def take_away(self):
         """Nothing is there."""
         os.rename(self.path, self.aside)
@@ -99,6 +102,11 @@ class BucketStore:
     def read(self, key):
         return self.service.body_of(key)
 
+    def read_below(self, prefix):
+        with self.service.lock:
+            return {key.removeprefix(prefix): found.body for key, found in self.service.objects.items()
+                    if key.startswith(prefix)}
+
     def empty(self):
         self.service.objects = {}
 
@@ -125,6 +133,13 @@ def read_file(path):
             return file.read()
     except (FileNotFoundError, NotADirectoryError):
         return None
+
+
+def read_tree(root):
+    """The bodies of the files below it, by their relative paths."""
+    paths = [os.path.join(folder, name) for folder, _, names in os.walk(root) for name in names]
+    bodies = {os.path.relpath(path, root): read_file(path) for path in paths}
+    return {key: body for key, body in bodies.items() if body is not None and not key.startswith(".godwit/")}
 
 
 def exchange(one, other):

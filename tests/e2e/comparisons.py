@@ -40,41 +40,43 @@ class Faces(EndToEnd):
 
 
 class Compared(Faces):
-    def test_what_a_verify_has_found_is_told_everywhere_until_a_repair_has_mended_it(self):
+    def test_what_a_verify_has_found_is_shown_everywhere_until_a_repair_has_mended_it(self):
         self.config()
         daemon = self.start().wait_ready()
-        self.assertEqual(daemon.ask("PUT", GROUP + "/objects/ours", b"x")[0], 200)
+        for number in range(203):
+            self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/file{number}", b"x")[0], 200)
         self.wait_settled(daemon)
         for number in range(202):
-            self.write("behind its back", "a", f"file{number}")
+            for name in "bc":
+                os.remove(self.path(name, f"file{number}"))
         first = self.status(expect=0)
         self.assertTrue(first.startswith("All is well.\n"), first)
         self.assertIn("has every write made through godwit", first)
         self.assertNotIn("has everything", first)
         self.godwit("jobs", "verify", expect=1)
-        self.check_told(daemon)
+        self.check_shown(daemon)
         daemon.stop()
         daemon = self.start().wait_ready()
-        self.check_told(daemon)
+        self.check_shown(daemon)
         self.godwit("jobs", "repair", "b")
-        told = self.status(expect=1)
-        self.assertNotIn("g: b differs", told)
-        self.assertIn("g: c differs", told)
+        said = self.status(expect=1)
+        self.assertNotIn("g: b differs", said)
+        self.assertIn("g: c differs", said)
         self.godwit("jobs", "repair", "c")
-        told = self.status(expect=0)
-        self.assertTrue(told.startswith("All is well.\n"), told)
-        self.assertRegex(told, r"ago: all the same")
+        said = self.status(expect=0)
+        self.assertTrue(said.startswith("All is well.\n"), said)
+        self.assertRegex(said, r"ago: all the same")
         for name in "bc":
             self.assertEqual(self.metric(daemon, "godwit_differing_objects", name), 0)
             self.assertEqual(self.target(daemon, name)["last_comparison"]["differ"], 0)
             self.assertEqual(len(os.listdir(self.path(name))), 204)
 
-    def check_told(self, daemon):
-        told = self.status(expect=1)
-        self.assertRegex(told, r"\AATTENTION  g: b differs from the primary in 202 objects "
+    def check_shown(self, daemon):
+        said = self.status(expect=1)
+        self.assertRegex(said, r"\AATTENTION  g: b differs from the primary in 202 objects "
                                r"\(found by verify \S+ ago\)\n +do: godwit jobs repair b --group g\n")
-        self.assertRegex(told, r"ago: 202 differ")
-        self.assertNotIn("All is well", told)
+        self.assertRegex(said, r"ago: 202 differ")
+        self.assertNotIn("All is well", said)
         for name in "bc":
             self.assertEqual(self.metric(daemon, "godwit_differing_objects", name), 202)
             last = self.target(daemon, name)["last_comparison"]
@@ -84,14 +86,22 @@ class Compared(Faces):
         self.assertEqual(len([each for each in checks if each["id"] == "differs"]), 2)
         self.assertIn("At risk: 202 objects that differed at ", self.godwit("failover").stdout)
 
-    def test_what_was_removed_behind_its_back_is_told_too(self):
+    def test_what_others_wrote_to_the_primary_is_missing_at_the_targets_until_a_repair(self):
         self.config()
         daemon = self.start().wait_ready()
-        self.assertEqual(daemon.ask("PUT", GROUP + "/objects/k", b"x")[0], 200)
         self.wait_settled(daemon)
-        os.remove(self.path("a", "k"))
+        self.write("behind its back", "a", "file")
+        self.assertIn("missing file\n", self.godwit("jobs", "verify", "b", expect=1).stdout)
+        self.godwit("jobs", "repair", "b")
+        self.assertEqual(self.read("b", "file"), b"behind its back")
+
+    def test_what_others_put_to_a_target_is_shown_too(self):
+        self.config()
+        daemon = self.start().wait_ready()
+        self.wait_settled(daemon)
+        self.write("theirs", "b", "k")
         self.godwit("jobs", "verify", "b", expect=1)
-        self.assertIn("g: b has 1 object that the primary does not have", self.status(expect=1))
+        self.assertIn("g: b has 1 object that others put there", self.status(expect=1))
         self.assertEqual(self.metric(daemon, "godwit_extra_objects", "b"), 1)
         self.godwit("jobs", "repair", "b", "--delete", "--max-delete", "1")
         self.assertTrue(self.status(expect=0).startswith("All is well.\n"))
@@ -114,7 +124,7 @@ class Seen(Faces):
         writer.start()
         try:
             self.wait(lambda: self.target(daemon, "b")["lag_ms"] > 1000, "it has no lag")
-            self.assertIn("others are writing 1 object to the primary", self.status(expect=(0, 1)))
+            self.assertIn("others are writing 1 object;", self.status(expect=(0, 1)))
             self.wait(lambda: os.path.exists(self.path("b", "log")), "it never got there")
         finally:
             written.set()
@@ -122,7 +132,7 @@ class Seen(Faces):
         self.wait(lambda: self.read("b", "log") == self.read("a", "log"), "the last line is missing")
         self.wait(lambda: self.target(daemon, "b")["lag_ms"] == 0, "it lags still")
 
-    def test_removals_that_are_held_back_are_counted_and_a_sync_carries_them_out(self):
+    def test_removals_that_are_held_back_are_counted_and_a_person_carries_them_out(self):
         self.config(group='detect_changes = "inotify"\npropagate_removals = true\nmost_removals = 5\n')
         daemon = self.start().wait_ready()
         for number in range(20):
@@ -130,18 +140,17 @@ class Seen(Faces):
         self.wait_settled(daemon)
         for number in range(20):
             os.remove(self.path("a", f"k{number}"))
-
-        def held():
-            return self.target(daemon, "b")["last_comparison"]["extra"]
-
-        self.wait(lambda: held() == 15, "15 are held back")
-        told = self.status(expect=1)
-        self.assertIn("g: b 15 removals are held back: others removed more than 5 objects", told)
-        self.assertIn("do: if they were meant: godwit jobs sync b --group g", told)
-        self.assertEqual(self.metric(daemon, "godwit_extra_objects", "c"), 15)
-        self.godwit("jobs", "sync")
+        self.wait(lambda: daemon.get(GROUP)["removals_held"] == 15, "15 are held back")
+        said = self.status(expect=1)
+        self.assertIn("g: 15 removals are held back: others removed more than 5 objects", said)
+        self.assertIn("do: godwit review --kind removal --group g", said)
+        self.assertIn(b'godwit_removals_held{group="g"} 15\n', daemon.ask("GET", "/metrics")[1])
+        self.godwit("jobs", "sync", expect=(0, 3))
+        self.assertEqual(daemon.get(GROUP)["removals_held"], 15, "a sync decides nothing")
+        self.assertEqual(self.godwit("review", "drop", "--all", "--yes").stdout.count("dropped  removal/a/"), 15)
+        self.wait_settled(daemon)
         self.assertTrue(self.status(expect=0).startswith("All is well.\n"))
-        self.assertFalse(os.path.exists(self.path("b", "k7")))
+        self.assertEqual(os.listdir(self.path("b")), [".godwit"])
 
 
 if __name__ == "__main__":

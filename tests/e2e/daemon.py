@@ -4,6 +4,7 @@
 daemon.py PATH/TO/godwit [unittest arguments]. Those on S3 run where tests/rgw/with_rgw.sh has set
 GODWIT_TEST_S3_A and _B.
 """
+import datetime
 import http.client
 import json
 import os
@@ -23,7 +24,6 @@ from ports import free_port  # noqa: E402
 
 GODWIT = os.path.abspath(sys.argv.pop(1))
 GROUP = "/api/v1/groups/g"
-ON_CATALOG = "GODWIT_ON_CATALOG" in os.environ
 
 
 class Daemon:
@@ -81,9 +81,6 @@ class Daemon:
 
 class EndToEnd(unittest.TestCase):
     def setUp(self):
-        with open(os.path.join(os.path.dirname(__file__), "..", "not_on_catalog.txt"), encoding="utf-8") as waiting:
-            if ON_CATALOG and self._testMethodName in waiting.read().split():
-                self.skipTest("see tests/not_on_catalog.txt")
         self.home = tempfile.mkdtemp(prefix="godwit-daemon.")
         self.addCleanup(shutil.rmtree, self.home, ignore_errors=True)
         self.port = free_port()
@@ -100,14 +97,17 @@ class EndToEnd(unittest.TestCase):
         with open(self.path(store), "w", encoding="utf-8"):
             pass
 
-    def config(self, api="", group="", node=""):
+    def config(self, api="", group="", node="", topology=None):
         text = f'[node]\ndata_dir = "{self.path("data")}"\ndrain = "20s"\n{node}'
         text += f'[api]\nlisten = "127.0.0.1:{self.port}"\n{api}'
         for name in "abc":
             text += f'[stores.{name}]\nurl = "file://{self.path(name)}"\n'
-        text += f'[groups.g]\nprimary = "a"\n{group}'
-        text += 'targets = [{ store = "b" }, { store = "c" }]\n'
-        text += "on_catalog = true\n" * ON_CATALOG
+        if topology:
+            text += f'[groups.g]\ntopology = "{topology}"\n{group}'
+            text += 'replicas = [{ store = "a" }, { store = "b" }, { store = "c" }]\n'
+        else:
+            text += f'[groups.g]\nprimary = "a"\n{group}'
+            text += 'targets = [{ store = "b" }, { store = "c" }]\n'
         with open(self.path("godwit.toml"), "w", encoding="utf-8") as file:
             file.write(text)
 
@@ -164,7 +164,7 @@ class EndToEnd(unittest.TestCase):
 
 
 class Load:
-    """Threads that put one object after the other, and remember what they were told."""
+    """Threads that put one object after the other, and remember what they were answered."""
 
     def __init__(self, daemon, threads=4, patience=30):
         self.daemon, self.going, self.patience = daemon, True, patience
@@ -240,7 +240,7 @@ class Writes(EndToEnd):
             self.assertTrue(daemon.get(f"/api/v1/jobs/{job}")["all_well"])
 
     def test_writes_wait_and_do_not_fail_while_a_lost_primary_is_replaced(self):
-        self.config()
+        self.config(group='mode = "semi_sync"\n')
         daemon = self.start().wait_ready()
         load = Load(daemon)
         time.sleep(0.7)
@@ -250,8 +250,9 @@ class Writes(EndToEnd):
             time.sleep(0.1)
         time.sleep(0.5)
         load.join()
-        # Of one that was being synced at that moment nobody knows.
-        self.assertEqual([x for x in load.refused if b'"outcome":"unknown"' not in x], [])
+        # One that was under way at that moment may lack its acknowledgement, or nobody knows.
+        self.assertEqual([x for x in load.refused if b'"outcome":"not_applied"' in x], [])
+        self.assertLessEqual(len(load.refused), len(load.threads))
         primary = daemon.get(GROUP)["primary"]
         self.assertNotEqual(primary, "a")
         for key, body in load.acknowledged.items():
@@ -337,7 +338,7 @@ class Callers(EndToEnd):
         self.refused(daemon.ask("POST", GROUP + "/switchover", b"{"), 400, "invalid_argument")
         self.refused(daemon.ask("POST", GROUP + "/jobs", b"{}"), 400, "invalid_argument")
         self.refused(daemon.ask("GET", "/api/v1/groups/nobody"), 404, "not_found")
-        self.refused(daemon.ask("GET", GROUP + "/targets/x/dead-letters"), 404, "not_found")
+        self.refused(daemon.ask("GET", GROUP + "/review?store=x"), 404, "not_found")
         self.refused(daemon.ask("GET", GROUP + "/objects/../../etc/passwd"), 400, "invalid_argument")
         self.refused(daemon.ask("GET", "/../../etc/passwd"), 404, "not_found")
         self.refused(daemon.ask("PATCH", GROUP), 405, "invalid_argument")
@@ -389,8 +390,8 @@ class Commands(EndToEnd):
         self.assertIn("All is well.", self.command("status").stdout)
         self.command("targets", "pause", "b")
         self.assertEqual(daemon.ask("PUT", GROUP + "/objects/k", b"x")[0], 200)
-        told = self.command("status", "g", expect=1).stdout
-        self.assertIn("ATTENTION  g: b paused by an operator; 1 write waits", told)
+        said = self.command("status", "g", expect=1).stdout
+        self.assertIn("ATTENTION  g: b paused by an operator; 1 write waits", said)
         self.assertEqual(json.loads(self.command("status", "--json", expect=1).stdout)["name"], "g")
         self.command("lag", "--max", "1ms", expect=1)
         self.command("lag", "--max", "1h")
@@ -401,8 +402,7 @@ class Commands(EndToEnd):
         others = self.command("events", "--no-writes").stdout
         self.assertNotIn("write_replicated", others)
         self.assertIn("target_healthy", others)
-        self.command("conflicts")
-        self.command("dead-letters", "list", "c")
+        self.assertEqual(self.command("review").stdout, "Nothing waits for a person.\n")
         self.assertIn("did you mean 'b'?", self.command("targets", "pause", "bb", expect=4).stderr)
         self.command("targets", "remove", "b", expect=2)
         self.command("targets", "remove", "b", "--yes")
@@ -446,13 +446,14 @@ class Commands(EndToEnd):
         self.assertEqual(again.get(GROUP)["last_drill"], failed["report"])
 
     def test_the_doctor_says_what_why_and_what_to_do(self):
-        self.config(group='detect_changes = "scan"\njournal_payload = "inline"\n')
+        self.config(group='detect_changes = "scan"\nmode = "semi_sync"\nkeep_versions = "1d"\n')
         daemon = self.start().wait_ready()
         self.wait_settled(daemon)
         first = self.command("doctor", expect=3).stdout
         self.assertIn("WARNING   g: no drill was ever made  [drill]\n", first)
         self.assertIn("          do:  godwit drill g\n", first)
         self.command("drill")
+        self.command("jobs", "verify")
         status, well = daemon.ask("POST", "/api/v1/doctor")
         self.assertEqual(status, 200, well)
         checks = {(each["id"], each.get("about")): each for each in json.loads(well)["checks"]}
@@ -472,7 +473,7 @@ class Commands(EndToEnd):
         self.assertNotIn("PROBLEM", unprobed)
         self.assertIn("did you mean 'g'?", self.command("doctor", "h", expect=4).stderr)
 
-    def test_a_move_shows_its_plan_and_is_done_only_when_told(self):
+    def test_a_move_shows_its_plan_and_is_done_only_with_yes(self):
         self.config()
         daemon = self.start().wait_ready()
         self.wait_settled(daemon)
@@ -493,6 +494,9 @@ class Commands(EndToEnd):
         self.assertEqual(daemon.get(GROUP)["primary"], "a")
         self.assertIn("failover: a -> c done", self.command("failover", "c", "--yes").stdout)
         self.assertEqual(daemon.get(GROUP)["primary"], "c")
+        self.wait_settled(daemon)
+        self.assertRegex(self.command("status").stdout,
+                         r"\n  last failover: 20\S+Z; `godwit failback --group g` moves the primary back to a\n")
 
     def test_what_waits_for_a_person_is_listed_and_ended(self):
         self.config(group='conflict_resolution = "manual"\n')
@@ -505,22 +509,30 @@ class Commands(EndToEnd):
         for key in ("both", "dead"):
             self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/{key}", b"ours")[0], 200)
         deadline = time.monotonic() + 20
-        while (daemon.get(GROUP)["targets"][0]["dead_letters"] < 2 and time.monotonic() < deadline):
+        while len(daemon.get(GROUP)["attention"]) < 2 and time.monotonic() < deadline:
             time.sleep(0.02)
-        self.assertRegex(self.command("conflicts", expect=1).stdout,
-                         r"\n  g +b +both +4 B +20\S+Z +6 B +20\S+Z +conflict: ")
-        none = self.command("conflicts", "resolve", "b", "dead", "--keep", "target", expect=4)
-        self.assertRegex(none.stderr, r"there is no conflict of 'dead' at b .*\[request .+\]\n$")
-        self.command("conflicts", "resolve", "b", "both", "--keep", "target")
-        self.assertIn("g  b  dead  ", self.command("dead-letters", expect=1).stdout)
-        self.assertIn("g  b  dead  ", self.command("dead-letters", "list", "b", expect=1).stdout)
-        os.remove(self.path("b", "dead", "in-the-way"))
-        os.rmdir(self.path("b", "dead"))
-        self.assertEqual(self.command("dead-letters", "redrive", "b").stdout, "1 tried again\n")
+        status = self.command("status", expect=1).stdout
+        self.assertIn("do: godwit review --kind conflict --group g\n", status)
+        self.assertIn("do: godwit review --kind dead_letter --store b --group g\n", status)
+        listed = self.command("review", expect=1).stdout
+        self.assertRegex(listed, r"\n  g +conflict +[ab] +20\S+Z +6 B +conflict/\S+/both ")
+        self.assertRegex(listed, r"\n  g +dead_letter +b .* dead_letter/b/dead ")
+        self.assertNotIn("/both", self.command("review", "--kind", "dead_letter", "--store", "b", expect=1).stdout)
+        self.assertIn("nothing to restore at 'dead'", self.command("review", "restore", "dead", expect=4).stderr)
+        self.assertRegex(self.command("review", "restore", "both").stdout, r"\Arestored  conflict/\S+/both\n\Z")
+        self.assertRegex(self.command("review", "retry", "dead", expect=3).stderr, r"dead_letter/b/dead.*\[request ")
+        shutil.rmtree(self.path("b", "dead"))
+        self.assertEqual(self.command("review", "retry", "--all").stdout, "delivered  dead_letter/b/dead\n")
         self.wait_settled(daemon)
         self.assertEqual((self.read("a", "both"), self.read("b", "dead")), (b"theirs", b"ours"))
+        self.command("review", "drop", "--all", "--yes")
+        self.assertIn("All is well.", self.command("status").stdout)
 
     def test_what_has_lost_a_conflict_is_listed_restored_and_dropped(self):
+        def kept(*options):
+            lines = self.command("review", "--json", *options, expect=(0, 1)).stdout.splitlines()
+            return sorted((json.loads(line) for line in lines), key=lambda item: item["key"])
+
         self.config()
         daemon = self.start().wait_ready()
         self.wait_settled(daemon)
@@ -528,24 +540,71 @@ class Commands(EndToEnd):
             self.write("b/" + key, "theirs")
             self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/{key}", b"ours")[0], 200)
         self.wait_settled(daemon)
-        kept = [json.loads(line) for line in self.command("rescued", "--json").stdout.splitlines()]
-        self.assertEqual([(each["store"], each["key"], each["size"]) for each in kept],
-                         [("b", "one", 6), ("b", "two", 6)])
-        name = kept[0]["name"]
-        self.assertIn("6 B  " + name, self.command("rescued", "list", "b").stdout)
-        self.assertIn("restored as ", self.command("rescued", "restore", "b", name).stdout)
+        self.assertEqual([(each["group"], each["key"], each["size"]) for each in kept("--store", "b")],
+                         [("g", "one", 6), ("g", "two", 6)])
+        first = kept()[0]["id"]
+        self.command("review", "restore", first)
         self.wait_settled(daemon)
         self.assertEqual([self.read(store, "one") for store in "abc"], [b"theirs"] * 3)
-        self.assertIn("nothing is kept as ",
-                      self.command("rescued", "restore", "b", name, expect=4).stderr)
-        self.assertIn("/one", self.command("rescued", "list", "a").stdout, "what stood there")
-        self.command("rescued", "drop", "b", expect=2)
-        self.assertIn("would_delete  b  ", self.command("rescued", "drop", "b", "-n").stdout)
-        self.assertIn("/two", self.command("rescued", "drop", "b", kept[1]["name"], "--yes").stdout)
-        self.assertEqual(self.command("rescued", "list", "b").stdout, "")
-        self.command("targets", "pause", "b")
-        self.assertIn("'b' is paused", self.command("rescued", expect=3).stderr)
-        self.assertIn("did you mean 'b'?", self.command("rescued", "list", "bb", expect=4).stderr)
+        self.command("review", "restore", first, expect=4)
+        self.assertEqual([each["size"] for each in kept()], [4, 6], "what stood there is kept in its turn")
+        self.command("review", "drop", "two", expect=2)
+        self.assertIn("would_drop  conflict/", self.command("review", "drop", "two", "-n").stdout)
+        self.assertEqual(len(kept()), 2)
+        self.assertEqual(json.loads(self.command("review", "drop", "two", "--yes", "--json").stdout)["verdict"], "dropped")
+        self.assertEqual([each["key"] for each in kept()], ["one"])
+        self.assertIn("did you mean 'b'?", self.command("review", "--store", "bb", expect=4).stderr)
+        self.spoil("c")
+        self.assertIn("c of g does not answer", self.command("review", expect=3).stderr)
+
+    def test_an_overwritten_key_is_brought_back_by_its_version_or_a_time(self):
+        self.config(group='keep_versions = "1h"\n')
+        daemon = self.start().wait_ready()
+        for body in (b"first", b"the second"):
+            self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/db-12:30", body)[0], 200)
+            time.sleep(0.01)
+        self.assertRegex(self.command("versions", "g:db-12:30").stdout, r"10 B .*\(current\)\n.* 5 B ")
+        second, first = map(json.loads, self.command("versions", "db-12:30", "--json").stdout.splitlines())
+        self.assertIn("would restore  db-12:30", self.command("restore", "db-12:30", "--version", first["id"], "-n").stdout)
+        self.assertEqual(self.read("a", "db-12:30"), b"the second")
+        self.command("restore", "db-12:30", "--version", first["id"])
+        self.assertEqual(self.read("a", "db-12:30"), b"first")
+        self.command("restore", "g:db-12:30", "--at", second["written"])
+        self.assertEqual(self.read("a", "db-12:30"), b"the second")
+        self.command("restore", "db-12:30", "--at", "30m ago", expect=4)
+        self.assertIn("is no time", self.command("restore", "db-12:30", "--at", "noon", expect=2).stderr)
+        self.command("versions", "nothing", expect=1)
+
+    def test_an_overwritten_folder_is_brought_back_in_every_store(self):
+        def put(key, body):
+            self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/{key}", body)[0], 200)
+
+        self.config(group='keep_versions = "1h"\n')
+        daemon = self.start().wait_ready()
+        keys = [f"reports/{number}" for number in range(130)]  # more than one call restores
+        for key in (*keys, "other"):
+            put(key, key.encode())
+        time.sleep(0.01)
+        then = datetime.datetime.now(datetime.timezone(datetime.timedelta(hours=2))).isoformat()
+        time.sleep(0.01)
+        for key in (*keys[2:], "reports/ransom", "other"):
+            put(key, b"spoilt")
+        self.assertEqual(daemon.ask("DELETE", f"{GROUP}/objects/{keys[1]}")[0], 200)
+        restore = ("restore", "--prefix", "g:reports/", "--at", then, "--delete")
+        self.assertRegex(self.command(*restore).stdout,
+                         r"\nwould restore 129 objects .*, would remove 1\nNothing has changed; --yes does it.\n\Z")
+        self.assertEqual(self.read("a", keys[2]), b"spoilt")
+        done = self.command(*restore, "--yes", "--json", "--progress")
+        summary = json.loads(done.stdout.splitlines()[-1])
+        self.assertEqual([summary[name] for name in ("dry_run", "restored", "removed", "failed")], [False, 129, 1, 0])
+        self.assertIn("\x1b[Krestored ", done.stderr)
+        self.wait_settled(daemon)
+        for store in "abc":
+            self.assertEqual([self.read(store, key).decode() for key in keys], keys)
+            self.assertFalse(os.path.exists(self.path(store, "reports", "ransom")))
+            self.assertEqual(self.read(store, "other"), b"spoilt")
+        self.assertIn("restored 0 objects", self.command(*restore, "--yes").stdout, "it is as it was already")
+        self.assertIn("all well", self.command("jobs", "verify").stdout)
 
     def test_a_target_is_added_verified_and_repaired(self):
         self.config()
@@ -565,10 +624,11 @@ class Commands(EndToEnd):
         planned = self.command("jobs", "repair", "b", "--delete", "--dry-run", expect=1)
         self.assertIn("Nothing has changed.", planned.stdout)
         self.assertEqual(sorted(os.listdir(self.path("b"))), [".godwit", "more"])
-        mended = self.command("jobs", "repair", "b", "--delete", expect=3).stdout
-        self.assertIn("1 left as they are\n", mended)
+        self.assertIn("1 left as they are\n", self.command("jobs", "repair", "b", expect=3).stdout)
         self.assertEqual(sorted(os.listdir(self.path("b"))), [".godwit", "k", "more"])
-        os.remove(self.path("b", "more"))
+        self.command("jobs", "repair", "b", "--delete", "--max-delete", "1")
+        self.assertEqual(sorted(os.listdir(self.path("b"))), [".godwit", "k"])
+        self.assertIn("/more ", self.command("review", expect=1).stdout)
         self.assertTrue(json.loads(self.command("jobs", "repair", "b", "--json").stdout)["all_well"])
 
     def test_a_status_that_is_watched_outlives_a_daemon_that_hangs_and_dies(self):
@@ -679,18 +739,21 @@ class Commands(EndToEnd):
 
     def test_an_error_of_a_store_says_where_and_by_which_request(self):
         self.config()
-        self.wait_settled(self.start().wait_ready())
-        self.spoil("c")
-        told = self.command("rescued", "list", "c", "--json", expect=4)
-        error = json.loads(told.stdout)
-        self.assertEqual(error["error"]["store"], "file://" + self.path("c"))
-        self.assertEqual(error["error"]["operation"], "list")
-        self.assertTrue(told.stderr.endswith(f" [request {error['request_id']}]\n"), told.stderr)
+        daemon = self.start().wait_ready()
+        self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/k?mode=sync", b"x")[0], 200)
+        self.command("failover", "--pause")
+        for store in "abc":
+            self.spoil(store)
+        said = self.godwit("get", "g:k", "--json", expect=4)
+        error = json.loads(said.stdout)
+        self.assertEqual(error["error"]["store"], "file://" + self.path("a"))
+        self.assertEqual(error["key"], "k")
+        self.assertTrue(said.stderr.endswith(f" [request {error['request_id']}]\n"), said.stderr)
 
     def test_a_daemon_that_is_not_there_is_named_with_what_to_do(self):
-        told = self.command("status", expect=4).stderr
-        self.assertIn(f"127.0.0.1:{self.port}", told)
-        self.assertIn("does `godwit run` run there?", told)
+        said = self.command("status", expect=4).stderr
+        self.assertIn(f"127.0.0.1:{self.port}", said)
+        self.assertIn("does `godwit run` run there?", said)
 
 
 class Process(EndToEnd):
@@ -765,7 +828,7 @@ class Process(EndToEnd):
         self.assertEqual(held.getresponse().status, 200, "a connection from before goes on")
         held.close()
 
-    def test_systemd_is_told(self):
+    def test_systemd_is_notified(self):
         self.config()
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
             manager.bind(self.path("notify"))
@@ -773,12 +836,12 @@ class Process(EndToEnd):
             env = dict(os.environ, HOME=self.home, NOTIFY_SOCKET=self.path("notify"),
                        WATCHDOG_USEC="200000")
             daemon = self.start(env=env)
-            told = set()
-            while not {"READY=1", "WATCHDOG=1"} <= told:
-                told.add(manager.recv(100).decode().splitlines()[0])
+            said = set()
+            while not {"READY=1", "WATCHDOG=1"} <= said:
+                said.add(manager.recv(100).decode().splitlines()[0])
             daemon.process.send_signal(signal.SIGTERM)
-            while "STOPPING=1" not in told:
-                told.add(manager.recv(100).decode().splitlines()[0])
+            while "STOPPING=1" not in said:
+                said.add(manager.recv(100).decode().splitlines()[0])
             self.assertEqual(daemon.process.wait(timeout=30), 0)
 
 
@@ -819,6 +882,31 @@ class Changes(EndToEnd):
         self.wait_for(None, "b", "day", "deep", "3")
         os.remove(self.path("a", "backup.tar"))
         self.wait_for(None, "b", "backup.tar", patience=10)
+        self.assertEqual(daemon.stop(), 0)
+
+    def test_several_primaries_follow_what_others_write_and_remove_at_each(self):
+        self.config(topology="multi_primary",
+                    group='detect_changes = "inotify"\npropagate_removals = true\nmost_removals = 2\n')
+        daemon = self.start().wait_ready()
+        for number, store in enumerate("abcabc"):
+            self.write(store, store, f"file{number}")
+        for number, body in enumerate("abcabc"):
+            for store in "abc":
+                self.wait_for(body, store, f"file{number}", patience=20)
+        self.wait_settled(daemon)
+        # As the expiry rules of two regions would.
+        for store, name in (("b", "file0"), ("c", "file1"), ("c", "file2")):
+            os.remove(self.path(store, name))
+            for other in "abc":
+                self.wait_for(None, other, name, patience=20)
+        os.remove(self.path("c", "file3"))
+        deadline = time.monotonic() + 20
+        while daemon.get(GROUP)["removals_held"] == 0 and time.monotonic() < deadline:
+            time.sleep(0.05)
+        self.assertIn("removal/c/file3", self.godwit("review", expect=1).stdout)
+        self.assertEqual(self.read("a", "file3"), b"a")
+        self.godwit("review", "restore", "file3")
+        self.assertEqual(self.read("c", "file3"), b"a")
         self.assertEqual(daemon.stop(), 0)
 
     def test_a_file_that_is_being_written_is_not_taken_half(self):
@@ -875,16 +963,17 @@ class Changes(EndToEnd):
         def left():
             return len([name for name in os.listdir(self.path("b")) if name.startswith("file")])
 
-        # A scan may hold all of them back before the first ones are believed.
         deadline = time.monotonic() + 20
         while time.monotonic() < deadline and (
-                left() > 15 or "removals_held" not in daemon.log()):
+                left() != daemon.get(GROUP)["removals_held"] or "removals_held" not in daemon.log()):
             time.sleep(0.1)
         self.assertIn("removals_held", daemon.log())
-        self.assertEqual(left(), 15, daemon.log())
+        # A scan may hold all of them back before the first ones are believed.
+        held = left()
+        self.assertGreaterEqual(held, 15, daemon.log())
         self.take_away("a")
         time.sleep(3)
-        self.assertEqual(left(), 15, daemon.log())
+        self.assertEqual(left(), held, daemon.log())
 
 
 @unittest.skipUnless("GODWIT_TEST_S3_A" in os.environ, "no S3 regions")

@@ -17,6 +17,7 @@ import sys
 import threading
 import time
 import unittest
+from datetime import datetime
 from urllib.parse import quote
 
 from selenium import webdriver
@@ -39,6 +40,8 @@ from servers import Servers  # noqa: E402
 MOST_BYTES = 300 * 1024
 # The goal is a second; but this is no timed test, and other work may share the machine.
 MOST_PAINT_MS = 10_000
+MANUAL = 'conflict_resolution = "manual"\n'
+VERSIONS = 'keep_versions = "30d"\n'
 
 
 def open_browser():
@@ -144,7 +147,7 @@ class Browsed(EndToEnd):
             height = self.run_script("return document.documentElement.scrollHeight")
             width = self.run_script("return innerWidth")
             self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
-                "width": width, "height": min(height, 4000), "deviceScaleFactor": 1,
+                "width": width, "height": min(height, 6000), "deviceScaleFactor": 1,
                 "mobile": width < 500})
             time.sleep(0.4)
             self.browser.save_screenshot(os.path.join(SHOTS, name + ".png"))
@@ -152,18 +155,39 @@ class Browsed(EndToEnd):
     def write(self, daemon, key, body=b"x" * 1000):
         self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/{key}", body)[0], 200)
 
-    def make_conflict(self, daemon, key="k"):
+    def put_beside(self, key, body="theirs"):
+        """To the target b, behind the daemon's back."""
         with open(self.path("b", key), "w", encoding="utf-8") as file:
-            file.write("theirs")
-        self.write(daemon, key, b"ours")
-        self.wait(lambda: daemon.get(GROUP)["targets"][0]["dead_letters"] == 1, "a dead letter")
+            file.write(body)
 
-    def make_loser(self, daemon, key):
-        """Of a conflict that was resolved for the primary: b keeps its own object."""
-        self.make_conflict(daemon, key)
-        order = json.dumps({"target": "b", "key": key, "keep": "primary"})
-        self.assertEqual(daemon.ask("POST", GROUP + "/conflicts/resolve", order)[0], 204)
+    def make_conflict(self, daemon, key="k"):
+        """What others have put to b loses against the group's write."""
         self.wait_settled(daemon)
+        self.put_beside(key)
+        self.write(daemon, quote(key), b"ours")
+        self.wait(lambda: key in self.to_review(daemon, "conflict"), "a conflict")
+        self.wait_settled(daemon)
+
+    def make_dead_letter(self, daemon, key):
+        """Where the object should be at b there is a directory with a file."""
+        os.makedirs(self.path("b", key))
+        self.put_beside(f"{key}/in-the-way")
+        self.write(daemon, key)
+        self.wait(lambda: key in self.to_review(daemon, "dead_letter"), daemon.log())
+
+    @staticmethod
+    def to_review(daemon, kind):
+        return [item["key"] for item in daemon.get(f"{GROUP}/review?kind={kind}")["items"]]
+
+    def look_up(self, key):
+        self.find("#versions-key").send_keys(key, Keys.ENTER)
+        self.wait_text("current", "#versions .rows")
+
+    def show_all_kinds_of_rows(self, key):
+        self.visit()
+        self.wait_text(key, "#review")
+        self.wait_text("dead letter", "#review")
+        self.look_up(key)
 
 
 class Shown(Browsed):
@@ -277,28 +301,27 @@ class Shown(Browsed):
         self.check_console()
 
     def test_markup_in_keys_is_shown_and_does_nothing(self):
-        self.config(group='conflict_resolution = "manual"\n')
+        self.config(group=MANUAL + VERSIONS)
         daemon = self.start().wait_ready()
         key = "<img src=x onerror=alert(1)>"
-        with open(self.path("b", key), "w", encoding="utf-8") as file:
-            file.write("theirs")
-        self.write(daemon, "%3Cimg%20src=x%20onerror=alert(1)%3E")
+        self.make_conflict(daemon, key)
         self.visit()
-        self.wait_text(key, "#conflicts")
+        self.wait_text(key, "#review")
+        self.look_up(key)
         self.assertEqual(self.run_script("return document.querySelectorAll('main img').length"), 0)
         self.check_console()
 
     def test_it_fits_a_phone_and_has_names_for_everything(self):
-        self.config(group='conflict_resolution = "manual"\n')
+        self.config(group=MANUAL + VERSIONS)
         daemon = self.start().wait_ready()
-        self.make_loser(daemon, "a-long-key-that-lost-" * 7)
-        self.make_conflict(daemon, "a-key-that-is-long-" * 8)
+        key = "a-key-that-is-long-" * 8
+        self.make_conflict(daemon, key)
+        self.write(daemon, key)
+        self.make_dead_letter(daemon, "a-long-key-that-is-stuck-" * 6)
         for width in (360, 1280):
             self.emulate(width, 740, "dark")
-            self.visit()
-            self.wait_text("a-key-that-is-long", "#conflicts")
-            self.wait_text("a-long-key-that-lost", "#rescued")
-            self.shot(f"rescued-{width}")
+            self.show_all_kinds_of_rows(key)
+            self.shot(f"review-{width}")
             wide = self.run_script("return document.documentElement.scrollWidth")
             self.assertLessEqual(wide, width)
         nameless = self.run_script("""
@@ -330,37 +353,36 @@ class Shown(Browsed):
         self.check_console()
 
     def test_texts_stand_out_in_light_and_dark(self):
-        self.config(group='conflict_resolution = "manual"\n')
+        self.config(group=MANUAL + VERSIONS)
         daemon = self.start().wait_ready()
-        self.make_loser(daemon, "lost")
-        self.make_conflict(daemon)
+        self.make_conflict(daemon, "lost")
+        self.write(daemon, "lost")
+        self.make_dead_letter(daemon, "stuck")
         daemon.ask("POST", GROUP + "/targets/c/pause")
         for scheme in ("light", "dark"):
             self.emulate(1280, 1000, scheme)
-            self.visit()
-            self.wait_text("Resolve", "#conflicts")
-            self.wait_text("Drop", "#rescued")
+            self.show_all_kinds_of_rows("lost")
             self.assertEqual(self.run_script(CONTRAST), [], scheme)
 
-    def test_figures_are_told_as_people_read_them(self):
+    def test_figures_are_shown_as_people_read_them(self):
         self.config()
         self.start().wait_ready()
         self.visit()
-        told = self.module("format.js", """return [
+        shown = self.module("format.js", """return [
             m.duration(0), m.duration(0.2), m.duration(999), m.duration(3450), m.duration(62_000),
             m.duration(3_720_000), m.duration(200 * 3_600_000), m.bytes(0), m.bytes(1023),
             m.bytes(1340), m.bytes(5 * 1024 ** 3), m.count(1234567), m.count(0.1),
             m.plural(1, 'key', 'keys'), m.plural(0, 'key', 'keys'), m.words('a_b_c'),
             m.decimalRate(84_500), m.decimalRate(1e7)]""")
-        self.assertEqual(told, ["0", "1ms", "999ms", "3.4s", "1m 02s", "1h 02m", "8d 08h", "0 B",
+        self.assertEqual(shown, ["0", "1ms", "999ms", "3.4s", "1m 02s", "1h 02m", "8d 08h", "0 B",
                                 "1023 B", "1.31 KiB", "5.00 GiB", "1,234,567", "0.1", "1 key",
                                 "0 keys", "a b c", "84.5 kB/s", "10 MB/s"])
         merged = self.module("history.js", """
-            const told = (last, at, name, tasks) => ({last, at_ms: at, targets: [
+            const answer = (last, at, name, tasks) => ({last, at_ms: at, targets: [
               {name, lag_ms: tasks, tasks, bytes_per_second: tasks, writes_per_second: tasks}]});
-            const one = m.merge(m.none(), told(2, [10, 20], 'b', [1, 2]));
-            const two = m.merge(one, told(3, [30], 'c', [5]));
-            const anew = m.merge(two, told(1, [40], 'b', [7]));
+            const one = m.merge(m.none(), answer(2, [10, 20], 'b', [1, 2]));
+            const two = m.merge(one, answer(3, [30], 'c', [5]));
+            const anew = m.merge(two, answer(1, [40], 'b', [7]));
             return [two.at, two.targets.get('c').tasks, two.targets.has('b'), anew.at,
                     anew.targets.get('b').tasks]""")
         self.assertEqual(merged, [[10, 20, 30], [None, None, 5], False, [40], [7]])
@@ -402,67 +424,192 @@ CONTRAST = """
     return weak;"""
 
 
-class Acted(Browsed):
-    def test_a_conflict_is_resolved_by_the_keyboard_alone(self):
-        self.config(group='conflict_resolution = "manual"\n')
+class Reviewed(Browsed):
+    def test_a_loser_is_restored_and_what_it_replaced_is_dropped_by_the_keyboard_alone(self):
+        self.config(group=MANUAL)
         daemon = self.start().wait_ready()
+        self.visit()
+        self.wait_text("Nothing waits for a person.", "#review")
         self.make_conflict(daemon)
-        self.visit()
-        self.wait_text("Resolve", "#conflicts")
-        self.tab_to("Resolve k at b")
+        self.wait_text("6 B, written ", "#review")
+        self.tab_to("Restore k from b")
         self.press(Keys.ENTER)
-        self.wait_text("Which object stays?", "dialog[open]")
-        self.wait_text("a (primary)\n4 B, written ", "dialog[open]")
-        self.wait_text("b\n6 B, written ", "dialog[open]")
-        self.shot("resolve")
+        self.wait_text("Restore this version?", "dialog[open]")
         self.press(Keys.ESCAPE)
-        self.wait(lambda: self.focused() == "Resolve k at b", "the focus is where it was")
-        self.assertEqual(len(daemon.get(GROUP + "/conflicts")["conflicts"]), 1)
+        self.wait(lambda: self.focused() == "Restore k from b", "the focus is where it was")
+        self.assertEqual(self.read("a", "k"), b"ours")
         self.press(Keys.ENTER)
-        self.wait_text("Which object stays?", "dialog[open]")
-        self.tab_to("Keep that of b")
-        self.press(Keys.SPACE)
-        self.wait_text("None waits for a person.", "#conflicts")
-        self.wait_text("The object of b stays.", "#said")
-        self.wait_text("k of a", "#rescued")
-        self.wait(lambda: self.read("a", "k") == b"theirs", "the object of b")
-        self.check_console()
-
-    def test_the_loser_of_a_conflict_is_restored_and_what_it_replaced_is_dropped(self):
-        self.config()
-        daemon = self.start().wait_ready()
-        self.visit()
-        self.assertFalse(self.find("#rescued-panel").is_displayed())
-        with open(self.path("b", "k"), "w", encoding="utf-8") as file:
-            file.write("theirs")
-        self.write(daemon, "k", b"ours")
-        self.wait_settled(daemon)
-        self.visit()
-        self.wait_text("6 B, kept since", "#rescued")
-        self.shot("rescued")
-        self.tab_to("Restore k of b")
-        self.press(Keys.ENTER)
-        self.wait_text("Restore this object?", "dialog[open]")
-        self.press(Keys.ESCAPE)
-        self.wait(lambda: self.focused() == "Restore k of b", "the focus is where it was")
-        self.press(Keys.ENTER)
-        self.wait_text("Restore this object?", "dialog[open]")
+        self.wait_text("Restore this version?", "dialog[open]")
         self.tab_to("Restore it now")
-        self.press(Keys.ENTER)
+        self.press(Keys.SPACE)
         self.wait_text("k is restored.", "#said")
-        self.wait(lambda: self.read("a", "k") == b"theirs", "the object of b")
-        self.wait_text("4 B, kept since", "#rescued")
-        self.assertEqual(self.focused(), "What has lost a conflict")
-        self.tab_to("Drop k of a")
+        self.assertEqual(self.read("a", "k"), b"theirs")
+        self.wait_text("4 B, written ", "#review")
+        self.assertEqual(self.focused(), "To review")
+        self.tab_to("Drop k from a")
         self.press(Keys.ENTER)
         self.wait_text("Nothing brings it back.", "dialog[open]")
         self.shot("drop")
-        self.find("dialog button.danger").click()
-        self.wait(lambda: not self.find("#rescued-panel").is_displayed(), "nothing is kept")
-        self.assertEqual(self.focused(), "Conflicts")
-        self.assertEqual(daemon.get(GROUP + "/targets/a/rescued")["rescued"], [])
+        self.assertEqual(self.to_review(daemon, "conflict"), ["k"])
+        self.tab_to("Drop it for good")
+        self.press(Keys.ENTER)
+        self.wait_text("Nothing waits for a person.", "#review")
+        self.assertEqual(self.to_review(daemon, "conflict"), [])
+        self.wait_text("All is well", "h1")
         self.check_console()
 
+    def test_dead_letters_are_found_among_others_and_tried_again(self):
+        self.config()
+        daemon = self.start().wait_ready()
+        self.make_conflict(daemon, "lost")
+        for key in ("one", "two", "three"):
+            self.make_dead_letter(daemon, key)
+        self.visit()
+        self.wait_text("conflict lost from b", "#review")
+        self.find("#attention button").click()
+        self.wait(lambda: "lost" not in self.text("#review"), "only dead letters are shown")
+        self.assertEqual(self.focused(), "To review")
+        self.shot("dead-letters")
+        self.find("button[aria-label='Retry one at b']").click()
+        self.wait_text("That did not work", "dialog[open]")
+        self.press(Keys.ESCAPE)
+        self.wait(lambda: not self.text("#review [aria-busy]"), "the button can be pressed again")
+        shutil.rmtree(self.path("b", "one"))
+        self.find("button[aria-label='Retry one at b']").click()
+        self.wait_text("b has taken one.", "#said")
+        shutil.rmtree(self.path("b", "two"))
+        self.find("button[data-action=retry-all]").click()
+        self.wait_text("1 of 2 have arrived.", "#said")
+        self.assertEqual((self.read("b", "one"), self.read("b", "two")), (b"x" * 1000,) * 2)
+        Select(self.find("#review-kind")).select_by_value("removal")
+        self.wait_text("No removal waits for a person.", "#review")
+        self.check_console(allowed=["/review/resolve"])
+
+    def test_of_removals_that_are_held_one_is_put_back_and_one_is_made(self):
+        self.config(group='detect_changes = "webhook"\npropagate_removals = true\nmost_removals = 1\n')
+        daemon = self.start().wait_ready()
+        for key in "xyz":
+            self.write(daemon, key)
+        self.wait_settled(daemon)
+        for key in "xyz":
+            os.remove(self.path("a", key))
+        daemon.ask("POST", GROUP + "/jobs", json.dumps({"kind": "sync"}))
+        self.visit()
+        self.wait_text("removal z at a", "#review")
+        self.wait_text("Review", "#attention")
+        self.find("button[aria-label='Restore y at a']").click()
+        self.wait_text("y is put back to a.", "#said")
+        self.assertEqual(self.read("a", "y"), b"x" * 1000)
+        self.find("button[aria-label='Drop z at a']").click()
+        self.wait_text("Remove this object everywhere?", "dialog[open]")
+        self.assertTrue(os.path.exists(self.path("b", "z")))
+        self.find("dialog button.danger").click()
+        self.wait(lambda: not os.path.exists(self.path("b", "z")), "it is removed from b")
+        self.check_console()
+
+    def test_many_conflicts_are_shown_in_part_and_hide_no_dead_letter(self):
+        self.config(group=MANUAL)
+        daemon = self.start().wait_ready()
+        self.wait_settled(daemon)
+        for i in range(105):
+            self.put_beside(f"k{i:03}")
+            self.write(daemon, f"k{i:03}")
+        self.wait(lambda: daemon.get(GROUP)["conflicts"] == 105, "conflicts")
+        self.make_dead_letter(daemon, "stuck")
+        self.visit()
+        self.wait_text("105 conflicts wait for a person", "#attention")
+        self.wait_text("The first 100 of a kind; there may be more.", "#review")
+        self.assertEqual(len(self.browser.find_elements(By.CSS_SELECTOR, "#review li")), 101)
+        self.assertIn("dead letter stuck at b", self.text("#review li"))
+        self.check_console()
+
+
+class Restored(Browsed):
+    def ask_for_prefix(self, prefix, at):
+        self.find("#restore-prefix").clear()
+        self.run_script("document.getElementById('restore-at').value = arguments[0]",
+                        datetime.fromtimestamp(at).isoformat(timespec="seconds"))
+        self.find("#restore-prefix").send_keys(prefix, Keys.ENTER)
+
+    def test_an_older_version_is_looked_up_and_restored_by_the_keyboard_alone(self):
+        self.config(group=VERSIONS)
+        daemon = self.start().wait_ready()
+        self.write(daemon, "plan", b"by plane")
+        self.write(daemon, "plan", b"oops")
+        self.visit()
+        self.find("#versions-key").send_keys("pla", Keys.ENTER)
+        self.wait_text("There is no version of pla.", "#versions")
+        self.wait(lambda: not self.text("#versions [aria-busy]"), "it can be asked again")
+        self.press("n", Keys.ENTER)
+        self.wait_text("plan has 2 versions.", "#said")
+        self.assertRegex(self.text("#versions .rows"), r"(?s)plan: 4 B, .* current.*plan: 8 B, .*until ")
+        self.tab_to(self.find("[data-action=restore-version]").get_attribute("aria-label"))
+        self.press(Keys.ENTER)
+        self.wait_text("plan (8 B, written ", "dialog[open]")
+        self.assertEqual(self.read("a", "plan"), b"oops")
+        self.tab_to("Restore it now")
+        self.press(Keys.ENTER)
+        self.wait_text("plan is restored.", "#said")
+        self.assertEqual(self.read("a", "plan"), b"by plane")
+        self.assertEqual(len(self.browser.find_elements(By.CSS_SELECTOR, "#versions li")), 3)
+        self.check_console()
+
+    def test_a_prefix_shows_its_plan_and_is_restored_when_confirmed(self):
+        self.config(group=VERSIONS)
+        daemon = self.start().wait_ready()
+        keys = [f"db/{i:02}" for i in range(25)]
+        for key in (*keys, "other"):
+            self.write(daemon, key, b"old")
+        before = int(time.time()) + 1
+        time.sleep(1.1)
+        for key in (*keys, "db/later", "other"):
+            self.write(daemon, key, b"oops")
+        self.visit()
+        self.ask_for_prefix("none/", before)
+        self.wait_text("Nothing to restore", "dialog[open]")
+        self.press(Keys.ESCAPE)
+        self.find("#restore-newer").click()
+        self.ask_for_prefix("db/", before)
+        self.wait_text("25 keys to restore, 1 key to remove.", "dialog[open]")
+        for part in ("A dry run: nothing has changed yet.", "db/00: 3 B, written ", "and 6 more"):
+            self.assertIn(part, self.text("dialog"))
+        self.shot("restore")
+        self.assertEqual(self.read("a", "db/00"), b"oops")
+        self.find("dialog button.danger").click()
+        self.wait_text("26 keys are as they were.", "dialog[open]")
+        self.assertEqual({self.read("a", key) for key in keys}, {b"old"})
+        self.assertEqual((os.path.exists(self.path("a", "db/later")), self.read("a", "other")), (False, b"oops"))
+        self.check_console()
+
+    def test_a_restore_goes_page_by_page_and_names_what_has_failed(self):
+        self.config(group=VERSIONS)
+        self.start().wait_ready()
+        self.visit()
+        self.run_script("""
+            const real = fetch, version = {size: 1, written: '2026-01-01T00:00:00Z'};
+            window.fetch = async (path, options) => {
+              if (!path.endsWith('/restore')) return real(path, options);
+              const {start_after: after, dry_run: dry} = JSON.parse(options.body);
+              const step = {key: after ? 'b' : 'a', action: 'restore', version};
+              if (after && !dry) step.error = 'there is no room';
+              return new Response(JSON.stringify({steps: [step], next: after ? '' : 'a'}));
+            };""")
+        self.ask_for_prefix("", time.time())
+        self.wait_text("2 keys to restore.", "dialog[open]")
+        self.find("dialog button.primary").click()
+        self.wait_text("Not all is restored", "dialog[open]")
+        for part in ("1 key is as it was.", "1 key has failed:", "b: there is no room"):
+            self.assertIn(part, self.text("dialog"))
+
+    def test_a_group_that_keeps_none_says_so(self):
+        self.config()
+        self.start().wait_ready()
+        self.visit()
+        self.ask_for_prefix("db/", time.time())
+        self.wait_text("keep_versions", "dialog[open] [role=alert]")
+
+
+class Acted(Browsed):
     def test_a_switchover_shows_its_plan_and_is_done_when_confirmed(self):
         self.config()
         daemon = self.start().wait_ready()
@@ -518,7 +665,7 @@ class Acted(Browsed):
         self.wait_settled(daemon)
         self.visit()
         self.wait_text("Fail over", "#moves")
-        plan = {"from": "a", "to": "b", "epoch": 2, "kind": "failover", "lacking": 30, "healed": 5,
+        plan = {"from": "a", "to": "b", "epoch": 2, "kind": "failover", "lacking": 30, "backfilled": 5,
                 "exact": False, "dry_run": True,
                 "at_risk": [{"key": f"<b>{i}", "version": "v", "removal": i == 0} for i in range(25)]}
         self.run_script("""
@@ -527,11 +674,11 @@ class Acted(Browsed):
               ? Promise.resolve(new Response(JSON.stringify(plan))) : real(path, options));""", plan)
         self.find("button[data-kind=failover]").click()
         self.wait_text("At risk: 25 writes.", "dialog[open]")
-        told = self.text("dialog")
+        shown = self.text("dialog")
         for part in ("b lacks now 30 keys; 5 of them could be given by others.", "<b>0 (removal)",
                      "<b>19", "and 5 more", "Not exact"):
-            self.assertIn(part, told)
-        self.assertNotIn("<b>20", told)
+            self.assertIn(part, shown)
+        self.assertNotIn("<b>20", shown)
         self.shot("failover")
         self.check_console()
 
@@ -546,43 +693,6 @@ class Acted(Browsed):
         self.find("button[data-kind=switchover]").click()
         self.wait_text("That did not work", "dialog[open]")
         self.assertIn("b", self.text("dialog [role=alert]"))
-
-    def test_dead_letters_are_named_and_tried_again(self):
-        self.config()
-        daemon = self.start().wait_ready()
-        self.wait_settled(daemon)
-        # Where an object should be there is a directory with a file: nothing can be written there.
-        os.makedirs(self.path("b", "dead"))
-        with open(self.path("b", "dead", "in-the-way"), "w", encoding="utf-8") as file:
-            file.write("theirs")
-        self.write(daemon, "dead")
-        self.wait(lambda: daemon.get(GROUP)["targets"][0]["dead_letters"] == 1, daemon.log())
-        self.visit()
-        self.wait_text("dead letter", "#attention")
-        self.wait_text("dead", "#letters")
-        self.shot("letters")
-        os.remove(self.path("b", "dead", "in-the-way"))
-        os.rmdir(self.path("b", "dead"))
-        self.find("button[data-action=redrive][data-object=dead]").click()
-        self.wait_text("No write was given up.", "#letters")
-        self.wait_settled(daemon)
-        self.assertEqual(self.read("b", "dead"), b"x" * 1000)
-        self.check_console()
-
-    def test_many_conflicts_are_shown_in_part_and_that_is_said(self):
-        self.config(group='conflict_resolution = "manual"\n')
-        daemon = self.start().wait_ready()
-        for i in range(105):
-            with open(self.path("b", f"k{i:03}"), "w", encoding="utf-8") as file:
-                file.write("theirs")
-            self.write(daemon, f"k{i:03}")
-        self.wait(lambda: daemon.get(GROUP)["targets"][0]["dead_letters"] == 105, "conflicts")
-        self.visit()
-        self.wait_text("105 conflicts wait for a person", "#attention")
-        self.wait_text("The first 100; there may be more.", "#conflicts")
-        self.assertEqual(len(self.browser.find_elements(By.CSS_SELECTOR, "#conflicts li")), 100)
-        self.assertIn("there may be more", self.text("#letters"))
-        self.check_console()
 
     def test_a_job_begins_and_tells_how_it_ended(self):
         self.config()
@@ -619,7 +729,7 @@ class Acted(Browsed):
 
 
 class Connected(Browsed):
-    def test_a_daemon_that_dies_is_missed_at_once_and_the_page_heals(self):
+    def test_a_daemon_that_dies_is_missed_at_once_and_the_page_recovers(self):
         self.config()
         daemon = self.start().wait_ready()
         self.visit()
@@ -637,8 +747,7 @@ class Connected(Browsed):
         daemon.ask("POST", GROUP + "/targets/c/pause")
         self.wait_text("paused by an operator", "#attention")
         self.assertEqual(self.text("#connection"), "")
-        # The page may ask what a target keeps in the moment in which that is paused.
-        self.check_console(allowed=["net::ERR_", "/targets/c/rescued"])
+        self.check_console(allowed=["net::ERR_"])
 
     def test_a_daemon_that_hangs_is_told_from_one_that_is_well(self):
         self.config()
@@ -667,7 +776,8 @@ class Connected(Browsed):
         self.wait_text("may only look", "#session")
         self.assertIn("This token may only look", self.text("#moves"))
         self.assertEqual(self.run_script(
-            "return [...document.querySelectorAll('main button')].filter((b) => b.offsetParent).length"), 0)
+            "return [...document.querySelectorAll('main button')].filter((b) => b.offsetParent)"
+            ".map((b) => b.innerText)"), ["Look up"])
         self.browser.refresh()
         self.wait_text("Regions of g")
         self.find("[data-action=logout]").click()
@@ -708,7 +818,7 @@ class Databases(Browsed):
 class Pictures(Browsed):
     @unittest.skipUnless(SHOTS, "no --shots")
     def test_what_it_looks_like(self):
-        self.config(group='conflict_resolution = "manual"\n')
+        self.config(group=MANUAL + VERSIONS)
         with open(self.path("godwit.toml"), "r+", encoding="utf-8") as file:
             text = file.read()
             for name, region in (("a", "sgp1"), ("b", "nyc3"), ("c", "fra1")):
@@ -739,7 +849,9 @@ class Pictures(Browsed):
             time.sleep(15)
             with open(self.path("b", "orders.db"), "w", encoding="utf-8") as file:
                 file.write("theirs")
-            daemon.ask("PUT", group + "/objects/orders.db", b"ours")
+            daemon.ask("PUT", group + "/objects/orders.db", os.urandom(80_000))
+            time.sleep(2)
+            daemon.ask("PUT", group + "/objects/orders.db", os.urandom(90_000))
             daemon.ask("POST", group + "/jobs", json.dumps({"kind": "verify", "target": "fra1"}))
             daemon.ask("POST", group + "/targets/fra1/pause")
             time.sleep(10)
@@ -750,8 +862,10 @@ class Pictures(Browsed):
                                     ("phone", 360, "light"), ("phone-dark", 360, "dark")):
             self.emulate(width, 800, scheme)
             self.visit("Regions of backups")
-            self.wait_text("orders.db", "#conflicts")
+            self.wait_text("orders.db", "#review")
+            self.look_up("orders.db")
             Select(self.find("#range")).select_by_value("300000")
+            self.run_script("document.activeElement.blur(); document.getElementById('said').textContent = ''")
             time.sleep(0.5)
             self.shot(name)
         self.emulate(1080, 100, "dark")

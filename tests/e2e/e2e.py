@@ -299,9 +299,9 @@ class Links(EndToEnd):
         self.a.put_object(Bucket=self.bucket, Key=name, Body=b"bytes")
         self.a.put_object(Bucket=self.bucket, Key="dir/other", Body=b"secret")
         place = f"s3://{self.bucket}/dir/a b+c&ü?endpoint={A}"
-        told = self.godwit("link", place, "--expires", "10m")
-        url = told.stdout.strip()
-        self.assertNotIn(SECRET, told.stdout + told.stderr)
+        said = self.godwit("link", place, "--expires", "10m")
+        url = said.stdout.strip()
+        self.assertNotIn(SECRET, said.stdout + said.stderr)
         self.assertEqual(self.fetch(url), (200, b"bytes"))
         other = url.replace("a%20b%2Bc%26%C3%BC", "other")
         self.assertNotEqual(other, url)

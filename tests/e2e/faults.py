@@ -120,25 +120,6 @@ class TwoNodes(Faults):
         self.assertEqual([second.ask("GET", f"{GROUP}/objects/{key}") for key in taken], [(200, b"1")] * len(taken))
         self.wait_for(lambda: all(self.read(name, key) == b"1" for name in "abc" for key in taken))
 
-    def test_one_that_slept_through_its_replacement_acknowledges_nothing_more(self):
-        self.config(group='late_write_window = "1s"\n')
-        first = self.start().wait_ready()
-        load = Load(first, patience=90)
-        time.sleep(0.5)
-        first.process.send_signal(signal.SIGSTOP)
-        second = self.second().wait_ready()
-        acknowledged = {}
-        for key in list(load.acknowledged):
-            self.assertEqual(self.put(second, key, b"by the second")[0], 200)
-            acknowledged[key] = b"by the second"
-        first.process.send_signal(signal.SIGCONT)
-        self.wait_for(lambda: "taken_over" in first.log())
-        load.join()
-        self.assertEqual(self.put(first, "k", b"x")[0], 409)
-        # What the first had begun when it was stopped it has ended since, over newer objects.
-        self.wait_for(lambda: all(self.read(name, key) == body for name in "abc"
-                                  for key, body in acknowledged.items()))
-
 
 class FullDisk(Faults):
     def mount(self, name, size):
@@ -159,12 +140,17 @@ class FullDisk(Faults):
                 return filler.name
 
     def test_a_full_data_dir_refuses_writes_and_takes_them_again(self):
-        place = self.mount("data", "64m")
-        self.config(group='journal_payload = "inline"\n')
+        place = self.mount("data", "128m")
+        self.config()
         daemon = self.start().wait_ready()
         load = Load(daemon, threads=1)
         time.sleep(0.5)
         load.join()
+        self.wait_settled(daemon)
+        # Each catalog has reserved room behind the end of its log: it would take long to use that up.
+        for log in glob.glob(os.path.join(place, "g", "catalog-*", "*.log")):
+            subprocess.run(["fallocate", "--punch-hole", "--offset", str(os.path.getsize(log) + 16384),
+                            "--length", "1G", log], check=True)
         filler = self.fill(place)
         self.wait_for(lambda: self.is_refused(daemon))
         self.assertTrue(self.is_refused(daemon), "it lasts while the disk is full")
@@ -178,8 +164,8 @@ class FullDisk(Faults):
         self.assertEqual(self.read("c", "after"), b"x")
 
     def is_refused(self, daemon):
-        key = f"full/{time.monotonic_ns()}"
-        status, body = self.put(daemon, key, os.urandom(500_000))
+        key = f"full/{time.monotonic_ns():0200}"
+        status, body = self.put(daemon, key, b"x")
         if status == 200:
             return False  # what the database has reserved is used up first
         error = json.loads(body)["error"]

@@ -27,8 +27,8 @@ def run(*command, cwd=None, stdin=None):
 class Rules(unittest.TestCase):
     def test_alerts_ring_when_they_should_and_only_then(self):
         for command in (("check", "rules", RULES), ("test", "rules", "alerts_test.yml")):
-            status, told = run("promtool", *command, cwd=os.path.join(ROOT, "tests/prometheus"))
-            self.assertEqual(status, 0, told)
+            status, output = run("promtool", *command, cwd=os.path.join(ROOT, "tests/prometheus"))
+            self.assertEqual(status, 0, output)
 
     def test_alerts_name_commands_that_there_are(self):
         with open(RULES, encoding="utf-8") as file:
@@ -36,8 +36,8 @@ class Rules(unittest.TestCase):
         self.assertGreater(len(commands), 5)
         for command in commands:
             words = re.sub(r"\{\{.*?\}\}", "x", command).split()[1:]
-            status, told = run(GODWIT, *words, "--help")
-            self.assertEqual(status, 0, f"{command}\n{told}")
+            status, output = run(GODWIT, *words, "--help")
+            self.assertEqual(status, 0, f"{command}\n{output}")
 
 
 class Monitoring(EndToEnd):
@@ -58,8 +58,8 @@ class Monitoring(EndToEnd):
         # The names of the genesis guide are not by its conventions; those are not ours to choose.
         ours = "".join(line for line in self.page().splitlines(keepends=True)
                        if "genesis_replication_" not in line)
-        status, told = run("promtool", "check", "metrics", stdin=ours)
-        self.assertEqual((status, told), (0, ""))
+        status, output = run("promtool", "check", "metrics", stdin=ours)
+        self.assertEqual((status, output), (0, ""))
 
     def test_rules_and_dashboard_ask_for_series_that_there_are(self):
         # A daemon without PostgreSQL names its figures, and has none.

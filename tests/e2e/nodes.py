@@ -37,7 +37,7 @@ health_check_interval_seconds = 1
 
 
 class Node:
-    """A region's daemon, and what its clients were told."""
+    """A region's daemon, and what its clients were answered."""
 
     def __init__(self, home, region, links, topology, ways=None):
         """`links`: the port of each node. `ways`: those by which this one reaches others."""
@@ -51,7 +51,7 @@ class Node:
             file.write(CONFIG.format(region=region, home=home, api=self.api, link=links[region],
                                      replicas=replicas, topology=topology))
         self.written = {}  # by key of this region alone: the last value that was acknowledged
-        self.unsure = {}   # the same of values that were not answered
+        self.unanswered = {}   # the same of values that were not answered
         self.daemon = None
 
     def start(self):
@@ -78,9 +78,9 @@ class Node:
         if not key.startswith(self.region):
             return
         if status == 200:
-            self.written[key], self.unsure[key] = value, set()
+            self.written[key], self.unanswered[key] = value, set()
         else:
-            self.unsure.setdefault(key, set()).add(value)
+            self.unanswered.setdefault(key, set()).add(value)
 
     def has_all(self):
         status, body = self.ask("GET", "/api/v1/groups")
@@ -126,7 +126,7 @@ class Nodes(unittest.TestCase):
         self.assertEqual(status, 200, body)
         return {target["name"]: target for target in json.loads(body)["targets"]}
 
-    def test_a_region_that_hangs_is_told_by_all_others_within_ten_seconds_though_nobody_writes(self):
+    def test_a_region_that_hangs_is_reported_by_all_others_within_ten_seconds_though_nobody_writes(self):
         self.start("multi_primary")
         self.soon(lambda: all(node.has_all() for node in self.nodes), self.nodes[0].daemon.log)
         away, others = self.nodes[1], (self.nodes[0], self.nodes[2])
@@ -203,7 +203,7 @@ class Nodes(unittest.TestCase):
         for node in self.nodes:
             self.assertTrue(node.written)
             for key, value in node.written.items():
-                fitting = {404 if each is None else each for each in {value, *node.unsure.get(key, ())}}
+                fitting = {404 if each is None else each for each in {value, *node.unanswered.get(key, ())}}
                 self.assertIn(node.get(key), fitting, key)
 
     def test_small_writes_overtake_a_large_object_of_which_no_part_is_sent_twice(self):

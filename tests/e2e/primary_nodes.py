@@ -94,10 +94,10 @@ class Regions(unittest.TestCase):
 
     def wait_well(self):
         def is_well():
-            told = [self.status(region) for region in REGIONS]
-            return len({each.get("primary") for each in told}) == 1 and all(
+            said = [self.status(region) for region in REGIONS]
+            return len({each.get("primary") for each in said}) == 1 and all(
                 each.get("primary_health") == "healthy" and not each["attention"]
-                and all(target["caught_up"] for target in each["targets"]) for each in told)
+                and all(target["caught_up"] for target in each["targets"]) for each in said)
         self.wait(is_well)
 
 
@@ -200,7 +200,7 @@ class WithAPrimary(Regions):
             self.start(region)
         self.wait_well()
         self.assertEqual((self.status("sgp1")["primary"], self.get("nyc3", "k")), ("fra1", b"first"))
-        self.assertRegex(self.godwit("fra1", "rescued", "list", "fra1"), r"\bk\b")
+        self.assertRegex(self.godwit("fra1", "review"), r"conflict/\S+/k ")
         self.wait(lambda: any("conflict_detected" in each.log() for each in self.daemons.values()))
 
     def test_a_node_with_other_settings_is_refused_with_both_values(self):

@@ -15,7 +15,7 @@ tests:
           - exp_labels: {severity: page}
             exp_annotations:
               summary: godwit does not serve
-              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it waits in the journal."
+              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
   - name: one daemon of two that is gone
     interval: 1m
     input_series:
@@ -31,8 +31,8 @@ tests:
           - exp_labels: {severity: page, job: godwit, instance: two}
             exp_annotations:
               summary: "two: godwit does not serve"
-              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it waits in the journal."
-  - name: the only daemon is gone, which is told once
+              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
+  - name: the only daemon is gone, which rings once
     interval: 1m
     input_series:
       - {series: 'up{job="godwit",instance="one"}', values: '1x10 0x20'}
@@ -44,7 +44,7 @@ tests:
           - exp_labels: {severity: page, job: godwit, instance: one}
             exp_annotations:
               summary: "one: godwit does not serve"
-              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it waits in the journal."
+              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
   - name: a lag above five minutes, not one below
     interval: 1m
     input_series:
@@ -90,14 +90,14 @@ tests:
           - exp_labels: {severity: ticket, group: g, target: b, region: b}
             exp_annotations:
               summary: "g: b will not get 5 writes unless somebody acts"
-              action: "`godwit dead-letters list --group g b` says why; `redrive` tries again."
+              action: "`godwit review --group g --kind dead_letter --store b` says why; once that is mended, `godwit review retry --all --group g`."
       - eval_time: 40m
         alertname: GodwitSuccessRate
         exp_alerts:
           - exp_labels: {severity: ticket, group: g, target: b, region: b}
             exp_annotations:
               summary: "g: of the writes to b 1% fail"
-              action: "`godwit dead-letters list --group g b` says why."
+              action: "`godwit review --group g --kind dead_letter --store b` says why."
   - name: what a comparison has found, until it is mended
     interval: 1m
     input_series:
@@ -120,23 +120,37 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, group: g, target: c, region: c}
             exp_annotations:
-              summary: "g: c has 7 objects that the primary does not have"
-              action: "Others have removed them at the primary, more than `most_removals` at once perhaps, or have put them to the target. `godwit status` says what helps."
+              summary: "g: c has 7 objects that the group does not have"
+              action: "Others have put them there; nobody reads them, and they go nowhere. `godwit status` says what helps."
   - name: conflicts, which are no dead letters
     interval: 1m
     input_series:
       - {series: 'godwit_dead_letters{group="g",target="b",region="b"}', values: '0x40'}
-      - {series: 'godwit_conflicts{group="g",target="b",region="b"}', values: '0x10 2x30'}
+      - {series: 'godwit_conflicts{group="g"}', values: '0x10 2x30'}
     alert_rule_test:
       - {eval_time: 20m, alertname: GodwitDeadLetters, exp_alerts: []}
       - eval_time: 20m
         alertname: GodwitConflicts
         exp_alerts:
-          - exp_labels: {severity: ticket, group: g, target: b, region: b}
+          - exp_labels: {severity: ticket, group: g}
             exp_annotations:
-              summary: "g: 2 conflicts at b wait for a person"
-              action: "`godwit conflicts --group g` lists them; `resolve` says which side stays."
-  - name: a target that is not the place that it was, and a primary that was lost
+              summary: "g: 2 conflicts wait for a person"
+              action: "`godwit review --group g --kind conflict` lists the versions that have lost; `restore` or `drop` each."
+  - name: removals that are held back, until somebody has decided
+    interval: 1m
+    input_series:
+      - {series: 'godwit_removals_held{group="g"}', values: '0x10 4000x10 0x10'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: GodwitRemovalsHeld, exp_alerts: []}
+      - eval_time: 13m
+        alertname: GodwitRemovalsHeld
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: others have removed more than `most_removals`; 4000 removals wait for a person"
+              action: "The other stores still have these objects. `godwit review --group g --kind removal` lists them; `restore` puts them back, `drop` removes them everywhere."
+      - {eval_time: 25m, alertname: GodwitRemovalsHeld, exp_alerts: []}
+  - name: a target that belongs to others, and one that does not answer
     interval: 1m
     input_series:
       - {series: 'godwit_target_state{group="g",target="b",region="b",state="failed"}', values: '0x5 1x40'}
@@ -151,7 +165,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, group: g, target: b, region: b, state: failed}
             exp_annotations:
-              summary: "g: b answers, but is not the place that it was, and gets nothing"
+              summary: "g: b answers, but belongs to another group or process, and gets nothing"
               action: "`godwit status` says what was found there."
       - eval_time: 20m
         alertname: GodwitTargetUnhealthy
@@ -159,7 +173,7 @@ tests:
           - exp_labels: {severity: ticket, group: g, target: old, region: c, state: unhealthy}
             exp_annotations:
               summary: "g: old does not answer"
-              action: "Its writes wait in the journal, and are delivered when it is back. One that was primary is compared first: it may have writes that nobody else has."
+              action: "Its writes wait, and are delivered when it is back. A former primary may have writes that nobody else has."
   - name: writes that are refused
     interval: 1m
     input_series:
@@ -174,7 +188,7 @@ tests:
               summary: "g: writes are refused"
               action: "`godwit status` says where: a disk is full, or may not be written to."
       - {eval_time: 12m, alertname: GodwitWritesRefused, exp_alerts: []}
-  - name: a failover, told for a quarter of an hour
+  - name: a failover, which rings for a quarter of an hour
     interval: 1m
     input_series:
       - {series: 'godwit_failovers_total{group="g"}', values: '0x10 1x40'}
@@ -182,7 +196,7 @@ tests:
       - {series: 'godwit_target_health{group="g",target="b",region="b",state="unhealthy"}', values: '0x5 1x40'}
       - {series: 'godwit_target_state{group="g",target="b",region="b",state="failed"}', values: '0x5 1x40'}
       - {series: 'godwit_target_health{group="g",target="b",region="b",state="healthy"}', values: '1x5 0x40'}
-      - {series: 'godwit_unsettled_writes{group="g"}', values: '0x5 2x40'}
+      - {series: 'godwit_in_doubt_writes{group="g"}', values: '0x5 2x40'}
     alert_rule_test:
       - {eval_time: 10m, alertname: GodwitFailover, exp_alerts: []}
       - eval_time: 12m
@@ -207,15 +221,15 @@ tests:
           - exp_labels: {severity: ticket, group: g, target: b, region: b, state: unhealthy}
             exp_annotations:
               summary: "g: b does not answer"
-              action: "Its writes wait in the journal, and are delivered when it is back. One that was primary is compared first: it may have writes that nobody else has."
+              action: "Its writes wait, and are delivered when it is back. A former primary may have writes that nobody else has."
       - {eval_time: 20m, alertname: GodwitTargetFailed, exp_alerts: []}
       - eval_time: 20m
-        alertname: GodwitUnsettled
+        alertname: GodwitWritesInDoubt
         exp_alerts:
           - exp_labels: {severity: ticket, group: g}
             exp_annotations:
               summary: "g: nobody knows what became of 2 writes"
-              action: "They are settled when the primary answers; `godwit status` says whether it does."
+              action: "That is found out when the primary answers; `godwit status` says whether it does."
   - interval: 10s
     input_series:
       - {series: 'godwit_postgres_writable{cluster="orders",instance="a"}', values: '1x12 0x60'}

@@ -82,7 +82,7 @@ class Regions : public testing::Test {
   }
   [[nodiscard]] bool settled() const {
     const auto status = store_->status();
-    return status && status->unsettled == 0 &&
+    return status && status->in_doubt == 0 &&
            std::ranges::all_of(status->targets, &TargetStatus::caught_up);
   }
   /// What is not so within a minute will not be.

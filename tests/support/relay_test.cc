@@ -185,7 +185,7 @@ TEST_F(RelayTest, moves_at_most_a_window_in_each_round_trip) {
   ::close(fd);
 }
 
-TEST_F(RelayTest, holds_everything_while_partitioned_and_delivers_it_when_healed) {
+TEST_F(RelayTest, holds_everything_while_partitioned_and_delivers_it_afterwards) {
   Relay& relay = start({}, echo_.port());
   const int fd = connect_to(relay.port());
   send_all(fd, "a");

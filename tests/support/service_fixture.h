@@ -19,7 +19,7 @@ namespace godwit::service {
 inline const std::string kGroup = "/api/v1/groups/g";
 
 /// What a client was answered.
-struct Told {
+struct Answered {
   unsigned status = 0;
   http::Headers headers;
   std::string body;
@@ -39,6 +39,10 @@ class ServiceTest : public testing::Test {
                        log_format + "\"\n";
     for (const std::string& name : stores) {
       text += "[stores." + name + "]\nurl = \"file://" + path(name) + "\"\n";
+    }
+    if (!topology.empty()) {
+      return text + "[groups.g]\ntopology = \"" + topology + "\"\n" + group +
+             "replicas = [{ store = \"a\" }, " + targets + "]\n" + more;
     }
     return text + "[groups.g]\nprimary = \"a\"\n" + group + "targets = [" + targets + "]\n" + more;
   }
@@ -64,14 +68,14 @@ class ServiceTest : public testing::Test {
     service_.reset();
   }
 
-  static Task<Told> fetch(http::Client& client, Context context, http::Request& request) {
+  static Task<Answered> fetch(http::Client& client, Context context, http::Request& request) {
     GODWIT_CO_TRY(http::Response response, co_await client.send(context, request));
-    Told told{.status = response.status, .headers = response.headers};
-    GODWIT_CO_TRY(told.body, co_await read_all(*response.body, 64 * kMiB));
-    co_return told;
+    Answered got{.status = response.status, .headers = response.headers};
+    GODWIT_CO_TRY(got.body, co_await read_all(*response.body, 64 * kMiB));
+    co_return got;
   }
-  Told ask(const std::string& method, const std::string& target, const std::string& body = "",
-           const std::vector<http::Headers::Field>& headers = {}) {
+  Answered ask(const std::string& method, const std::string& target, const std::string& body = "",
+               const std::vector<http::Headers::Field>& headers = {}) {
     if (!client_) client_ = http::make_client(world_);
     ViewBody bytes(as_bytes(body));
     http::Request request{.method = method, .endpoint = service_->endpoint(), .target = target};
@@ -81,20 +85,20 @@ class ServiceTest : public testing::Test {
       request.body = &bytes;
       request.body_size = body.size();
     }
-    auto told = test::run_task(
+    auto got = test::run_task(
         world_, fetch(*client_, Context(world_).with_timeout(std::chrono::seconds(20)), request));
-    EXPECT_TRUE(told) << told.error().to_string();
-    if (!told) return {};
-    expect_documented(method, target, *told);
-    return *std::move(told);
+    EXPECT_TRUE(got) << got.error().to_string();
+    if (!got) return {};
+    expect_documented(method, target, *got);
+    return *std::move(got);
   }
   /// Whatever a test asks for, its answer is what the OpenAPI document says.
   static void expect_documented(const std::string& method, const std::string& target,
-                                const Told& told) {
+                                const Answered& got) {
     static const AnswerCheck check;
     const auto breach =
-        check.answer(method, target.substr(0, target.find('?')), told.status,
-                     std::string(told.headers.find("Content-Type").value_or("")), told.body);
+        check.answer(method, target.substr(0, target.find('?')), got.status,
+                     std::string(got.headers.find("Content-Type").value_or("")), got.body);
     EXPECT_FALSE(breach) << method << " " << target << ": " << *breach;
   }
   /// Asks until `holds` of the answer, for some seconds.
@@ -123,6 +127,13 @@ class ServiceTest : public testing::Test {
       write(name, "no directory");
     }
   }
+  /// The review list, once it has so many items.
+  Json review_items(std::size_t count, const std::string& query = "") {
+    const std::string target = kGroup + "/review" + query;
+    EXPECT_TRUE(soon(target, [count](const Json& json) { return json["items"].size() == count; }))
+        << ask("GET", target).body;
+    return ask("GET", target).json()["items"];
+  }
   [[nodiscard]] std::string contents(const std::string& name) const {
     std::ifstream file(path(name));
     std::ostringstream text;
@@ -130,9 +141,10 @@ class ServiceTest : public testing::Test {
     return text.str();
   }
 
-  std::string api;    ///< further keys of [api]
-  std::string group;  ///< of the group
-  std::string more;   ///< tables of the config
+  std::string api;       ///< further keys of [api]
+  std::string group;     ///< of the group
+  std::string topology;  ///< one without a primary: then a is a store like the others
+  std::string more;      ///< tables of the config
   std::vector<std::string> stores{"a", "b", "c"};
   std::string targets = R"({ store = "b" }, { store = "c" })";
   std::string slow = "10s";

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <stdexcept>
@@ -50,8 +49,6 @@ class StoreTest : public testing::Test {
     config_.targets = {{.name = "a", .url = "rocksdb://" + path("a"), .region = "there"},
                        {.name = "b", .url = "file://" + path("b"), .region = "far"}};
     config_.log = log_;
-    // The same tests for both cores.
-    config_.on_catalog = std::getenv("GODWIT_ON_CATALOG") != nullptr;
   }
   ~StoreTest() override {
     store_.reset();
@@ -103,6 +100,9 @@ class StoreTest : public testing::Test {
   void behind_our_back(const std::string& key, const std::string& body) {
     fs::create_directories(path("b"));
     std::ofstream(path("b/" + key)) << body;
+  }
+  std::vector<ReviewItem> review(const std::string& store = "") {
+    return store_->review({.store = store}).value().items;
   }
   std::string refusal() {
     const auto refused = ReplicatedStore::open(config_);

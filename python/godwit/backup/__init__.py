@@ -6,6 +6,8 @@
 brings them to a second one. What talks to a store is awaited, and never blocks the event loop.
 """
 
+from .._review import ReviewItem, ReviewKind
+from .._versions import ObjectVersion, RestoreStep
 from ..errors import GodwitError, NetworkError
 from .backups import BackupManager
 from .metadata import BackupMetadata
@@ -19,8 +21,12 @@ __all__ = [
     "BackupMetadata",
     "GodwitError",
     "NetworkError",
+    "ObjectVersion",
     "ReplicationManager",
     "ReplicationStatus",
+    "RestoreStep",
+    "ReviewItem",
+    "ReviewKind",
     "Runbook",
     "S3Client",
 ]

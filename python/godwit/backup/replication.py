@@ -10,11 +10,15 @@ import os
 import weakref
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
+from datetime import datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from .. import _review, _versions
 from .._engine import Lazy, state_dir
 from .._native import ReplicatedStore
+from .._review import ReviewAction, ReviewItem, ReviewKind
+from .._versions import ObjectVersion, RestoreStep
 from ..errors import GodwitError, InvalidArgumentError, NetworkError
 from .metadata import BackupMetadata
 from .s3_client import S3Client
@@ -34,6 +38,7 @@ class ReplicationManager:
     What is to be replicated is kept in `data_dir`, and goes on after a restart. One process at a
     time can have a `data_dir`; by default it is below `$XDG_STATE_HOME/godwit`, by the two buckets.
     What is awaited before `start` starts it. A lag over the threshold is logged as a warning.
+    For `keep_versions` a backup that was deleted or replaced can be brought back: see `restore`.
     """
 
     def __init__(
@@ -45,6 +50,7 @@ class ReplicationManager:
         *,
         name: str = "",
         data_dir: str | os.PathLike[str] = "",
+        keep_versions: timedelta | None = None,
     ) -> None:
         self.primary_client = primary_client
         self.secondary_client = secondary_client
@@ -61,6 +67,7 @@ class ReplicationManager:
             "primary": primary_client.spec(self._primary),
             "targets": [secondary],
             "max_replication_lag": replication_lag_threshold_seconds,
+            "keep_versions": _versions.seconds_to_keep(keep_versions),
             "others_write": True,
             "conflict_resolution": "primary_wins",  # a spoilt copy must not come back
             "automatic_failover": False,  # backup tools would go on writing to the old primary
@@ -98,6 +105,38 @@ class ReplicationManager:
     async def delete_backup(self, backup: BackupMetadata) -> None:
         """Deletes it in both regions."""
         await self._ask(lambda store: store.remove(backup.key, "sync"))
+
+    async def versions(self, key: str) -> list[ObjectVersion]:
+        """The current version of a backup, and those that `keep_versions` keeps; the newest first."""
+        return await self._ask(lambda store: _versions.versions(store, key))
+
+    async def restore(
+        self,
+        key: str | None = None,
+        *,
+        prefix: str | None = None,
+        at: datetime | timedelta | None = None,
+        version: ObjectVersion | str | None = None,
+        remove_newer: bool = False,
+        dry_run: bool = False,
+    ) -> list[RestoreStep]:
+        """Puts one backup, or all whose keys begin with `prefix`, back into the buckets as they were.
+
+        The arguments are those of `godwit.ReplicatedStore.restore`. To a file a backup is restored by
+        `BackupManager.restore`.
+        """
+        selected = _versions.selection(key, prefix, at, version)
+        run = partial(_versions.restore, selected=selected, remove_newer=remove_newer, dry_run=dry_run)
+        return await self._ask(run)
+
+    async def review(self, kind: ReviewKind | str | None = None) -> list[ReviewItem]:
+        """What a person should look at: backups that do not arrive, and copies that were replaced."""
+        return await self._ask(lambda store: _review.review(store, kind, ""))
+
+    async def resolve(self, item: ReviewItem | str, action: ReviewAction) -> None:
+        """Takes an item, or the one of that id, off that list. `ReviewKind` says which actions it has."""
+        id = item.id if isinstance(item, ReviewItem) else item
+        await self._ask(lambda store: store.resolve(id, action))
 
     async def sync_all_backups(self) -> dict[str, int]:
         """Copies all that the other region lacks, and returns when that is done.
@@ -198,10 +237,7 @@ class ReplicationManager:
         return {**report, "exact": False, "last_sync_time": synced}
 
     async def failback(self) -> dict[str, Any]:
-        """Makes the first primary the primary again, once it has everything.
-
-        After a failover that takes a minute at least: until then old writes may still land there.
-        """
+        """Makes the first primary the primary again, once it has everything."""
         await self._first_comparison()
         return await self._move("switchover", self._primary)
 

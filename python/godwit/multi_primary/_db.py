@@ -13,9 +13,10 @@ from numbers import Real
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar
 
 from .._engine import Lazy, interruptible
+from .._review import ReviewKind, review
 from .._words import unknown
 from ..crdt import State
-from ..errors import GodwitError, InvalidArgumentError, NotFoundError
+from ..errors import InvalidArgumentError, NotFoundError
 from ..stores._items import OWN_IDS, check_id
 from ..stores._store import settled
 from ..stores.replication._group import DRAIN_SECONDS
@@ -50,8 +51,8 @@ class Conflict:
     timestamp: float  # when it was written
     node: str  # where it was written
     size: int  # of its body in bytes
-    name: str  # by which it is kept
-    kept_by: tuple[str, ...]  # nodes
+    id: str
+    kept_by: str  # the first node that keeps it
 
 
 class NodeStatus(TypedDict):
@@ -110,7 +111,7 @@ class MultiMasterDB:
             )
         to = self._node_in(region)
         body, metadata = pack(value)
-        return _told(self._group().put(key, body, metadata, to if timestamp is None else "", timestamp))
+        return _receipt_of(self._group().put(key, body, metadata, to if timestamp is None else "", timestamp))
 
     def read(self, key: str) -> Any:
         """The latest value, or None where there is none. It is not older than what was written through this
@@ -132,7 +133,7 @@ class MultiMasterDB:
         """Removes a key, on all nodes; it is fine if it is not there. A later write makes it anew, whatever
         its timestamp. A value that only a node has seen that does not answer now comes back with it."""
         check_id(key)
-        return _told(self._group().remove(key, self._node_in(region)))
+        return _receipt_of(self._group().remove(key, self._node_in(region)))
 
     def keys(self, prefix: str = "") -> list[str]:
         """The keys that begin with `prefix`, in order, as one node has them."""
@@ -143,19 +144,14 @@ class MultiMasterDB:
         """What has lost, by keys. A node that does not answer is left out: see `status`."""
         return self._ask(_conflicts)
 
-    def restore(self, conflict: Conflict) -> WriteReceipt:
-        """Writes it anew, as the latest value of its key."""
-
-        def write(group: Group) -> Receipt:
-            receipt = group.restore(conflict.key, conflict.name, conflict.kept_by)
-            _drop(group, conflict)
-            return receipt
-
-        return _told(self._ask(write))
+    def restore(self, conflict: Conflict) -> None:
+        """Writes it anew, as the latest value of its key. The value that it replaces is kept in its turn."""
+        self._ask(lambda group: group.restore(conflict.key, conflict.id, conflict.kept_by))
 
     def drop(self, conflict: Conflict) -> None:
-        """Forgets it for good."""
-        self._ask(lambda group: _drop(group, conflict))
+        """Forgets it for good; it is fine if it is gone already."""
+        with suppress(NotFoundError):
+            self._ask(lambda group: group.engine.resolve(conflict.id, "drop"))
 
     def status(self) -> dict[str, NodeStatus]:
         """How each node stands."""
@@ -212,7 +208,7 @@ def status_of(engine: ReplicatedStore) -> dict[str, NodeStatus]:
     }
 
 
-def _told(receipt: Receipt) -> WriteReceipt:
+def _receipt_of(receipt: Receipt) -> WriteReceipt:
     if receipt["superseded"]:
         return WriteReceipt(False, (), ())
     nodes = [node for node, ack in receipt["targets"].items() if ack == "acknowledged"]
@@ -221,26 +217,8 @@ def _told(receipt: Receipt) -> WriteReceipt:
 
 
 def _conflicts(group: Group) -> list[Conflict]:
-    found: dict[str, Conflict] = {}
-    for node in [name for name, seen in group.status().items() if seen["health"] == "healthy"]:
-        with suppress(GodwitError):  # it has gone meanwhile
-            after = ""
-            while kept := group.engine.rescued(node, after):
-                after = kept[-1]["name"]
-                for each in kept:
-                    known = found.get(each["name"])
-                    found[each["name"]] = Conflict(
-                        each["key"],
-                        each["written"],
-                        each["region"],
-                        each["size"],
-                        each["name"],
-                        (*known.kept_by, node) if known else (node,),
-                    )
-    return sorted(found.values(), key=lambda conflict: (conflict.key, conflict.timestamp))
-
-
-def _drop(group: Group, conflict: Conflict) -> None:
-    for node in conflict.kept_by:
-        with suppress(NotFoundError):
-            group.engine.drop_rescued(node, conflict.name)
+    found = [
+        Conflict(item.key, item.written.timestamp(), item.region, item.size, item.id, item.store)
+        for item in review(group.engine, ReviewKind.CONFLICT, "")
+    ]
+    return sorted(found, key=lambda conflict: (conflict.key, conflict.timestamp))

@@ -6,7 +6,7 @@ import json
 import math
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -73,12 +73,10 @@ class Group:
 
         return self._write(key, to, 0, call)
 
-    def restore(self, key: str, name: str, kept_by: Iterable[str]) -> Receipt:
-        """Writes anew what has lost a conflict."""
-        node = min(kept_by, key=lambda node: node in self._behind)
-        receipt = self.engine.restore_rescued(node, name)
+    def restore(self, key: str, id: str, node: str) -> None:
+        """Writes anew what has lost a conflict, at the node that keeps it."""
+        self.engine.resolve(id, "restore")
         self._note(key, node)
-        return receipt
 
     def get(self, key: str) -> tuple[bytes, ObjectInfo] | None:
         """None: the key is not there."""

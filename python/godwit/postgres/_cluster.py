@@ -140,7 +140,7 @@ class Cluster:
         except GodwitError as error:
             if error.code != "precondition_failed" or not token:
                 raise
-            # It was told once; from here on the thread reads what is there.
+            # The thread has heard of it once; from here on it reads what is there.
             _own_writes.set({each: known for each, known in own.items() if known != token})
             raise _lost(error) from None
         return read_rows(rows, columns)

@@ -81,25 +81,25 @@ def check_replication_health(conn: Any, replica_conns: Sequence[Any]) -> dict[st
             _put(health, place, {"healthy": False, "error": str(error)})
         return health
     for (place, _), server in zip(known, servers):
-        _put(health, place, _told(server, "standby" if place else "primary"))
+        _put(health, place, _health_of(server, "standby" if place else "primary"))
     return health
 
 
-def _put(health: dict[str, Any], place: int, told: dict[str, Any]) -> None:
+def _put(health: dict[str, Any], place: int, entry: dict[str, Any]) -> None:
     if place == 0:
-        health["primary"] = told
+        health["primary"] = entry
     elif place > len(health["replicas"]):
-        health["replicas"].append(told)
+        health["replicas"].append(entry)
     else:
-        health["replicas"][place - 1] = told
+        health["replicas"][place - 1] = entry
 
 
-def _told(server: dict[str, Any], role: str) -> dict[str, Any]:
-    told = {"name": server["name"], "healthy": server["health"] == "healthy" and server["role"] == role}
+def _health_of(server: dict[str, Any], role: str) -> dict[str, Any]:
+    entry = {"name": server["name"], "healthy": server["health"] == "healthy" and server["role"] == role}
     if role == "standby":
-        told["lag_seconds"] = None if server["lag_ms"] is None else server["lag_ms"] / 1000
+        entry["lag_seconds"] = None if server["lag_ms"] is None else server["lag_ms"] / 1000
     if server["why"]:
-        told["error"] = server["why"]
-    elif not told["healthy"]:
-        told["error"] = f"it is a {server['role']}, and should be a {role}"
-    return told
+        entry["error"] = server["why"]
+    elif not entry["healthy"]:
+        entry["error"] = f"it is a {server['role']}, and should be a {role}"
+    return entry

@@ -16,7 +16,7 @@ class FileCopy {
     std::string key;  ///< at the target
   };
 
-  /// `random` makes the draft's name.
+  /// `random` makes the staged upload's name.
   FileCopy(Ends ends, CopySource from, PutOptions options, std::uint64_t random)
       : ends_(std::move(ends)),
         from_(std::move(from)),
@@ -43,7 +43,7 @@ class FileCopy {
   std::unique_ptr<File> source_;
   FileStat before_;
   std::string beginning_;
-  Draft draft_;
+  StagedUpload staged_;
   Bytes done_ = 0;
   Bytes to_compare_ = 0;  ///< the last of the bytes that were copied
 };

@@ -12,10 +12,11 @@ std::unexpected<Error> refused(std::string_view why) {
 }
 
 /// What the layers above keep with the objects of a group: who the store is, who wants to serve
-/// it, losers of conflicts.
+/// it, probes, older versions, losers of conflicts.
 constexpr std::string_view kMark = "group";
 constexpr std::string_view kCandidate = "candidate";
-constexpr std::string_view kRescued = "rescue";
+constexpr std::string_view kProbes = "probes";
+constexpr std::string_view kVersions = "versions";
 constexpr std::string_view kConflicts = "conflicts";
 
 /// Whether the key is of a file that this store keeps for itself.
@@ -25,7 +26,7 @@ bool is_taken(std::string_view key) {
   if (!rest.starts_with('/')) return rest.empty();
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
   if (rest.substr(1) == kMark || rest.substr(1) == kCandidate) return false;
-  return name != kRescued && name != kConflicts;
+  return name != kProbes && name != kVersions && name != kConflicts;
 }
 
 }  // namespace

@@ -12,7 +12,7 @@ inline constexpr std::string_view kOwnDirectory = ".godwit";
 
 /// Whether `key` maps 1:1 to a path below the root: UTF-8, 1 to 1024 bytes, elements of 1 to 255
 /// bytes that are not "." or "..", no NUL, not under ".godwit/" but for ".godwit/group"
-/// ".godwit/candidate", and what is under ".godwit/rescue/" and ".godwit/conflicts/".
+/// ".godwit/candidate", and what is under ".godwit/versions/" and ".godwit/conflicts/".
 /// Failure: invalid_argument with the reason.
 [[nodiscard]] Result<void> check_key(std::string_view key);
 

@@ -293,24 +293,26 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_TRY(std::string bytes, co_await read_exactly(upload));
     auto work = [tree = tree_, key, options, bytes = std::move(bytes),
                  random = world_.random()]() -> Result<PutResult> {
-      GODWIT_TRY(Draft draft, tree->draft(key, random));
-      GODWIT_CHECK(draft.file->write_at(0, as_bytes(bytes)));
-      return tree->commit(draft, key, options);
+      GODWIT_TRY(StagedUpload staged, tree->stage(key, random));
+      GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));
+      return tree->commit(staged, key, options);
     };
     co_return co_await run_blocking(world_, std::move(work));
   }
 
   Task<PutResult> put_large(const Context& context, const std::string& key, Upload upload,
                             const PutOptions& options) {
-    auto begin_draft = [tree = tree_, key,
-                        random = world_.random()]() -> Result<std::shared_ptr<Draft>> {
-      GODWIT_TRY(Draft draft, tree->draft(key, random));
-      return std::make_shared<Draft>(std::move(draft));
+    auto stage = [tree = tree_, key,
+                  random = world_.random()]() -> Result<std::shared_ptr<StagedUpload>> {
+      GODWIT_TRY(StagedUpload staged, tree->stage(key, random));
+      return std::make_shared<StagedUpload>(std::move(staged));
     };
-    GODWIT_CO_TRY(const std::shared_ptr<Draft> draft,
-                  co_await run_blocking(world_, std::move(begin_draft)));
-    GODWIT_CO_CHECK(co_await receive_into(context, *draft->file, 0, upload));
-    auto work = [tree = tree_, draft, key, options] { return tree->commit(*draft, key, options); };
+    GODWIT_CO_TRY(const std::shared_ptr<StagedUpload> staged,
+                  co_await run_blocking(world_, std::move(stage)));
+    GODWIT_CO_CHECK(co_await receive_into(context, *staged->file, 0, upload));
+    auto work = [tree = tree_, staged, key, options] {
+      return tree->commit(*staged, key, options);
+    };
     co_return co_await run_blocking(world_, std::move(work));
   }
 

@@ -375,10 +375,10 @@ TEST_F(FileStoreTest, no_call_leaves_the_root_by_a_link) {
 TEST_F(FileStoreTest, what_a_group_keeps_with_its_objects_is_kept_and_not_listed) {
   const auto store = open();
   EXPECT_TRUE(put(*store, ".godwit/group", "1"));
-  EXPECT_TRUE(put(*store, ".godwit/rescue/1/a/b", "2"));
+  EXPECT_TRUE(put(*store, ".godwit/versions/a/b/~1", "2"));
   EXPECT_TRUE(put(*store, "a", "3"));
   EXPECT_EQ(list(*store, "")->size(), 1U);
-  EXPECT_EQ(list(*store, ".godwit/rescue/")->size(), 1U);
+  EXPECT_EQ(list(*store, ".godwit/versions/")->size(), 1U);
   EXPECT_TRUE(put(*store, ".godwit/conflicts/1.2/a/b", "2"));
   EXPECT_EQ(list(*store, ".godwit/conflicts/")->size(), 1U);
   EXPECT_FALSE(put(*store, ".godwit/tmp/x", "4"));
@@ -531,13 +531,14 @@ TEST_F(FileStoreTest, what_a_killed_put_left_is_found_and_removed) {
   EXPECT_TRUE(fs::is_empty(root_ + "/.godwit/tmp"));
 }
 
-TEST_F(FileStoreTest, a_draft_that_has_the_time_of_its_source_already_is_no_older_than_it_is) {
+TEST_F(FileStoreTest,
+       a_staged_upload_that_has_the_time_of_its_source_already_is_no_older_than_it_is) {
   const auto store = open();
   ASSERT_TRUE(put(*store, "a", "1"));
   ASSERT_TRUE(put(*store, "a", "2"));
-  const std::string draft = ".godwit/tmp/0123456789abcdef";
-  write(draft, "whole");
-  fs::last_write_time(root_ + "/" + draft, fs::file_time_type::clock::now() - 24h);
+  const std::string staged = ".godwit/tmp/0123456789abcdef";
+  write(staged, "whole");
+  fs::last_write_time(root_ + "/" + staged, fs::file_time_type::clock::now() - 24h);
   const std::string everything;
   const auto found = run(store->multipart()->list(context_, everything)).value();
   ASSERT_EQ(found.size(), 1);
@@ -585,8 +586,8 @@ TEST_F(FileStoreTest, a_copy_of_many_steps_can_be_given_up) {
 class FileTree : public testing::Test {
  protected:
   Result<PutResult> put(const std::string& key, const PutOptions& put_options = {}) {
-    GODWIT_TRY(Draft draft, tree.draft(key, ++random));
-    return tree.commit(draft, key, put_options);
+    GODWIT_TRY(StagedUpload staged, tree.stage(key, ++random));
+    return tree.commit(staged, key, put_options);
   }
 
   SimWorld world{1};
@@ -600,9 +601,9 @@ TEST_F(FileTree, a_put_that_is_in_place_but_not_sure_is_never_said_to_have_faile
   DiskFaults& faults = world.disk().faults("/root/d");
   faults.attributes = false;
   faults.sync_error = 1;
-  const auto unsure = put("d/a", {.metadata = {.content_type = "text/plain"}});
-  ASSERT_FALSE(unsure);
-  EXPECT_EQ(unsure.error().outcome(), Outcome::unknown) << unsure.error().to_string();
+  const auto in_doubt = put("d/a", {.metadata = {.content_type = "text/plain"}});
+  ASSERT_FALSE(in_doubt);
+  EXPECT_EQ(in_doubt.error().outcome(), Outcome::unknown) << in_doubt.error().to_string();
   ASSERT_TRUE(tree.info("d/a"));
   EXPECT_EQ(tree.info("d/a")->metadata.content_type, "text/plain") << "its record stays too";
 }
@@ -625,8 +626,8 @@ TEST_F(FileTree, a_removal_that_a_power_loss_may_undo_is_no_success) {
 
 TEST_F(FileTree, a_copy_is_at_no_moment_open_to_more_than_its_source) {
   const auto source = std::make_shared<const Tree>(world.disk(), TreeOptions{.root = "/source"});
-  Draft draft = source->draft("d/a", ++random).value();
-  ASSERT_TRUE(source->commit(draft, "d/a", {}));
+  StagedUpload staged = source->stage("d/a", ++random).value();
+  ASSERT_TRUE(source->commit(staged, "d/a", {}));
   const std::map<std::string, std::uint32_t> modes = {{"", 0750}, {"/d", 0700}, {"/d/a", 0640}};
   for (const auto& [name, mode] : modes) {
     const auto file = world.disk().open("/source" + name, OpenMode::read).value();
@@ -657,9 +658,9 @@ TEST_F(FileTree, a_copy_is_at_no_moment_open_to_more_than_its_source) {
 class CopyOfLog : public FileTree {
  protected:
   CopyOfLog() {
-    Draft draft = tree.draft("log", ++random).value();
-    EXPECT_TRUE(draft.file->write_at(0, as_bytes("old lines")));
-    EXPECT_TRUE(tree.commit(draft, "log", {}));
+    StagedUpload staged = tree.stage("log", ++random).value();
+    EXPECT_TRUE(staged.file->write_at(0, as_bytes("old lines")));
+    EXPECT_TRUE(tree.commit(staged, "log", {}));
     EXPECT_TRUE(copy.begin());
     write(9, ", new lines");
     EXPECT_FALSE(copy.step().value()) << "the bytes must be looked at again";

@@ -59,7 +59,7 @@ Links links_of(SymlinkPolicy symlinks) {
 
 }  // namespace
 
-Draft::Draft(Draft&& other) noexcept
+StagedUpload::StagedUpload(StagedUpload&& other) noexcept
     : path(std::exchange(other.path, {})),
       file(std::move(other.file)),
       disk(other.disk),
@@ -69,7 +69,7 @@ Draft::Draft(Draft&& other) noexcept
       like(other.like),
       permissions(other.permissions) {}
 
-Draft& Draft::operator=(Draft&& other) noexcept {
+StagedUpload& StagedUpload::operator=(StagedUpload&& other) noexcept {
   std::swap(path, other.path);
   std::swap(file, other.file);
   std::swap(disk, other.disk);
@@ -81,7 +81,7 @@ Draft& Draft::operator=(Draft&& other) noexcept {
   return *this;
 }
 
-Draft::~Draft() {
+StagedUpload::~StagedUpload() {
   if (!path.empty()) (void)disk->remove_file(path);
 }
 
@@ -195,27 +195,28 @@ Result<void> Tree::flush() const {
   return unflushed_.flush(options_.root);
 }
 
-Result<Draft> Tree::draft(const std::string& key, std::uint64_t random, const Tree* like) const {
+Result<StagedUpload> Tree::stage(const std::string& key, std::uint64_t random,
+                                 const Tree* like) const {
   std::array<char, 32> name{};
   std::snprintf(name.data(), name.size(), "tmp/%016llx", static_cast<unsigned long long>(random));
-  Draft draft;
-  draft.disk = &disk_;
-  draft.like = like;
-  draft.spare_path = own_path(name.data());
+  StagedUpload staged;
+  staged.disk = &disk_;
+  staged.like = like;
+  staged.spare_path = own_path(name.data());
   auto file = unnamed(key, like);
   if (!file && file.error().code() == Code::unsupported) {
-    file = disk_.open(draft.spare_path, OpenMode::write_new);
+    file = disk_.open(staged.spare_path, OpenMode::write_new);
     if (!file && file.error().code() == Code::not_found) {
       GODWIT_CHECK(unless_lost(make_directories("", like)));
-      GODWIT_CHECK(unless_lost(make_drafts_directory()));
-      file = disk_.open(draft.spare_path, OpenMode::write_new);
+      GODWIT_CHECK(unless_lost(make_staging_directory()));
+      file = disk_.open(staged.spare_path, OpenMode::write_new);
     }
-    if (file) draft.path = draft.spare_path;
+    if (file) staged.path = staged.spare_path;
   }
   file = unless_lost(std::move(file));
   if (!file) return fail(Error(file.error()));
-  draft.file = *std::move(file);
-  return draft;
+  staged.file = *std::move(file);
+  return staged;
 }
 
 /// Beside where it will be, for file systems keep together what was made in one directory; in the
@@ -257,7 +258,7 @@ Result<void> Tree::make_directory_like(const std::string& path, const Permission
   return made->set_permissions(wanted);
 }
 
-Result<void> Tree::make_drafts_directory() const {
+Result<void> Tree::make_staging_directory() const {
   // Bytes that are not an object yet are for nobody's eyes.
   GODWIT_CHECK(disk_.make_directory(own_path("tmp"), Access::owner_only));
   learn_case(own_path("tmp"));
@@ -309,57 +310,57 @@ Result<bool> Tree::has_exactly(const std::string& key) const {
 }
 
 /// A name on the way into place, which only the owner sees.
-Result<void> Tree::give_name(Draft& draft) const {
-  Result<void> linked = disk_.link(*draft.file, draft.spare_path);
+Result<void> Tree::give_name(StagedUpload& staged) const {
+  Result<void> linked = disk_.link(*staged.file, staged.spare_path);
   if (!linked && linked.error().code() == Code::not_found) {
-    GODWIT_CHECK(make_drafts_directory());
-    linked = disk_.link(*draft.file, draft.spare_path);
+    GODWIT_CHECK(make_staging_directory());
+    linked = disk_.link(*staged.file, staged.spare_path);
   }
-  if (linked) draft.path = draft.spare_path;
+  if (linked) staged.path = staged.spare_path;
   return linked;
 }
 
 /// A file without a name can take one that is free; to replace another it needs one first.
-Result<void> Tree::move(Draft& draft, const std::string& to, OnExisting on_existing) const {
-  if (draft.path.empty()) {
-    Result<void> linked = disk_.link(*draft.file, to);
+Result<void> Tree::move(StagedUpload& staged, const std::string& to, OnExisting on_existing) const {
+  if (staged.path.empty()) {
+    Result<void> linked = disk_.link(*staged.file, to);
     const bool there = !linked && linked.error().code() == Code::precondition_failed;
     if (!there || on_existing == OnExisting::fail) return linked;
-    GODWIT_CHECK(give_name(draft));
+    GODWIT_CHECK(give_name(staged));
   }
   if (on_existing == OnExisting::replace) {
     const Result<FileStat> there = disk_.stat(to);
-    if (there && there->type == FileType::regular) GODWIT_CHECK(take_over(draft, *there));
+    if (there && there->type == FileType::regular) GODWIT_CHECK(take_over(staged, *there));
   }
-  return disk_.rename(draft.path, to, on_existing);
+  return disk_.rename(staged.path, to, on_existing);
 }
 
-/// Gives the draft the permissions that it shall have in the place of `replaced`.
-Result<void> Tree::take_over(Draft& draft, const FileStat& replaced) const {
+/// Gives the staged upload the permissions that it shall have in the place of `replaced`.
+Result<void> Tree::take_over(StagedUpload& staged, const FileStat& replaced) const {
   const Permissions& found = replaced.permissions;
   const Permissions wanted =
-      without_setuid(draft.permissions ? replacing(found, *draft.permissions) : found);
-  GODWIT_TRY(const FileStat now, draft.file->stat());
+      without_setuid(staged.permissions ? replacing(found, *staged.permissions) : found);
+  GODWIT_TRY(const FileStat now, staged.file->stat());
   const bool changes = wanted != now.permissions;
-  if (changes) GODWIT_CHECK(draft.file->set_permissions(wanted));
+  if (changes) GODWIT_CHECK(staged.file->set_permissions(wanted));
   // What is there must not give way to bytes that a power loss before the flush would take.
-  const bool unsure =
+  const bool must_sync =
       options_.fsync == Fsync::batch || (changes && options_.fsync == Fsync::always);
-  if (unsure) return draft.file->sync();
+  if (must_sync) return staged.file->sync();
   return {};
 }
 
-Result<void> Tree::move_into_place(Draft& draft, const std::string& key,
+Result<void> Tree::move_into_place(StagedUpload& staged, const std::string& key,
                                    OnExisting on_existing) const {
   const std::string to = path_of(key);
-  Result<void> moved = move(draft, to, on_existing);
+  Result<void> moved = move(staged, to, on_existing);
   if (moved) return moved;
   if (moved.error().code() == Code::not_found) {
-    GODWIT_CHECK(make_directories(key, draft.like));
+    GODWIT_CHECK(make_directories(key, staged.like));
   } else if (!remove_hollow(to)) {
     return moved;
   }
-  return move(draft, to, on_existing);
+  return move(staged, to, on_existing);
 }
 
 /// Removes a directory that holds nothing but such directories: no object is in it.
@@ -377,12 +378,12 @@ bool Tree::remove_hollow(const std::string& directory) const {
 }
 
 /// What is flushed is the file system of the root; no object may be on another one.
-Result<void> Tree::check_device(const FileStat& draft) const {
+Result<void> Tree::check_device(const FileStat& staged) const {
   if (device_ == 0) {
     GODWIT_TRY(const FileStat root, disk_.stat(path_of("")));
     device_ = root.device;
   }
-  if (draft.device == device_) return {};
+  if (staged.device == device_) return {};
   return fail(Error(Code::unsupported, "another file system is mounted here, below the root")
                   .with_hint("make it a store of its own, with its own file:// URL"));
 }
@@ -426,7 +427,8 @@ Result<void> Tree::check_free(const std::string& key) const {
   return {};
 }
 
-Result<void> Tree::place(Draft& draft, const std::string& key, OnExisting on_existing) const {
+Result<void> Tree::place(StagedUpload& staged, const std::string& key,
+                         OnExisting on_existing) const {
   const std::string to = path_of(key);
   GODWIT_TRY(const bool exact, has_exactly(key));
   if (!exact) {
@@ -434,7 +436,7 @@ Result<void> Tree::place(Draft& draft, const std::string& key, OnExisting on_exi
                       "this file system folds case: '" + key + "' has the place of another key")
                     .with_hint(kMakeRoom));
   }
-  Result<void> moved = move_into_place(draft, key, on_existing);
+  Result<void> moved = move_into_place(staged, key, on_existing);
   if (!moved) {
     const Code code = moved.error().code();
     GODWIT_CHECK(check_free(key));
@@ -444,7 +446,7 @@ Result<void> Tree::place(Draft& draft, const std::string& key, OnExisting on_exi
     }
     return moved;
   }
-  draft.path.clear();
+  staged.path.clear();
   if (options_.fsync != Fsync::always) return {};
   Result<void> sure = sync_names(parent_of(to));
   // Readers see it by now.
@@ -452,26 +454,26 @@ Result<void> Tree::place(Draft& draft, const std::string& key, OnExisting on_exi
   return {};
 }
 
-Result<void> Tree::describe(Draft& draft, const PutOptions& options, Bytes size) const {
+Result<void> Tree::describe(StagedUpload& staged, const PutOptions& options, Bytes size) const {
   if (!options.modified) return {};
   const Record record{.metadata = options.metadata,
                       .content_etag = options.content_etag,
                       .size = size,
                       .modified = *options.modified,
-                      .synced = draft.synced};
+                      .synced = staged.synced};
   if (!worth_keeping(record)) return {};
   // Where there are no attributes, or no room, `commit` finds another place.
-  draft.described = draft.file->set_attribute(kAttribute, encode(record)).has_value();
-  return draft.file->set_modified(*options.modified);
+  staged.described = staged.file->set_attribute(kAttribute, encode(record)).has_value();
+  return staged.file->set_modified(*options.modified);
 }
 
-Result<PutResult> Tree::commit(Draft& draft, const std::string& key,
+Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
                                const PutOptions& options) const {
   if (options.condition == Condition::matches) {
     return fail(Code::unsupported, "a file system cannot replace a file by its version");
   }
   const bool durable = options_.fsync == Fsync::always;
-  GODWIT_TRY(FileStat stat, draft.file->stat());
+  GODWIT_TRY(FileStat stat, staged.file->stat());
   GODWIT_CHECK(check_device(stat));
   using Synced = Unflushed::Synced;
   const bool at_the_end = options_.fsync == Fsync::batch;
@@ -482,24 +484,24 @@ Result<PutResult> Tree::commit(Draft& draft, const std::string& key,
                       .content_etag = options.content_etag,
                       .size = stat.size,
                       .modified = stat.modified,
-                      .synced = draft.synced};
-  if (worth_keeping(record) && !draft.described) {
-    GODWIT_CHECK(records_.write(*draft.file, key, stat, record, durable));
+                      .synced = staged.synced};
+  if (worth_keeping(record) && !staged.described) {
+    GODWIT_CHECK(records_.write(*staged.file, key, stat, record, durable));
     if (durable && records_.has_sidecars()) GODWIT_CHECK(sync_names(own_path("meta")));
   }
   if (options.permissions) {
-    draft.permissions = without_setuid(*options.permissions);
-    const bool changes = *draft.permissions != stat.permissions;
-    if (changes) GODWIT_CHECK(draft.file->set_permissions(*draft.permissions));
+    staged.permissions = without_setuid(*options.permissions);
+    const bool changes = *staged.permissions != stat.permissions;
+    if (changes) GODWIT_CHECK(staged.file->set_permissions(*staged.permissions));
   }
   // Last: a file that has its time after a power loss has what was written before it, where the
   // file system keeps the order of changes.
-  if (options.modified) GODWIT_CHECK(draft.file->set_modified(*options.modified));
-  if (durable) GODWIT_CHECK(draft.file->sync());
+  if (options.modified) GODWIT_CHECK(staged.file->set_modified(*options.modified));
+  if (durable) GODWIT_CHECK(staged.file->sync());
   const Result<FileStat> replaced =
       records_.has_sidecars() ? disk_.stat(path_of(key)) : fail(Code::not_found, "");
   const bool exclusive = options.condition == Condition::absent;
-  const auto placed = place(draft, key, exclusive ? OnExisting::fail : OnExisting::replace);
+  const auto placed = place(staged, key, exclusive ? OnExisting::fail : OnExisting::replace);
   const bool nowhere = !placed && placed.error().outcome() == Outcome::not_applied;
   if (nowhere) records_.forget(key, stat.inode);
   GODWIT_CHECK(placed);

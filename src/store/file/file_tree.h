@@ -42,7 +42,7 @@ struct TreeOptions {
 class Tree;
 
 /// A file under construction. Gone with this, unless it was committed.
-struct Draft {
+struct StagedUpload {
   std::string path;  ///< empty while it has no name
   std::unique_ptr<File> file;
   Disk* disk = nullptr;
@@ -54,10 +54,10 @@ struct Draft {
   const Tree* like = nullptr;
   std::optional<Permissions> permissions;  ///< of the source, where that is a file
 
-  Draft() = default;
-  Draft(Draft&& other) noexcept;
-  Draft& operator=(Draft&& other) noexcept;
-  ~Draft();
+  StagedUpload() = default;
+  StagedUpload(StagedUpload&& other) noexcept;
+  StagedUpload& operator=(StagedUpload&& other) noexcept;
+  ~StagedUpload();
 };
 
 /// A file that was opened for reading, and what was true of it then.
@@ -81,8 +81,8 @@ inline constexpr Bytes kBeginning = 4 * kKiB;
 /// Failure: precondition_failed, to be tried again, when it has changed since.
 [[nodiscard]] Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes most);
 
-/// The blocking work of the file store: paths, drafts, records. Called on the blocking pool.
-/// Nothing outside the root is reached unless links are followed. Thread-safe.
+/// The blocking work of the file store: paths, staged uploads, records. Called on the blocking
+/// pool. Nothing outside the root is reached unless links are followed. Thread-safe.
 class Tree {
  public:
   Tree(Disk& disk, const TreeOptions& options);
@@ -112,19 +112,20 @@ class Tree {
 
   /// A new file for `key` that nobody sees: one without a name, which a crash takes with it, where
   /// the file system knows such; else one in `.godwit/tmp`, whose name `random` makes. `like`: see
-  /// Draft.
-  [[nodiscard]] Result<Draft> draft(const std::string& key, std::uint64_t random,
-                                    const Tree* like = nullptr) const;
-  /// Gives the draft its record and time before `commit`, where all of it is known, so that it can
-  /// be synced with them.
-  [[nodiscard]] Result<void> describe(Draft& draft, const PutOptions& options, Bytes size) const;
-  /// Gives the draft its record, permissions and time, makes it durable as the policy says, and
-  /// puts it in the place of `key`, in one step that readers see. Directories in which there is
+  /// StagedUpload.
+  [[nodiscard]] Result<StagedUpload> stage(const std::string& key, std::uint64_t random,
+                                           const Tree* like = nullptr) const;
+  /// Gives the staged upload its record and time before `commit`, where all of it is known, so that
+  /// it can be synced with them.
+  [[nodiscard]] Result<void> describe(StagedUpload& staged, const PutOptions& options,
+                                      Bytes size) const;
+  /// Gives the staged upload its record, permissions and time, makes it durable as the policy says,
+  /// and puts it in the place of `key`, in one step that readers see. Directories in which there is
   /// nothing give way. Failure: precondition_failed; invalid_argument when a directory has that
   /// name, a file that of a directory above, or either differs in case where the file system folds
   /// it; no_space; never not_found. Outcome::unknown where it is in place, but a power loss may
   /// still undo that.
-  [[nodiscard]] Result<PutResult> commit(Draft& draft, const std::string& key,
+  [[nodiscard]] Result<PutResult> commit(StagedUpload& staged, const std::string& key,
                                          const PutOptions& options) const;
   /// The names in `directory`, its own and those of the directories above it are on stable storage
   /// when this returns. Cost: one sync; once per directory one for each of those above it.
@@ -149,7 +150,7 @@ class Tree {
   [[nodiscard]] Result<bool> has_exactly(const std::string& key) const;
   /// Failure: invalid_argument when `key` is a directory, or something above it is none.
   [[nodiscard]] Result<void> check_free(const std::string& key) const;
-  [[nodiscard]] Result<void> place(Draft& draft, const std::string& key,
+  [[nodiscard]] Result<void> place(StagedUpload& staged, const std::string& key,
                                    OnExisting on_existing) const;
   /// Makes the root, and the directories above `key`, where they are missing.
   [[nodiscard]] Result<void> make_directories(const std::string& key, const Tree* like) const;
@@ -158,13 +159,13 @@ class Tree {
   [[nodiscard]] bool remove_hollow(const std::string& directory) const;
   [[nodiscard]] Result<std::unique_ptr<File>> unnamed(const std::string& key,
                                                       const Tree* like) const;
-  [[nodiscard]] Result<void> make_drafts_directory() const;
-  [[nodiscard]] Result<void> give_name(Draft& draft) const;
-  [[nodiscard]] Result<void> check_device(const FileStat& draft) const;
-  [[nodiscard]] Result<void> move(Draft& draft, const std::string& to,
+  [[nodiscard]] Result<void> make_staging_directory() const;
+  [[nodiscard]] Result<void> give_name(StagedUpload& staged) const;
+  [[nodiscard]] Result<void> check_device(const FileStat& staged) const;
+  [[nodiscard]] Result<void> move(StagedUpload& staged, const std::string& to,
                                   OnExisting on_existing) const;
-  [[nodiscard]] Result<void> take_over(Draft& draft, const FileStat& replaced) const;
-  [[nodiscard]] Result<void> move_into_place(Draft& draft, const std::string& key,
+  [[nodiscard]] Result<void> take_over(StagedUpload& staged, const FileStat& replaced) const;
+  [[nodiscard]] Result<void> move_into_place(StagedUpload& staged, const std::string& key,
                                              OnExisting on_existing) const;
   void forget_record(const std::string& key, std::uint64_t inode) const;
   [[nodiscard]] Result<void> sync_removal(std::string directory) const;

@@ -40,12 +40,12 @@ class UnflushedTest : public testing::Test {
   }
   Result<PutResult> put(const Tree& tree, const std::string& key, const std::string& text = "x") {
     pass(10s);
-    GODWIT_TRY(Draft draft, tree.draft(key, ++random));
-    GODWIT_CHECK(draft.file->write_at(0, as_bytes(text)));
+    GODWIT_TRY(StagedUpload staged, tree.stage(key, ++random));
+    GODWIT_CHECK(staged.file->write_at(0, as_bytes(text)));
     PutOptions options;
     options.content_etag = "0123456789abcdef0123456789abcdef";
     options.modified = WallTime(1h);
-    return tree.commit(draft, key, options);
+    return tree.commit(staged, key, options);
   }
   /// A note of this process is there, and all that it spoke of happens to have reached the disk.
   void put_and_lose_power(const std::string& key) {

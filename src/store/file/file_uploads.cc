@@ -13,7 +13,7 @@ namespace godwit::file {
 namespace {
 
 constexpr Bytes kLargestList = 4 * kMiB;
-constexpr std::string_view kDraftId = "draft-";
+constexpr std::string_view kStagedId = "staged-";
 
 /// Ids come back from checkpoints: what is none must not become a path.
 bool is_id(std::string_view id) {
@@ -148,11 +148,11 @@ Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
 
 /// The data are on stable storage already, so the record and the time get there too before the name
 /// does, also where other puts are synced later: a large object is not in doubt with small ones.
-Result<void> Uploads::describe(Draft& draft, const PutOptions& options, Bytes size) const {
-  GODWIT_CHECK(draft.file->truncate(size));
-  draft.synced = tree_->options().fsync == Fsync::batch;
-  GODWIT_CHECK(tree_->describe(draft, options, size));
-  if (draft.synced) return draft.file->sync();
+Result<void> Uploads::describe(StagedUpload& staged, const PutOptions& options, Bytes size) const {
+  GODWIT_CHECK(staged.file->truncate(size));
+  staged.synced = tree_->options().fsync == Fsync::batch;
+  GODWIT_CHECK(tree_->describe(staged, options, size));
+  if (staged.synced) return staged.file->sync();
   return {};
 }
 
@@ -172,23 +172,23 @@ Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const Part
     end += part.size;
     before = part.number;
   }
-  Draft draft;
-  draft.disk = &tree_->disk();
+  StagedUpload staged;
+  staged.disk = &tree_->disk();
   const std::string path = path_of(upload.id, "/data");
-  GODWIT_TRY(draft.file, tree_->disk().open(path, OpenMode::write_existing));
-  draft.path = path;
-  GODWIT_CHECK(describe(draft, options, end));
-  Result<PutResult> stored = tree_->commit(draft, upload.key, options);
+  GODWIT_TRY(staged.file, tree_->disk().open(path, OpenMode::write_existing));
+  staged.path = path;
+  GODWIT_CHECK(describe(staged, options, end));
+  Result<PutResult> stored = tree_->commit(staged, upload.key, options);
   // The upload stays for another try unless it was completed.
-  if (!stored) draft.path.clear();
+  if (!stored) staged.path.clear();
   if (stored) (void)remove(upload.id);
   return stored;
 }
 
 Result<void> Uploads::remove(const std::string& id) const {
   Disk& disk = tree_->disk();
-  if (id.starts_with(kDraftId) && is_id(std::string_view(id).substr(kDraftId.size()))) {
-    return remove_if_there(disk.remove_file(tree_->own_path("tmp/" + id.substr(kDraftId.size()))));
+  if (id.starts_with(kStagedId) && is_id(std::string_view(id).substr(kStagedId.size()))) {
+    return remove_if_there(disk.remove_file(tree_->own_path("tmp/" + id.substr(kStagedId.size()))));
   }
   if (!is_id(id)) return {};
   for (const char* name : {"/parts", "/key", "/data"}) {
@@ -217,20 +217,21 @@ Result<std::vector<UploadId>> Uploads::list(const std::string& prefix) const {
     // It may be completed at this moment.
     if (stat) found.push_back({*key, entry.name, stat->modified});
   }
-  if (prefix.empty()) GODWIT_CHECK(add_drafts(found));
+  if (prefix.empty()) GODWIT_CHECK(add_staged(found));
   std::ranges::sort(found, {}, &UploadId::key);
   return found;
 }
 
-Result<void> Uploads::add_drafts(std::vector<UploadId>& found) const {
+Result<void> Uploads::add_staged(std::vector<UploadId>& found) const {
   const std::string directory = tree_->own_path("tmp");
-  GODWIT_TRY(const auto drafts, list_if_there(tree_->disk(), directory));
-  for (const DirectoryEntry& entry : drafts) {
-    // The time that was set last: a draft that is about to be an object has that of its source.
+  GODWIT_TRY(const auto all_staged, list_if_there(tree_->disk(), directory));
+  for (const DirectoryEntry& entry : all_staged) {
+    // The time that was set last: a staged upload that is about to be an object has that of its
+    // source.
     const Result<FileStat> stat = tree_->disk().stat(directory + "/" + entry.name);
     if (!stat || !is_id(entry.name)) continue;
     found.push_back({std::string(kOwnDirectory) + "/tmp/" + entry.name,
-                     std::string(kDraftId) + entry.name, stat->changed});
+                     std::string(kStagedId) + entry.name, stat->changed});
   }
   return {};
 }

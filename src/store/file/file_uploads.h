@@ -30,8 +30,8 @@ class Uploads {
   [[nodiscard]] Result<PutResult> complete(const UploadId& upload, std::span<const PartInfo> wanted,
                                            const PutOptions& options) const;
   [[nodiscard]] Result<void> remove(const std::string& id) const;
-  /// Without a prefix also the drafts of puts that were killed, and what is left of uploads whose
-  /// creation or removal was: their "key" is their path below the root.
+  /// Without a prefix also the staged uploads of puts that were killed, and what is left of uploads
+  /// whose creation or removal was: their "key" is their path below the root.
   [[nodiscard]] Result<std::vector<UploadId>> list(const std::string& prefix) const;
 
  private:
@@ -47,8 +47,9 @@ class Uploads {
   /// Says where the line begins.
   [[nodiscard]] Result<Bytes> add_line(const UploadId& upload, const std::string& line,
                                        Sync sync) const;
-  [[nodiscard]] Result<void> describe(Draft& draft, const PutOptions& options, Bytes size) const;
-  [[nodiscard]] Result<void> add_drafts(std::vector<UploadId>& found) const;
+  [[nodiscard]] Result<void> describe(StagedUpload& staged, const PutOptions& options,
+                                      Bytes size) const;
+  [[nodiscard]] Result<void> add_staged(std::vector<UploadId>& found) const;
 
   std::shared_ptr<const Tree> tree_;
   /// Lines are added to lists of parts one at a time.

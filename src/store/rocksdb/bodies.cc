@@ -48,8 +48,8 @@ Result<void> Bodies::sweep() {
   }
 }
 
-Result<void> Bodies::number(Draft& draft) {
-  if (draft.run.number != 0) return {};
+Result<void> Bodies::number(StagedUpload& staged) {
+  if (staged.run.number != 0) return {};
   const std::lock_guard lock(numbers_);
   if (next_ == reserved_) {
     // A power loss may take the reservation, but then also all that was written under its numbers.
@@ -58,36 +58,36 @@ Result<void> Bodies::number(Draft& draft) {
     GODWIT_CHECK(database_.write(batch, kv::Durability::later));
     reserved_ += kReserve;
   }
-  draft.run.number = next_++;
+  staged.run.number = next_++;
   return {};
 }
 
-Result<void> Bodies::append(Draft& draft, std::string bytes) {
-  if (!draft.last.empty()) {
-    GODWIT_CHECK(number(draft));
+Result<void> Bodies::append(StagedUpload& staged, std::string bytes) {
+  if (!staged.last.empty()) {
+    GODWIT_CHECK(number(staged));
     kv::Batch batch;
-    if (!draft.marked) batch.put(unowned_row(draft.run.number), {});
-    batch.put(chunk_row(draft.run.number, chunks_of(draft.run.size) - 1), std::move(draft.last));
-    draft.last.clear();
-    draft.marked = true;
+    if (!staged.marked) batch.put(unowned_row(staged.run.number), {});
+    batch.put(chunk_row(staged.run.number, chunks_of(staged.run.size) - 1), std::move(staged.last));
+    staged.last.clear();
+    staged.marked = true;
     GODWIT_CHECK(database_.write(batch, kv::Durability::later));
   }
-  draft.run.size += bytes.size();
-  draft.last = std::move(bytes);
+  staged.run.size += bytes.size();
+  staged.last = std::move(bytes);
   return {};
 }
 
-Result<void> Bodies::finish(kv::Batch& batch, Draft& draft) {
-  GODWIT_CHECK(number(draft));
-  if (!draft.last.empty()) {
-    batch.put(chunk_row(draft.run.number, chunks_of(draft.run.size) - 1), std::move(draft.last));
+Result<void> Bodies::finish(kv::Batch& batch, StagedUpload& staged) {
+  GODWIT_CHECK(number(staged));
+  if (!staged.last.empty()) {
+    batch.put(chunk_row(staged.run.number, chunks_of(staged.run.size) - 1), std::move(staged.last));
   }
-  if (draft.marked) batch.erase(unowned_row(draft.run.number));
+  if (staged.marked) batch.erase(unowned_row(staged.run.number));
   return {};
 }
 
-void Bodies::discard(const Draft& draft) {
-  if (draft.marked) free({draft.run});
+void Bodies::discard(const StagedUpload& staged) {
+  if (staged.marked) free({staged.run});
 }
 
 void Bodies::disown(kv::Batch& batch, const std::vector<Run>& runs) {

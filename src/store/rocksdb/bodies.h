@@ -13,7 +13,7 @@ namespace godwit::rocks {
 
 /// A body that is being written. Until it is `finish`ed nobody owns it, which a row says, so that a
 /// crash leaves no bytes behind. One that is made anew takes its first chunk without any call.
-struct Draft {
+struct StagedUpload {
   Run run;           ///< `size`: of what was appended; `number`: 0 until something is written
   std::string last;  ///< the chunk that is not written yet: it goes along with the owner
   bool marked = false;
@@ -33,12 +33,12 @@ class Bodies {
   [[nodiscard]] Result<void> sweep();
 
   /// `bytes`: a chunk. All but the last must be full.
-  [[nodiscard]] Result<void> append(Draft& draft, std::string bytes);
-  /// Adds to `batch` what makes the draft its owner's. Failure: nothing was added.
-  [[nodiscard]] Result<void> finish(kv::Batch& batch, Draft& draft);
-  /// Frees a draft that got no owner. Also after a write of unknown outcome, since the write made
-  /// here ends the doubt. What fails is done by the next `sweep`.
-  void discard(const Draft& draft);
+  [[nodiscard]] Result<void> append(StagedUpload& staged, std::string bytes);
+  /// Adds to `batch` what makes the staged upload its owner's. Failure: nothing was added.
+  [[nodiscard]] Result<void> finish(kv::Batch& batch, StagedUpload& staged);
+  /// Frees a staged upload that got no owner. Also after a write of unknown outcome, since the
+  /// write made here ends the doubt. What fails is done by the next `sweep`.
+  void discard(const StagedUpload& staged);
 
   /// Adds to `batch` that nobody owns these any more; `retire` must follow when it is written.
   static void disown(kv::Batch& batch, const std::vector<Run>& runs);
@@ -56,7 +56,7 @@ class Bodies {
     std::size_t readers = 0;
     bool retired = false;
   };
-  [[nodiscard]] Result<void> number(Draft& draft);
+  [[nodiscard]] Result<void> number(StagedUpload& staged);
   void free(const std::vector<Run>& runs);
 
   kv::Database& database_;

@@ -8,33 +8,34 @@
 
 namespace godwit::rocks {
 
-Task<Draft> Calls::receive(const Context& context, Upload upload) const {
-  Draft draft;
-  const Result<void> received = co_await receive_into(context, draft, upload);
-  if (received) co_return draft;
-  if (!draft.marked) co_return fail(Error(received.error()));
-  auto discard = [draft = std::move(draft)](const std::shared_ptr<Tables>& tables) -> Result<void> {
-    tables->bodies.discard(draft);
+Task<StagedUpload> Calls::receive(const Context& context, Upload upload) const {
+  StagedUpload staged;
+  const Result<void> received = co_await receive_into(context, staged, upload);
+  if (received) co_return staged;
+  if (!staged.marked) co_return fail(Error(received.error()));
+  auto discard = [staged =
+                      std::move(staged)](const std::shared_ptr<Tables>& tables) -> Result<void> {
+    tables->bodies.discard(staged);
     return {};
   };
   (void)co_await run(std::move(discard));
   co_return fail(Error(received.error()));
 }
 
-Task<void> Calls::receive_into(const Context& context, Draft& draft, Upload upload) const {
+Task<void> Calls::receive_into(const Context& context, StagedUpload& staged, Upload upload) const {
   for (Bytes left = upload.size; left > 0;) {
     const auto size = static_cast<std::size_t>(std::min<Bytes>(left, kChunk));
     GODWIT_CO_TRY(std::string chunk, co_await read_piece(upload, size));
     GODWIT_CO_CHECK(context.check());
     left -= size;
-    if (draft.run.size == 0) {
-      draft.run.size = size;
-      draft.last = std::move(chunk);
+    if (staged.run.size == 0) {
+      staged.run.size = size;
+      staged.last = std::move(chunk);
       continue;
     }
-    auto append = [&draft,
+    auto append = [&staged,
                    chunk = std::move(chunk)](const std::shared_ptr<Tables>& tables) mutable {
-      return tables->bodies.append(draft, std::move(chunk));
+      return tables->bodies.append(staged, std::move(chunk));
     };
     GODWIT_CO_CHECK(co_await run(std::move(append)));
   }

@@ -29,16 +29,17 @@ class Calls {
     return run_blocking(world_, std::move(job));
   }
 
-  /// Takes in a body as a draft, in memory of a chunk; one that is no longer than that without a
-  /// visit to the pool. Leaves nothing when it fails.
-  /// Failure: of the body; corrupted when it is not as long as announced; cancelled, timed_out.
-  [[nodiscard]] Task<Draft> receive(const Context& context, Upload upload) const;
+  /// Takes in a body as a staged upload, in memory of a chunk; one that is no longer than that
+  /// without a visit to the pool. Leaves nothing when it fails. Failure: of the body; corrupted
+  /// when it is not as long as announced; cancelled, timed_out.
+  [[nodiscard]] Task<StagedUpload> receive(const Context& context, Upload upload) const;
   [[nodiscard]] Description description() const;
   /// Ends what this has of the database. None may follow.
   [[nodiscard]] Task<void> close();
 
  private:
-  [[nodiscard]] Task<void> receive_into(const Context& context, Draft& draft, Upload upload) const;
+  [[nodiscard]] Task<void> receive_into(const Context& context, StagedUpload& staged,
+                                        Upload upload) const;
 
   World& world_;
   std::shared_ptr<Place> place_;

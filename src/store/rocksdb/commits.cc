@@ -25,7 +25,7 @@ std::shared_ptr<Commits::Batch> Commits::make_batch() const {
 Task<PutResult> Commits::put(Put put) {
   const std::shared_ptr<Batch> batch = next_;
   const std::size_t place = batch->puts.size();
-  batch->bytes += put.draft.last.size();
+  batch->bytes += put.staged.last.size();
   batch->puts.push_back(std::move(put));
   const bool full = batch->puts.size() == kMostPuts || batch->bytes >= kMostBytes;
   if (full) next_ = make_batch();

@@ -8,9 +8,9 @@
 
 namespace godwit::rocks {
 
-/// Makes drafts objects, many in one batch (group commit): those that come while others are being
-/// synced share the next visit to the pool, and its one sync. Each wake-up of a thread costs more
-/// than a small put does.
+/// Makes staged uploads objects, many in one batch (group commit): those that come while others are
+/// being synced share the next visit to the pool, and its one sync. Each wake-up of a thread costs
+/// more than a small put does.
 ///
 /// Concurrency: engine executor.
 class Commits {

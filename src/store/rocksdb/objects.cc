@@ -93,17 +93,17 @@ std::vector<Result<PutResult>> Objects::commit_at_once(std::span<Put> puts) {
     }
   }
   for (std::size_t i = 0; i < puts.size(); ++i) {
-    if (!outcomes[i]) bodies_.discard(puts[i].draft);
+    if (!outcomes[i]) bodies_.discard(puts[i].staged);
   }
   return outcomes;
 }
 
 Result<PutResult> Objects::add(Put& put, Along& along) {
   Header header = header_of(put.options, put.description);
-  header.size = put.draft.run.size;
+  header.size = put.staged.run.size;
   kv::Batch body;
-  GODWIT_CHECK(bodies_.finish(body, put.draft));
-  if (header.size > 0) header.runs.push_back(put.draft.run);
+  GODWIT_CHECK(bodies_.finish(body, put.staged));
+  if (header.size > 0) header.runs.push_back(put.staged.run);
   GODWIT_TRY(PutResult result, add(put.key, header, put.options, along));
   along.batch.add(std::move(body));
   return result;

@@ -22,7 +22,7 @@ struct Description {
 /// A body that has come in, and the object that it is to become.
 struct Put {
   std::string key;
-  Draft draft;
+  StagedUpload staged;
   PutOptions options;
   Description description;
 };
@@ -38,8 +38,8 @@ class Objects {
   [[nodiscard]] Result<Header> find(const std::string& key) const;
   /// As `find`; the bytes stay until they are unpinned.
   [[nodiscard]] Result<Header> find_and_pin(const std::string& key);
-  /// Makes drafts objects, in one batch as long as no key comes again. One answer for each, in
-  /// order. Failure: precondition_failed; nothing is left of the draft.
+  /// Makes staged uploads objects, in one batch as long as no key comes again. One answer for each,
+  /// in order. Failure: precondition_failed; nothing is left of the staged upload.
   [[nodiscard]] std::vector<Result<PutResult>> commit(std::span<Put> puts);
   /// Adds what else must happen with it, and what the batch takes from other owners.
   struct Along {

@@ -62,11 +62,11 @@ Task<PartInfo> RocksMultipart::receive_part(const Context& context, const Upload
     return tables->uploads.check(upload);
   };
   GODWIT_CO_CHECK(co_await calls_.run(std::move(check)));
-  GODWIT_CO_TRY(Draft draft, co_await calls_.receive(context, part));
-  auto commit = [upload, place, draft = std::move(draft), description = calls_.description()](
+  GODWIT_CO_TRY(StagedUpload staged, co_await calls_.receive(context, part));
+  auto commit = [upload, place, staged = std::move(staged), description = calls_.description()](
                     const std::shared_ptr<Tables>& tables) mutable {
-    auto part_info = tables->uploads.commit(upload, place.number, draft, description);
-    if (!part_info) tables->bodies.discard(draft);
+    auto part_info = tables->uploads.commit(upload, place.number, staged, description);
+    if (!part_info) tables->bodies.discard(staged);
     return part_info;
   };
   co_return co_await calls_.run(std::move(commit));

@@ -162,9 +162,9 @@ class RocksStore final : public Driver, public MountPoint {
 
   Task<PutResult> store(const Context& context, const std::string& key, Upload upload,
                         const PutOptions& options) {
-    GODWIT_CO_TRY(Draft draft, co_await calls_.receive(context, upload));
+    GODWIT_CO_TRY(StagedUpload staged, co_await calls_.receive(context, upload));
     Put put{.key = root_ + key,
-            .draft = std::move(draft),
+            .staged = std::move(staged),
             .options = options,
             .description = calls_.description()};
     co_return co_await commits_.put(std::move(put));

@@ -357,7 +357,7 @@ TEST(RocksdbDurability, a_put_is_synced_before_it_returns_or_by_flush) {
 
 /// Writers on a store whose engine fails and dies, from a seed. What was acknowledged is the least
 /// that is there; what is there is whole; nothing is left over.
-class Lives : public RocksdbStore {
+class Runs : public RocksdbStore {
  protected:
   /// The version that a body is of. All of it must be.
   static int version_of(const std::string& bytes) {
@@ -419,11 +419,11 @@ class Lives : public RocksdbStore {
   std::map<std::string, int> acknowledged_;
 };
 
-TEST_F(Lives, of_a_store_that_fails_and_dies_lose_nothing_that_was_acknowledged) {
-  for (int life = 0; life < 300; ++life) {
+TEST_F(Runs, of_a_store_that_fails_and_dies_lose_nothing_that_was_acknowledged) {
+  for (int run = 0; run < 300; ++run) {
     live();
     check();
-    if (HasFailure()) FAIL() << "in life " << life;
+    if (HasFailure()) FAIL() << "in run " << run;
   }
 }
 

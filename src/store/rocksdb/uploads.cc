@@ -42,7 +42,7 @@ Result<void> Uploads::check(const UploadId& upload) const {
 }
 
 // Not synced: a power loss that takes a part takes it from `parts` too, and `complete` syncs all.
-Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, Draft& draft,
+Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, StagedUpload& staged,
                                  const Description& description) {
   const std::lock_guard lock(lock_of(upload.id));
   GODWIT_CHECK(check(upload));
@@ -54,9 +54,9 @@ Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, D
   }
   Header part = Objects::header_of({}, description);
   kv::Batch batch;
-  GODWIT_CHECK(bodies_.finish(batch, draft));
-  part.size = draft.run.size;
-  part.runs.push_back(draft.run);
+  GODWIT_CHECK(bodies_.finish(batch, staged));
+  part.size = staged.run.size;
+  part.runs.push_back(staged.run);
   batch.put(row, encode(part));
   Bodies::disown(batch, old.runs);
   GODWIT_CHECK(database_.write(batch, kv::Durability::later));

@@ -20,9 +20,9 @@ class Uploads {
 
   [[nodiscard]] Result<void> create(const std::string& id, const UploadRow& upload);
   [[nodiscard]] Result<void> check(const UploadId& upload) const;
-  /// Makes the draft the part, in place of what it was.
-  [[nodiscard]] Result<PartInfo> commit(const UploadId& upload, std::uint32_t number, Draft& draft,
-                                        const Description& description);
+  /// Makes the staged upload the part, in place of what it was.
+  [[nodiscard]] Result<PartInfo> commit(const UploadId& upload, std::uint32_t number,
+                                        StagedUpload& staged, const Description& description);
   [[nodiscard]] Result<std::vector<PartInfo>> parts(const UploadId& upload) const;
   /// As Multipart::complete.
   [[nodiscard]] Result<PutResult> complete(const UploadId& upload, std::span<const PartInfo> wanted,

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from datetime import timedelta
 from numbers import Real
 from typing import Any, NoReturn
 
+from ..._versions import seconds_to_keep
 from ..._words import Word
 from ...errors import InvalidArgumentError
 from ._target import ReplicaTarget
@@ -16,7 +18,7 @@ class ReplicationMode(Word):
     """When a write is acknowledged."""
 
     SYNC = "sync"  # when every target has it
-    ASYNC = "async"  # when the primary has it; the rest is promised by a journal on disk
+    ASYNC = "async"  # when the primary has it; the targets get it later, also after a crash
     SEMI_SYNC = "semi_sync"  # when `min_sync_replicas` targets have it
 
 
@@ -44,7 +46,7 @@ class ConflictResolution(Word):
     FIRST_WRITE_WINS = "first_write_wins"
     PRIMARY_WINS = "primary_wins"
     MERGE = "merge"  # by `ReplicationConfig.merge`
-    MANUAL = "manual"  # both stay until a person has chosen
+    MANUAL = "manual"  # the newer one is read; the other waits for a person: `ReplicatedStore.review`
 
 
 class TargetsInUse(list[ReplicaTarget]):
@@ -77,6 +79,7 @@ class ReplicationConfig:
     # body of two. Regions merge in different orders: whatever the order, the result must be the same.
     merge: str | Callable[[bytes, bytes], bytes] = "json"
     on_insufficient_acks: OnInsufficientAcks = OnInsufficientAcks.FAIL
+    keep_versions: timedelta | None = None  # for so long what is overwritten or deleted can be restored
 
     def validate(self) -> None:
         """Raises an error that names the field. Asks no store. `[...]` stands for one target to come."""
@@ -98,6 +101,7 @@ class ReplicationConfig:
         _check_positive(self, "health_check_interval_seconds")
         if not self.max_replication_lag_ms >= 0:
             raise InvalidArgumentError("max_replication_lag_ms is negative")
+        seconds_to_keep(self.keep_versions)
         for target in known:
             _check_positive(target, "sync_timeout_seconds", "max_retry_attempts")
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from ... import _native
 from ..._names import group_name, note_urls, own_data_dir, url_of
+from ..._versions import seconds_to_keep
 from ...errors import InvalidArgumentError
 from .._store import spec_of
 from ._config import (
@@ -60,6 +61,7 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
         "on_insufficient_acks": OnInsufficientAcks(config.on_insufficient_acks).value,
         "read_preference": ReadPreference(config.read_preference).value,
         "conflict_resolution": ConflictResolution(config.conflict_resolution).value,
+        "keep_versions": seconds_to_keep(config.keep_versions),
         "max_replication_lag": config.max_replication_lag_ms / 1000,
         "health_check_interval": (
             config.health_check_interval_seconds if config.enable_health_checks else _SELDOM

@@ -88,8 +88,8 @@ class ReplicationMetrics:
     def to_dict(self) -> dict[str, Any]:
         engine = self._engine.opened if self._engine else None
         if engine:
-            told = json.loads(engine.metrics())
-            return {name: told[name] for name in _FIELDS}
+            counts = json.loads(engine.metrics())
+            return {name: counts[name] for name in _FIELDS}
         with self._lock:
             arrived, ended = self._arrived, self._arrived + self._failed
             return {

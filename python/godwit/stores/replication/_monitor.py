@@ -65,13 +65,13 @@ class ReplicationEvent:
 
     @classmethod
     def of_engine(cls, text: str) -> ReplicationEvent:
-        told = json.loads(text)
-        word = told["event"]
+        fields = json.loads(text)
+        word = fields["event"]
         return cls(
             ReplicationEventType(_WORDS.get(word, word)),
-            told.get("target", ""),
-            datetime.fromtimestamp(told["at_ms"] / 1000, timezone.utc),
-            {name: told[name] for name in ("key", "message", "failed") if name in told},
+            fields.get("target", ""),
+            datetime.fromtimestamp(fields["at_ms"] / 1000, timezone.utc),
+            {name: fields[name] for name in ("key", "message", "failed") if name in fields},
         )
 
     def to_dict(self) -> dict[str, Any]:
@@ -94,7 +94,7 @@ _WARNINGS = (
 
 
 def tell(handlers: list[Handler], text: str) -> None:
-    """What one handler throws does not keep others from being told."""
+    """What one handler throws does not keep others from hearing of the event."""
     event = ReplicationEvent.of_engine(text)
     if event.event_type in _WARNINGS:
         message = event.details.get("message", "")

@@ -7,11 +7,14 @@ import json
 import os
 import time
 from collections.abc import Callable
+from datetime import datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, TypeVar
 
-from ... import _native
+from ... import _native, _review, _versions
 from ..._engine import answered, interruptible
+from ..._review import ReviewAction, ReviewItem, ReviewKind
+from ..._versions import ObjectVersion, RestoreStep
 from ...errors import GodwitError, InvalidArgumentError
 from .._items import Items, check_id, pack, unpack
 from .._store import settled
@@ -117,7 +120,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         list.__setitem__(self.config.targets, slice(None), left)
 
     def full_sync(self, target_name: str | None = None) -> dict[str, SyncResult]:
-        """Compares targets with the primary, all or one, and copies and removes what differs."""
+        """Compares targets with the primary, all or one, and delivers what they lack."""
         names = [target["name"] for target in json.loads(self._ask(lambda engine: engine.status()))["targets"]]
         return {name: self._sync(name) for name in ([target_name] if target_name else names)}
 
@@ -144,6 +147,40 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
             return report
 
         return self._ask(run)
+
+    def review(self, kind: ReviewKind | str | None = None, store: str = "") -> list[ReviewItem]:
+        """What a person should look at: all of it, or of one kind, or at one store."""
+        return self._ask(lambda engine: _review.review(engine, kind, store))
+
+    def resolve(self, item: ReviewItem | str, action: ReviewAction) -> None:
+        """Takes an item, or the one of that id, off that list. `ReviewKind` says which actions it has.
+        What a restored version replaces is kept as a conflict in its turn."""
+        id = item.id if isinstance(item, ReviewItem) else item
+        self._ask(lambda engine: engine.resolve(id, action))
+
+    def versions(self, id: str) -> list[ObjectVersion]:
+        """The current version of an item, and those that `keep_versions` keeps; the newest first."""
+        check_id(id)
+        return self._ask(lambda engine: _versions.versions(engine, id))
+
+    def restore(
+        self,
+        id: str | None = None,
+        *,
+        prefix: str | None = None,
+        at: datetime | timedelta | None = None,
+        version: ObjectVersion | str | None = None,
+        remove_newer: bool = False,
+        dry_run: bool = False,
+    ) -> list[RestoreStep]:
+        """Makes one item, or all whose ids begin with `prefix`, what they were, and returns what that took.
+
+        `at` is a moment, or how long ago; of one item you may name a `version` instead. Each step is a new
+        write: what it replaces is kept in its turn. `remove_newer` also deletes the items that were not
+        there then. With `dry_run` nothing changes. A step that fails is raised when all have been tried.
+        """
+        selected = _versions.selection(id, prefix, at, version)
+        return self._ask(partial(_versions.restore, selected=selected, remove_newer=remove_newer, dry_run=dry_run))
 
     def get_stats(self) -> dict[str, Any]:
         engine = self._keeper.opened

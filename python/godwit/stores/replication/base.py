@@ -1,5 +1,7 @@
 """All names of `godwit.stores.replication`."""
 
+from ..._review import ReviewItem, ReviewKind
+from ..._versions import ObjectVersion, RestoreStep
 from ._config import (
     ConflictResolution,
     OnInsufficientAcks,
@@ -14,6 +16,7 @@ from ._target import ReplicaHealth, ReplicaState, ReplicaTarget
 
 __all__ = [
     "ConflictResolution",
+    "ObjectVersion",
     "OnInsufficientAcks",
     "ReadPreference",
     "ReplicaHealth",
@@ -26,5 +29,8 @@ __all__ = [
     "ReplicationMetrics",
     "ReplicationMode",
     "ReplicationMonitor",
+    "RestoreStep",
+    "ReviewItem",
+    "ReviewKind",
     "SyncResult",
 ]

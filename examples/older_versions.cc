@@ -1,0 +1,78 @@
+// An object is overwritten by mistake, and then a whole folder; both are brought back. `.value()`
+// throws where a call fails, which ends this program; see quick_start.cc for handling errors.
+#include <chrono>
+#include <cstdio>
+#include <exception>
+#include <filesystem>
+#include <string>
+#include <thread>
+
+#include "godwit/replicated_store.h"
+
+namespace {
+
+godwit::ReplicationConfig make_config(const std::string& lab) {
+  godwit::ReplicationConfig config;
+  config.name = "reports";
+  config.data_dir = lab + "/data";
+  config.primary = {.name = "sgp1", .url = "file://" + lab + "/sgp1", .region = "sgp1"};
+  config.targets = {{.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"}};
+  config.keep_versions = std::chrono::days(30);
+  return config;
+}
+
+void undo_last_write(godwit::ReplicatedStore& store) {
+  const auto versions = store.versions("plan").value();  // the newest first
+  (void)store.restore({.key = "plan", .version = versions.at(1).id}).value();
+}
+
+/// Yields whether every key is as it was.
+bool restore_folder(godwit::ReplicatedStore& store, godwit::WallTime before) {
+  bool is_whole = true;
+  godwit::RestoreOptions options{.key = "2026/", .is_prefix = true, .at = before};
+  do {
+    const auto report = store.restore(options).value();
+    for (const godwit::RestoreStep& step : report.steps) {
+      if (step.error) is_whole = false;
+    }
+    options.start_after = report.next;
+  } while (!options.start_after.empty());
+  return is_whole;
+}
+
+int run(const std::string& lab) {
+  std::filesystem::remove_all(lab);
+  const auto store = godwit::ReplicatedStore::open(make_config(lab)).value();
+  (void)store->put("plan", "by plane").value();
+  (void)store->put("plan", "oops").value();
+  undo_last_write(*store);
+
+  (void)store->put("2026/may", "in May").value();
+  (void)store->put("2026/june", "in June").value();
+  const godwit::WallTime before = std::chrono::system_clock::now();
+  std::this_thread::sleep_for(std::chrono::milliseconds(2));  // versions count milliseconds
+  (void)store->put("2026/may", "oops").value();
+  (void)store->remove("2026/june").value();
+  const bool is_whole = restore_folder(*store, before);
+
+  std::string now;
+  for (const char* key : {"plan", "2026/may", "2026/june"}) {
+    now += store->get(key).value().body + "\n";
+  }
+  std::printf("%s", now.c_str());
+  (void)store->close(std::chrono::seconds(10));
+  std::filesystem::remove_all(lab);
+  return is_whole && now == "by plane\nin May\nin June\n" ? 0 : 1;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  try {
+    const std::filesystem::path temporary = std::filesystem::temp_directory_path();
+    return run(argc > 1 ? argv[1] : temporary / "godwit-older-versions");
+  } catch (const std::exception& error) {
+    std::fprintf(stderr, "%s\n", error.what());
+    return 1;
+  }
+}

@@ -1,0 +1,53 @@
+#pragma once
+
+#include <boost/describe/enum.hpp>
+#include <boost/describe/enumerators.hpp>
+#include <boost/mp11/algorithm.hpp>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "base/suggest.h"
+
+/// The names of an enum in config, logs and JSON are those of its enumerators. List them once, with
+/// BOOST_DESCRIBE_ENUM; those of include/godwit are listed in public_enums.h.
+namespace godwit {
+
+/// Calls `visit(name, value)` for each enumerator, in their order.
+template <class E, class Visit>
+void for_each_name(const Visit& visit) {
+  boost::mp11::mp_for_each<boost::describe::describe_enumerators<E>>(
+      [&visit](auto each) { visit(std::string_view(each.name), each.value); });
+}
+
+/// "" for a value that is not listed.
+template <class E>
+[[nodiscard]] std::string_view enum_name(E value) {
+  std::string_view found;
+  for_each_name<E>([&](std::string_view name, E each) {
+    if (each == value) found = name;
+  });
+  return found;
+}
+
+template <class E>
+[[nodiscard]] std::vector<std::string> enum_names() {
+  std::vector<std::string> names;
+  for_each_name<E>([&names](std::string_view name, E /*each*/) { names.emplace_back(name); });
+  return names;
+}
+
+/// `what`: how the message calls one, "mode". Failure: invalid_argument, with the nearest name.
+template <class E>
+[[nodiscard]] Result<E> parse_enum(std::string_view what, std::string_view name) {
+  Result<E> found = fail(
+      Error(Code::invalid_argument, "'" + std::string(name) + "' is not a " + std::string(what))
+          .with_hint(suggest(name, enum_names<E>())));
+  for_each_name<E>([&](std::string_view known, E each) {
+    if (known == name) found = each;
+  });
+  return found;
+}
+
+}  // namespace godwit

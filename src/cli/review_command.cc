@@ -1,0 +1,196 @@
+#include <memory>
+
+#include "base/public_enums.h"
+#include "cli/json_fields.h"
+#include "cli/review_view.h"
+#include "cli/service_command.h"
+#include "http/url.h"
+
+namespace godwit::cli {
+namespace {
+
+/// The most that a daemon lists at once.
+constexpr std::size_t kReviewPage = 1000;
+
+struct ReviewArguments {
+  ServiceOptions service;
+  std::string action = "list";
+  std::vector<std::string> names;  ///< ids or keys
+  std::string kind;
+  std::string store;
+  bool all = false;
+  bool yes = false;
+  bool dry_run = false;
+};
+using SharedReview = std::shared_ptr<ReviewArguments>;
+
+struct ReviewList {
+  ServiceJson items = ServiceJson::array();  ///< each with its `group`
+  bool is_whole = true;                      ///< else an error has said what is missing
+};
+
+/// Adds the items of one group that the options ask for.
+Task<void> fetch_review(Session& session, ServiceClient& client, const ReviewArguments& a,
+                        const std::string& group, ReviewList& list) {
+  const auto encoded = [](const std::string& text) {
+    return http::uri_encode(text, http::Slash::encode);
+  };
+  const std::string path =
+      group_path(group, "/review?limit=" + shown(kReviewPage) + "&kind=" + a.kind +
+                            "&store=" + encoded(a.store) + "&start_after=");
+  for (std::string last;;) {
+    const ServiceCall call{.path = path + encoded(last)};
+    GODWIT_CO_TRY(const ServiceJson page, co_await client.call(call));
+    const ServiceJson& items = list_of(page, "items");
+    for (const ServiceJson& item : items) {
+      ServiceJson whole{{"group", group}};
+      whole.update(item);
+      list.items.push_back(std::move(whole));
+    }
+    if (items.size() == kReviewPage) {
+      last = items.back().value("id", "");
+      continue;
+    }
+    for (const ServiceJson& store : list_of(page, "skipped")) {
+      session.output().error(
+          Error(Code::unavailable, store.get<std::string>() + " of " + group +
+                                       " does not answer: conflicts that it keeps are missing"));
+      list.is_whole = false;
+    }
+    co_return Result<void>();
+  }
+}
+
+Task<int> list_review(Session& session, ServiceClient& client, const ReviewArguments& a) {
+  std::vector<std::string> names;
+  if (a.store.empty()) {
+    GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
+    for (const ServiceJson& group : groups) names.push_back(group.value("name", ""));
+  } else {
+    GODWIT_CO_TRY(std::string group, co_await client.group());
+    names.push_back(std::move(group));
+  }
+  ReviewList list;
+  for (const std::string& group : names) {
+    const Result<void> fetched = co_await fetch_review(session, client, a, group, list);
+    if (fetched) continue;
+    if (names.size() == 1) co_return std::unexpected(fetched.error());
+    session.output().error(fetched.error());
+    list.is_whole = false;
+  }
+  if (wants_json(session)) {
+    for (const ServiceJson& item : list.items) print(session, item.dump() + "\n");
+  } else if (list.is_whole || !list.items.empty()) {
+    print(session, review_view(list.items));
+  }
+  if (!list.is_whole) co_return kPartial;
+  co_return list.items.empty() ? kDone : kDifferences;
+}
+
+/// What became of an item, or would: "dropped", "would_drop".
+Task<std::string> resolve_item(ServiceClient& client, const ReviewArguments& a,
+                               const ServiceJson& item) {
+  if (a.dry_run) co_return "would_" + a.action;
+  ServiceCall call{.method = "POST",
+                   .path = group_path(item.value("group", ""), "/review/resolve")};
+  call.body = {{"id", item["id"]}, {"action", a.action}};
+  const auto done = co_await client.call(call);
+  // It was on the list a moment ago: an item before it, or a retry of the daemon's, has ended it.
+  if (!done && done.error().code() == Code::not_found) co_return "gone";
+  if (!done) co_return std::unexpected(done.error());
+  if (a.action == "retry") co_return "delivered";
+  co_return a.action == "drop" ? "dropped" : "restored";
+}
+
+/// The list is read to its end first: what a restored version replaces comes onto it.
+Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArguments& a) {
+  GODWIT_CO_TRY(const ReviewAction action, parse_review_action(a.action));
+  GODWIT_CO_TRY(const std::string group, co_await client.group());
+  ReviewList list;
+  GODWIT_CO_CHECK(co_await fetch_review(session, client, a, group, list));
+  GODWIT_CO_TRY(ServiceJson chosen, choose_items(list.items, action, a.names));
+  if (chosen.empty() && !wants_json(session))
+    print(session, "There is nothing to " + a.action + ".\n");
+  int exit_code = list.is_whole ? kDone : kPartial;
+  StatusLine line(session);
+  for (std::size_t i = 0; i < chosen.size(); ++i) {
+    ServiceJson& item = chosen[i];
+    line.draw(a.action + " " + shown(i + 1) + " of " + shown(chosen.size()));
+    const auto verdict = co_await resolve_item(client, a, item);
+    line.erase();
+    if (verdict) {
+      item["verdict"] = *verdict;
+      session.output().line(wants_json(session) ? item.dump()
+                                                : *verdict + "  " + text_of(item, "id"));
+      continue;
+    }
+    if (verdict.error().code() == Code::cancelled) co_return std::unexpected(verdict.error());
+    session.output().error(Error(verdict.error()).because_of(item.value("id", "")));
+    exit_code = kPartial;
+  }
+  co_return exit_code;
+}
+
+Result<void> check_arguments(const ReviewArguments& a) {
+  if (a.action == "list") {
+    if (a.names.empty()) return {};
+    return fail(Error(Code::invalid_argument, "'list' takes no key")
+                    .with_hint("--kind and --store choose"));
+  }
+  if (a.all == !a.names.empty()) {
+    return fail(
+        Error(Code::invalid_argument, "'" + a.action + "' needs either ids or keys, or --all")
+            .with_hint("godwit review lists them"));
+  }
+  if (a.action != "drop") return {};
+  return check_consent(a.yes, a.dry_run, "what is dropped is removed from all stores");
+}
+
+Task<int> run_review(Session& session, SharedReview a) {
+  GODWIT_CO_CHECK(check_arguments(*a));
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
+  if (a->action == "list") co_return co_await list_review(session, client, *a);
+  co_return co_await resolve_items(session, client, *a);
+}
+
+}  // namespace
+
+void add_review_command(CLI::App& app, Chosen& chosen) {
+  const auto a = std::make_shared<ReviewArguments>();
+  CLI::App& command = add_service_command(
+      app, chosen, a, "review",
+      "objects that a person should look at: conflicts, dead letters, held removals", &run_review);
+  std::vector<std::string> actions = enum_names<ReviewAction>();
+  actions.insert(actions.begin(), "list");
+  command.add_option("ACTION", a->action, "list, retry, restore, drop")
+      ->check(CLI::IsMember(actions));
+  command.add_option("ITEMS", a->names, "each an id as list shows it, or a key");
+  command.add_flag("--all", a->all, "instead of ITEMS: all that take this action");
+  command.add_option("--kind", a->kind, "only these: conflict, dead_letter or removal")
+      ->check(CLI::IsMember(enum_names<ReviewKind>()));
+  command.add_option("--store", a->store, "only those of this store");
+  command.add_option("--group", a->service.group,
+                     "which (default of list: all, else the only one)");
+  command.add_flag("-n,--dry-run", a->dry_run, "say what would be done, and change nothing");
+  command.add_flag("--yes", a->yes, "with drop: yes, really");
+  command.footer(R"(
+conflict     A version has lost, and is kept for `conflict_retention`; with `manual` until it is
+             resolved. restore: it becomes a new write, and the one it replaces is kept in its
+             turn. drop: it is removed for good.
+dead_letter  A store does not take a write. retry: it is tried again now.
+removal      Others removed more than `most_removals` from one store; the rest keep the object.
+             restore: it is put back. drop: it is removed from all stores.
+
+Each daemon lists the stores that it serves.
+
+Exit codes: 0 done, or the list is empty, 1 `list` finds some, 3 a store did not answer, or some
+items failed, 4 there is no such item, or nobody could say.
+
+Examples:
+  godwit review
+  godwit review restore reports/may.csv
+  godwit review retry --all --store nyc3
+  godwit review drop --all --kind removal --dry-run)");
+}
+
+}  // namespace godwit::cli

@@ -1,0 +1,154 @@
+#include "cli/review_view.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "base/bytes.h"
+#include "cli/json_fields.h"
+
+namespace godwit::cli {
+namespace {
+
+bool is_of(const ServiceJson& item, ReviewKind kind) { return item["kind"] == to_string(kind); }
+
+bool takes(const ServiceJson& item, ReviewAction action) {
+  return is_of(item, ReviewKind::dead_letter) == (action == ReviewAction::retry);
+}
+
+const char* choices_for(ReviewKind kind) {
+  switch (kind) {
+    case ReviewKind::conflict:
+      return "conflict:     `review restore` makes this version the current one, `review drop` "
+             "removes it\n";
+    case ReviewKind::dead_letter:
+      return "dead_letter:  mend the reason; `review retry` tries it again now\n";
+    case ReviewKind::removal:
+      return "removal:      `review restore` puts the object back, `review drop` removes it from "
+             "all stores\n";
+  }
+  return "";
+}
+
+std::string reason_of(const ServiceJson& item) {
+  const std::string region = text_of(item, "region");
+  const std::string next = text_of(item, "next_try");
+  return text_of(item, "reason") + (region.empty() ? "" : "; written in " + region) +
+         (next.empty() ? "" : "; next try " + next);
+}
+
+/// One action means different things for conflicts and removals; and of two versions that are
+/// restored, chance would choose.
+Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
+  std::map<std::string, std::string> losers;  // ids by key
+  for (const ServiceJson& item : chosen) {
+    if (item["kind"] != chosen.front()["kind"]) {
+      return fail(Error(Code::invalid_argument, "that means both conflicts and removals")
+                      .with_hint("say --kind conflict, or --kind removal"));
+    }
+    if (action != ReviewAction::restore || !is_of(item, ReviewKind::conflict)) continue;
+    const auto [first, is_new] = losers.emplace(item.value("key", ""), item.value("id", ""));
+    if (is_new) continue;
+    return fail(
+        Error(Code::invalid_argument, "several versions of '" + first->first + "' have lost")
+            .with_hint("name one by its id, such as " + first->second + " or " +
+                       item.value("id", "")));
+  }
+  return {};
+}
+
+}  // namespace
+
+std::string review_view(const ServiceJson& items) {
+  if (items.empty()) return "Nothing waits for a person.\n";
+  std::vector<std::vector<std::string>> rows = {
+      {"GROUP", "KIND", "STORE", "SINCE", "SIZE", "ID", "REASON"}};
+  for (const ServiceJson& item : items) {
+    rows.push_back({text_of(item, "group"), text_of(item, "kind"), text_of(item, "store"),
+                    text_of(item, "since"), format_bytes(count_of(item, "size")),
+                    pasteable(item.value("id", "")), reason_of(item)});
+  }
+  std::string text = table(rows) + "\n";
+  for (const ReviewKind kind :
+       {ReviewKind::conflict, ReviewKind::dead_letter, ReviewKind::removal}) {
+    const auto is_such = [kind](const ServiceJson& item) { return is_of(item, kind); };
+    if (std::ranges::any_of(items, is_such)) text += choices_for(kind);
+  }
+  return text;
+}
+
+Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
+                                 const std::vector<std::string>& names) {
+  const std::string verb(to_string(action));
+  const std::set<std::string> wanted(names.begin(), names.end());
+  std::set<std::string> unmatched = wanted;
+  ServiceJson chosen = ServiceJson::array();
+  for (const ServiceJson& item : items) {
+    const std::string id = item.value("id", "");
+    const std::string key = item.value("key", "");
+    if (wanted.contains(id) && !takes(item, action)) {
+      return fail(Error(Code::invalid_argument, "'" + verb + "' is not for " + id)
+                      .with_hint(action == ReviewAction::retry ? "restore or drop" : "retry"));
+    }
+    const bool is_named = names.empty() || wanted.contains(id) || wanted.contains(key);
+    if (!is_named || !takes(item, action)) continue;
+    unmatched.erase(id);
+    unmatched.erase(key);
+    chosen.push_back(item);
+  }
+  if (!unmatched.empty()) {
+    return fail(
+        Error(Code::not_found, "there is nothing to " + verb + " at '" + *unmatched.begin() + "'")
+            .with_hint("godwit review lists what there is"));
+  }
+  GODWIT_CHECK(check_choice(chosen, action));
+  return chosen;
+}
+
+std::string versions_view(const ServiceJson& versions) {
+  std::vector<std::vector<std::string>> rows = {{"VERSION", "SIZE", "WRITTEN", "REPLACED"}};
+  for (const ServiceJson& version : versions) {
+    rows.push_back({text_of(version, "id"), format_bytes(count_of(version, "size")),
+                    text_of(version, "written"),
+                    version.contains("replaced") ? text_of(version, "replaced") : "(current)"});
+  }
+  const bool is_removed =
+      !versions.empty() && std::ranges::all_of(versions, [](const ServiceJson& each) {
+        return each.contains("replaced");
+      });
+  return table(rows) + (is_removed ? "The key is removed: it has no current version.\n" : "");
+}
+
+void RestoreCounts::add(const ServiceJson& step) {
+  if (step.contains("error")) {
+    ++failed;
+  } else if (step.contains("version")) {
+    ++restored;
+    bytes += count_of(step["version"], "size");
+  } else {
+    ++removed;
+  }
+}
+
+std::string step_view(const ServiceJson& step, const RestoreCounts& counts) {
+  const std::string action = text_of(step, "action");
+  const std::string key = "  " + text_of(step, "key");
+  if (step.contains("error")) return "FAILED to " + action + key + ": " + text_of(step, "error");
+  const std::string text = (counts.dry_run ? "would " + action : action + "d") + key;
+  if (!step.contains("version")) return text;
+  const ServiceJson& version = step["version"];
+  return text + "  (" + format_bytes(count_of(version, "size")) + ", written " +
+         text_of(version, "written") + ")";
+}
+
+std::string restore_view(const RestoreCounts& counts) {
+  std::string text = (counts.dry_run ? "would restore " : "restored ") +
+                     counted(counts.restored, "object") + " (" + format_bytes(counts.bytes) + ")";
+  if (!counts.at.empty()) text += " as of " + counts.at;
+  if (counts.removed > 0)
+    text += (counts.dry_run ? ", would remove " : ", removed ") + shown(counts.removed);
+  if (counts.failed > 0) text += ", " + shown(counts.failed) + " FAILED";
+  return text;
+}
+
+}  // namespace godwit::cli

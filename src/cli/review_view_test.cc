@@ -1,0 +1,82 @@
+#include "cli/review_view.h"
+
+#include <gtest/gtest.h>
+
+namespace godwit::cli {
+namespace {
+
+ServiceJson review_item(const std::string& kind, const std::string& middle,
+                        const std::string& key) {
+  return {{"group", "g"}, {"id", kind + "/" + middle + "/" + key},
+          {"kind", kind}, {"key", key},
+          {"store", "b"}, {"reason", "why"},
+          {"size", 4},    {"since", "then"}};
+}
+
+/// The ids that are chosen of a list with all kinds, or why none are.
+std::string chosen_ids(ReviewAction action, const std::vector<std::string>& names) {
+  const ServiceJson items = ServiceJson::array(
+      {review_item("conflict", "1", "twice"), review_item("conflict", "2", "twice"),
+       review_item("conflict", "3", "k"), review_item("dead_letter", "b", "k"),
+       review_item("dead_letter", "c", "k"), review_item("removal", "a", "gone")});
+  const auto chosen = choose_items(items, action, names);
+  if (!chosen) return chosen.error().message();
+  std::string ids;
+  for (const ServiceJson& item : *chosen) ids += item.value("id", "") + " ";
+  return ids;
+}
+
+TEST(ReviewView, shows_each_item_and_what_can_be_done_about_the_kinds_that_are_there) {
+  EXPECT_EQ(review_view(ServiceJson::array()), "Nothing waits for a person.\n");
+  ServiceJson item = review_item("dead_letter", "b", "k");
+  item["next_try"] = "soon";
+  EXPECT_EQ(review_view(ServiceJson::array({item})),
+            "  GROUP  KIND         STORE  SINCE  SIZE  ID               REASON\n"
+            "  g      dead_letter  b      then   4 B   dead_letter/b/k  why; next try soon\n\n"
+            "dead_letter:  mend the reason; `review retry` tries it again now\n");
+}
+
+TEST(ReviewView, a_key_means_its_items_that_take_the_action) {
+  using enum ReviewAction;
+  EXPECT_EQ(chosen_ids(retry, {"k"}), "dead_letter/b/k dead_letter/c/k ");
+  EXPECT_EQ(chosen_ids(retry, {}), "dead_letter/b/k dead_letter/c/k ");
+  EXPECT_EQ(chosen_ids(restore, {"k", "conflict/2/twice"}), "conflict/2/twice conflict/3/k ");
+  EXPECT_EQ(chosen_ids(drop, {"twice"}), "conflict/1/twice conflict/2/twice ");
+}
+
+TEST(ReviewView, nothing_is_chosen_where_it_is_not_clear_what_is_meant) {
+  using enum ReviewAction;
+  EXPECT_EQ(chosen_ids(drop, {}), "that means both conflicts and removals");
+  EXPECT_EQ(chosen_ids(restore, {"twice"}), "several versions of 'twice' have lost");
+  EXPECT_EQ(chosen_ids(retry, {"k", "gone"}), "there is nothing to retry at 'gone'");
+  EXPECT_EQ(chosen_ids(drop, {"dead_letter/b/k"}), "'drop' is not for dead_letter/b/k");
+}
+
+TEST(VersionsView, marks_the_current_version_or_says_that_there_is_none) {
+  const ServiceJson current{{"id", "2"}, {"size", 6}, {"written", "later"}};
+  const ServiceJson older{{"id", "1"}, {"size", 3}, {"written", "first"}, {"replaced", "later"}};
+  EXPECT_EQ(versions_view(ServiceJson::array({current, older})),
+            "  VERSION  SIZE  WRITTEN  REPLACED\n"
+            "  2        6 B   later    (current)\n"
+            "  1        3 B   first    later\n");
+  EXPECT_TRUE(versions_view(ServiceJson::array({older})).ends_with("no current version.\n"));
+}
+
+TEST(RestoreView, names_each_step_and_counts_them) {
+  const ServiceJson back{
+      {"key", "k"}, {"action", "restore"}, {"version", {{"size", 3}, {"written", "first"}}}};
+  const ServiceJson away{{"key", "new"}, {"action", "remove"}};
+  ServiceJson failed = back;
+  failed["error"] = "no room";
+  RestoreCounts counts{.at = "noon"};
+  for (const ServiceJson& step : {back, away, failed}) counts.add(step);
+  EXPECT_EQ(step_view(back, counts), "restored  k  (3 B, written first)");
+  EXPECT_EQ(step_view(failed, counts), "FAILED to restore  k: no room");
+  EXPECT_EQ(restore_view(counts), "restored 1 object (3 B) as of noon, removed 1, 1 FAILED");
+  counts.dry_run = true;
+  EXPECT_EQ(step_view(away, counts), "would remove  new");
+  EXPECT_TRUE(restore_view(counts).starts_with("would restore 1 object"));
+}
+
+}  // namespace
+}  // namespace godwit::cli

@@ -1,0 +1,214 @@
+#include <memory>
+#include <optional>
+
+#include "cli/json_fields.h"
+#include "cli/review_view.h"
+#include "cli/service_command.h"
+#include "http/url.h"
+
+namespace godwit::cli {
+namespace {
+
+/// Steps of one call: few, so that a long restore shows how far it is, and Ctrl-C ends it soon.
+constexpr std::size_t kStepsAtOnce = 100;
+
+struct VersionArguments {
+  ServiceOptions service;
+  std::string key;
+  std::optional<std::string> prefix;
+  std::string at;
+  std::string version;
+  bool remove_newer = false;
+  bool yes = false;
+  bool dry_run = false;
+};
+using SharedVersions = std::shared_ptr<VersionArguments>;
+
+struct GroupKey {
+  std::string group;
+  std::string key;
+};
+
+/// Of "[GROUP:]KEY". What stands before a colon is part of the key unless the daemon has that
+/// group.
+Task<GroupKey> split_group(ServiceClient& client, const std::string& text) {
+  const std::size_t colon = text.find(':');
+  GroupKey found{.group = text.substr(0, colon), .key = text};
+  if (colon != std::string::npos) {
+    GODWIT_CO_TRY(const ServiceJson groups, co_await client.groups());
+    for (const ServiceJson& group : groups) {
+      if (group["name"] != found.group) continue;
+      found.key.erase(0, colon + 1);
+      co_return found;
+    }
+  }
+  GODWIT_CO_TRY(found.group, co_await client.group());
+  co_return found;
+}
+
+Task<int> run_versions(Session& session, SharedVersions a) {
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
+  GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, a->key));
+  const ServiceCall call{
+      .path = group_path(named.group,
+                         "/versions?key=" + http::uri_encode(named.key, http::Slash::encode))};
+  GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
+  const ServiceJson& versions = list_of(found, "versions");
+  if (versions.empty()) {
+    session.output().error(
+        Error(Code::not_found, named.group + " has no version of '" + named.key + "'"));
+    co_return kDifferences;
+  }
+  if (wants_json(session)) {
+    for (const ServiceJson& version : versions) print(session, version.dump() + "\n");
+  } else {
+    print(session, versions_view(versions));
+  }
+  co_return kDone;
+}
+
+Result<void> check_restore(const VersionArguments& a) {
+  const auto refuse = [](const char* why, const char* hint) {
+    return fail(Error(Code::invalid_argument, why).with_hint(hint));
+  };
+  if (a.key.empty() != a.prefix.has_value()) {
+    return refuse("name either a key or a --prefix", "godwit restore --help");
+  }
+  // As a variable that is not set leaves it.
+  if (a.prefix == "") return refuse("the prefix is empty", "all of a group is --prefix GROUP:");
+  if (a.prefix && (a.at.empty() || !a.version.empty())) {
+    return refuse("a prefix is restored to a time", "--at 2h, or --at 2026-11-21T05:30:00Z");
+  }
+  if (a.at.empty() == a.version.empty()) {
+    return refuse("say either --at TIME or --version ID", "godwit versions KEY shows both");
+  }
+  return {};
+}
+
+ServiceJson restore_order(const VersionArguments& a, const std::string& key) {
+  ServiceJson order{{a.prefix ? "prefix" : "key", key},
+                    {"remove_newer", a.remove_newer},
+                    {"dry_run", a.dry_run || (a.prefix && !a.yes)},
+                    {"limit", kStepsAtOnce}};
+  if (!a.at.empty()) order["at"] = a.at;
+  if (!a.version.empty()) order["version"] = a.version;
+  return order;
+}
+
+void print_step(Session& session, const ServiceJson& step, const RestoreCounts& counts) {
+  if (wants_json(session)) {
+    print(session, step.dump() + "\n");
+  } else if (step.contains("error")) {
+    session.streams().err << step_view(step, counts) << "\n";
+  } else if (session.output().detail() != Detail::quiet) {
+    print(session, step_view(step, counts) + "\n");
+  }
+}
+
+/// Calls until the daemon says that this was all. `counts` has what is done, also on failure.
+Task<void> restore_all(Session& session, ServiceClient& client, ServiceCall call,
+                       RestoreCounts& counts) {
+  StatusLine line(session);
+  for (;;) {
+    line.draw(restore_view(counts) + " ...");
+    GODWIT_CO_TRY(const ServiceJson page, co_await client.call(call));
+    line.erase();
+    // An age means the same time in each call.
+    counts.at = page.value("at", "");
+    if (!counts.at.empty()) call.body["at"] = counts.at;
+    for (const ServiceJson& step : list_of(page, "steps")) {
+      counts.add(step);
+      print_step(session, step, counts);
+    }
+    const std::string next = page.value("next", "");
+    if (next.empty()) co_return Result<void>();
+    call.body["start_after"] = next;
+  }
+}
+
+void print_summary(Session& session, const RestoreCounts& counts) {
+  if (wants_json(session)) {
+    ServiceJson summary{{"event", "summary"},          {"dry_run", counts.dry_run},
+                        {"restored", counts.restored}, {"removed", counts.removed},
+                        {"failed", counts.failed},     {"bytes", counts.bytes}};
+    if (!counts.at.empty()) summary["at"] = counts.at;
+    print(session, summary.dump() + "\n");
+  } else if (session.output().detail() != Detail::quiet) {
+    print(session, restore_view(counts) + "\n");
+  }
+}
+
+Task<int> run_restore(Session& session, SharedVersions a) {
+  GODWIT_CO_CHECK(check_restore(*a));
+  GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
+  const std::string text = a->prefix.value_or(a->key);
+  GODWIT_CO_TRY(const GroupKey named, co_await split_group(client, text));
+  const ServiceCall call{.method = "POST",
+                         .path = group_path(named.group, "/restore"),
+                         .body = restore_order(*a, named.key)};
+  RestoreCounts counts{.dry_run = call.body.value("dry_run", true)};
+  const Result<void> ended = co_await restore_all(session, client, call, counts);
+  const bool has_steps = counts.restored + counts.removed + counts.failed > 0;
+  if (!ended && !has_steps) co_return std::unexpected(ended.error());
+  print_summary(session, counts);
+  if (!ended) {
+    session.output().error(
+        Error(ended.error()).with_hint("the same with --at " + counts.at + " goes on"));
+    co_return ended.error().code() == Code::cancelled ? kInterrupted : kPartial;
+  }
+  if (counts.dry_run && has_steps && !wants_json(session)) {
+    print(session, a->dry_run ? "Nothing has changed.\n" : "Nothing has changed; --yes does it.\n");
+  }
+  co_return counts.failed > 0 ? kPartial : kDone;
+}
+
+void add_restore(CLI::App& app, Chosen& chosen) {
+  const auto a = std::make_shared<VersionArguments>();
+  CLI::App& command = add_service_command(
+      app, chosen, a, "restore",
+      "bring back what was overwritten or removed: a key, or a whole prefix", &run_restore);
+  command.add_option("KEY", a->key, "[GROUP:]KEY");
+  command.add_option("--prefix", a->prefix,
+                     "instead of KEY, [GROUP:]PREFIX: all keys that begin so");
+  command.add_option("--at", a->at,
+                     "as it was then: ISO 8601 (UTC unless it names a zone), or an age such as 2h");
+  command.add_option("--version", a->version, "instead of --at: the id that `versions` shows");
+  command.add_flag("--delete", a->remove_newer, "remove keys that had no object at that time");
+  command.add_option("--group", a->service.group, "which (default: the only one)");
+  command.add_flag("--yes", a->yes, "with --prefix: do it; without, only the plan is shown");
+  command.add_flag("-n,--dry-run", a->dry_run, "only show the plan, whatever else is said");
+  command.footer(R"(
+Needs `keep_versions` in the group. Each key gets a new write, which goes to all stores. What it
+replaces is kept in its turn, so a restore can be undone. Keys that have not changed stay.
+
+Exit codes: 0 done, or the plan is shown, 2 usage, 3 some keys failed, or it broke off, 4 nothing
+could be done: there is no such version, or none are kept.
+
+Examples:
+  godwit restore reports/may.csv --at '2h ago'
+  godwit restore backups:reports/may.csv --version ID
+  godwit restore --prefix backups:reports/ --at 2026-11-21T05:30:00Z
+  godwit restore --prefix backups:reports/ --at 2026-11-21T05:30:00Z --delete --yes)");
+}
+
+}  // namespace
+
+void add_version_commands(CLI::App& app, Chosen& chosen) {
+  const auto a = std::make_shared<VersionArguments>();
+  CLI::App& command = add_service_command(
+      app, chosen, a, "versions", "the current and the older versions of a key", &run_versions);
+  command.add_option("KEY", a->key, "[GROUP:]KEY")->required();
+  command.add_option("--group", a->service.group, "which (default: the only one)");
+  command.footer(R"(
+The newest comes first. Older ones are kept as long as `keep_versions` of the group says;
+`godwit restore` brings one back.
+
+Exit codes: 0 it has some, 1 it has none, 4 nobody could say.
+
+Examples:
+  godwit versions reports/may.csv
+  godwit versions backups:reports/may.csv --json)");
+  add_restore(app, chosen);
+}
+
+}  // namespace godwit::cli

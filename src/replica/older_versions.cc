@@ -1,0 +1,110 @@
+// How a replica keeps what it replaces: see version_key.h.
+#include <utility>
+
+#include "replica/details.h"
+#include "replica/version_key.h"
+
+namespace godwit::replica {
+
+bool Replica::keeps_versions_of(const std::string& key) const {
+  return options_.keep_versions > Duration::zero() && !is_version_key(key);
+}
+
+bool Replica::has_expired(HybridTime replaced) const {
+  return replaced.wall() + options_.keep_versions <= world_.wall_now();
+}
+
+/// Before a write of this replica, which is of `time`. With the key's lock.
+Task<void> Replica::keep_current(const Context& context, const std::string& key, HybridTime time) {
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_->find_latest(key));
+  const catalog::Version* const current = chosen(options_.policy, entry.record.versions);
+  if (current == nullptr || entry.stored.gap != catalog::Gap::none) co_return Result<void>();
+  const Shown shown{*current, entry.stored};
+  auto kept = co_await keep_version(context, key, shown, time);
+  if (kept) co_return kept;
+  Error error = std::move(kept).error().because_of("keep_versions");
+  // For the writer these would speak of his own object.
+  if (error.code() == Code::not_found) error = Error(Code::unavailable, error.message());
+  co_return fail(std::move(error).with(Outcome::not_applied));
+}
+
+/// Before an offer replaces what the store shows. Mostly the peer has kept that already; it has
+/// not where others have replaced it there. With the key's lock.
+Task<void> Replica::keep_replaced(const Context& context, Peer& peer, const catalog::Offer& offer,
+                                  const Shown& shown) {
+  const std::string kept = version_key(offer.key, version_id(shown.version));
+  if (kept.size() > kLongestKey) co_return Result<void>();
+  GODWIT_CO_TRY(const catalog::Entry own, co_await catalog_->find_latest(kept));
+  if (!own.record.versions.empty()) co_return Result<void>();
+  GODWIT_CO_TRY(catalog::Page there, co_await peer.read_key(context, kept));
+  catalog::Offer& older = there.offers.front();
+  older.record = there.record();
+  if (!older.record.versions.empty()) {
+    GODWIT_CO_CHECK(co_await apply(context, peer, older));
+    co_return Result<void>();
+  }
+  const HybridTime replaced{offer.position};
+  // A stray was no version of the group. It has lost, and is in the conflict archive.
+  if (has_expired(replaced) || shown.version.time == kTimeOfStrays) co_return Result<void>();
+  const auto done = co_await keep_version(context, offer.key, shown, replaced);
+  // The store has lost it, or cannot hold that name: this must not hold up the key for ever.
+  if (!done && (done.error().code() == Code::not_found || is_refused(*store_, done.error()))) {
+    co_return Result<void>();
+  }
+  co_return done;
+}
+
+/// A write of this replica. Whoever has the lock of a key may wait for those of its versions.
+Task<void> Replica::keep_version(const Context& context, const std::string& key, const Shown& shown,
+                                 HybridTime replaced) {
+  const std::string kept = version_key(key, version_id(shown.version));
+  GODWIT_CO_CHECK(check_key(kept));
+  GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, kept));
+  GODWIT_CO_TRY(const catalog::Intent intent, co_await begin(context, kept, replaced));
+  const Fetcher::Wanted wanted{.key = key,
+                               .version = shown.version,
+                               .target_key = kept,
+                               .replaced = transfer::kAnything,
+                               .as = stamp_of_own(intent, replaced)};
+  const auto sent = co_await fetcher_.copy_own(context, wanted, shown.stored.etag);
+  end(kept, sent);
+  if (!sent) co_return std::unexpected(sent.error());
+  world_.mark("what is replaced is kept as an older version");
+  co_return Result<void>();
+}
+
+/// Makes an older version of what the store still shows under its key: then no byte travels.
+/// Failure also: not_found where it shows something else.
+Task<catalog::StoredObject> Replica::copy_from_current(const Context& context,
+                                                       const Fetcher::Wanted& kept) {
+  const auto name = parse_version_key(kept.key);
+  if (!name) co_return no_such_object();
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_->find_latest(name->key));
+  const catalog::Version* const current = chosen(options_.policy, entry.record.versions);
+  if (current == nullptr || version_id(*current) != name->id) co_return no_such_object();
+  const Stamp stamp{.dot = kept.version.dot, .version = public_version(kept.version, region())};
+  const Fetcher::Wanted wanted{name->key, *current, kept.key, kept.replaced, stamp};
+  co_return co_await fetcher_.copy_own(context, wanted, entry.stored.etag);
+}
+
+Task<void> Replica::expire_versions(const Context& context) {
+  const auto is_due = [this](const catalog::Entry& entry) {
+    const auto* const last = chosen(ConflictPolicy::last_write_wins, entry.record.versions);
+    return last != nullptr && has_expired(last->time);
+  };
+  GODWIT_CO_CHECK(co_await verifier_.until_known(context));
+  const std::string prefix(kVersionKeys);
+  for (std::string after; true;) {
+    GODWIT_CO_TRY(const std::vector<catalog::Row> rows, co_await catalog_->rows(prefix, after));
+    if (rows.empty() || is_target()) co_return Result<void>();
+    after = rows.back().key;
+    for (const catalog::Row& row : rows) {
+      if (!is_due(row.entry) || doubts_.contains(row.key)) continue;
+      GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, row.key));
+      GODWIT_CO_TRY(const catalog::Entry now, co_await catalog_->find_latest(row.key));
+      if (is_due(now)) GODWIT_CO_CHECK(co_await remove_locked(context, row.key, kNoClock));
+    }
+  }
+}
+
+}  // namespace godwit::replica

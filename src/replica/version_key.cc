@@ -1,0 +1,39 @@
+#include "replica/version_key.h"
+
+#include <array>
+#include <charconv>
+#include <cstdio>
+
+namespace godwit::replica {
+namespace {
+
+constexpr std::string_view kBeforeId = "/~";
+constexpr std::size_t kTimeDigits = 16;
+
+}  // namespace
+
+std::string version_id(const catalog::Version& version) {
+  std::array<char, 40> id{};
+  std::snprintf(id.data(), id.size(), "%016llx-%012llx",
+                static_cast<unsigned long long>(version.time.value),
+                static_cast<unsigned long long>(version.dot.replica));
+  return id.data();
+}
+
+std::string version_key(std::string_view key, std::string_view id) {
+  return std::string(kVersionKeys).append(key).append(kBeforeId).append(id);
+}
+
+std::optional<VersionName> parse_version_key(std::string_view key) {
+  if (!is_version_key(key)) return std::nullopt;
+  key.remove_prefix(kVersionKeys.size());
+  const std::size_t end = key.rfind(kBeforeId);
+  if (end == std::string_view::npos || end == 0) return std::nullopt;
+  const std::string_view id = key.substr(end + kBeforeId.size());
+  VersionName name{.key = std::string(key.substr(0, end)), .id = std::string(id), .written = {}};
+  const auto read = std::from_chars(id.data(), id.data() + id.size(), name.written.value, 16);
+  const bool is_id = read.ptr == id.data() + kTimeDigits && !id.contains('/');
+  return is_id ? std::optional(std::move(name)) : std::nullopt;
+}
+
+}  // namespace godwit::replica

@@ -1,0 +1,70 @@
+#include <algorithm>
+#include <utility>
+
+#include "service/api.h"
+#include "service/service.h"
+#include "service/shapes.h"
+
+namespace godwit::service {
+namespace {
+
+constexpr std::uint64_t kMostItems = 1000;
+
+Task<Reply> list_review(Call& call) {
+  ReviewQuery query{
+      .store = call.argument("store"),
+      .start_after = call.argument("start_after"),
+      .most = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMostItems)};
+  if (const std::string kind = call.argument("kind"); !kind.empty()) {
+    GODWIT_CO_TRY(query.kind, parse_review_kind(kind));
+  }
+  auto work = [query](ReplicatedStore& store) { return store.review(query); };
+  GODWIT_CO_TRY(const ReviewPage page, co_await ask_group(call, std::move(work)));
+  Reply reply;
+  reply.body = shape(page);
+  co_return reply;
+}
+
+Task<Reply> resolve_item(Call& call) {
+  GODWIT_CO_TRY(const ReviewAction action, parse_review_action(field(call, "action")));
+  const std::string id = field(call, "id");
+  auto work = [id, action](ReplicatedStore& store) { return store.resolve(id, action); };
+  GODWIT_CO_CHECK(co_await ask_group(call, std::move(work)));
+  const std::array fields{LogField{"id", id}, LogField{"action", std::string(to_string(action))},
+                          LogField{"request_id", call.id}};
+  call.service.log().line(LogLevel::info, "an operator resolved a review item", call.path["group"],
+                          fields);
+  Reply reply{.status = 204};
+  co_return reply;
+}
+
+}  // namespace
+
+std::vector<Route> review_routes() {
+  const std::string path = "/api/v1/groups/{group}/review";
+  return {
+      {.method = "GET",
+       .path = path,
+       .work = list_review,
+       .summary = "Objects that a person should look at: conflicts, dead letters, held removals",
+       .answer = "ReviewPage",
+       .query = {{.name = "kind", .help = "conflict, dead_letter or removal (default: all)"},
+                 {.name = "store",
+                  .help = "of this one only (default: all that this daemon serves)"},
+                 {.name = "start_after", .help = "the last id known"},
+                 {.name = "limit", .type = Type::count, .help = "1 to 1000 (default: 100)"}}},
+      {.method = "POST",
+       .path = path + "/resolve",
+       .access = Access::operate,
+       .work = resolve_item,
+       .summary = "Takes one item off that list",
+       .input = Input::json,
+       .fields = {{.name = "id", .required = true, .help = "as the list has it"},
+                  {.name = "action",
+                   .required = true,
+                   .help = "of a dead letter: retry. Of a conflict: restore makes the loser a new "
+                           "write, drop removes it. Of a removal: restore puts the object back, "
+                           "drop removes it from all stores"}}}};
+}
+
+}  // namespace godwit::service

@@ -1,0 +1,100 @@
+#include <algorithm>
+#include <utility>
+
+#include "base/timestamp.h"
+#include "service/api.h"
+#include "service/request.h"
+#include "service/service.h"
+#include "service/shapes.h"
+
+namespace godwit::service {
+namespace {
+
+constexpr std::uint64_t kMostSteps = 1000;
+
+Task<Reply> list_versions(Call& call) {
+  auto work = [key = call.argument("key")](ReplicatedStore& store) { return store.versions(key); };
+  GODWIT_CO_TRY(const auto versions, co_await ask_group(call, std::move(work)));
+  Reply reply;
+  reply.body["versions"] = Json::array();
+  for (const ObjectVersion& version : versions) reply.body["versions"].push_back(shape(version));
+  co_return reply;
+}
+
+Result<RestoreOptions> restore_options(const Call& call) {
+  const bool is_prefix = call.body.contains("prefix");
+  if (is_prefix == call.body.contains("key")) {
+    return fail(Code::invalid_argument, "name either a 'key' or a 'prefix'");
+  }
+  RestoreOptions options{
+      .key = field(call, is_prefix ? "prefix" : "key"),
+      .is_prefix = is_prefix,
+      .version = field(call, "version"),
+      .remove_newer = call.body.value("remove_newer", false),
+      .dry_run = call.body.value("dry_run", true),
+      .start_after = field(call, "start_after"),
+      .most = std::clamp<std::uint64_t>(call.body.value("limit", kMostSteps), 1, kMostSteps)};
+  if (call.body.contains("at")) {
+    GODWIT_TRY(options.at, parse_past_time(field(call, "at"), call.service.world().wall_now()));
+  }
+  return options;
+}
+
+Task<Reply> restore_versions(Call& call) {
+  GODWIT_CO_TRY(const RestoreOptions options, restore_options(call));
+  auto work = [options](ReplicatedStore& store) { return store.restore(options); };
+  GODWIT_CO_TRY(const RestoreReport report, co_await ask_group(call, std::move(work)));
+  if (!options.dry_run) {
+    const std::array fields{LogField{options.is_prefix ? "prefix" : "key", options.key},
+                            LogField{"steps", report.steps.size()},
+                            LogField{"request_id", call.id}};
+    call.service.log().line(LogLevel::info, "an operator restored older versions",
+                            call.path["group"], fields);
+  }
+  Reply reply;
+  reply.body["dry_run"] = options.dry_run;
+  if (options.at) reply.body["at"] = timestamp(*options.at);
+  reply.body["steps"] = Json::array();
+  for (const RestoreStep& step : report.steps) reply.body["steps"].push_back(shape(step));
+  reply.body["next"] = report.next;
+  co_return reply;
+}
+
+}  // namespace
+
+std::vector<Route> version_routes() {
+  const std::string group = "/api/v1/groups/{group}";
+  return {
+      {.method = "GET",
+       .path = group + "/versions",
+       .work = list_versions,
+       .summary = "The current version of a key, and the older ones that keep_versions keeps",
+       .answer = "Versions",
+       .query = {{.name = "key", .required = true, .help = "whose"}}},
+      {.method = "POST",
+       .path = group + "/restore",
+       .access = Access::operate,
+       .work = restore_versions,
+       .summary = "Makes keys what they were, each by a new write; call it until `next` is empty",
+       .answer = "Restored",
+       .input = Input::json,
+       .fields = {
+           {.name = "key", .help = "this one"},
+           {.name = "prefix", .help = "instead: all keys that begin so; \"\": all"},
+           {.name = "at",
+            .help =
+                "as they were then: ISO 8601 (UTC unless it names a zone), or an age such as 2h"},
+           {.name = "version", .help = "instead, of one key: the id of that version"},
+           {.name = "remove_newer",
+            .type = Type::truth,
+            .help = "true: keys that had no object then are removed"},
+           {.name = "dry_run",
+            .type = Type::truth,
+            .help = "true, which is the default: change nothing, say what would happen"},
+           {.name = "start_after", .help = "`next` of the call before"},
+           {.name = "limit",
+            .type = Type::count,
+            .help = "steps of this call, 1 to 1000 (default: 1000)"}}}};
+}
+
+}  // namespace godwit::service

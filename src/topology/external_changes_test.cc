@@ -1,0 +1,252 @@
+// What others write and remove in the stores of a group.
+#include "support/primary_fixture.h"
+#include "topology/comparison.h"
+
+namespace godwit::topology {
+namespace {
+
+class ExternalChanges : public PrimaryReplicaTest {
+ protected:
+  ExternalChanges() { detection_.others_write = true; }
+  std::string import(const std::string& key, const ChangeHint& hint = {}) {
+    const auto change = run(stores().import_change(context_, key, hint));
+    return std::string(change ? to_string(*change) : to_string(change.error().code()));
+  }
+  Task<ScanReport> scan_all() { co_return co_await stores().scan(context_); }
+  ScanReport scan() { return run(scan_all()).value(); }
+  void fill(int count) {
+    for (int i = 0; i < count; ++i) ASSERT_TRUE(put("k" + std::to_string(i), "1"));
+    wait(3s);
+  }
+  static Task<void> ignore(Finding /*finding*/) { co_return Result<void>(); }
+  RepairReport repair_all(const std::string& target, const RepairOptions& options) {
+    const FindingSink sink = ignore;
+    return run(repair(context_, stores(), target, options, sink)).value();
+  }
+};
+
+TEST_F(ExternalChanges, what_others_put_to_the_primary_gets_to_every_target_and_is_no_news_after) {
+  open();
+  scribble("sgp1", "k", "theirs");
+  EXPECT_EQ(import("k"), "written");
+  wait(1s);
+  EXPECT_EQ(held("k"), "theirs|theirs|theirs");
+  EXPECT_EQ(import("k"), "none");
+  scribble("sgp1", "k", "again");
+  EXPECT_EQ(scan().written, 1U);
+  wait(1s);
+  EXPECT_EQ(held("k"), "again|again|again");
+  EXPECT_THAT(review(), IsEmpty());
+}
+
+TEST_F(ExternalChanges, word_of_our_own_write_costs_no_request) {
+  open();
+  const Receipt receipt = put("k", "1").value();
+  requests_["sgp1"] = {};
+  EXPECT_EQ(import("k", {.etag = receipt.etag}), "own_write");
+  EXPECT_EQ(requests_["sgp1"].heads, 0U);
+}
+
+TEST_F(ExternalChanges, what_is_being_written_lags_and_is_imported_after_a_limit) {
+  detection_.settle = 2s;
+  detection_.longest_settle = 10s;
+  open();
+  for (int i = 0; i < 10; ++i) {
+    scribble("sgp1", "log", std::to_string(i));
+    EXPECT_EQ(import("log"), "unavailable");
+    wait(1s);
+  }
+  EXPECT_EQ(group_->status().being_written, 1U);
+  EXPECT_GE(status("nyc3").lag, 9s);
+  EXPECT_EQ(import("log"), "written");
+  wait(1s);
+  EXPECT_EQ(held("log"), "9|9|9");
+  EXPECT_EQ(status("nyc3").lag, 0s);
+}
+
+TEST_F(ExternalChanges, without_detection_what_the_primary_has_lost_is_put_back) {
+  detection_ = {};
+  open();
+  fill(1);
+  erase("sgp1", "k0");
+  EXPECT_EQ(get("k0"), "1");
+}
+
+TEST_F(ExternalChanges, by_default_what_others_remove_stays_away_there_and_stays_at_the_targets) {
+  open();
+  fill(1);
+  erase("sgp1", "k0");
+  EXPECT_EQ(import("k0"), "kept");
+  EXPECT_EQ(get("k0"), "not_found");
+  reopen();
+  requests_["sgp1"] = {};
+  scan();
+  EXPECT_EQ(requests_["sgp1"].heads, 0U) << "it is known";
+  EXPECT_EQ(held("k0"), "-|1|1");
+  EXPECT_THAT(review(), IsEmpty());
+  scribble("sgp1", "k0", "2");
+  EXPECT_EQ(import("k0"), "written");
+  wait(1s);
+  EXPECT_EQ(held("k0"), "2|2|2");
+}
+
+TEST_F(ExternalChanges, what_is_removed_before_any_target_has_it_holds_up_nobody) {
+  open();
+  for (const char* target : {"nyc3", "fra1"}) set_paused(target, true);
+  ASSERT_TRUE(put("k", "1"));
+  erase("sgp1", "k");
+  for (const char* target : {"nyc3", "fra1"}) set_paused(target, false);
+  wait(10s);
+  EXPECT_TRUE(status("nyc3").caught_up);
+  EXPECT_EQ(held("k"), "-|-|-");
+}
+
+TEST_F(ExternalChanges, removals_are_propagated_up_to_the_limit_and_the_rest_waits_for_a_person) {
+  detection_.propagate_removals = true;
+  detection_.most_removals = 2;
+  open();
+  fill(4);
+  for (const char* key : {"k0", "k1", "k2", "k3"}) erase("sgp1", key);
+  EXPECT_EQ(import("k0", {.may_be_removed = false}), "kept") << "a write was heard of";
+  for (const char* key : {"k0", "k1"}) EXPECT_EQ(import(key), "removed");
+  for (const char* key : {"k2", "k3"}) EXPECT_EQ(import(key), "held");
+  wait(2s);
+  EXPECT_TRUE(has_happened(EventType::removals_held));
+  reopen();
+  EXPECT_EQ(held("k1"), "-|-|-");
+  EXPECT_EQ(held("k2"), "-|1|1");
+  EXPECT_EQ(group_->status().removals_held, 2U);
+  const auto items = review();
+  ASSERT_EQ(items.size(), 2U);
+  EXPECT_EQ(items[0].id, "removal/sgp1/k2");
+  EXPECT_EQ(review({.start_after = items[0].id}).at(0).key, "k3");
+  EXPECT_EQ(resolve(items[0].id, ReviewAction::retry).error().code(), Code::invalid_argument);
+  EXPECT_TRUE(resolve(items[0].id, ReviewAction::restore));
+  EXPECT_TRUE(resolve(items[1].id, ReviewAction::drop));
+  EXPECT_EQ(resolve(items[0].id, ReviewAction::drop).error().code(), Code::not_found);
+  wait(1s);
+  EXPECT_EQ(held("k2"), "1|1|1");
+  EXPECT_EQ(held("k3"), "-|-|-");
+  EXPECT_EQ(group_->status().removals_held, 0U);
+}
+
+TEST_F(ExternalChanges, as_many_removals_again_are_believed_within_an_hour) {
+  replica::ExternalChanges changes({.most_removals = 2});
+  const MonoTime now{};
+  EXPECT_TRUE(changes.take_removal(now) && changes.take_removal(now));
+  EXPECT_FALSE(changes.take_removal(now + 29min));
+  EXPECT_EQ(changes.removals_left(now + 31min), 1U);
+  EXPECT_EQ(changes.removals_left(now + 10h), 2U);
+}
+
+TEST_F(ExternalChanges, a_scan_removes_nothing_when_too_much_is_gone) {
+  detection_.propagate_removals = true;
+  detection_.most_removals = 3;
+  open();
+  fill(6);
+  for (const char* key : {"k0", "k1", "k2", "k3"}) erase("sgp1", key);
+  const ScanReport many = scan();
+  EXPECT_EQ(many.held, 4U);
+  EXPECT_EQ(many.removed, 0U);
+  for (const char* key : {"k4", "k5"}) erase("sgp1", key);
+  EXPECT_EQ(scan().removed, 2U);
+  wait(1s);
+  EXPECT_EQ(held("k0"), "-|1|1");
+  EXPECT_EQ(held("k5"), "-|-|-");
+}
+
+TEST_F(ExternalChanges, an_emptied_primary_removes_nothing) {
+  detection_.propagate_removals = true;
+  open();
+  fill(2);
+  for (const char* key : {".godwit/group", "k0", "k1"}) erase("sgp1", key);
+  EXPECT_EQ(import("k0"), "none");
+  wait(10s);
+  EXPECT_EQ(held("k0"), "1|1|1");
+  EXPECT_EQ(held("k1"), "1|1|1");
+}
+
+TEST_F(ExternalChanges, what_nobody_had_found_is_imported_when_the_primary_has_moved) {
+  open();
+  scribble("sgp1", "k", "theirs");
+  ASSERT_TRUE(move({.to = "nyc3"}));
+  wait(5s);
+  EXPECT_EQ(held("k"), "theirs|theirs|theirs");
+  scribble("sgp1", "later", "stray");
+  scan();
+  wait(1s);
+  EXPECT_EQ(held("later"), "stray|-|-");
+}
+
+TEST_F(ExternalChanges, a_stray_at_a_target_goes_nowhere_until_that_is_the_primary) {
+  scribble("nyc3", "stray", "x");
+  open();
+  wait(5s);
+  EXPECT_EQ(get("stray", {.from = "nyc3"}), "not_found");
+  EXPECT_EQ(held("stray"), "-|x|-");
+  EXPECT_EQ(status("nyc3").last_comparison->extra, 1U);
+  reopen();
+  ASSERT_TRUE(move({.to = "nyc3"}));
+  wait(5s);
+  EXPECT_EQ(held("stray"), "x|x|x");
+}
+
+TEST_F(ExternalChanges, stores_that_are_equal_from_the_start_copy_nothing) {
+  for (const std::string& store : kStores) scribble(store, "k", "same");
+  open();
+  for (const std::string& store : kStores) EXPECT_EQ(requests_[store].puts, 0U);
+  EXPECT_THAT(review(), IsEmpty());
+  for (const Duration pause : {0s, 10s}) {
+    wait(pause);
+    EXPECT_EQ(status("nyc3").last_comparison->extra, 0U);
+  }
+  ASSERT_TRUE(remove("k"));
+  wait(1s);
+  EXPECT_EQ(held("k"), "-|-|-");
+}
+
+TEST_F(ExternalChanges, a_full_primary_takes_calls_while_it_is_imported) {
+  for (int i = 0; i < 3000; ++i) scribble("sgp1", "k" + std::to_string(i), "old");
+  outages_["sgp1"] = Outage::is_slow;
+  open();
+  ASSERT_FALSE(stores().home().replica->verifier().is_known());
+  EXPECT_EQ(get("k999", {.preference = ReadPreference::secondary}), "old");
+  EXPECT_TRUE(put("k998", "new", {.mode = Mode::sync}));
+  EXPECT_TRUE(remove("k997"));
+  EXPECT_THAT(list(), HasSubstr("k0k1"));
+  wait(2min);
+  EXPECT_EQ(held("k0") + held("k998") + held("k997"), "old|old|oldnew|new|new-|-|-");
+  EXPECT_LT(requests_["sgp1"].heads, 3100U) << "one for each object";
+}
+
+TEST_F(ExternalChanges, a_repair_removes_what_only_a_target_has_only_when_asked_and_not_too_much) {
+  open();
+  fill(4);
+  erase("sgp1", "k0");
+  scribble("nyc3", "stray", "x");
+  EXPECT_EQ(repair_all("nyc3", {}).unchanged, 2U);
+  const RepairReport refused = repair_all("nyc3", {.extra = Extra::remove, .max_delete = 1});
+  EXPECT_EQ(refused.error->code(), Code::limit_exceeded);
+  EXPECT_EQ(held("k0") + held("stray"), "-|1|1-|x|-");
+  EXPECT_TRUE(repair_all("nyc3", {.extra = Extra::remove}).is_complete());
+  wait(1s);
+  EXPECT_EQ(held("k0") + held("stray"), "-|-|--|-|-");
+  EXPECT_EQ(review().at(0).key, "stray") << "it is kept";
+  EXPECT_TRUE(status("nyc3").last_comparison->found_nothing());
+}
+
+TEST(LastComparison, is_ended_only_by_one_that_would_have_seen_it) {
+  using replica::after_comparison;
+  const LastComparison hidden{.differ = 2, .prefix = "a/", .level = VerifyLevel::content};
+  const LastComparison nothing;
+  EXPECT_EQ(after_comparison(hidden, nothing, {})->differ, 2U);
+  EXPECT_EQ(after_comparison(hidden, nothing, {VerifyLevel::content, false})->differ, 2U);
+  EXPECT_EQ(after_comparison(hidden, {.prefix = "b/"}, {VerifyLevel::content})->differ, 2U);
+  EXPECT_EQ(after_comparison(hidden, nothing, {VerifyLevel::content})->differ, 0U);
+  const auto both = after_comparison(hidden, {.extra = 1, .prefix = "b/"}, {});
+  EXPECT_EQ(both->differ + both->extra, 3U);
+  EXPECT_EQ(both->prefix, "");
+}
+
+}  // namespace
+}  // namespace godwit::topology

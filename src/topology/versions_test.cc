@@ -1,0 +1,210 @@
+#include "topology/versions.h"
+
+#include "replica/version_key.h"
+#include "support/primary_fixture.h"
+
+namespace godwit::topology {
+namespace {
+
+class OlderVersions : public PrimaryReplicaTest {
+ protected:
+  OlderVersions() { keep_versions_ = 1h; }
+  std::vector<ObjectVersion> versions(const std::string& key) {
+    return run(versions_of(context_, stores(), key)).value();
+  }
+  /// What the three stores keep of a key, the newest first.
+  std::vector<std::string> kept(const std::string& key) {
+    std::vector<std::string> all;
+    for (const ObjectVersion& each : versions(key)) {
+      if (each.replaced) all.push_back(held(replica::version_key(key, each.id)));
+    }
+    return all;
+  }
+  Result<RestoreReport> bring_back(const RestoreOptions& options) {
+    return run(restore(context_, *group_, stores(), options));
+  }
+  /// The keys of all steps; those that are removed with a minus.
+  std::string bring_back_all(RestoreOptions options) {
+    std::string keys;
+    do {
+      const RestoreReport report = bring_back(options).value();
+      for (const RestoreStep& step : report.steps) {
+        EXPECT_FALSE(step.error) << step.error->to_string();
+        keys += (step.version ? " " : " -") + step.key;
+      }
+      options.start_after = report.next;
+    } while (!options.start_after.empty());
+    return keys;
+  }
+  WallTime moment() {
+    wait(1s);
+    const WallTime now = world_.wall_now();
+    wait(1s);
+    return now;
+  }
+};
+
+TEST_F(OlderVersions, what_is_overwritten_or_removed_is_kept_in_every_store_and_no_byte_travels) {
+  open();
+  ASSERT_TRUE(put("k", "1"));
+  wait(1s);
+  requests_ = {{"sgp1", {}}, {"nyc3", {}}, {"fra1", {}}};
+  ASSERT_TRUE(put("k", "2"));
+  wait(1s);
+  ASSERT_TRUE(remove("k"));
+  wait(1s);
+  EXPECT_EQ(requests_["sgp1"].gets, 2U) << "the second body, for each target";
+  for (const std::string& store : kStores) EXPECT_EQ(requests_[store].puts, 1U);
+  EXPECT_THAT(kept("k"), ElementsAre("2|2|2", "1|1|1"));
+  EXPECT_EQ(list(), "");
+  EXPECT_THAT(review(), IsEmpty());
+  EXPECT_EQ(status("nyc3").counts.replicated, 3U);
+}
+
+TEST_F(OlderVersions, a_target_gets_also_those_that_it_never_showed) {
+  open();
+  set_paused("nyc3", true);
+  for (const char* body : {"1", "2", "3"}) ASSERT_TRUE(put("k", body));
+  set_paused("nyc3", false);
+  wait(2s);
+  EXPECT_THAT(kept("k"), ElementsAre("2|2|2", "1|1|1"));
+}
+
+TEST_F(OlderVersions, what_others_have_overwritten_at_the_primary_is_kept_by_the_targets) {
+  detection_ = {.others_write = true, .propagate_removals = true};
+  open();
+  ASSERT_TRUE(put("k", "ours"));
+  const WallTime before = moment();
+  scribble("sgp1", "k", "theirs");
+  EXPECT_EQ(get("k"), "theirs");
+  wait(2s);
+  erase("sgp1", "k");
+  EXPECT_EQ(get("k"), "not_found");
+  wait(2s);
+  EXPECT_THAT(kept("k"), ElementsAre("theirs|theirs|theirs", "ours|ours|ours"));
+  EXPECT_THAT(review(), IsEmpty());
+  EXPECT_EQ(bring_back_all({.key = "k", .at = before}), " k");
+  EXPECT_EQ(get("k"), "ours");
+}
+
+TEST_F(OlderVersions, an_object_that_nobody_had_found_is_kept_when_it_is_overwritten) {
+  open();
+  scribble("sgp1", "k", "theirs");
+  ASSERT_TRUE(put("k", "ours"));
+  wait(2s);
+  EXPECT_THAT(kept("k"), ElementsAre("theirs|theirs|theirs"));
+}
+
+TEST_F(OlderVersions, each_goes_when_its_time_is_over_counted_from_when_it_was_replaced) {
+  keep_versions_ = 100s;
+  open();
+  ASSERT_TRUE(put("k", "1"));
+  wait(200s);
+  ASSERT_TRUE(put("k", "2"));
+  const std::string name = replica::version_key("k", versions("k").back().id);
+  wait(99s);
+  EXPECT_EQ(held(name), "1|1|1");
+  wait(13s);
+  EXPECT_EQ(held(name), "-|-|-");
+  EXPECT_EQ(versions("k").size(), 1U);
+  EXPECT_EQ(held("k"), "2|2|2");
+}
+
+TEST_F(OlderVersions, they_outlive_the_primary_an_emptied_store_and_the_catalogs) {
+  open();
+  for (const char* body : {"1", "2"}) ASSERT_TRUE(put("k", body));
+  wait(2s);
+  const std::string id = versions("k").back().id;
+  erase("nyc3", ".godwit/group");
+  erase("nyc3", replica::version_key("k", id));
+  wait(10s);
+  ASSERT_TRUE(run(group_->close()));
+  open("/new");
+  wait(10s);
+  EXPECT_THAT(kept("k"), ElementsAre("1|1|1"));
+  only_fails("sgp1");
+  wait(10s);
+  EXPECT_EQ(bring_back_all({.key = "k", .version = id}), " k");
+  EXPECT_EQ(get("k"), "1");
+}
+
+TEST_F(OlderVersions, a_folder_is_made_what_it_was_page_by_page_and_that_can_be_undone) {
+  open();
+  for (const char* key : {"d/changed", "d/changed/below", "d/removed", "d/same", "other"}) {
+    ASSERT_TRUE(put(key, "old", {.metadata = {.content_type = "text/old"}}));
+  }
+  ASSERT_TRUE(put("d/gone", "old"));
+  ASSERT_TRUE(remove("d/gone"));
+  const WallTime good = moment();
+  for (const char* body : {"bad", "worse"}) {
+    for (const char* key : {"d/changed", "d/changed/below", "d/gone", "d/new", "other"}) {
+      ASSERT_TRUE(put(key, body));
+    }
+  }
+  ASSERT_TRUE(remove("d/removed"));
+  const WallTime bad = moment();
+  RestoreOptions folder{.key = "d/", .is_prefix = true, .at = good, .dry_run = true, .most = 1};
+  EXPECT_EQ(bring_back_all(folder), " d/changed/below d/changed d/removed");
+  EXPECT_EQ(get("d/changed"), "worse");
+  folder.dry_run = false;
+  folder.remove_newer = true;
+  EXPECT_EQ(bring_back_all(folder), " d/changed/below d/changed d/removed -d/gone -d/new");
+  EXPECT_EQ(list(), "d/changedd/changed/belowd/removedd/sameother");
+  EXPECT_EQ(get("d/changed") + get("d/removed") + get("other"), "oldoldworse");
+  const auto head = run(group_->head(context_, "d/changed", {}));
+  EXPECT_EQ(head->info.metadata, Metadata{.content_type = "text/old"});
+  EXPECT_EQ(bring_back_all(folder), "") << "a second time nothing is left to do";
+  folder.at = bad;
+  bring_back_all(folder);
+  EXPECT_EQ(get("d/changed") + get("d/new") + get("d/removed"), "worseworsenot_found");
+}
+
+TEST_F(OlderVersions, other_bytes_of_the_same_size_are_restored) {
+  open();
+  ASSERT_TRUE(put("k", "good"));
+  const WallTime good = moment();
+  ASSERT_TRUE(put("k", "evil"));
+  EXPECT_EQ(bring_back_all({.key = "k", .at = good}), " k");
+  EXPECT_EQ(get("k"), "good");
+}
+
+TEST_F(OlderVersions, a_restore_that_cannot_be_right_is_refused) {
+  open();
+  const WallTime before = moment();
+  ASSERT_TRUE(put("k", "1"));
+  const auto code_of = [&](const RestoreOptions& options) {
+    return bring_back(options).error().code();
+  };
+  EXPECT_EQ(code_of({.key = "k", .at = before}), Code::not_found);
+  EXPECT_EQ(code_of({.key = "k", .version = "none"}), Code::not_found);
+  EXPECT_EQ(code_of({.key = "k"}), Code::invalid_argument);
+  EXPECT_EQ(code_of({.key = "k", .at = before + 1h}), Code::invalid_argument);
+  EXPECT_EQ(code_of({.key = "k", .at = before - 2h, .remove_newer = true}), Code::invalid_argument);
+  EXPECT_EQ(bring_back_all({.key = "k", .at = moment()}), "") << "it has not changed";
+}
+
+TEST_F(OlderVersions, a_write_fails_where_what_it_replaces_cannot_be_kept) {
+  open();
+  const std::string longest(kLongestKey, 'x');
+  ASSERT_TRUE(put(longest, "1"));
+  const Error refused = put(longest, "2").error();
+  EXPECT_THAT(refused.to_string(), HasSubstr("keep_versions"));
+  EXPECT_EQ(refused.outcome(), Outcome::not_applied);
+  EXPECT_EQ(get(longest), "1");
+}
+
+TEST(VersionKey, tells_its_key_also_where_that_looks_like_one) {
+  const catalog::Version version{.dot = {.replica = 0xab, .counter = 1}, .time = {0x1234}};
+  const std::string id = replica::version_id(version);
+  EXPECT_EQ(id, "0000000000001234-0000000000ab");
+  for (const std::string& key : {std::string("a"), std::string("a/"), "a/~" + id}) {
+    const auto name = replica::parse_version_key(replica::version_key(key, id));
+    EXPECT_EQ(name->key, key);
+    EXPECT_EQ(name->written, version.time);
+  }
+  EXPECT_FALSE(replica::parse_version_key(".godwit/versions/a/~12"));
+  EXPECT_FALSE(replica::parse_version_key("a/~" + id));
+}
+
+}  // namespace
+}  // namespace godwit::topology

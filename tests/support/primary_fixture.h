@@ -1,0 +1,256 @@
+#pragma once
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "coordination/local_coordinator.h"
+#include "kv/sim_engine.h"
+#include "store/layers/forwarding.h"
+#include "store/memory/memory_store.h"
+#include "support/run_task.h"
+#include "topology/primary_replica.h"
+#include "world/sim/sim_world.h"
+
+/// A primary and two targets in memory, in a simulated world.
+namespace godwit::topology {
+
+using namespace std::chrono_literals;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+
+inline const std::vector<std::string> kStores = {"sgp1", "nyc3", "fra1"};
+
+enum class Outage : std::uint8_t {
+  none,
+  is_slow,
+  refuses,
+  hangs,
+  denies_bad,  ///< puts of keys that begin with "bad" are forbidden
+  fails_bad    ///< the same fail as if for a moment
+};
+
+/// A transport gives up a request that moves no byte.
+inline constexpr Duration kUntilGivenUp = std::chrono::minutes(1);
+
+/// What a store was asked.
+struct Requests {
+  std::size_t heads = 0;
+  std::size_t gets = 0;  ///< but for its marker
+  std::size_t puts = 0;  ///< the same
+};
+
+/// Answers nothing during an outage.
+class FailingStore final : public ForwardingStore {
+ public:
+  FailingStore(std::unique_ptr<Store> inner, const Outage& outage, Requests& requests)
+      : ForwardingStore(std::move(inner)), outage_(outage), requests_(requests) {}
+  Task<ObjectInfo> head(const Context& context, const std::string& key) override {
+    GODWIT_CO_CHECK(co_await answer(context));
+    if (!key.starts_with(kOwnKeys)) ++requests_.heads;
+    co_return co_await inner().head(context, key);
+  }
+  Task<GetResult> get(const Context& context, const std::string& key,
+                      const GetOptions& options) override {
+    GODWIT_CO_CHECK(co_await answer(context));
+    if (key != ".godwit/group") ++requests_.gets;
+    co_return co_await inner().get(context, key, options);
+  }
+  Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
+                      const PutOptions& options) override {
+    GODWIT_CO_CHECK(co_await answer(context));
+    const bool is_choosy = outage_ == Outage::denies_bad || outage_ == Outage::fails_bad;
+    if (is_choosy && key.starts_with("bad")) {
+      const Code code = outage_ == Outage::denies_bad ? Code::permission_denied : Code::unavailable;
+      co_return fail(Error(code, "not this one")
+                         .with(Outcome::not_applied)
+                         .at(location_of(*this, "put", key)));
+    }
+    if (key != ".godwit/group") ++requests_.puts;
+    co_return co_await inner().put(context, key, upload, options);
+  }
+  Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
+                                         const RemoveOptions& options) override {
+    GODWIT_CO_CHECK(co_await answer(context));
+    co_return co_await inner().remove(context, keys, options);
+  }
+
+ private:
+  Task<void> answer(const Context& context) const {
+    if (outage_ == Outage::hangs) {
+      const MonoTime end = std::min(context.deadline(), context.world().mono_now() + kUntilGivenUp);
+      (void)co_await context.world().sleep_until(end, context.cancel());
+      co_return fail(Error(Code::timed_out, "no answer").with(Outcome::not_applied));
+    }
+    if (outage_ == Outage::is_slow) co_return co_await context.sleep(200ms);
+    if (outage_ != Outage::refuses) co_return Result<void>();
+    co_return fail(Error(Code::unavailable, "refused").with(Outcome::not_applied));
+  }
+  const Outage& outage_;
+  Requests& requests_;
+};
+
+class PrimaryReplicaTest : public testing::Test {
+ protected:
+  PrimaryReplicaTest() {
+    registry_.add(memory_scheme());
+    options_.first = "sgp1";
+    coordinator_ = run(LocalCoordinator::open(context_, "/coordinator")).value();
+  }
+  ~PrimaryReplicaTest() override {
+    if (group_) (void)run(group_->close());
+    (void)run(coordinator_->close());
+  }
+  ReplicaStore store_of(const std::string& name) {
+    static const Outage hidden = Outage::refuses;
+    const Outage& outage = is_primary_hidden_ && name == options_.first ? hidden : outages_[name];
+    return {name, name, std::make_unique<FailingStore>(bare(name), outage, requests_[name])};
+  }
+  /// Behind the back of the group.
+  std::unique_ptr<Store> bare(const std::string& name) {
+    return registry_.open(world_, {.scheme = "memory", .name = name}).value();
+  }
+  Result<std::unique_ptr<MultiPrimary>> open_stores(const std::string& data_dir) {
+    std::vector<ReplicaStore> stores;
+    for (const std::string& name : kStores) stores.push_back(store_of(name));
+    MultiPrimaryOptions all{.group = "g",
+                            .data_dir = data_dir,
+                            .topology = Topology::primary_replica,
+                            .primary = primary_at_start(),
+                            .mode = mode_,
+                            .on_insufficient_acks = on_insufficient_acks_,
+                            .policy = policy_,
+                            .late_write_window = 1s,
+                            .health_check_interval = 1s,
+                            .health_check_timeout = 1s,
+                            .keep_versions = keep_versions_,
+                            .detection = detection_,
+                            .roles = roles_,
+                            .other_process_patience = 4s};
+    return run(MultiPrimary::open(context_, engine_, std::move(all), std::move(stores)));
+  }
+  std::string primary_at_start() {
+    const std::string group = "g";
+    const GroupSnapshot known = run(coordinator_->read(context_, group)).value();
+    return known.revision == 0 ? options_.first : known.state.primary;
+  }
+  void open(const std::string& data_dir = "/data") {
+    auto opened = open_stores(data_dir);
+    group_ =
+        run(PrimaryReplica::open(context_, *coordinator_, options_, *std::move(opened))).value();
+    wait(settling_);
+  }
+  void reopen() {
+    ASSERT_TRUE(run(group_->close()));
+    group_.reset();
+    open();
+  }
+
+  template <class T>
+  Result<T> run(Task<T> task) {
+    return test::run_task(world_, std::move(task));
+  }
+  void only_fails(const std::string& store) {
+    for (auto& [name, outage] : outages_) outage = name == store ? Outage::refuses : Outage::none;
+  }
+  void wait(Duration duration) { (void)run(context_.sleep(duration)); }
+  Task<Receipt> write(std::string key, std::string text, WriteOptions how) {
+    MemoryBody body(text);
+    const transfer::Incoming incoming{.body = &body, .size = text.size()};
+    const Context patient = context_.with_timeout(1min);
+    co_return co_await group_->put(patient, key, incoming, how);
+  }
+  Result<Receipt> put(const std::string& key, const std::string& text,
+                      const WriteOptions& how = {}) {
+    return run(write(key, text, how));
+  }
+  Result<Receipt> remove(const std::string& key) {
+    const WriteOptions as_usual;
+    return run(group_->remove(context_, key, as_usual));
+  }
+  Task<std::string> read(std::string key, ReadOptions options) {
+    auto got = co_await group_->get(context_, key, options);
+    if (!got) co_return std::string(to_string(got.error().code()));
+    co_return co_await read_all(*got->object.body, kMiB);
+  }
+  std::string get(const std::string& key, const ReadOptions& options = {}) {
+    return run(read(key, options)).value();
+  }
+  /// The keys of the first page, or the code of the failure.
+  std::string list() {
+    const auto listing = group_->list({}, {});
+    const auto page = run(listing->next(context_));
+    if (!page) return std::string(to_string(page.error().code()));
+    std::string keys;
+    for (const ListEntry& each : *page) keys += each.key;
+    return keys;
+  }
+  void scribble(const std::string& store, const std::string& key, const std::string& text) {
+    MemoryBody body(text);
+    const Upload upload{.body = &body, .size = text.size()};
+    const PutOptions plainly;
+    const auto there = bare(store);
+    ASSERT_TRUE(run(there->put(context_, key, upload, plainly)));
+  }
+  void erase(const std::string& store, const std::string& key) {
+    const auto there = bare(store);
+    ASSERT_TRUE(run(remove_one(context_, *there, key)));
+  }
+  /// What a store holds; "-": nothing.
+  std::string held(const std::string& store, const std::string& key) {
+    const auto there = bare(store);
+    const GetOptions whole;
+    const auto got = run(there->get(context_, key, whole));
+    return got ? run(read_all(*got->body, kMiB)).value() : "-";
+  }
+  /// The same of all three: "1|1|-".
+  std::string held(const std::string& key) {
+    return held("sgp1", key) + "|" + held("nyc3", key) + "|" + held("fra1", key);
+  }
+  MultiPrimary& stores() { return group_->stores(); }
+  std::vector<ReviewItem> review(const ReviewQuery& query = {}) {
+    return run(stores().review(context_, query)).value().items;
+  }
+  Result<void> resolve(const std::string& id, ReviewAction action) {
+    return run(stores().resolve(context_, id, action));
+  }
+  void set_paused(const std::string& store, bool is_paused) {
+    ASSERT_TRUE(run(stores().set_paused(store, is_paused)));
+  }
+  TargetStatus status(const std::string& target) {
+    const GroupStatus all = group_->status();
+    return *std::ranges::find(all.targets, target, &TargetStatus::name);
+  }
+  Result<MoveReport> move(const MoveOptions& options) {
+    return run(group_->move_primary(context_, options));
+  }
+  static std::vector<std::string> keys_of(const MoveReport& report) {
+    std::vector<std::string> keys;
+    for (const WriteAtRisk& write : report.at_risk) keys.push_back(write.key);
+    return keys;
+  }
+  bool has_happened(EventType type) {
+    const std::vector<Event> events = group_->events().recent();
+    return std::ranges::find(events, type, &Event::type) != events.end();
+  }
+
+  SimWorld world_{1};
+  Context context_{world_};
+  kv::SimEngine engine_{[this] { return world_.random(); }};
+  StoreRegistry registry_;
+  std::map<std::string, Outage> outages_;
+  PrimaryReplicaOptions options_;
+  std::map<std::string, TargetRole> roles_;
+  bool is_primary_hidden_ = false;  ///< from the process that is opened next
+  Duration settling_ = 3s;          ///< after each opening
+  Mode mode_ = Mode::async;
+  OnInsufficientAcks on_insufficient_acks_ = OnInsufficientAcks::fail;
+  ConflictPolicy policy_ = ConflictPolicy::last_write_wins;
+  Duration keep_versions_{};
+  Detection detection_;
+  std::map<std::string, Requests> requests_;
+  std::unique_ptr<LocalCoordinator> coordinator_;
+  std::unique_ptr<PrimaryReplica> group_;
+};
+
+}  // namespace godwit::topology

@@ -1,0 +1,158 @@
+// What a person should look at: dead letters, removals that are held back, losers of conflicts.
+
+import {Refused, groupPath, order} from './api.js';
+import {actions, whyNot} from './actions.js';
+import {busy, close, confirm} from './dialog.js';
+import {byId, h, say} from './dom.js';
+import {bytes, clock, plural, words} from './format.js';
+import {findReview, kMostToReview, state as current} from './live.js';
+import {chip} from './targets.js';
+
+const code = (key) => h('code', null, key);
+
+/** By kind: what can be done about an item. One with a `question` asks first. */
+const kActions = {
+  dead_letter: {
+    retry: {label: 'Retry', done: ({key, store}) => `${store} has taken ${key}.`},
+  },
+  removal: {
+    restore: {label: 'Restore', done: ({key, store}) => `${key} is put back to ${store}.`},
+    drop: {
+      label: 'Drop',
+      question: ({key, store}) => ({
+        title: 'Remove this object everywhere?',
+        body: h('p', null, 'Others have removed ', code(key), ` from ${store}. ` +
+          'The other regions remove it too.'),
+        label: 'Remove it everywhere', kind: 'danger',
+      }),
+      done: ({key}) => `${key} is removed everywhere.`,
+    },
+  },
+  conflict: {
+    restore: {
+      label: 'Restore',
+      question: (item) => ({
+        title: 'Restore this version?',
+        body: h('p', null, code(item.key), ` (${versionOf(item)}) becomes a new write, which goes ` +
+          'to all regions. What stands there now is kept in its turn.'),
+        label: 'Restore it now', kind: 'primary',
+      }),
+      done: ({key}) => `${key} is restored.`,
+    },
+    drop: {
+      label: 'Drop',
+      question: (item) => ({
+        title: 'Drop this version for good?',
+        body: h('p', null, 'The version of ', code(item.key), ` that has lost (${versionOf(item)}) ` +
+          'is removed. Nothing brings it back. What stands at that key now stays.'),
+        label: 'Drop it for good', kind: 'danger',
+      }),
+      done: ({key}) => `The version of ${key} that had lost is dropped.`,
+    },
+  },
+};
+
+/** `kind`: the only one that is shown; '' for all. */
+export function reviewPanel(state, kind) {
+  const {review} = state.detail;
+  if (review === null) return h('p', {class: 'quiet'}, 'Asking the stores …');
+  const items = review.items.filter((item) => kind === '' || item.kind === kind);
+  const no = whyNot(state);
+  const dead = items.filter((item) => item.kind === 'dead_letter').length;
+  return [
+    dead > 1 && !no && h('p', {class: 'buttons', 'data-key': 'all'},
+      h('button', {type: 'button', 'data-action': 'retry-all'}, `Retry these ${dead} dead letters`)),
+    items.length > 0 && h('ul', {class: 'rows', 'data-key': 'rows'}, items.map((item) => row(item, !no))),
+    notes(review, items, kind, no).map((text) => h('p', {class: 'quiet'}, text)),
+  ];
+}
+
+function notes(review, items, kind, no) {
+  const isCut = Object.keys(kActions)
+      .some((each) => items.filter((item) => item.kind === each).length === kMostToReview);
+  return [
+    items.length === 0 && (kind ? `No ${words(kind)} waits for a person.` : 'Nothing waits for a person.'),
+    isCut && `The first ${kMostToReview} of a kind; there may be more. "godwit review" has them all.`,
+    review.skipped.length > 0 && `Conflicts may be missing: no answer from ${review.skipped.join(', ')}.`,
+    review.error && `This list may be out of date: ${review.error}.`,
+    items.length > 0 && no,
+  ].filter(Boolean);
+}
+
+function row(item, may) {
+  // Several stores keep the loser of a conflict: it matters more where it was written.
+  const [word, where] = item.kind === 'conflict' && item.region ? ['from', item.region] : ['at', item.store];
+  const button = ([action, {label, question}]) => h('button', {
+    type: 'button', 'data-action': 'resolve', 'data-id': item.id, 'data-how': action,
+    'aria-label': `${label} ${item.key} ${word} ${where}`,
+  }, question ? `${label} …` : label);
+  return h('li', {'data-key': item.id},
+           h('div', {class: 'what'},
+             h('p', null, chip(item.kind === 'conflict' ? 'warn' : 'bad', words(item.kind)), ' ',
+               code(item.key), ` ${word} `, h('strong', null, where)),
+             h('p', {class: 'quiet'}, item.reason),
+             h('p', {class: 'quiet'}, factsOf(item))),
+           may && h('p', {class: 'buttons'}, Object.entries(kActions[item.kind]).map(button)));
+}
+
+/** "12 KiB, written 14:03:07 in fra1"; nothing of what is not known. */
+function versionOf({size, written, region}) {
+  const when = Date.parse(written) > 0 && `written ${clock(Date.parse(written))}`;
+  return [size > 0 && bytes(size), when && (region ? `${when} in ${region}` : when)]
+      .filter(Boolean).join(', ');
+}
+
+function factsOf(item) {
+  return [
+    versionOf({...item, region: ''}),
+    Date.parse(item.since) > 0 && `here since ${clock(Date.parse(item.since))}`,
+    item.tries > 0 && plural(item.tries, 'try', 'tries'),
+    item.next_try && `tried again at ${clock(Date.parse(item.next_try))}`,
+  ].filter(Boolean).join('; ');
+}
+
+function resolve(group, id, action) {
+  return order(groupPath(group, '/review/resolve'), {id, action});
+}
+
+/** Shows the list as it is after `work`, whatever comes of that. */
+async function change(work) {
+  try {
+    await work();
+  } finally {
+    await findReview();
+  }
+  close();
+  // The button that was pressed goes away with its row.
+  byId('review-title').focus();
+}
+
+actions.set('resolve', async ({id, how}) => {
+  const group = current.chosen;
+  const item = current.detail.review.items.find((each) => each.id === id);
+  const {question, done} = kActions[item.kind][how];
+  if (question) {
+    if (!await confirm(question(item))) return;
+    busy(how === 'drop' ? 'Dropping …' : 'Restoring …');
+  }
+  await change(() => resolve(group, id, how));
+  say(done(item));
+});
+
+actions.set('retry-all', async () => {
+  const group = current.chosen;
+  const dead = current.detail.review.items.filter((item) => item.kind === 'dead_letter');
+  let failed = 0;
+  await change(async () => {
+    for (const {id} of dead) {
+      try {
+        await resolve(group, id, 'retry');
+      } catch (error) {
+        // The list says why. One that is not found has arrived by itself meanwhile.
+        if (!(error instanceof Refused)) throw error;
+        if (error.status !== 404) ++failed;
+      }
+    }
+  });
+  say(`${dead.length - failed} of ${dead.length} have arrived.`);
+});
