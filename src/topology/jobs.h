@@ -41,7 +41,7 @@ class Jobs {
     replica::Peer& source;
     replica::Peer& target;
     catalog::Page known;
-    Priority priority;
+    Priority priority = {};
   };
   [[nodiscard]] Result<void> make_room();
   [[nodiscard]] asio::awaitable<void> watch(Part part);

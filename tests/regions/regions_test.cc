@@ -158,8 +158,13 @@ TEST_F(Regions, a_read_replica_that_was_paused_over_a_restart_gets_what_it_misse
   store_ = *std::move(opened);
   ASSERT_TRUE(store_->resume("base"));
   ASSERT_TRUE(soon([&] { return settled(); }));
+  const ReadOptions nearest{.preference = ReadPreference::nearest, .region = "base"};
+  // The bucket may have the marker of another test: then the primary answers alone at first.
+  ASSERT_TRUE(soon([&] {
+    const auto first = store_->get("p/0", nearest);
+    return first && first->head.from == "base";
+  }));
   for (int i = 0; i < 50; ++i) {
-    const ReadOptions nearest{.preference = ReadPreference::nearest, .region = "base"};
     const auto object = store_->get("p/" + std::to_string(i), nearest);
     ASSERT_TRUE(object) << object.error().to_string();
     EXPECT_EQ(object->head.from, "base");
