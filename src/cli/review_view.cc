@@ -134,7 +134,7 @@ std::string step_view(const ServiceJson& step, const RestoreCounts& counts) {
   const std::string action = text_of(step, "action");
   const std::string key = "  " + text_of(step, "key");
   if (step.contains("error")) return "FAILED to " + action + key + ": " + text_of(step, "error");
-  const std::string text = (counts.dry_run ? "would " + action : action + "d") + key;
+  std::string text = (counts.dry_run ? "would " + action : action + "d") + key;
   if (!step.contains("version")) return text;
   const ServiceJson& version = step["version"];
   return text + "  (" + format_bytes(count_of(version, "size")) + ", written " +
