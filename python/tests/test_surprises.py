@@ -42,7 +42,7 @@ class Surprises(StoresTest):
         for name in ("primary", "copy"):
             shutil.rmtree(f"{self.home}/{name}")
         store = self.open(self.directory("copy"))
-        self.assert_says("made anew, move data_dir away", store.save, {"id": "x"}, error=GodwitError)
+        self.assert_says("begin with a new data_dir", store.save, {"id": "x"}, error=GodwitError)
 
     def test_items_of_one_run_stay_two_in_stores_that_go_by_run_id(self):
         primary, copy = OwnStore(), OwnStore()

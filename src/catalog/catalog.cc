@@ -61,6 +61,14 @@ Task<void> Catalog::commit(Step step, kv::Durability durability) {
   co_return co_await join(*batch);
 }
 
+Task<void> Catalog::set(CatalogTables::Flag flag, bool value, kv::Durability durability) {
+  Step step = [flag, value](CatalogTables& tables, Changes& /*changes*/) {
+    tables.set(flag, value);
+    return Result<void>();
+  };
+  return commit(std::move(step), durability);
+}
+
 void Catalog::write_behind(Step step, Ended ended) {
   next_->steps.push_back(std::move(step));
   next_->ended.push_back(std::move(ended));
@@ -89,16 +97,16 @@ Task<Page> Catalog::read_feed(FeedPosition after, std::size_t most) {
   co_return page;
 }
 
-Task<Page> Catalog::read_key(const std::string& key) {
-  Page page;
-  Read read = [this, &page, &key](const CatalogTables& tables) -> Result<void> {
+Task<Offer> Catalog::read_key(const std::string& key) {
+  Offer offer;
+  Read read = [this, &offer, &key](const CatalogTables& tables) -> Result<void> {
     GODWIT_TRY(Entry entry, CatalogTables::find(Changes(*database_), key));
-    page.clock = tables.self().clock;
-    page.offers.push_back({key, std::move(entry.record), entry.position, std::move(entry.stored)});
+    entry.record.context.join(tables.self().clock);
+    offer = {key, std::move(entry.record), entry.position, std::move(entry.stored)};
     return {};
   };
   GODWIT_CO_CHECK(co_await commit(std::move(read)));
-  co_return page;
+  co_return offer;
 }
 
 Task<Known> Catalog::find(const std::string& key) const {

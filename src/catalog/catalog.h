@@ -61,13 +61,14 @@ class Catalog {
     if (!committed) co_return std::unexpected(std::move(committed).error());
     co_return *std::move(result);
   }
-  /// The same where nobody waits: `ended` is told on the executor whether it was committed.
+  [[nodiscard]] Task<void> set(CatalogTables::Flag flag, bool value, kv::Durability durability);
+  /// As `write`, where nobody waits: `ended` is told on the executor whether it was committed.
   using Ended = std::move_only_function<void(const Result<void>&)>;
   void write_behind(Step step, Ended ended);
   /// What peers are told: it is durable when this returns. Rows after `after`, at most `most`.
   [[nodiscard]] Task<Page> read_feed(FeedPosition after, std::size_t most);
-  /// The same of one key: its record and the clock belong together.
-  [[nodiscard]] Task<Page> read_key(const std::string& key);
+  /// The same of one key.
+  [[nodiscard]] Task<Offer> read_key(const std::string& key);
   /// Reads only what has been committed; waits for no write.
   [[nodiscard]] Task<Known> find(const std::string& key) const;
 

@@ -3,12 +3,17 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/packing.h"
+#include "base/public_enums.h"
+#include "catalog/packed_clock.h"
+
+namespace godwit {
+BOOST_DESCRIBE_STRUCT(LastComparison, (), (when, by, compared, differ, extra, prefix, level))
+}
 
 namespace godwit::catalog {
 namespace {
 
-// Of ReplicaState. Rows of older programs know only the first.
+// Flags of ReplicaState.
 constexpr std::uint64_t kComplete = 1;
 constexpr std::uint64_t kNewcomer = 2;
 
@@ -19,44 +24,17 @@ std::string numbered(char kind, std::uint64_t number) {
   return key;
 }
 
-void add(Packer& packer, const Dot& dot) {
-  packer.add(dot.replica);
-  packer.add(dot.counter);
+void add_versions(Packer& packer, const std::vector<Version>& versions) {
+  pack_into(packer, versions.size());
+  for (const Version& each : versions) pack_into(packer, each.dot, each.time.value);
 }
 
-Dot dot_of(Unpacker& row) {
-  const std::uint64_t replica = row.number();
-  return {.replica = replica, .counter = row.number()};
-}
-
-void add(Packer& packer, std::span<const Dot> dots) {
-  packer.add(std::uint64_t{dots.size()});
-  for (const Dot& dot : dots) add(packer, dot);
-}
-
-Clock clock_of(Unpacker& row) {
-  Clock clock;
-  for (std::uint64_t left = row.number(); left > 0 && !row.is_broken(); --left) {
-    clock.raise(dot_of(row));
+bool read_versions(Unpacker& row, std::vector<Version>& versions) {
+  Version one;
+  for (auto left = row.number(); left > 0 && unpack_from(row, one.dot, one.time.value); --left) {
+    versions.push_back(one);
   }
-  return clock;
-}
-
-void add(Packer& packer, const std::vector<Version>& versions) {
-  packer.add(std::uint64_t{versions.size()});
-  for (const Version& each : versions) {
-    add(packer, each.dot);
-    packer.add(each.time.value);
-  }
-}
-
-std::vector<Version> versions_of(Unpacker& row) {
-  std::vector<Version> versions;
-  for (std::uint64_t left = row.number(); left > 0 && !row.is_broken(); --left) {
-    const Dot dot = dot_of(row);
-    versions.push_back({.dot = dot, .time = {row.number()}});
-  }
-  return versions;
+  return !row.is_broken();
 }
 
 // Rows end where the rest is as usual: most have no gap, and no epoch.
@@ -77,44 +55,18 @@ void read_epochs(Unpacker& row, std::vector<Version>& versions) {
   for (Version& each : versions) each.epoch = static_cast<std::uint32_t>(row.number());
 }
 
-void add(Packer& packer, const std::map<ReplicaId, FeedPosition>& places) {
-  packer.add(std::uint64_t{places.size()});
-  for (const auto& [peer, position] : places) {
-    packer.add(peer);
-    packer.add(position);
-  }
-}
-
-std::map<ReplicaId, FeedPosition> places_of(Unpacker& row) {
-  std::map<ReplicaId, FeedPosition> places;
-  for (std::uint64_t left = row.number(); left > 0 && !row.is_broken(); --left) {
-    const ReplicaId peer = row.number();
-    places[peer] = row.number();
-  }
-  return places;
-}
-
 template <class T>
-Result<T> whole(const Unpacker& row, T value) {
-  if (row.whole()) return value;
+Result<T> if_whole(bool is_whole, T value) {
+  if (is_whole) return value;
   return fail(Code::corrupted, "the catalog has a row that is damaged");
 }
 
 }  // namespace
 
 std::string encode(const ReplicaState& self) {
-  Packer packer;
-  packer.add(std::uint64_t{kFormat});
-  packer.add(self.id);
-  packer.add(self.counter);
-  add(packer, self.clock.dots());
-  add(packer, self.seen_in_records.dots());
-  packer.add(self.last);
-  add(packer, self.read_from);
-  add(packer, self.read_by);
-  packer.add(std::uint64_t{self.is_paused});
-  packer.add((self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer));
-  return packer.take();
+  const std::uint64_t flags = (self.is_complete ? kComplete : 0) | (self.may_vote ? 0 : kNewcomer);
+  return pack(kFormat, self.id, self.counter, self.clock, self.seen_in_records, self.last,
+              self.read_from, self.read_by, self.is_paused, flags);
 }
 
 std::string encode(const Entry& entry) {
@@ -125,102 +77,72 @@ std::string encode(const Entry& entry) {
     return std::ranges::find(record.versions, dot, &Version::dot) == record.versions.end();
   });
   Packer packer;
-  add(packer, record.versions);
-  add(packer, beyond);
-  packer.add(entry.position);
-  packer.add(entry.stored.size);
-  packer.add(entry.stored.etag);
+  add_versions(packer, record.versions);
+  pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
   if (entry.stored.gap == Gap::none && !has_epochs(record.versions)) return packer.take();
-  packer.add(entry.stored.refusal);
-  packer.add(static_cast<std::uint64_t>(entry.stored.gap));
+  pack_into(packer, entry.stored.refusal, entry.stored.gap);
   add_epochs(packer, record.versions);
   return packer.take();
 }
 
 std::string encode(const Intent& intent) {
   Packer packer;
-  packer.add(intent.key);
-  packer.add(intent.number);
-  add(packer, intent.own.value_or(Dot{}));
-  add(packer, intent.change.versions);
-  add(packer, intent.change.context.dots());
-  add(packer, intent.shows);
+  pack_into(packer, intent.key, intent.number, intent.own.value_or(Dot{}));
+  add_versions(packer, intent.change.versions);
+  pack_into(packer, intent.change.context, intent.shows);
   add_epochs(packer, intent.change.versions);
   return packer.take();
 }
 
-std::string encode(const LastComparison& comparison) {
-  Packer packer;
-  packer.add(static_cast<std::uint64_t>(comparison.when.time_since_epoch().count()));
-  packer.add(static_cast<std::uint64_t>(comparison.by));
-  packer.add(comparison.compared);
-  packer.add(comparison.differ);
-  packer.add(comparison.extra);
-  packer.add(comparison.prefix);
-  packer.add(static_cast<std::uint64_t>(comparison.level));
-  return packer.take();
-}
+std::string encode(const LastComparison& comparison) { return pack(comparison); }
 
 Result<ReplicaState> decode_self(std::string_view row) {
-  Unpacker unpacker(row);
-  const std::uint64_t format = unpacker.number();
+  std::uint64_t format = Unpacker(row).number();
   if (format != kFormat) {
     return fail(Error(Code::unsupported, "the catalog has format " + std::to_string(format))
                     .with_hint("open it with the release of godwit that wrote it"));
   }
-  ReplicaState self{.id = unpacker.number()};
-  self.counter = unpacker.number();
-  self.clock = clock_of(unpacker);
-  self.seen_in_records = clock_of(unpacker);
-  self.last = unpacker.number();
-  self.read_from = places_of(unpacker);
-  self.read_by = places_of(unpacker);
-  self.is_paused = unpacker.number() != 0;
-  const std::uint64_t flags = unpacker.number();
+  ReplicaState self;
+  std::uint64_t flags = 0;
+  const bool is_whole = unpack(row, format, self.id, self.counter, self.clock, self.seen_in_records,
+                               self.last, self.read_from, self.read_by, self.is_paused, flags);
   self.is_complete = (flags & kComplete) != 0;
   self.may_vote = (flags & kNewcomer) == 0;
-  return whole(unpacker, std::move(self));
+  return if_whole(is_whole, std::move(self));
 }
 
-Result<Entry> decode_entry(std::string_view row) {
-  Unpacker unpacker(row);
-  Entry entry{.record = {.versions = versions_of(unpacker)}};
-  entry.record.context = clock_of(unpacker);
-  for (const Version& each : entry.record.versions) entry.record.context.raise(each.dot);
-  entry.position = unpacker.number();
-  entry.stored.size = unpacker.number();
-  entry.stored.etag = unpacker.text();
-  if (goes_on(unpacker)) {
-    entry.stored.refusal = unpacker.text();
-    entry.stored.gap = goes_on(unpacker) ? static_cast<Gap>(unpacker.number()) : Gap::refused;
+Result<Entry> decode_entry(std::string_view text) {
+  Unpacker row(text);
+  Entry entry;
+  Record& record = entry.record;
+  const bool is_read =
+      read_versions(row, record.versions) &&
+      unpack_from(row, record.context, entry.position, entry.stored.size, entry.stored.etag);
+  for (const Version& each : record.versions) record.context.raise(each.dot);
+  if (goes_on(row)) {
+    entry.stored.refusal = row.text();
+    entry.stored.gap = goes_on(row) ? static_cast<Gap>(row.number()) : Gap::refused;
   }
-  read_epochs(unpacker, entry.record.versions);
-  return whole(unpacker, std::move(entry));
+  read_epochs(row, record.versions);
+  return if_whole(is_read && row.whole(), std::move(entry));
 }
 
-Result<Intent> decode_intent(std::string_view row) {
-  Unpacker unpacker(row);
-  Intent intent{.key = unpacker.text()};
-  intent.number = unpacker.number();
-  const Dot own = dot_of(unpacker);
+Result<Intent> decode_intent(std::string_view text) {
+  Unpacker row(text);
+  Intent intent;
+  Dot own;
+  const bool is_read = unpack_from(row, intent.key, intent.number, own) &&
+                       read_versions(row, intent.change.versions) &&
+                       unpack_from(row, intent.change.context, intent.shows);
   if (own.counter > 0) intent.own = own;
-  intent.change.versions = versions_of(unpacker);
-  intent.change.context = clock_of(unpacker);
-  intent.shows = dot_of(unpacker);
-  read_epochs(unpacker, intent.change.versions);
-  return whole(unpacker, std::move(intent));
+  read_epochs(row, intent.change.versions);
+  return if_whole(is_read && row.whole(), std::move(intent));
 }
 
 Result<LastComparison> decode_comparison(std::string_view row) {
-  Unpacker unpacker(row);
-  LastComparison comparison{.when = WallTime(WallTime::duration(unpacker.number())),
-                            .by = static_cast<ComparedBy>(unpacker.number()),
-                            .compared = unpacker.number(),
-                            .differ = unpacker.number(),
-                            .extra = unpacker.number(),
-                            .prefix = unpacker.text(),
-                            .level = static_cast<VerifyLevel>(unpacker.number())};
-  return whole(unpacker, std::move(comparison));
+  LastComparison comparison;
+  const bool is_whole = unpack(row, comparison);
+  return if_whole(is_whole, std::move(comparison));
 }
 
 std::string record_key(std::string_view key) { return std::string("r").append(key); }

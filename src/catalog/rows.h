@@ -44,12 +44,10 @@ struct ReplicaState {
   ReplicaId id = 0;
   std::uint64_t counter = 0;  ///< of the last write that was begun
   Clock clock;
-  Clock
-      seen_in_records;  ///< covers all dots of all records: beyond `clock`, some record knows more
+  Clock seen_in_records;  ///< covers the dots of all records, which may know more than `clock`
   FeedPosition last = 0;  ///< the newest position
-  std::map<ReplicaId, FeedPosition>
-      read_from;  ///< how far this replica has read the feeds of its peers
-  std::map<ReplicaId, FeedPosition> read_by;  ///< how far they have read its own
+  std::map<ReplicaId, FeedPosition> read_from;  ///< how far it has read the feeds of its peers
+  std::map<ReplicaId, FeedPosition> read_by;    ///< how far they have read its own
   bool is_paused = false;    ///< it takes writes, and exchanges nothing with its peers
   bool is_complete = false;  ///< it knows all that the store had when they met first
   /// It has read the feeds of all others since it is new: see replica/newcomer.h.
@@ -106,8 +104,8 @@ struct Intent {
 [[nodiscard]] std::string encode(const LastComparison& comparison);
 /// Failure: corrupted; unsupported for the rows of another program.
 [[nodiscard]] Result<ReplicaState> decode_self(std::string_view row);
-[[nodiscard]] Result<Entry> decode_entry(std::string_view row);
-[[nodiscard]] Result<Intent> decode_intent(std::string_view row);
+[[nodiscard]] Result<Entry> decode_entry(std::string_view text);
+[[nodiscard]] Result<Intent> decode_intent(std::string_view text);
 [[nodiscard]] Result<LastComparison> decode_comparison(std::string_view row);
 
 inline const std::string kSelfKey = "s";

@@ -8,37 +8,28 @@
 namespace godwit::catalog {
 namespace {
 
-/// Rows that are read at once where all of a kind are wanted.
-constexpr std::size_t kRows = 1000;
-/// Of the feed: more than a place and the longest key.
+/// Of the feed: more than a position and the longest key.
 constexpr Bytes kLongestRow = 2 * kKiB;
 
 /// The first key behind all that begin with `kind`.
 std::string end_of(char kind) { return {static_cast<char>(kind + 1)}; }
 
-Result<std::vector<Intent>> read_intents(kv::Database& database) {
-  std::vector<Intent> intents;
-  kv::Range range{.first = intent_key(0), .end = end_of('i'), .most = kRows};
+/// `visit`: Result<void>(const kv::Row&).
+template <class Visit>
+Result<void> for_each_row(kv::Database& database, kv::Range range, const Visit& visit) {
   while (true) {
     GODWIT_TRY(const auto rows, database.scan(range));
-    if (rows.empty()) return intents;
-    for (const kv::Row& row : rows) {
-      GODWIT_TRY(Intent intent, decode_intent(row.value));
-      intents.push_back(std::move(intent));
-    }
+    if (rows.empty()) return {};
+    for (const kv::Row& row : rows) GODWIT_CHECK(visit(row));
     range.first = rows.back().key + '\0';
   }
 }
 
-Result<std::uint64_t> count_gaps(kv::Database& database, Gap gap) {
-  std::uint64_t count = 0;
-  kv::Range range = rows_below(gap_key(gap, ""), "");
-  while (true) {
-    GODWIT_TRY(const auto rows, database.scan(range));
-    if (rows.empty()) return count;
-    count += rows.size();
-    range.first = rows.back().key + '\0';
-  }
+Result<void> count_gaps(kv::Database& database, Gap gap, std::uint64_t& count) {
+  return for_each_row(database, rows_below(gap_key(gap, ""), ""), [&count](const kv::Row& /*row*/) {
+    ++count;
+    return Result<void>();
+  });
 }
 
 PendingWrite pending_of(const Intent& intent) {
@@ -56,16 +47,18 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
     GODWIT_TRY(self, decode_self(*row));
   }
   CatalogTables tables(database, std::move(self));
-  GODWIT_TRY(std::vector<Intent> intents, read_intents(database));
-  for (Intent& intent : intents) {
+  const auto load_intent = [&tables](const kv::Row& each) -> Result<void> {
+    GODWIT_TRY(Intent intent, decode_intent(each.value));
     const bool is_own = intent.own && intent.own->replica == tables.self_.id;
     if (is_own) tables.under_way_.insert(intent.own->counter);
     tables.last_intent_ = intent.number;
     tables.pending_.push_back(pending_of(intent));
     tables.intents_[intent.key] = std::move(intent);
-  }
-  GODWIT_TRY(tables.self_.refused, count_gaps(database, Gap::refused));
-  GODWIT_TRY(tables.self_.held, count_gaps(database, Gap::held));
+    return {};
+  };
+  GODWIT_CHECK(for_each_row(database, {.first = intent_key(0), .end = end_of('i')}, load_intent));
+  GODWIT_CHECK(count_gaps(database, Gap::refused, tables.self_.refused));
+  GODWIT_CHECK(count_gaps(database, Gap::held, tables.self_.held));
   const std::map<ReplicaId, FeedPosition> read_by = tables.self_.read_by;
   for (const auto& [peer, position] : read_by) GODWIT_CHECK(tables.find_missing(peer));
   return tables;
@@ -196,27 +189,20 @@ void CatalogTables::forget(ReplicaId peer) {
 
 Result<void> CatalogTables::collect(Changes& changes, const std::vector<ReplicaId>& peers) {
   FeedPosition passed = self_.last;
-  for (const ReplicaId peer : peers) {
-    const auto read_by = self_.read_by.find(peer);
-    passed = std::min(passed, read_by == self_.read_by.end() ? 0 : read_by->second);
-  }
-  kv::Range range{.first = removed_key(0), .end = removed_key(passed + 1), .most = kRows};
-  while (true) {
-    GODWIT_TRY(const auto rows, database_->scan(range));
-    if (rows.empty()) return {};
-    for (const kv::Row& row : rows) {
-      const std::string& key = row.value;
-      GODWIT_TRY(const Entry entry, find(changes, key));
-      const bool is_there = entry.position == number_of(row.key) && entry.record.versions.empty();
-      const bool is_idle = !intents_.contains(key);
-      if (!is_there || !is_idle || !self_.clock.covers(entry.record.context)) continue;
-      note_gap(changes, key, entry.stored, {});
-      changes.erase(record_key(key));
-      changes.erase_once(feed_key(entry.position));
-      changes.erase_once(row.key);
-    }
-    range.first = rows.back().key + '\0';
-  }
+  for (const ReplicaId peer : peers) passed = std::min(passed, position_of(self_.read_by, peer));
+  const kv::Range range{.first = removed_key(0), .end = removed_key(passed + 1)};
+  return for_each_row(*database_, range, [&](const kv::Row& row) -> Result<void> {
+    const std::string& key = row.value;
+    GODWIT_TRY(const Entry entry, find(changes, key));
+    const bool is_there = entry.position == number_of(row.key) && entry.record.versions.empty();
+    const bool is_idle = !intents_.contains(key);
+    if (!is_there || !is_idle || !self_.clock.covers(entry.record.context)) return {};
+    note_gap(changes, key, entry.stored, {});
+    changes.erase(record_key(key));
+    changes.erase_once(feed_key(entry.position));
+    changes.erase_once(row.key);
+    return {};
+  });
 }
 
 Result<Page> CatalogTables::page(FeedPosition after, std::size_t most) const {

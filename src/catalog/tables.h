@@ -14,7 +14,7 @@ namespace godwit::catalog {
 /// A key of a feed, as its replica knows it.
 struct Offer {
   std::string key;
-  Record record;  ///< to be read with the page's clock: see `seen`
+  Record record;  ///< `context`: all that is known of the key; in a Page, beyond its clock
   FeedPosition position = 0;
   StoredObject stored;
 };
@@ -25,11 +25,6 @@ struct Page {
   FeedPosition end = 0;  ///< whoever has taken all of them has read the feed up to here
   bool is_last = false;  ///< the feed ends here: only then `clock` may be joined
   Clock clock;
-
-  /// Of a page of one key: its record, with all that the clock knows as its context.
-  [[nodiscard]] Record record() const {
-    return {offers.front().record.versions, seen(offers.front().record, clock)};
-  }
 };
 
 /// A write that was sent to the store. `shows`: the version there afterwards; absent: it has ended.
@@ -75,9 +70,8 @@ class CatalogTables {
   /// another replica, whose feed all peers read from the start. What it missed meanwhile, and they
   /// have forgotten since, they tell it then.
   void renew(ReplicaId id);
-  void set_paused(bool is_paused) { self_.is_paused = is_paused; }
-  void set_complete() { self_.is_complete = true; }
-  void set_may_vote(bool may_vote) { self_.may_vote = may_vote; }
+  using Flag = bool ReplicaState::*;
+  void set(Flag flag, bool value) { self_.*flag = value; }
   /// A peer that has left the group: if it returns, its feed is read from the start.
   void forget(ReplicaId peer);
   /// Drops what is known of removed keys that all `peers` have heard of.

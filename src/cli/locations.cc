@@ -36,6 +36,11 @@ std::unexpected<Error> no_such_remote(const std::string& text, const std::string
                                       const Config& config) {
   const auto unusable = config.unusable.find(name);
   if (unusable != config.unusable.end()) return fail(Error(unusable->second));
+  if (std::ranges::count(config.groups, name) > 0) {
+    return fail(Error(Code::invalid_argument, "'" + name + "' is a group, and this takes a store")
+                    .with_hint("put, get and cat take GROUP:KEY; to bring a folder into a group, "
+                               "copy it to the primary and run `godwit jobs sync`"));
+  }
   std::vector<std::string> known = scheme_names();
   for (const auto& [remote, spec] : config.remotes) known.push_back(remote);
   std::string message = "'" + name + "' is neither a kind of store nor a remote of godwit.toml";

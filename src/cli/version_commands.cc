@@ -55,8 +55,10 @@ Task<int> run_versions(Session& session, SharedVersions a) {
   GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
   const ServiceJson& versions = list_of(found, "versions");
   if (versions.empty()) {
+    const char* const of_folder = "name one key of the folder: it shows when that was replaced";
     session.output().error(
-        Error(Code::not_found, named.group + " has no version of '" + named.key + "'"));
+        Error(Code::not_found, named.group + " has no version of '" + named.key + "'")
+            .with_hint(named.key.ends_with('/') ? of_folder : ""));
     co_return kDifferences;
   }
   if (wants_json(session)) {
@@ -149,6 +151,9 @@ Task<int> run_restore(Session& session, SharedVersions a) {
   RestoreCounts counts{.dry_run = call.body.value("dry_run", true)};
   const Result<void> ended = co_await restore_all(session, client, call, counts);
   const bool has_steps = counts.restored + counts.removed + counts.failed > 0;
+  if (!ended && ended.error().code() == Code::not_found && a->key.ends_with('/')) {
+    co_return fail(Error(ended.error()).with_hint("a folder is restored with --prefix"));
+  }
   if (!ended && !has_steps) co_return std::unexpected(ended.error());
   print_summary(session, counts);
   if (!ended) {
@@ -158,6 +163,12 @@ Task<int> run_restore(Session& session, SharedVersions a) {
   }
   if (counts.dry_run && has_steps && !wants_json(session)) {
     print(session, a->dry_run ? "Nothing has changed.\n" : "Nothing has changed; --yes does it.\n");
+  }
+  if (!has_steps && a->prefix && !wants_json(session)) {
+    print(session, "No key that begins with '" + named.key +
+                       "' had another object then. Is that prefix right, and was it written by "
+                       "then?\nWhat others wrote straight to a store counts after `godwit jobs "
+                       "sync`.\n");
   }
   co_return counts.failed > 0 ? kPartial : kDone;
 }

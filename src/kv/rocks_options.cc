@@ -16,6 +16,7 @@ namespace {
 constexpr Bytes kLeastMemory = 8 * kMiB;
 constexpr Bytes kLargestWriteBuffer = 64 * kMiB;
 constexpr int kBackgroundJobs = 2;
+constexpr int kCacheShardBits = 3;  // each shard takes memory, also while it is empty
 constexpr rlim_t kFewestOpenFiles = 20;
 constexpr rlim_t kMostOpenFiles = 2048;
 constexpr double kBloomBits = 10;
@@ -55,7 +56,7 @@ rocksdb::CompressionType fast_compression() {
 }
 
 void set_memory(rocksdb::Options& options, Bytes memory) {
-  const auto cache = rocksdb::NewLRUCache(memory);
+  const auto cache = rocksdb::NewLRUCache(memory, kCacheShardBits);
   // Write buffers are charged to the cache: the more they hold, the less it keeps.
   options.write_buffer_manager =
       std::make_shared<rocksdb::WriteBufferManager>(memory / 2, cache, false);
@@ -93,6 +94,7 @@ void set_files(rocksdb::Options& options) {
   options.enable_blob_garbage_collection = true;
   options.max_open_files = most_open_files();
   options.max_manifest_file_size = kManifest;
+  options.allow_fallocate = false;  // else an empty database takes 22 MB of its disk
   options.bytes_per_sync = options.wal_bytes_per_sync = kWriteBack;
 }
 

@@ -11,8 +11,7 @@ namespace godwit::peers {
 /// All that ties the replicas of this node to those of others. Concurrency: engine executor.
 class Links {
  public:
-  /// `own`: of
-  /// this node, but for `process`, which is drawn here.
+  /// `own`: of this node, but for `process`, which is drawn here.
   Links(World& world, const Transports& transports, NodeInfo own,
         std::vector<RemoteOptions> remote);
   Links(Links&&) = delete;

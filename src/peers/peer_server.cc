@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/packing.h"
 #include "http/calls.h"
 #include "peers/primary_calls.h"
 
@@ -19,24 +18,23 @@ constexpr std::size_t kMostConnections = 4096;
 
 Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& store,
                       const std::string& arguments) {
-  GODWIT_CO_TRY(const Wanted wanted, decode_wanted(arguments));
-  GODWIT_CO_TRY(GetResult got, co_await store.get(context, wanted.key, wanted.options));
-  const std::string head = encode(got.info);
-  co_return co_await send_object(exchange, head, got, wanted.options);
+  std::string key;
+  GetOptions options;
+  GODWIT_CO_CHECK(decode_into(arguments, key, options));
+  GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
+  const std::string head = pack(got.info);
+  co_return co_await send_object(exchange, head, got, options);
 }
 
 /// One page of the store as it stands.
-Task<std::string> answer_list(const Context& context, replica::Replica& replica,
-                              const std::string& arguments) {
-  Unpacker packed(arguments);
-  const ListOptions range{.prefix = packed.text(), .start_after = packed.text()};
-  if (!packed.whole()) co_return fail(Code::invalid_argument, "these are no arguments");
+Task<std::vector<ListEntry>> list_page(const Context& context, replica::Replica& replica,
+                                       const std::string& arguments) {
+  GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments));
   if (replica.verifier().lacks_objects()) {
     co_return fail(Code::unavailable, replica.name() + " is being filled");
   }
   const std::unique_ptr<Listing> listing = replica.store().list(range);
-  GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(context));
-  co_return encode(page);
+  co_return co_await listing->next(context);
 }
 
 }  // namespace
@@ -149,65 +147,49 @@ Known PeerServer::known_of(const replica::Replica& replica) const {
 Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica& replica,
                                         const std::string& call,
                                         const std::string& arguments) const {
-  std::string answer;
-  if (call == "who") {
-    answer = options_.known.own.process;
-  } else if (call == "self") {
-    GODWIT_CO_TRY(answer, co_await wait_for_news(context, replica, arguments));
-  } else if (call == "feed" || call == "read") {
-    Unpacker packed(arguments);
-    const std::uint64_t first = packed.number();
-    const std::uint64_t second = packed.number();
-    if (!packed.whole()) co_return fail(Code::invalid_argument, "these are no arguments");
-    if (call == "read") {
-      GODWIT_CO_CHECK(co_await replica.note_read(context, first, second));
-    } else {
-      const std::size_t most = std::clamp<std::uint64_t>(second, 1, kMostRows);
-      GODWIT_CO_TRY(const catalog::Page page, co_await replica.read_feed(context, first, most));
-      answer = encode(page);
-    }
-  } else if (call == "key") {
-    GODWIT_CO_TRY(const catalog::Page page, co_await replica.read_key(context, arguments));
-    answer = encode(page);
-  } else if (call == "state") {
-    GODWIT_CO_TRY(const replica::Vote vote, co_await replica.state_of(context, arguments));
-    answer = encode(vote);
-  } else if (call == "take") {
-    GODWIT_CO_TRY(const Taken taken, decode_taken(arguments));
-    GODWIT_CO_CHECK(co_await served_.stores.take(context, replica.name(), taken.from, taken.known));
-    // Last: what this node has when it learns of a failover, the next primary gets.
-    if (served_.with_primary != nullptr)
-      GODWIT_CO_CHECK(served_.with_primary->check_writer(taken.from));
-  } else if (call == "last") {
-    Unpacker packed(arguments);
-    Packer told;
-    told.add(replica.self().seen_in_records.of(packed.number()));
-    answer = told.take();
-  } else if (call == "recheck") {
-    replica.recheck(arguments);
-  } else if (call == "list") {
-    GODWIT_CO_TRY(answer, co_await answer_list(context, replica, arguments));
-  } else if (call == "head") {
-    GODWIT_CO_TRY(const Wanted wanted, decode_wanted(arguments));
-    GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, wanted.key));
-    answer = encode(info);
-  } else {
-    co_return fail(Code::unsupported, "there is no call '" + call + "'");
+  if (call == "who") co_return pack(options_.known.own.process);
+  if (call == "self") co_return packed(co_await wait_for_news(context, replica, arguments));
+  if (call == "list") co_return packed(co_await list_page(context, replica, arguments));
+  if (call == "feed" || call == "read") {
+    std::uint64_t first = 0;
+    std::uint64_t second = 0;
+    GODWIT_CO_CHECK(decode_into(arguments, first, second));
+    if (call == "read") co_return packed(co_await replica.note_read(context, first, second));
+    const std::size_t most = std::clamp<std::uint64_t>(second, 1, kMostRows);
+    co_return packed(co_await replica.read_feed(context, first, most));
   }
-  co_return answer;
+  if (call == "take") {
+    std::string from;
+    catalog::Offer known;
+    GODWIT_CO_CHECK(decode_into(arguments, from, known));
+    GODWIT_CO_CHECK(co_await served_.stores.take(context, replica.name(), from, known));
+    // Last: what this node has when it learns of a failover, the next primary gets.
+    co_return served_.with_primary != nullptr ? packed(served_.with_primary->check_writer(from))
+                                              : "";
+  }
+  if (call == "last") {
+    GODWIT_CO_TRY(const auto of, decode<catalog::ReplicaId>(arguments));
+    co_return pack(replica.self().seen_in_records.of(of));
+  }
+  GODWIT_CO_TRY(const auto key, decode<std::string>(arguments));
+  if (call == "key") co_return packed(co_await replica.read_key(context, key));
+  if (call == "state") co_return packed(co_await replica.state_of(context, key));
+  if (call == "head") co_return packed(co_await replica.store().head(context, key));
+  if (call != "recheck") co_return fail(Code::unsupported, "there is no call '" + call + "'");
+  replica.recheck(key);
+  co_return "";
 }
 
 /// Once the replica has more to tell than is known already.
-Task<std::string> PeerServer::wait_for_news(const Context& context, replica::Replica& replica,
-                                            const std::string& arguments) const {
+Task<Known> PeerServer::wait_for_news(const Context& context, replica::Replica& replica,
+                                      const std::string& arguments) const {
   GODWIT_CO_TRY(const Known known, decode_known(arguments));
   const Context patient = context.with_timeout(kWait);
   while (known_of(replica) == known) {
     const auto slept = co_await patient.sleep(kLook);
     if (!slept) break;
   }
-  const Known told = known_of(replica);
-  co_return encode(told);
+  co_return known_of(replica);
 }
 
 }  // namespace godwit::peers

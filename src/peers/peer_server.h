@@ -60,8 +60,8 @@ class PeerServer {
   [[nodiscard]] Task<std::string> carry_out(const Context& context, replica::Replica& replica,
                                             const std::string& call,
                                             const std::string& arguments) const;
-  [[nodiscard]] Task<std::string> wait_for_news(const Context& context, replica::Replica& replica,
-                                                const std::string& arguments) const;
+  [[nodiscard]] Task<Known> wait_for_news(const Context& context, replica::Replica& replica,
+                                          const std::string& arguments) const;
 
   World& world_;
   PeerServerOptions options_;

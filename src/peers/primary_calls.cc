@@ -48,35 +48,23 @@ Task<std::string> answer_write(const Context& context, PrimaryReplica& group, Fo
   call.write.receipt = &result.receipt;
   const auto written = co_await write_forwarded(context, group, call, bytes);
   if (!written) result.error = written.error();
-  co_return encode(result);
+  co_return pack(result);
 }
 
 Task<std::string> answer_question(const Context& context, PrimaryReplica& group,
                                   const std::string& name, const Forwarded& call) {
-  if (name == "head") {
-    GODWIT_CO_TRY(const Head head, co_await group.head(context, call.key, call.read));
-    co_return encode(head);
-  }
-  if (name == "newest") {
-    GODWIT_CO_TRY(const auto record, co_await group.newest(context, call.key));
-    if (!record) co_return "";
-    const catalog::Entry entry{.record = *record};
-    co_return catalog::encode(entry);
-  }
-  if (name == "list") {
-    const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
-    GODWIT_CO_TRY(const auto page, co_await listing->next(context));
-    co_return encode(page);
-  }
-  if (name != "move") co_return fail(Code::unsupported, "there is no call '" + name + "'");
-  GODWIT_CO_TRY(const MoveReport report, co_await group.move_primary(context, call.move));
-  co_return encode(report);
+  if (name == "head") co_return packed(co_await group.head(context, call.key, call.read));
+  if (name == "newest") co_return packed(co_await group.newest(context, call.key));
+  if (name == "move") co_return packed(co_await group.move_primary(context, call.move));
+  if (name != "list") co_return fail(Code::unsupported, "there is no call '" + name + "'");
+  const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
+  co_return packed(co_await listing->next(context));
 }
 
 Task<std::string> answer_heartbeat(http::Exchange& exchange, PrimaryReplica& group) {
   GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kLongestArguments));
-  GODWIT_CO_TRY(const topology::Heartbeat heartbeat, decode_heartbeat(arguments));
-  co_return encode(group.receive(heartbeat));
+  GODWIT_CO_TRY(const auto heartbeat, decode<topology::Heartbeat>(arguments));
+  co_return pack(group.receive(heartbeat));
 }
 
 Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
@@ -87,12 +75,13 @@ Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, Pr
   if (!is_write) {
     GODWIT_CO_TRY(arguments, co_await exchange.read_body(kLongestArguments));
   }
-  GODWIT_CO_TRY(Forwarded call, decode_forwarded(arguments));
+  GODWIT_CO_TRY(Forwarded call, decode<Forwarded>(arguments));
+  call.read.preference = ReadPreference::primary;
   GODWIT_CO_CHECK(group.learn(call.state));
   const Context patient = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
   if (name == "get") {
     GODWIT_CO_TRY(topology::Answer got, co_await group.get(patient, call.key, call.read));
-    const std::string head = encode(Head{got.object.info, got.version, got.from});
+    const std::string head = pack(Head{got.object.info, got.version, got.from});
     const GetOptions part{.range = call.read.range};
     co_return co_await send_object(exchange, head, got.object, part);
   }

@@ -3,19 +3,17 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/checksum.h"
-
 namespace godwit::peers {
 namespace {
 
 /// The primary gives up a little earlier than the caller, so that its word on the outcome arrives.
-std::string pack(const Context& context, Forwarded call) {
+std::string with_timeout(const Context& context, Forwarded call) {
   constexpr Duration kWayBack = std::chrono::milliseconds(500);
   if (context.deadline() != kNoDeadline) {
     const Duration left = context.deadline() - context.world().mono_now();
     call.timeout = std::max(left - std::min(left / 4, kWayBack), Duration(1));
   }
-  return encode(call);
+  return pack(call);
 }
 
 }  // namespace
@@ -35,19 +33,17 @@ Task<topology::Heartbeat> RemoteNode::exchange(const Context& context,
                                                const topology::Heartbeat& own) {
   refuses_ = false;
   if (peer_.refusal()) co_return fail(Error(*peer_.refusal()));
-  const std::string arguments = encode(own);
-  auto answer = co_await heartbeats_.ask(context, "heartbeat", arguments);
+  auto answer = co_await ask<topology::Heartbeat>(context, heartbeats_, "heartbeat", pack(own));
   refuses_ = !answer && answer.error().hint() == http::kConnectionRefused;
-  if (answer) co_return decode_heartbeat(*answer);
-  peer_.note_refusal(answer.error());
-  co_return std::unexpected(std::move(answer).error());
+  if (!answer) peer_.note_refusal(answer.error());
+  co_return answer;
 }
 
 Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
                                 const topology::ClientWrite& write) {
-  const std::string arguments =
-      pack(context,
-           {.state = state, .key = write.key, .write = write.options, .replaced = write.replaced});
+  const std::string arguments = with_timeout(
+      context,
+      {.state = state, .key = write.key, .write = write.options, .replaced = write.replaced});
   const std::string call = write.body == nullptr ? "remove" : "put";
   transfer::BegunBody nothing{.is_whole = true};
   transfer::BegunBody& body = write.body == nullptr ? nothing : *write.body;
@@ -57,7 +53,7 @@ Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
       body.is_whole ? body.begun.size() : body.rest.size.value_or(http::kUnknownSize);
   GODWIT_CO_TRY(const std::string answer,
                 co_await calls_.send(context, call, arguments, *bytes, size));
-  Result<WriteResult> result = decode_result(answer);
+  Result<WriteResult> result = decode<WriteResult>(answer);
   if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));
   const bool is_applied = !result->error || result->error->outcome() == Outcome::applied;
   if (is_applied && write.options.receipt != nullptr) *write.options.receipt = result->receipt;
@@ -67,42 +63,36 @@ Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
 
 Task<topology::Answer> RemoteNode::get(const Context& context, const GroupState& state,
                                        const std::string& key, const ReadOptions& options) {
-  const std::string arguments = pack(context, {.state = state, .key = key, .read = options});
+  const std::string arguments =
+      with_timeout(context, {.state = state, .key = key, .read = options});
   GODWIT_CO_TRY(http::Response answer, co_await calls_.begin(context, "get", arguments));
-  const auto packed = from_base64(answer.headers.find(kInfoHeader).value_or(""));
-  GODWIT_CO_TRY(Head head, decode_head(packed.value_or("")));
+  GODWIT_CO_TRY(Head head, decode<Head>(object_head(answer)));
   GetResult object{.info = std::move(head.info), .body = std::move(answer.body)};
   co_return topology::Answer{std::move(object), std::move(head.version), std::move(head.from)};
 }
 
 Task<Head> RemoteNode::head(const Context& context, const GroupState& state, const std::string& key,
                             const ReadOptions& options) {
-  const std::string arguments = pack(context, {.state = state, .key = key, .read = options});
-  GODWIT_CO_TRY(const std::string answer, co_await calls_.ask(context, "head", arguments));
-  co_return decode_head(answer);
+  return ask<Head>(context, calls_, "head",
+                   with_timeout(context, {.state = state, .key = key, .read = options}));
 }
 
 Task<topology::NewestRecord> RemoteNode::newest(const Context& context, const GroupState& state,
                                                 const std::string& key) {
-  const std::string arguments = pack(context, {.state = state, .key = key});
-  GODWIT_CO_TRY(const std::string answer, co_await calls_.ask(context, "newest", arguments));
-  if (answer.empty()) co_return std::nullopt;
-  GODWIT_CO_TRY(catalog::Entry entry, catalog::decode_entry(answer));
-  co_return std::move(entry.record);
+  return ask<topology::NewestRecord>(context, calls_, "newest",
+                                     with_timeout(context, {.state = state, .key = key}));
 }
 
 Task<std::vector<ListEntry>> RemoteNode::list(const Context& context, const GroupState& state,
                                               const ListOptions& range) {
-  const std::string arguments = pack(context, {.state = state, .list = range});
-  GODWIT_CO_TRY(const std::string answer, co_await calls_.ask(context, "list", arguments));
-  co_return decode_entries(answer);
+  return ask<std::vector<ListEntry>>(context, calls_, "list",
+                                     with_timeout(context, {.state = state, .list = range}));
 }
 
 Task<MoveReport> RemoteNode::move_primary(const Context& context, const GroupState& state,
                                           const MoveOptions& options) {
-  const std::string arguments = pack(context, {.state = state, .move = options});
-  GODWIT_CO_TRY(const std::string answer, co_await calls_.ask(context, "move", arguments));
-  co_return decode_move(answer);
+  return ask<MoveReport>(context, calls_, "move",
+                         with_timeout(context, {.state = state, .move = options}));
 }
 
 }  // namespace godwit::peers

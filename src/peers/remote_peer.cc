@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "base/packing.h"
-
 namespace godwit::peers {
 namespace {
 
@@ -29,7 +27,7 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
 asio::awaitable<void> RemotePeer::run(Context context) {
   while (context.check()) {
     // Who has not answered last is to do so at once.
-    const std::string asked = encode(trouble_.empty() ? known_ : Known());
+    const std::string asked = pack(trouble_.empty() ? known_ : Known());
     const auto answer = co_await caller_.ask(context, "self", asked);
     Result<Known> known = check(answer ? decode_known(*answer) : std::unexpected(answer.error()));
     trouble_ = known ? "" : known.error().to_string();
@@ -64,8 +62,7 @@ Task<void> RemotePeer::recognize(const Context& context, const std::string& proc
   if (process == process_) co_return Result<void>();
   // It may have begun anew since it was heard last.
   const Context patient = context.with_timeout(kPatience);
-  const std::string nothing;
-  GODWIT_CO_TRY(process_, co_await caller_.ask(patient, "who", nothing));
+  GODWIT_CO_TRY(process_, co_await ask<std::string>(patient, caller_, "who", ""));
   if (process == process_) co_return Result<void>();
   duplicate_seen_ = world_.mono_now();
   const std::string url = options_.node.endpoint.to_string();
@@ -85,10 +82,10 @@ bool RemotePeer::has_met_duplicate() const {
 }
 
 /// Nothing is exchanged with a node that has other settings, or takes another one for this.
-Task<std::string> RemotePeer::call(const Context& context, const std::string& name,
-                                   const std::string& arguments) const {
+template <class T>
+Task<T> RemotePeer::call(const Context& context, std::string name, std::string arguments) const {
   if (refusal_) co_return fail(Error(*refusal_));
-  auto answer = co_await caller_.ask(context, name, arguments);
+  auto answer = co_await ask<T>(context, caller_, std::move(name), std::move(arguments));
   if (answer) co_return answer;
   // None of these calls is the write that its caller may be making.
   co_return fail(std::move(answer).error().with(Outcome::not_applied));
@@ -101,9 +98,8 @@ void RemotePeer::recheck(const std::string& key) {
 
 asio::awaitable<void> RemotePeer::ask_to_recheck(std::string key) {
   const Context context = Context(world_).with_cancel(stopped_.token());
-  const std::string what = "recheck";
   // If it gets lost, whoever wants the key asks again.
-  (void)co_await caller_.ask(context, what, key);
+  (void)co_await ask<void>(context, caller_, "recheck", pack(key));
   rechecked_.erase(key);
 }
 
@@ -114,62 +110,37 @@ void RemotePeer::hear(Known known) {
   self_.is_complete = known.is_complete;
   self_.may_vote = known.may_vote;
   self_.clock = known.clock;
-  unrecorded_ = known.unrecorded;
   known_ = std::move(known);
   changed_.notify_all();
 }
 
 Task<catalog::Page> RemotePeer::read_feed(const Context& context, catalog::FeedPosition after,
                                           std::size_t most) {
-  Packer arguments;
-  arguments.add(after);
-  arguments.add(std::uint64_t{most});
-  const std::string packed = arguments.take();
-  GODWIT_CO_TRY(const std::string answer, co_await call(context, "feed", packed));
-  co_return decode_page(answer);
+  return call<catalog::Page>(context, "feed", pack(after, most));
 }
 
-Task<catalog::Page> RemotePeer::read_key(const Context& context, const std::string& key) {
+Task<catalog::Offer> RemotePeer::read_key(const Context& context, const std::string& key) {
   // Whoever asks may hold the key's lock, and writes of the key would wait as long.
   if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
-  GODWIT_CO_TRY(const std::string answer, co_await call(context, "key", key));
-  GODWIT_CO_TRY(catalog::Page page, decode_page(answer));
-  if (page.offers.size() == 1) co_return page;
-  co_return fail(Code::corrupted, "a node has answered for another key");
+  co_return co_await call<catalog::Offer>(context, "key", pack(key));
 }
 
 Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const std::string answer, co_await call(context, "state", key));
-  co_return decode_vote(answer);
+  return call<replica::Vote>(context, "state", pack(key));
 }
 
 Task<void> RemotePeer::take(const Context& context, const std::string& from,
-                            const catalog::Page& known) {
-  const Taken taken{.from = from, .known = known};
-  const std::string packed = encode(taken);
-  GODWIT_CO_CHECK(co_await call(context, "take", packed));
-  co_return Result<void>();
+                            const catalog::Offer& known) {
+  return call<void>(context, "take", pack(from, known));
 }
 
 Task<std::uint64_t> RemotePeer::last_of(const Context& context, catalog::ReplicaId replica) {
-  Packer arguments;
-  arguments.add(replica);
-  const std::string packed = arguments.take();
-  GODWIT_CO_TRY(const std::string answer, co_await call(context, "last", packed));
-  Unpacker told(answer);
-  const std::uint64_t last = told.number();
-  if (told.whole()) co_return last;
-  co_return fail(Code::corrupted, "a node has answered what is no number");
+  return call<std::uint64_t>(context, "last", pack(replica));
 }
 
 Task<void> RemotePeer::note_read(const Context& context, catalog::ReplicaId reader,
-                                 catalog::FeedPosition place) {
-  Packer arguments;
-  arguments.add(reader);
-  arguments.add(place);
-  const std::string packed = arguments.take();
-  GODWIT_CO_CHECK(co_await call(context, "read", packed));
-  co_return Result<void>();
+                                 catalog::FeedPosition position) {
+  return call<void>(context, "read", pack(reader, position));
 }
 
 }  // namespace godwit::peers

@@ -37,23 +37,23 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] const std::string& name() const override { return options_.name; }
   [[nodiscard]] const std::string& region() const override { return options_.region; }
   [[nodiscard]] const catalog::ReplicaState& self() const override { return self_; }
-  [[nodiscard]] std::size_t unrecorded() const override { return unrecorded_; }
+  [[nodiscard]] std::size_t unrecorded() const override { return known_.unrecorded; }
   [[nodiscard]] const std::string& trouble() const override { return trouble_; }
   [[nodiscard]] const replica::SelfReport& report() const override { return known_.report; }
   [[nodiscard]] asio::awaitable<void> changed() override { return changed_.wait(); }
   void wake() override { changed_.notify_all(); }
   [[nodiscard]] Task<catalog::Page> read_feed(const Context& context, catalog::FeedPosition after,
                                               std::size_t most) override;
-  [[nodiscard]] Task<catalog::Page> read_key(const Context& context,
-                                             const std::string& key) override;
+  [[nodiscard]] Task<catalog::Offer> read_key(const Context& context,
+                                              const std::string& key) override;
   [[nodiscard]] Task<replica::Vote> state_of(const Context& context,
                                              const std::string& key) override;
   [[nodiscard]] Task<void> take(const Context& context, const std::string& from,
-                                const catalog::Page& known) override;
+                                const catalog::Offer& known) override;
   [[nodiscard]] Task<std::uint64_t> last_of(const Context& context,
                                             catalog::ReplicaId replica) override;
   [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                     catalog::FeedPosition place) override;
+                                     catalog::FeedPosition position) override;
   [[nodiscard]] Store& store() override { return *store_; }
   void note_failure() override {}  // it is asked all the time
   void recheck(const std::string& key) override;
@@ -73,8 +73,8 @@ class RemotePeer final : public replica::RemoteReplica {
 
  private:
   [[nodiscard]] Result<Known> check(Result<Known> heard);
-  [[nodiscard]] Task<std::string> call(const Context& context, const std::string& name,
-                                       const std::string& arguments) const;
+  template <class T>
+  [[nodiscard]] Task<T> call(const Context& context, std::string name, std::string arguments) const;
   void hear(Known known);
   [[nodiscard]] asio::awaitable<void> ask_to_recheck(std::string key);
 
@@ -86,7 +86,6 @@ class RemotePeer final : public replica::RemoteReplica {
   World& world_;
   Known known_;
   catalog::ReplicaState self_;
-  std::size_t unrecorded_ = 0;
   std::string trouble_ = "it has not answered yet";
   std::optional<Error> refusal_;
   std::string process_;  ///< that answers there

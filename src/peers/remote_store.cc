@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "base/checksum.h"
-#include "base/packing.h"
 
 namespace godwit::peers {
 namespace {
@@ -32,19 +31,15 @@ class RemoteListing final : public Listing {
   RemoteListing(const http::Caller& caller, ListOptions range)
       : caller_(caller), range_(std::move(range)) {}
   Task<std::vector<ListEntry>> next(const Context& context) override {
-    Packer packer;
-    packer.add(range_.prefix);
-    packer.add(range_.start_after);
-    const std::string arguments = packer.take();
-    GODWIT_CO_TRY(const std::string answer, co_await caller_.ask(context, "list", arguments));
-    GODWIT_CO_TRY(std::vector<ListEntry> page, decode_entries(answer));
+    GODWIT_CO_TRY(auto page,
+                  co_await ask<std::vector<ListEntry>>(context, caller_, "list", pack(range_)));
     if (!page.empty()) range_.start_after = page.back().key;
     co_return page;
   }
 
  private:
   const http::Caller& caller_;
-  ListOptions range_;  ///< only its prefix and start count
+  ListOptions range_;  ///< what is left of it
 };
 
 class RemoteStore final : public Store {
@@ -62,25 +57,17 @@ class RemoteStore final : public Store {
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
-    const Wanted wanted{.key = key, .options = {}};
-    const std::string arguments = encode(wanted);
-    auto answer = co_await caller_.ask(context, "head", arguments);
-    if (!answer)
-      co_return fail(
-          std::move(answer).error().with(Outcome::not_applied).at(location_of(*this, "head", key)));
-    co_return decode_info(*answer);
+    auto info = co_await ask<ObjectInfo>(context, caller_, "head", pack(key));
+    if (!info) co_return failed(std::move(info).error(), "head", key);
+    co_return info;
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
-    const Wanted wanted{.key = key, .options = options};
-    const std::string arguments = encode(wanted);
+    const std::string arguments = pack(key, options);
     auto answer = co_await caller_.begin(context, "get", arguments);
-    if (!answer)
-      co_return fail(
-          std::move(answer).error().with(Outcome::not_applied).at(location_of(*this, "get", key)));
-    const std::string packed(answer->headers.find(kInfoHeader).value_or(""));
-    GODWIT_CO_TRY(ObjectInfo info, decode_info(from_base64(packed).value_or("")));
+    if (!answer) co_return failed(std::move(answer).error(), "get", key);
+    GODWIT_CO_TRY(ObjectInfo info, decode<ObjectInfo>(object_head(*answer)));
     co_return GetResult{.info = std::move(info),
                         .body = std::make_unique<RemoteBody>(std::move(answer->body))};
   }
@@ -105,6 +92,11 @@ class RemoteStore final : public Store {
   Task<void> close() override { co_return Result<void>(); }
 
  private:
+  [[nodiscard]] std::unexpected<Error> failed(Error error, const char* operation,
+                                              const std::string& key) const {
+    return fail(std::move(error).with(Outcome::not_applied).at(location_of(*this, operation, key)));
+  }
+
   const http::Caller& caller_;
   const bool& is_silent_;
   StoreIdentity identity_;
@@ -115,6 +107,10 @@ class RemoteStore final : public Store {
 
 std::unique_ptr<Store> make_remote_store(const http::Caller& caller, const bool& is_silent) {
   return std::make_unique<RemoteStore>(caller, is_silent);
+}
+
+std::string object_head(const http::Response& answer) {
+  return from_base64(answer.headers.find(kInfoHeader).value_or("")).value_or("");
 }
 
 Task<void> send_object(http::Exchange& exchange, const std::string& head, GetResult& got,

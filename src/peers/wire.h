@@ -5,25 +5,29 @@
 #include <string>
 #include <string_view>
 
+#include "base/public_enums.h"
+#include "catalog/packed_clock.h"
 #include "catalog/tables.h"
 #include "godwit/object.h"
+#include "http/calls.h"
 #include "replica/peer.h"
 #include "store/store.h"
 #include "topology/other_node.h"
 
 /// What nodes say to one another: calls (http/calls.h) to /GROUP/STORE/. All but `get` are asked.
 ///
-///   who      nothing                               -> NodeInfo::process
-///   self     Known, as the caller has heard it     -> Known, once it is another, or after a while
-///   feed     after which place, and how many rows  -> Page
-///   key      KEY                                   -> Page, of that key alone
-///   state    KEY                                   -> Vote: `Peer::state_of`
-///   take     FROM, Page of a key                   -> nothing: `RemoteReplica::take`
-///   last     REPLICA                               -> a counter: `RemoteReplica::last_of`
-///   read     READER PLACE                          -> nothing: `Peer::note_read`
-///   recheck  KEY                                   -> nothing: `Peer::recheck`
-///   head     KEY                                   -> ObjectInfo
-///   get      KEY, a range, a token                 -> the bytes; the ObjectInfo is in kInfoHeader
+///   who      nothing                            -> NodeInfo::process
+///   self     Known, as the caller has heard it  -> Known, once it is another, or after a while
+///   feed     a position, and how many rows      -> Page
+///   key      a key                              -> Offer
+///   state    a key                              -> Vote: `Peer::state_of`
+///   take     the store that has it, and Offer   -> nothing: `RemoteReplica::take`
+///   last     a replica                          -> a counter: `RemoteReplica::last_of`
+///   read     the reader, and a position         -> nothing: `Peer::note_read`
+///   recheck  a key                              -> nothing: `Peer::recheck`
+///   list     ListOptions                        -> a page of ListEntry
+///   head     a key                              -> ObjectInfo
+///   get      a key, and GetOptions              -> the bytes; the ObjectInfo is in kInfoHeader
 ///
 /// In a group with a primary also those of topology::OtherNode. All but the first are `Forwarded`:
 ///
@@ -32,15 +36,15 @@
 ///   primary/remove     no bytes are sent           -> WriteResult
 ///   primary/get                                    -> the bytes; the Head is in kInfoHeader
 ///   primary/head                                   -> Head
-///   primary/newest                                 -> a catalog::Entry, or nothing
+///   primary/newest                                 -> NewestRecord
 ///   primary/list                                   -> a page of ListEntry
 ///   primary/move                                   -> MoveReport
 ///
-/// Failure of all that decode: corrupted.
+/// Arguments and answers are packed (base/described.h); the lists at the end say with which fields.
 namespace godwit::peers {
 
 /// Of the protocol. Nodes of another one are refused.
-inline constexpr std::uint64_t kProtocol = 3;
+inline constexpr std::uint64_t kProtocol = 4;
 /// Of a call, but for the bytes of an object.
 inline constexpr Bytes kLongestArguments = 64 * kKiB;
 /// Of a feed, in one answer.
@@ -64,6 +68,7 @@ struct NodeInfo {
 
 /// What a follower has heard of a replica, and of its node.
 struct Known {
+  std::uint64_t protocol = kProtocol;
   catalog::ReplicaId id = 0;
   catalog::FeedPosition last = 0;
   bool is_paused = false;
@@ -76,18 +81,6 @@ struct Known {
   std::set<std::string> duplicates = {};
   replica::SelfReport report = {};
   bool operator==(const Known&) const = default;
-};
-
-/// What a replica is told to take at once.
-struct Taken {
-  std::string from;     ///< the replica that has it
-  catalog::Page known;  ///< there, of one key
-};
-
-/// One object, or a part of it.
-struct Wanted {
-  std::string key;
-  GetOptions options;
 };
 
 /// A client's call on its way to the primary. Each call looks at its own options alone.
@@ -108,29 +101,101 @@ struct WriteResult {
   Receipt receipt;
 };
 
-[[nodiscard]] std::string encode(const Known& known);
-[[nodiscard]] std::string encode(const catalog::Page& page);
-[[nodiscard]] std::string encode(const replica::Vote& vote);
-[[nodiscard]] std::string encode(const Taken& taken);
-[[nodiscard]] std::string encode(const ObjectInfo& info);
-[[nodiscard]] std::string encode(const Wanted& wanted);
-[[nodiscard]] std::string encode(const topology::Heartbeat& heartbeat);
-[[nodiscard]] std::string encode(const Forwarded& forwarded);
-[[nodiscard]] std::string encode(const WriteResult& result);
-[[nodiscard]] std::string encode(const Head& head);
-[[nodiscard]] std::string encode(const std::vector<ListEntry>& entries);
-[[nodiscard]] std::string encode(const MoveReport& move);
+/// The answer to a call that has come to `result`.
+template <class T>
+[[nodiscard]] Result<std::string> packed(const Result<T>& result) {
+  if (!result) return std::unexpected(result.error());
+  if constexpr (!std::is_void_v<T>) return pack(*result);
+  return "";
+}
+
+/// Failure of these four: corrupted.
+template <class... T>
+[[nodiscard]] Result<void> decode_into(std::string_view text, T&... values) {
+  if (unpack(text, values...)) return {};
+  return fail(Code::corrupted, "a node has sent what this one cannot read");
+}
+template <class T>
+[[nodiscard]] Result<T> decode(std::string_view text) {
+  if constexpr (std::is_void_v<T>) {
+    return decode_into(text);
+  } else {
+    T value{};
+    GODWIT_CHECK(decode_into(text, value));
+    return value;
+  }
+}
+/// The answer to a call. Failure also: the call's.
+template <class T>
+[[nodiscard]] Task<T> ask(const Context& context, const http::Caller& node, std::string call,
+                          std::string arguments) {
+  GODWIT_CO_TRY(const std::string answer, co_await node.ask(context, call, arguments));
+  co_return decode<T>(answer);
+}
+/// Failure also: unsupported for another protocol.
 [[nodiscard]] Result<Known> decode_known(std::string_view text);
-[[nodiscard]] Result<catalog::Page> decode_page(std::string_view text);
-[[nodiscard]] Result<replica::Vote> decode_vote(std::string_view text);
-[[nodiscard]] Result<Taken> decode_taken(std::string_view text);
-[[nodiscard]] Result<ObjectInfo> decode_info(std::string_view text);
-[[nodiscard]] Result<Wanted> decode_wanted(std::string_view text);
-[[nodiscard]] Result<topology::Heartbeat> decode_heartbeat(std::string_view text);
-[[nodiscard]] Result<Forwarded> decode_forwarded(std::string_view text);
-[[nodiscard]] Result<WriteResult> decode_result(std::string_view text);
-[[nodiscard]] Result<Head> decode_head(std::string_view text);
-[[nodiscard]] Result<std::vector<ListEntry>> decode_entries(std::string_view text);
-[[nodiscard]] Result<MoveReport> decode_move(std::string_view text);
+
+BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
+BOOST_DESCRIBE_STRUCT(Known, (),
+                      (protocol, id, last, is_paused, is_complete, may_vote, unrecorded, clock,
+                       node, duplicates, report))
+BOOST_DESCRIBE_STRUCT(Forwarded, (), (state, timeout, key, write, replaced, read, list, move))
+BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt))
 
 }  // namespace godwit::peers
+
+namespace godwit::catalog {
+BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch))
+BOOST_DESCRIBE_STRUCT(Record, (), (versions, context))
+BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag))
+BOOST_DESCRIBE_STRUCT(Offer, (), (key, record, position, stored))
+BOOST_DESCRIBE_STRUCT(Page, (), (offers, end, is_last, clock))
+}  // namespace godwit::catalog
+
+namespace godwit::replica {
+BOOST_DESCRIBE_STRUCT(Vote, (), (record, missing))
+BOOST_DESCRIBE_STRUCT(SelfReport, (),
+                      (health, last_error, caught_up, tasks, lacks_since, in_doubt, replicated,
+                       bytes, counted_since))
+}  // namespace godwit::replica
+
+namespace godwit::topology {
+BOOST_DESCRIBE_STRUCT(Heartbeat, (),
+                      (store, state, store_answers, coordinator_answers, is_serving, follows,
+                       finds_primary_dead, is_stopping))
+}  // namespace godwit::topology
+
+namespace godwit {
+
+BOOST_DESCRIBE_ENUM(Depth, all, level)
+BOOST_DESCRIBE_ENUM(Outcome, not_applied, applied, unknown)
+BOOST_DESCRIBE_STRUCT(HybridTime, (), (value))
+BOOST_DESCRIBE_STRUCT(Version, (), (epoch, time, region))
+BOOST_DESCRIBE_STRUCT(Metadata, (),
+                      (content_type, cache_control, content_disposition, content_encoding,
+                       content_language, expires, storage_class, user, tags))
+BOOST_DESCRIBE_STRUCT(ObjectInfo, (), (key, size, etag, modified, metadata, parts, part_size))
+BOOST_DESCRIBE_STRUCT(Head, (), (info, version, from))
+BOOST_DESCRIBE_STRUCT(ListEntry, (), (key, size, etag, modified, is_prefix))
+BOOST_DESCRIBE_STRUCT(ByteRange, (), (offset, size))
+BOOST_DESCRIBE_STRUCT(GetOptions, (), (range, if_match))
+BOOST_DESCRIBE_STRUCT(ListOptions, (), (prefix, start_after, end_before, depth, page_size))
+BOOST_DESCRIBE_STRUCT(ReadOptions, (), (at_least, from, range))
+BOOST_DESCRIBE_STRUCT(Expected, (), (version))
+BOOST_DESCRIBE_STRUCT(WriteOptions, (), (metadata, expected, mode, priority))
+BOOST_DESCRIBE_STRUCT(TargetAck, (), (target, ack))
+BOOST_DESCRIBE_STRUCT(Receipt, (), (version, etag, superseded, targets))
+BOOST_DESCRIBE_STRUCT(FailoverCount, (), (last, day, that_day))
+BOOST_DESCRIBE_STRUCT(GroupState, (),
+                      (epoch, primary, fenced, failovers, failover_is_paused, lease, changes))
+BOOST_DESCRIBE_STRUCT(MoveOptions, (), (kind, to, dry_run, patience))
+BOOST_DESCRIBE_STRUCT(WriteAtRisk, (), (key, version, removal))
+BOOST_DESCRIBE_STRUCT(MoveReport, (), (from, to, epoch, kind, lacking, backfilled, at_risk, exact))
+
+template <>
+struct Packed<std::optional<Error>> {
+  static void add(Packer& packer, const std::optional<Error>& error);
+  [[nodiscard]] static bool read(Unpacker& packed, std::optional<Error>& error);
+};
+
+}  // namespace godwit

@@ -11,7 +11,7 @@ TEST(Wire, gives_back_what_was_packed) {
   const catalog::Version version{.dot = {.replica = 7, .counter = 3}, .time = {5}};
   page.offers.push_back(
       {.key = "k", .record = {.versions = {version}}, .position = 9, .stored = {4, "e"}});
-  const auto told = decode_page(encode(page));
+  const auto told = decode<catalog::Page>(pack(page));
   ASSERT_TRUE(told) << told.error().to_string();
   EXPECT_EQ(told->clock, page.clock);
   EXPECT_EQ(told->offers.at(0).record.versions, page.offers.at(0).record.versions);
@@ -19,18 +19,38 @@ TEST(Wire, gives_back_what_was_packed) {
   ObjectInfo info{.key = "k", .size = 5, .etag = "e", .parts = 2};
   info.metadata.user["a"] = "b";
   info.metadata.content_type = "text/plain";
-  const auto object = decode_info(encode(info));
+  info.metadata.storage_class = "COLD";
+  const auto object = decode<ObjectInfo>(pack(info));
   ASSERT_TRUE(object);
   EXPECT_EQ(object->metadata, info.metadata);
   EXPECT_EQ(object->parts, info.parts);
-  EXPECT_EQ(decode_page("nonsense").error().code(), Code::corrupted);
+  EXPECT_EQ(decode<catalog::Page>("nonsense").error().code(), Code::corrupted);
+}
+
+TEST(Wire, refuses_what_is_cut_off_goes_on_or_is_out_of_range) {
+  const WriteResult result{.error = Error(Code::timed_out, "late").with(Outcome::applied),
+                           .receipt = {.etag = "e", .targets = {{"nyc3", Ack::excluded}}}};
+  std::string text = pack(result);
+  const auto whole = decode<WriteResult>(text);
+  ASSERT_TRUE(whole);
+  EXPECT_EQ(whole->error->outcome(), Outcome::applied);
+  EXPECT_EQ(whole->receipt.targets.at(0).ack, Ack::excluded);
+  for (std::size_t size = 0; size < text.size(); ++size) {
+    EXPECT_FALSE(decode<WriteResult>(text.substr(0, size))) << size;
+  }
+  EXPECT_FALSE(decode<WriteResult>(text + "x"));
+  ++text.back();
+  EXPECT_FALSE(decode<WriteResult>(text)) << "there is no such Ack";
+  EXPECT_FALSE(decode<std::uint32_t>(pack(std::uint64_t{1} << 32U)));
+  EXPECT_FALSE(decode<std::vector<ListEntry>>(pack(~std::uint64_t{0}))) << "and takes no memory";
+  EXPECT_EQ(decode_known(pack(Known{.protocol = 3})).error().code(), Code::unsupported);
 }
 
 TEST(Wire, what_a_node_says_of_itself_arrives_and_is_compared) {
   Known known{.id = 7, .last = 9, .is_complete = true, .may_vote = true, .unrecorded = 2};
   known.node = {.store = "sgp1", .process = "42", .settings = {{"topology", "leaderless"}}};
   known.duplicates = {"nyc3"};
-  const auto told = decode_known(encode(known));
+  const auto told = decode_known(pack(known));
   ASSERT_TRUE(told) << told.error().to_string();
   EXPECT_EQ(*told, known);
   const Settings here = {{"topology", "leaderless"}, {"read_quorum", "2"}};

@@ -21,10 +21,6 @@ bool can_check(const Store& store, Condition condition) {
   return condition == Condition::matches ? can.put_if_match : can.put_if_absent;
 }
 
-ListEntry row_of(const std::string& key, const catalog::StoredObject& shown) {
-  return {.key = key, .size = shown.size, .etag = shown.etag};
-}
-
 /// Whatever its reason, one of ours alone would be taken for an answer.
 Error not_heard(const Peer& peer, const Error& why) {
   return Error(Code::unavailable,
@@ -61,11 +57,9 @@ Task<std::vector<catalog::Record>> Fetcher::ask_all(const Context& context,
   std::vector<catalog::Record> answers;
   const std::vector<Peer*> peers = peers_;
   for (Peer* const peer : peers) {
-    const auto page = co_await peer->read_key(context, key);
-    if (!page) co_return fail(not_heard(*peer, page.error()));
-    catalog::Record record = page->offers.front().record;
-    record.context = seen(record, page->clock);
-    answers.push_back(std::move(record));
+    auto known = co_await peer->read_key(context, key);
+    if (!known) co_return fail(not_heard(*peer, known.error()));
+    answers.push_back(std::move(known->record));
   }
   co_return answers;
 }
@@ -87,15 +81,14 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wa
   if (is_for_archive) shown_by.insert(shown_by.begin(), &own_);
   Sources sources;
   for (Peer* const replica : shown_by) {
-    const auto page = co_await replica->read_key(context, wanted.key);
-    if (!page) {
-      sources.unheard = not_heard(*replica, page.error());
+    const auto known = co_await replica->read_key(context, wanted.key);
+    if (!known) {
+      sources.unheard = not_heard(*replica, known.error());
       continue;  // perhaps another one has it
     }
-    const catalog::Offer& known = page->offers.front();
-    const auto* const shown = chosen(options_.policy, known.record.versions);
+    const auto* const shown = chosen(options_.policy, known->record.versions);
     if (shown == nullptr || shown->dot != wanted.version.dot) continue;
-    sources.all.push_back({replica, row_of(wanted.key, known.stored)});
+    sources.all.push_back(Source::of(*replica, *known));
   }
   // A catalog that is out of date may not know that the key was removed. What once lost a conflict
   // stays in the archive then, unless it is a part of a merged value.
@@ -146,7 +139,7 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Want
   // Without a token that proves anything, its stamp must do.
   const bool is_it = etag.empty() || is_doubtful(there.etag) ? is_stamped : there.etag == etag;
   if (!is_it) co_return fail(Code::not_found, "the store shows another version");
-  const Source own{&own_, godwit::row_of(there)};
+  const Source own{&own_, row_of(there)};
   co_return co_await copy(context, own, wanted);
 }
 
@@ -157,7 +150,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   ListEntry row = source.row;
   if (row.etag.empty()) {
     GODWIT_CO_TRY(const ObjectInfo there, co_await from.head(context, row.key));
-    row = godwit::row_of(there);
+    row = row_of(there);
   }
   const Owner owner = options_.owner_of(wanted.key);
   const auto is_stamped = [&](const ObjectInfo& info) {
@@ -252,7 +245,7 @@ Task<void> Fetcher::keep(const Context& context, const ObjectInfo& there, std::s
     if (!is_that_write) copy.metadata = without_stamp(std::move(copy.metadata));
   };
   auto copier = copies_.between({store_, store_}, &annotate);
-  const ListEntry row = godwit::row_of(there);
+  const ListEntry row = row_of(there);
   GODWIT_CO_CHECK(co_await copier.copy(context, row, archived));
   ++archived_;
   co_return Result<void>();
@@ -274,8 +267,8 @@ Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& there,
     verdict = transfer::compare_tokens(theirs->etag, there.etag, there.size);
   }
   if (verdict != transfer::Verdict::unproven) co_return verdict == transfer::Verdict::same;
-  const ListEntry theirs_row = godwit::row_of(*theirs);
-  const ListEntry own_row = godwit::row_of(there);
+  const ListEntry theirs_row = row_of(*theirs);
+  const ListEntry own_row = row_of(there);
   const transfer::StorePair stores{peer, own};
   co_return co_await transfer::same_content(context, stores, theirs_row, own_row);
 }

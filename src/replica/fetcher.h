@@ -26,6 +26,11 @@ class Fetcher {
   struct Source {
     Peer* replica = nullptr;
     ListEntry row;
+
+    /// What `peer` shows of a key, as it has offered that.
+    [[nodiscard]] static Source of(Peer& peer, const catalog::Offer& offer) {
+      return {&peer, {.key = offer.key, .size = offer.stored.size, .etag = offer.stored.etag}};
+    }
   };
   /// A version, and where it is to go.
   struct Wanted {

@@ -100,10 +100,8 @@ Task<bool> Identity::is_elsewhere(const Context& context) {
   const std::string url = store_.identity().url;
   co_return fail(
       Error(Code::unavailable, url + " leads to another directory than it did, or to none")
-          .with_hint("mount its disk. If that is lost for good, `godwit targets remove` and `add` "
-                     "fill a new one; without a primary give it another name in `replicas`; a "
-                     "daemon that serves only this store starts with an empty data_dir. If all "
-                     "stores were made anew, move data_dir away and start again"));
+          .with_hint("mount its disk, or put back what was there; if that is lost for good, the "
+                     "runbook says how to replace the store, or to begin with a new data_dir"));
 }
 
 /// The number of the store's marker; 0 where there is none.

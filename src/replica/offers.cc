@@ -20,11 +20,11 @@ Task<catalog::Page> Replica::read_feed(const Context& /*context*/, catalog::Feed
   return catalog_->read_feed(after, most);
 }
 
-Task<catalog::Page> Replica::read_key(const Context& /*context*/, const std::string& key) {
+Task<Offer> Replica::read_key(const Context& /*context*/, const std::string& key) {
   return catalog_->read_key(key);
 }
 
-Task<catalog::Page> Replica::read_resolved_key(const Context& context, const std::string& key) {
+Task<Offer> Replica::read_resolved_key(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   co_return co_await catalog_->read_key(key);
@@ -51,18 +51,15 @@ Task<Vote> Replica::state_of(const Context& context, const std::string& key) {
 asio::awaitable<void> Replica::catch_up(const Context& context, const std::string& key) {
   const std::vector<Peer*> peers = peers_;
   for (Peer* const peer : peers) {
-    auto known = co_await peer->read_key(context, key);
-    if (!known) continue;
-    Offer& offer = known->offers.front();
-    offer.record = known->record();
-    (void)co_await apply(context, *peer, offer);
+    const auto known = co_await peer->read_key(context, key);
+    if (known) (void)co_await apply(context, *peer, *known);
   }
 }
 
 Task<void> Replica::note_read(const Context& /*context*/, catalog::ReplicaId reader,
-                              catalog::FeedPosition place) {
-  auto step = [reader, place](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
-    return tables.note_read_by(reader, place);
+                              catalog::FeedPosition position) {
+  auto step = [reader, position](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    return tables.note_read_by(reader, position);
   };
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
@@ -86,11 +83,7 @@ Task<void> Replica::save_progress(const FeedProgress& progress) {
 }
 
 Task<void> Replica::set_paused(bool is_paused) {
-  auto step = [is_paused](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
-    tables.set_paused(is_paused);
-    return {};
-  };
-  co_return co_await catalog_->write(step, kv::Durability::now);
+  return catalog_->set(&catalog::ReplicaState::is_paused, is_paused, kv::Durability::now);
 }
 
 Task<void> Replica::forget_former_peers() {
@@ -170,18 +163,16 @@ Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& of
     const Offer& tried = newer ? *newer : offer;
     auto applied = co_await apply_locked(context, peer, tried);
     if (applied || tries == kMostTries || !peer.trouble().empty()) co_return applied;
-    const auto now = co_await peer.read_key(context, offer.key);
-    if (!now || !now->record().context.covers(tried.record.context)) co_return applied;
-    if (now->offers.front().record.versions == tried.record.versions) co_return applied;
-    newer = now->offers.front();
-    newer->record = now->record();
+    auto now = co_await peer.read_key(context, offer.key);
+    if (!now || !now->record.context.covers(tried.record.context)) co_return applied;
+    if (now->record.versions == tried.record.versions) co_return applied;
+    newer = *std::move(now);
   }
 }
 
 Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Offer& offer) {
   const std::string& key = offer.key;
-  const Fetcher::Source source{&peer,
-                               {.key = key, .size = offer.stored.size, .etag = offer.stored.etag}};
+  const Fetcher::Source source = Fetcher::Source::of(peer, offer);
   GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
   if (!is_resolved) co_return write_in_doubt(*store_, key);
   for (const catalog::Version& each : offer.record.versions) {
@@ -232,10 +223,8 @@ Task<StoredObject> Replica::carry_out(const Context& context, Peer& peer, const 
       co_return unsent;
     }
   }
-  Fetcher::Source source;
-  if (change.after == copy_of(chosen(options_.policy, offer.record.versions))) {
-    source = {&peer, {.key = key, .size = offer.stored.size, .etag = offer.stored.etag}};
-  }
+  const bool is_offered = change.after == copy_of(chosen(options_.policy, offer.record.versions));
+  const Fetcher::Source source = is_offered ? Fetcher::Source::of(peer, offer) : kAnybody;
   const auto replaced = unchanged(is_there, change.stored.etag);
   co_return co_await deliver(context, key, change.after, replaced, source);
 }
@@ -291,11 +280,15 @@ Task<void> Replica::archive_shown(const Context& context, const std::string& key
   co_return co_await fetcher_.keep(context, shown->info, resolved_key(version->dot, key));
 }
 
-Task<void> Replica::show(const Context& context, const std::string& key,
-                         const std::optional<catalog::Version>& version,
-                         const transfer::Precondition& replaced, const Fetcher::Source& source) {
-  GODWIT_CO_CHECK(co_await deliver(context, key, version, replaced, source));
-  co_return Result<void>();
+/// Once it has returned the store may be told to show that version; absent: no object. With the
+/// key's lock.
+Task<void> Replica::begin_copy(const std::string& key, const Record& offer,
+                               const std::optional<catalog::Version>& shows) {
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
+    tables.begin_copy(changes, key, offer, shows ? shows->dot : kNothing);
+    return {};
+  };
+  co_return co_await catalog_->write(step, kv::Durability::now);
 }
 
 /// Makes the store show a version; none: no object. With the key's lock, and its intent. Yields

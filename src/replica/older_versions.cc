@@ -36,9 +36,7 @@ Task<void> Replica::keep_replaced(const Context& context, Peer& peer, const cata
   if (kept.size() > kLongestKey) co_return Result<void>();
   GODWIT_CO_TRY(const catalog::Entry own, co_await catalog_->find_latest(kept));
   if (!own.record.versions.empty()) co_return Result<void>();
-  GODWIT_CO_TRY(catalog::Page there, co_await peer.read_key(context, kept));
-  catalog::Offer& older = there.offers.front();
-  older.record = there.record();
+  GODWIT_CO_TRY(const catalog::Offer older, co_await peer.read_key(context, kept));
   if (!older.record.versions.empty()) {
     GODWIT_CO_CHECK(co_await apply(context, peer, older));
     co_return Result<void>();

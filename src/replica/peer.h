@@ -51,18 +51,18 @@ class Peer {
   /// Lets go of all who wait for that.
   virtual void wake() = 0;
 
-  /// Its feed after a place: at most `most` rows.
+  /// Its feed after a position: at most `most` rows.
   [[nodiscard]] virtual Task<catalog::Page> read_feed(const Context& context,
                                                       catalog::FeedPosition after,
                                                       std::size_t most) = 0;
-  /// The same of one key: its record and the clock belong together.
-  [[nodiscard]] virtual Task<catalog::Page> read_key(const Context& context,
-                                                     const std::string& key) = 0;
+  /// All that it knows of one key.
+  [[nodiscard]] virtual Task<catalog::Offer> read_key(const Context& context,
+                                                      const std::string& key) = 0;
   /// What its store shows of a key and its catalog knows.
   [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
   /// `reader` has its feed up to there for good: so it may forget removed keys.
   [[nodiscard]] virtual Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                             catalog::FeedPosition place) = 0;
+                                             catalog::FeedPosition position) = 0;
   /// Its objects, to be read.
   [[nodiscard]] virtual Store& store() = 0;
   /// It has not answered a call. Soon it is asked how it is.
@@ -76,10 +76,9 @@ class RemoteReplica : public Peer {
  public:
   /// As its node told last: see `trouble` for whether that still answers.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
-  /// Has it take at once what `from`, a replica of this node, knows of a key. `known`: of that key
-  /// alone, as Peer::read_key.
+  /// Has it take at once what `from`, a replica of this node, knows of a key.
   [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,
-                                        const catalog::Page& known) = 0;
+                                        const catalog::Offer& known) = 0;
   /// The last write of a replica that is known there; 0: none.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;

@@ -248,19 +248,34 @@ Task<void> Replica::record_stored(const std::string& key, StoredObject stored) {
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
-/// What others have removed becomes a removal of this replica. The store is not touched: they may
-/// be writing the key anew.
-Task<void> Replica::record_removal(const std::string& key) {
-  world_.mark("what others have removed is removed everywhere");
+/// What others have done in the store becomes a write of this replica. `time`: absent for a
+/// removal. The store is not touched: they may be writing the key anew.
+Task<void> Replica::record_external(const std::string& key, std::optional<HybridTime> time,
+                                    StoredObject stored) {
+  const std::uint32_t epoch = epoch_of_writes();
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<bool> {
     if (tables.intents().contains(key)) return false;
-    GODWIT_CHECK(tables.begin(changes, key, std::nullopt, std::nullopt));
-    GODWIT_CHECK(tables.finish(changes, key, StoredObject()));
+    if (time) {
+      GODWIT_TRY(time, later_than_known(changes, key, *time));
+    }
+    GODWIT_CHECK(tables.begin(changes, key, time, std::nullopt, epoch));
+    GODWIT_CHECK(tables.finish(changes, key, stored));
     return true;
   };
   GODWIT_CO_TRY(const bool is_recorded, co_await catalog_->write(step, kv::Durability::later));
   if (!is_recorded) co_return write_in_doubt(*store_, key);
+  external_.forget(key);
   co_return Result<void>();
+}
+
+Task<void> Replica::record_removal(const std::string& key) {
+  world_.mark("what others have removed is removed everywhere");
+  return record_external(key, std::nullopt, {});
+}
+
+Task<void> Replica::import_external(const ObjectInfo& there, HybridTime time) {
+  world_.mark("what others have written is taken in");
+  return record_external(there.key, time, {there.size, there.etag});
 }
 
 /// Others have removed an object before any peer had it: nobody is to wait for it.
@@ -289,7 +304,7 @@ Task<void> Replica::accept_removal(const Context& context, const std::string& ke
 }
 
 Task<void> Replica::replace_shown(const Context& context, const std::string& key, Peer& source) {
-  GODWIT_CO_TRY(const catalog::Page known, co_await source.read_key(context, key));
+  GODWIT_CO_TRY(const catalog::Offer offer, co_await source.read_key(context, key));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   GODWIT_CO_CHECK(co_await catalog_->find_latest(key));
@@ -300,11 +315,8 @@ Task<void> Replica::replace_shown(const Context& context, const std::string& key
   const auto kept = co_await fetcher_.keep(context, *there, resolved_key(as, key));
   // What nobody can read is of no use to anybody.
   if (!kept && kept.error().code() != Code::corrupted) co_return kept;
-  const catalog::Offer& offer = known.offers.front();
-  Fetcher::Source first;
-  if (copy_of(chosen(options_.policy, offer.record.versions)) == record.expected) {
-    first = {&source, {.key = key, .size = offer.stored.size, .etag = offer.stored.etag}};
-  }
+  const bool has_it = copy_of(chosen(options_.policy, offer.record.versions)) == record.expected;
+  const Fetcher::Source first = has_it ? Fetcher::Source::of(source, offer) : kAnybody;
   co_return co_await restore_expected(context, key, record.expected, &*there, first);
 }
 
@@ -340,44 +352,22 @@ HybridTime Replica::time_of_external(const ObjectInfo& there) const {
   return is_first_kept ? HybridTime::at(world_.wall_now()) : kTimeOfStrays;
 }
 
-/// An object that others have put, or changed in place, becomes a write of this replica.
-Task<void> Replica::import_external(const ObjectInfo& there, HybridTime time) {
-  const std::string& key = there.key;
-  world_.mark("what others have written is taken in");
-  const std::uint32_t epoch = epoch_of_writes();
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<bool> {
-    if (tables.intents().contains(key)) return false;
-    GODWIT_TRY(time, later_than_known(changes, key, time));
-    GODWIT_CHECK(tables.begin(changes, key, time, std::nullopt, epoch));
-    GODWIT_CHECK(tables.finish(changes, key, StoredObject{there.size, there.etag}));
-    return true;
-  };
-  GODWIT_CO_TRY(const bool imported, co_await catalog_->write(step, kv::Durability::later));
-  if (!imported) co_return write_in_doubt(*store_, key);
-  external_.forget(key);
-  co_return Result<void>();
-}
-
 /// Brings the store the version that it should have in place of what is there; null: nothing.
 Task<void> Replica::restore_expected(const Context& context, const std::string& key,
                                      const std::optional<catalog::Version>& expected,
                                      const ObjectInfo* there, const Fetcher::Source& source) {
   world_.mark("a store is given what it should have");
   ++restored_;
-  bool was_known = false;  // that the store lacks it
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
-    GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
-    was_known = old.stored.gap != catalog::Gap::none;
-    const Record as_it_is{.versions = old.record.versions, .context = {}};
-    tables.begin_copy(changes, key, as_it_is, expected ? expected->dot : kNothing);
-    return {};
-  };
-  GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
+  GODWIT_CO_TRY(catalog::Entry old, co_await catalog_->find_latest(key));
+  const Record as_it_is{.versions = std::move(old.record.versions), .context = {}};
+  GODWIT_CO_CHECK(co_await begin_copy(key, as_it_is, expected));
   const transfer::Precondition replaced = precondition_of(there);
-  auto done = co_await show(context, key, expected, replaced, source);
-  if (done && expected && there == nullptr && !was_known) ++put_back_;
-  if (!expected || !is_nowhere(done)) co_return done;
-  co_return co_await replace_lost(context, key, *expected, there);
+  const auto shown = co_await deliver(context, key, expected, replaced, source);
+  if (expected && is_nowhere(shown))
+    co_return co_await replace_lost(context, key, *expected, there);
+  if (!shown) co_return std::unexpected(shown.error());
+  if (expected && there == nullptr && old.stored.gap == catalog::Gap::none) ++put_back_;
+  co_return Result<void>();
 }
 
 /// A version that no store has any more; all peers have answered. Nothing but a removal is one, so
@@ -388,9 +378,13 @@ Task<void> Replica::restore_expected(const Context& context, const std::string& 
 Task<void> Replica::replace_lost(const Context& context, const std::string& key,
                                  const catalog::Version& lost, const ObjectInfo* there) {
   GODWIT_CO_TRY(const std::vector<Record> answers, co_await fetcher_.ask_all(context, key));
+  const transfer::Precondition replaced = precondition_of(there);
   for (const Record& each : answers) {
     if (!has_replaced(each, lost.dot)) continue;
-    co_return co_await take_replacement(context, key, each, there);
+    const auto replacement = copy_of(chosen(options_.policy, each.versions));
+    GODWIT_CO_CHECK(co_await begin_copy(key, each, replacement));
+    GODWIT_CO_CHECK(co_await deliver(context, key, replacement, replaced, kAnybody));
+    co_return Result<void>();
   }
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
   std::vector<catalog::Version> left = survivors(answers, known.record, lost.dot);
@@ -408,24 +402,9 @@ Task<void> Replica::replace_lost(const Context& context, const std::string& key,
   if (is_left) co_return co_await import_external(*there, HybridTime::at(there->modified));
   world_.mark("what no store has any more is taken for removed");
   GODWIT_CO_CHECK(co_await begin(context, key, std::nullopt));
-  const auto removed = co_await remove_replaced(context, *store_, key, precondition_of(there));
-  Result<StoredObject> sent;
-  if (!removed) sent = std::unexpected(removed.error());
-  end(key, sent);
+  const auto removed = co_await remove_replaced(context, *store_, key, replaced);
+  end_removal(key, removed);
   co_return removed;
-}
-
-/// Makes this store, and its catalog, show what a peer knows of the key.
-Task<void> Replica::take_replacement(const Context& context, const std::string& key,
-                                     const Record& known, const ObjectInfo* there) {
-  const auto expected = copy_of(chosen(options_.policy, known.versions));
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
-    tables.begin_copy(changes, key, known, expected ? expected->dot : kNothing);
-    return {};
-  };
-  GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
-  const transfer::Precondition replaced = precondition_of(there);
-  co_return co_await show(context, key, expected, replaced, kAnybody);
 }
 
 /// Puts a version anew, as a write of this replica: else whoever knows that it was replaced would

@@ -4,8 +4,6 @@
 
 namespace godwit::replica {
 
-using catalog::CatalogTables;
-using catalog::Changes;
 using catalog::Known;
 using catalog::Record;
 using catalog::StoredObject;
@@ -64,17 +62,12 @@ Task<void> Replica::set_aside(const Context& context, const std::string& key) {
   const auto shown = copy_of(chosen(options_.policy, known.record.versions));
   if (!there || !shown) co_return Result<void>();
   GODWIT_CO_CHECK(co_await fetcher_.keep(context, *there, archive_key(shown->dot, key)));
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
-    const Record as_it_is{.versions = known.record.versions, .context = {}};
-    tables.begin_copy(changes, key, as_it_is, kNothing);
-    return {};
-  };
-  GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::now));
+  const Record as_it_is{.versions = known.record.versions, .context = {}};
+  const std::optional<catalog::Version> nothing;
+  GODWIT_CO_CHECK(co_await begin_copy(key, as_it_is, nothing));
   const auto removed = co_await remove_one(context, *store_, key);
-  Result<StoredObject> sent =
-      StoredObject{.gap = catalog::Gap::refused, .refusal = "there are objects below its name"};
-  if (!removed) sent = std::unexpected(removed.error());
-  end(key, sent);
+  end_removal(key, removed,
+              {.gap = catalog::Gap::refused, .refusal = "there are objects below its name"});
   co_return removed;
 }
 

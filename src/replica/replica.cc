@@ -140,9 +140,7 @@ Task<Intent> Replica::remove_locked(const Context& context, const std::string& k
                                     const catalog::Clock& replaced) {
   GODWIT_CO_TRY(Intent intent, co_await begin(context, key, std::nullopt, replaced));
   const auto removed = co_await remove_one(context, *store_, key);
-  Result<StoredObject> sent;
-  if (!removed) sent = std::unexpected(removed.error());
-  end(key, sent);
+  end_removal(key, removed);
   if (!removed) co_return std::unexpected(removed.error());
   co_return intent;
 }
@@ -258,6 +256,12 @@ void Replica::end(const std::string& key, const Result<StoredObject>& sent) {
   doubt(key);
   // Nothing is on its way any more: one look tells what is there.
   if (sent.error().outcome() == Outcome::applied) doubts_[key] = world_.mono_now();
+}
+
+/// `gap`: why the store shows no object, where the record keeps a version.
+void Replica::end_removal(const std::string& key, const Result<void>& removed,
+                          const StoredObject& gap) {
+  end(key, removed ? Result<StoredObject>(gap) : std::unexpected(removed.error()));
 }
 
 void Replica::doubt(const std::string& key) {

@@ -59,8 +59,8 @@ class Replica final : public Peer {
   /// The record of a key, with all that the clock knows as its context. Asks the catalog alone.
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
   /// As `read_key`, once it is known what became of the key's last write here.
-  [[nodiscard]] Task<catalog::Page> read_resolved_key(const Context& context,
-                                                      const std::string& key);
+  [[nodiscard]] Task<catalog::Offer> read_resolved_key(const Context& context,
+                                                       const std::string& key);
 
   // What peers offer.
 
@@ -158,11 +158,11 @@ class Replica final : public Peer {
   void wake() override { catalog_->wake(); }
   [[nodiscard]] Task<catalog::Page> read_feed(const Context& context, catalog::FeedPosition after,
                                               std::size_t most) override;
-  [[nodiscard]] Task<catalog::Page> read_key(const Context& context,
-                                             const std::string& key) override;
+  [[nodiscard]] Task<catalog::Offer> read_key(const Context& context,
+                                              const std::string& key) override;
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override;
   [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                     catalog::FeedPosition place) override;
+                                     catalog::FeedPosition position) override;
   [[nodiscard]] Store& store() override { return *store_; }
   void note_failure() override { verifier_.note_failure(); }
   void recheck(const std::string& key) override;
@@ -193,6 +193,8 @@ class Replica final : public Peer {
                                      HybridTime time);
   [[nodiscard]] Stamp stamp_of_own(const catalog::Intent& intent, HybridTime time) const;
   void end(const std::string& key, const Result<catalog::StoredObject>& sent);
+  void end_removal(const std::string& key, const Result<void>& removed,
+                   const catalog::StoredObject& gap = {});
   [[nodiscard]] asio::awaitable<void> look_again(std::string key);
   void doubt(const std::string& key);
   [[nodiscard]] Task<void> until_resolved(const Context& context, const std::string& key);
@@ -233,6 +235,8 @@ class Replica final : public Peer {
   [[nodiscard]] Task<ExternalChange> reconcile_object(const Context& context,
                                                       const ObjectInfo& there,
                                                       const KeyRecord& record, Stance stance);
+  [[nodiscard]] Task<void> record_external(const std::string& key, std::optional<HybridTime> time,
+                                           catalog::StoredObject stored);
   [[nodiscard]] Task<void> record_removal(const std::string& key);
   [[nodiscard]] Task<void> drop_if_nowhere(const Context& context, const std::string& key);
   [[nodiscard]] Task<void> record_stored(const std::string& key, catalog::StoredObject stored);
@@ -245,8 +249,6 @@ class Replica final : public Peer {
                                             const ObjectInfo* there, const Fetcher::Source& source);
   [[nodiscard]] Task<void> replace_lost(const Context& context, const std::string& key,
                                         const catalog::Version& lost, const ObjectInfo* there);
-  [[nodiscard]] Task<void> take_replacement(const Context& context, const std::string& key,
-                                            const catalog::Record& known, const ObjectInfo* there);
   /// A version that takes the place of a lost one.
   struct Survivor {
     catalog::Version version;
@@ -271,14 +273,12 @@ class Replica final : public Peer {
   [[nodiscard]] Task<bool> is_equal(const Context& context, const Change& change,
                                     const Fetcher::Source& source);
   [[nodiscard]] Task<void> take_equal(const catalog::Offer& offer);
+  [[nodiscard]] Task<void> begin_copy(const std::string& key, const catalog::Record& offer,
+                                      const std::optional<catalog::Version>& shows);
   [[nodiscard]] Task<catalog::StoredObject> deliver(const Context& context, const std::string& key,
                                                     const std::optional<catalog::Version>& version,
                                                     const transfer::Precondition& replaced,
                                                     const Fetcher::Source& source);
-  [[nodiscard]] Task<void> show(const Context& context, const std::string& key,
-                                const std::optional<catalog::Version>& version,
-                                const transfer::Precondition& replaced,
-                                const Fetcher::Source& source);
   [[nodiscard]] Task<catalog::StoredObject> take_refusal(const Context& context,
                                                          const Fetcher::Wanted& wanted,
                                                          const Fetcher::Source& source,

@@ -32,8 +32,8 @@ class QuietPeer final : public Peer {
                                               std::size_t most) override {
     return replica_.read_feed(context, after, most);
   }
-  [[nodiscard]] Task<catalog::Page> read_key(const Context& context,
-                                             const std::string& key) override {
+  [[nodiscard]] Task<catalog::Offer> read_key(const Context& context,
+                                              const std::string& key) override {
     if (is_quiet) co_return fail(Code::timed_out, "no answer");
     co_return co_await replica_.read_key(context, key);
   }
@@ -41,8 +41,8 @@ class QuietPeer final : public Peer {
     return replica_.state_of(context, key);
   }
   [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
-                                     catalog::FeedPosition place) override {
-    return replica_.note_read(context, reader, place);
+                                     catalog::FeedPosition position) override {
+    return replica_.note_read(context, reader, position);
   }
   /// It answers again by the time when it is asked for an object.
   [[nodiscard]] Store& store() override { return replica_.store(); }
@@ -151,9 +151,7 @@ class ReplicaTest : public testing::Test {
   }
   /// Has one region take what the other one knows of a key.
   void follow(Region& region, Region& source, const std::string& key) {
-    catalog::Page told = run(source.replica->read_key(context_, key)).value();
-    catalog::Offer offer = told.offers.front();
-    offer.record.context = seen(offer.record, told.clock);
+    const catalog::Offer offer = run(source.replica->read_key(context_, key)).value();
     EXPECT_TRUE(run(region.replica->apply(context_, *source.peer, offer)));
   }
   void put_everywhere(const std::string& key, const std::string& text) {
@@ -283,9 +281,7 @@ TEST_F(ReplicaTest, restored_catalogs_bring_no_loser_of_a_conflict_back_in_place
 
 TEST_F(ReplicaTest, an_offer_that_was_replaced_while_it_waited_brings_its_successor) {
   put(a_, "k", "1");
-  const catalog::Page old = run(a_.replica->read_key(context_, "k")).value();
-  catalog::Offer offer = old.offers.front();
-  offer.record = old.record();
+  const catalog::Offer offer = run(a_.replica->read_key(context_, "k")).value();
   put(a_, "k", "2");
   EXPECT_TRUE(run(b_.replica->apply(context_, *a_.peer, offer)));
   EXPECT_EQ(shown("k"), "2|2");

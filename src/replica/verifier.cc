@@ -8,6 +8,7 @@ namespace {
 
 using catalog::CatalogTables;
 using catalog::Changes;
+using catalog::ReplicaState;
 
 /// How often a call looks whether the store is known by now, which hardly takes long.
 constexpr Duration kMeeting = std::chrono::milliseconds(20);
@@ -29,7 +30,7 @@ Verifier::Verifier(World& world, const Parts& parts, const Shared& shared, Compa
 bool Verifier::is_outdated(Continuity continuity) const {
   // A catalog that knows writes has marked the store, if it is not a copy. One that knows none may
   // be older than the marker that the store has. The counter begins anew with each id.
-  const catalog::ReplicaState& self = catalog_.self();
+  const ReplicaState& self = catalog_.self();
   const bool has_begun = self.counter > 0 || self.last > 0 || identity_.has_marker();
   const bool is_copy = continuity == Continuity::unknown && has_begun;
   return continuity == Continuity::ahead || is_copy;
@@ -46,7 +47,7 @@ Task<void> Verifier::renew(Outdated outdated) {
   const catalog::ReplicaId id = catalog::random_id(world_);
   auto step = [id, outdated](CatalogTables& tables, Changes& /*changes*/) {
     tables.renew(id);
-    if (outdated == Outdated::yes) tables.set_may_vote(false);
+    if (outdated == Outdated::yes) tables.set(&ReplicaState::may_vote, false);
     return Result<void>();
   };
   GODWIT_CO_CHECK(co_await catalog_.write(step, kv::Durability::now));
@@ -90,11 +91,7 @@ Task<void> Verifier::verify(const Context& context) {
   // Writes that the catalog has forgotten may land yet: until then the store is compared again.
   const bool may_land = renewed_ && world_.mono_now() < *renewed_ + options_.late_write_window;
   if (may_land) co_return Result<void>();
-  auto complete = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
-    tables.set_complete();
-    return {};
-  };
-  GODWIT_CO_CHECK(co_await catalog_.write(complete, kv::Durability::now));
+  GODWIT_CO_CHECK(co_await catalog_.set(&ReplicaState::is_complete, true, kv::Durability::now));
   const Context marking = context.with_timeout(options_.probe_timeout);
   GODWIT_CO_CHECK(co_await identity_.mark(marking, std::nullopt));
   copy_.reset();
@@ -209,19 +206,11 @@ Task<void> Verifier::begin_to_vote() {
     co_return fail(Code::unavailable,
                    options_.name + " is being filled, and does not vote yet: " + missing);
   }
-  auto step = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
-    tables.set_may_vote(true);
-    return {};
-  };
-  co_return co_await catalog_.write(step, kv::Durability::now);
+  co_return co_await catalog_.set(&ReplicaState::may_vote, true, kv::Durability::now);
 }
 
 Task<void> Verifier::stop_voting() {
-  auto step = [](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
-    tables.set_may_vote(false);
-    return {};
-  };
-  co_return co_await catalog_.write(step, kv::Durability::later);
+  return catalog_.set(&ReplicaState::may_vote, false, kv::Durability::later);
 }
 
 /// Replicas that begin together have soon read what there is.

@@ -106,6 +106,12 @@ std::optional<Attention> alert_of(const TargetStatus& target, const ReplicationC
 
 /// It works, and somebody should see to it.
 std::optional<Attention> warning_of(const TargetStatus& target) {
+  if (target.health == Health::degraded) {
+    return Attention{.kind = "warning",
+                     .target = target.name,
+                     .message = "has failed its last check: " + target.last_error,
+                     .todo = "nothing yet: it is checked again within seconds"};
+  }
   if (target.health != Health::healthy || target.last_error.empty()) return std::nullopt;
   return Attention{.kind = "warning", .target = target.name, .message = target.last_error};
 }
@@ -194,6 +200,10 @@ std::string held_back(const FailoverHold& hold, WallTime now) {
 std::string todo_of_group(const std::string& kind, const GroupStatus& status,
                           const ReplicationConfig& config) {
   const std::string group = " --group " + config.name;
+  const bool has_not_begun = status.epoch == 0 && !status.etcd_error.empty();
+  if (has_not_begun && (kind == "primary_away" || kind == "etcd")) {
+    return "start etcd: a new group takes no call until that has answered";
+  }
   if (kind == "primary_away") {
     std::string failover = "godwit failover" + group;
     if (!config.failover.automatic) return failover;
@@ -295,11 +305,12 @@ std::string note_of(const TargetStatus& target, const GroupStatus& status) {
   }
   if (target.state == State::syncing) return "is being compared";
   if (!target.last_error.empty()) return "catching up, but: " + target.last_error;
-  return "catching up";
+  const bool is_alone = status.primary_health == Health::unhealthy && target.tasks == 0;
+  return is_alone ? "waits for a primary" : "catching up";
 }
 
 std::string comparison_of(const TargetStatus& target, WallTime now) {
-  if (!target.last_comparison) return "never";
+  if (!target.last_comparison) return target.is_remote ? "ask its daemon" : "never";
   const LastComparison& last = *target.last_comparison;
   std::string text = age_of(last, now);
   if (!last.prefix.empty()) text += " below " + last.prefix;

@@ -28,6 +28,24 @@ TEST(Attention, is_nothing_when_all_is_well) {
   EXPECT_EQ(note_of(status.targets[0]), "has every write made through godwit");
 }
 
+TEST(Attention, names_a_store_from_its_first_failed_check_on) {
+  GroupStatus status{.primary = "a", .primary_health = Health::healthy};
+  status.targets = {target("b")};
+  status.targets[0].health = Health::degraded;
+  status.targets[0].last_error = "refused";
+  EXPECT_EQ(lines_of(status),
+            std::vector<std::string>{"warning|b|has failed its last check: refused"});
+}
+
+TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
+  GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
+  status.targets = {target("b")};
+  status.etcd_error = "refused";
+  EXPECT_TRUE(attention_of(status, {}).front().todo.starts_with("start etcd"));
+  status.epoch = 1;
+  EXPECT_EQ(attention_of(status, {}).front().todo, "bring back the primary, or etcd");
+}
+
 TEST(Attention, tells_what_a_comparison_has_found_and_what_helps) {
   using namespace std::chrono_literals;
   const WallTime now(20'000h);

@@ -185,16 +185,16 @@ Task<void> Examiner::look_again(Difference& one) {
     return target.status().pending.contains(one.key) ||
            (writer && (*writer)->replica->status().pending.contains(one.key));
   };
-  GODWIT_CO_TRY(const catalog::Page ours, co_await source_.read_key(context_, one.key));
-  GODWIT_CO_TRY(const catalog::Page theirs, co_await target.read_key(context_, one.key));
-  const auto& versions = ours.offers.front().record.versions;
-  one.is_in_flight = is_written() || versions != theirs.offers.front().record.versions;
+  GODWIT_CO_TRY(const catalog::Offer ours, co_await source_.read_key(context_, one.key));
+  GODWIT_CO_TRY(const catalog::Offer theirs, co_await target.read_key(context_, one.key));
+  const auto& versions = ours.record.versions;
+  one.is_in_flight = is_written() || versions != theirs.record.versions;
   if (one.is_in_flight) co_return Result<void>();
-  co_await compare(one, ours.offers.front(), theirs.offers.front());
+  co_await compare(one, ours, theirs);
   if (!one.kind) co_return Result<void>();
   one.is_in_flight = is_written();
-  GODWIT_CO_TRY(const catalog::Page now, co_await source_.read_key(context_, one.key));
-  one.is_in_flight |= now.offers.front().position != ours.offers.front().position;
+  GODWIT_CO_TRY(const catalog::Offer now, co_await source_.read_key(context_, one.key));
+  one.is_in_flight |= now.position != ours.position;
   if (one.is_in_flight) one.kind.reset();
   one.is_stray = one.kind == FindingKind::extra && versions.empty() && target.is_target();
   co_return Result<void>();
@@ -240,7 +240,7 @@ asio::awaitable<void> Examiner::compare(Difference& one, const catalog::Offer& o
 /// Each store is put right by its own catalog. Where that is not enough, the source is believed.
 Task<void> Examiner::mend(const Difference& one) {
   GODWIT_CO_CHECK(co_await source_.state_of(context_, one.key));
-  GODWIT_CO_TRY(const catalog::Page known, co_await source_.read_key(context_, one.key));
+  GODWIT_CO_TRY(const catalog::Offer known, co_await source_.read_key(context_, one.key));
   GODWIT_CO_CHECK(co_await stores_.follower(target_, source_).replicate_now(context_, known));
   if (one.is_hidden) co_return co_await target_.replica->replace_shown(context_, one.key, source_);
   GODWIT_CO_CHECK(co_await target_.replica->reconcile(context_, one.key));
@@ -303,7 +303,7 @@ Task<void> Examiner::remove_extra(const std::string& key) {
   } else {
     GODWIT_CO_TRY(Member* const primary, stores_.find(source_.name()));
     GODWIT_CO_CHECK(co_await primary->replica->accept_removal(context_, key));
-    GODWIT_CO_TRY(const catalog::Page known, co_await source_.read_key(context_, key));
+    GODWIT_CO_TRY(const catalog::Offer known, co_await source_.read_key(context_, key));
     GODWIT_CO_CHECK(co_await stores_.follower(target_, source_).replicate_now(context_, known));
     if (!stores_.options().detection.others_write) {
       left_.differ -= std::min<std::uint64_t>(left_.differ, 1);

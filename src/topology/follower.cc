@@ -118,8 +118,8 @@ Task<void> Follower::apply(const Context& context, const Window::Turn& turn) {
     if (!is_gone(applied)) co_return applied;
     // It was written again meanwhile.
   }
-  GODWIT_CO_TRY(const catalog::Page known, co_await peer_.read_key(context, turn.offer.key));
-  co_return co_await replicate_key(context, known);
+  GODWIT_CO_TRY(const catalog::Offer known, co_await peer_.read_key(context, turn.offer.key));
+  co_return co_await apply(context, known);
 }
 
 asio::awaitable<Fault> Follower::fault_of(const Context& context, const Window::Turn& turn,
@@ -175,7 +175,7 @@ bool Follower::has_tried_up_to(catalog::FeedPosition end) const {
 }
 
 Task<void> Follower::retry(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const catalog::Page known, co_await peer_.read_key(context, key));
+  GODWIT_CO_TRY(const catalog::Offer known, co_await peer_.read_key(context, key));
   GODWIT_CO_CHECK(co_await replicate_now(context, known));
   window_.retry(key);
   wake();
@@ -290,27 +290,21 @@ Task<void> Follower::save(const Context& context) {
   co_return Result<void>();
 }
 
-Task<void> Follower::replicate_key(const Context& context, const catalog::Page& known) {
-  catalog::Offer offer = known.offers.front();
-  offer.record.context = seen(offer.record, known.clock);
-  co_return co_await apply(context, offer);
-}
-
-Task<void> Follower::replicate_now(const Context& context, const catalog::Page& known) {
+Task<void> Follower::replicate_now(const Context& context, const catalog::Offer& known) {
   if (urgent_ >= kMostUrgent) {
     co_return fail(Code::limit_exceeded, member_.name() + " takes in too many writes already");
   }
   ++urgent_;
-  auto taken = co_await replicate_key(context, known);
+  auto taken = co_await apply(context, known);
   // Where it was replaced while it was copied, by a write that has seen it, that one will do.
-  catalog::Record tried = known.offers.front().record;
+  catalog::FeedPosition tried = known.position;
   for (Duration pause = kFirstPause; !taken; pause *= 2) {
     const auto slept = co_await context.sleep(pause);
-    const auto now = co_await peer_.read_key(context, known.offers.front().key);
-    const bool is_other = now && now->offers.front().record != tried;
+    const auto now = co_await peer_.read_key(context, known.key);
+    const bool is_other = now && now->position != tried;
     if (!slept || !now || !(is_other || is_gone(taken))) break;
-    tried = now->offers.front().record;
-    taken = co_await replicate_key(context, *now);
+    tried = now->position;
+    taken = co_await apply(context, *now);
   }
   --urgent_;
   if (!is_gone(taken)) co_return taken;

@@ -52,8 +52,8 @@ struct Member {
 /// each key, and remembers how far it is.
 ///
 /// The feed is read on while keys are under way or wait to be tried again (Window). Until they are
-/// applied the peer is told of no place behind the oldest of them, and its clock is not taken over.
-/// After a restart the feed is read again from there. Concurrency: engine executor.
+/// applied the peer is told of no position behind the oldest of them, and its clock is not taken
+/// over. After a restart the feed is read again from there. Concurrency: engine executor.
 class Follower {
  public:
   Follower(World& world, Member& member, replica::Peer& peer, Events& events, BusyTime& moving);
@@ -62,7 +62,7 @@ class Follower {
   [[nodiscard]] asio::awaitable<void> run(Context context);
   /// Brings the member at once what the peer tells of a key (Peer::read_key), ahead of the feed.
   /// Failure: as Replica::apply; limit_exceeded where a thousand are being brought: the feed will.
-  [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::Page& known);
+  [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::Offer& known);
   [[nodiscard]] const Member& member() const { return member_; }
   [[nodiscard]] replica::Peer& peer() const { return peer_; }
   /// The member knows all that the peer does.
@@ -105,7 +105,6 @@ class Follower {
   [[nodiscard]] asio::awaitable<void> work(Context context);
   [[nodiscard]] Task<void> apply(const Context& context, const Window::Turn& turn);
   [[nodiscard]] Task<void> apply(const Context& context, const catalog::Offer& offer);
-  [[nodiscard]] Task<void> replicate_key(const Context& context, const catalog::Page& known);
   [[nodiscard]] asio::awaitable<Fault> fault_of(const Context& context, const Window::Turn& turn,
                                                 const Error& error) const;
   void note_failure(const Window::Turn& turn, const Error& error, Fault fault);

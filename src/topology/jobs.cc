@@ -36,7 +36,7 @@ Task<std::uint64_t> Jobs::begin(const Context& context, const std::string& key, 
   }
   const Context patient = context.with_timeout(stores_.options().health_check_timeout);
   GODWIT_CO_TRY(const Head head, co_await source.head(patient, key));
-  GODWIT_CO_TRY(const catalog::Page known, co_await source.read_resolved_key(patient, key));
+  GODWIT_CO_TRY(const catalog::Offer known, co_await source.read_resolved_key(patient, key));
   GODWIT_CO_CHECK(make_room());
   JobStatus& job = jobs_[++last_];
   job = {.key = key, .size = head.info.size, .asked = world_.wall_now()};
@@ -95,8 +95,7 @@ Task<bool> Jobs::has_arrived(const Context& context, Part& part, std::uint32_t& 
     }
     if (is_first && part.priority == Priority::urgent) {
       (void)co_await follower.replicate_now(context, part.known);
-    } else if (!follower.has_read(part.known.offers.front().position) ||
-               follower.window().find(key) != nullptr) {
+    } else if (!follower.has_read(part.known.position) || follower.window().find(key) != nullptr) {
       co_return false;
     }
   }
@@ -104,7 +103,7 @@ Task<bool> Jobs::has_arrived(const Context& context, Part& part, std::uint32_t& 
   const Context patient = context.with_timeout(stores_.options().health_check_timeout);
   const auto there = co_await part.target.state_of(patient, key);
   if (!there && there.error().code() == Code::unsupported) co_return fail(Error(there.error()));
-  co_return there && !is_news(part.known.record(), there->record);
+  co_return there && !is_news(part.known.record, there->record);
 }
 
 Result<JobStatus> Jobs::status(std::uint64_t number) const {

@@ -40,7 +40,7 @@ class Jobs {
     TargetJob& state;
     replica::Peer& source;
     replica::Peer& target;
-    catalog::Page known;
+    catalog::Offer known;
     Priority priority = {};
   };
   [[nodiscard]] Result<void> make_room();

@@ -400,7 +400,7 @@ std::vector<Member*> MultiPrimary::nearest(const std::string& region) const {
   const std::string& home = region.empty() ? options_.region : region;
   // Where any store may take any write, who seems to be away is asked last at once.
   const bool is_bound = options_.topology == Topology::multi_primary;
-  const auto is_away = [is_bound](const Member& member) {
+  const auto comes_last = [is_bound](const Member& member) {
     const Health health = member.health.health();
     return health == Health::unhealthy ||
            (!is_bound &&
@@ -408,7 +408,7 @@ std::vector<Member*> MultiPrimary::nearest(const std::string& region) const {
              member.is_paused()));
   };
   std::ranges::stable_sort(order, {}, [&](const Member* each) {
-    return std::pair(is_away(*each), each->replica->region() != home);
+    return std::pair(comes_last(*each), each->replica->region() != home);
   });
   return order;
 }

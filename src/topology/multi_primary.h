@@ -106,13 +106,9 @@ class MultiPrimary final : public ReplicaGroup {
   // For a topology that says itself which stores take a write, or answer a read: those of `order`,
   // the best first; the others only where these do not answer.
 
-  /// `replaced`: what earlier tries may have left; after a failure those of this one too.
-  [[nodiscard]] Task<Receipt> put_to(const Context& context, const std::vector<Member*>& order,
-                                     const std::string& key, transfer::BegunBody& body,
-                                     const WriteOptions& options, catalog::Clock& replaced);
-  [[nodiscard]] Task<Receipt> remove_from(const Context& context, const std::vector<Member*>& order,
-                                          const std::string& key, const WriteOptions& options,
-                                          const catalog::Clock& replaced);
+  /// After a failure `write.replaced` has what this try may have left.
+  [[nodiscard]] Task<Receipt> write_to(const Context& context, const std::vector<Member*>& order,
+                                       ClientWrite& write);
   [[nodiscard]] Task<Answer> get_from(const Context& context, std::vector<Member*> order,
                                       const std::string& key, const ReadOptions& options);
   [[nodiscard]] Task<Head> head_from(const Context& context, std::vector<Member*> order,
@@ -173,7 +169,7 @@ class MultiPrimary final : public ReplicaGroup {
   /// Has a store of this node take at once what `from`, one of another node, knows of a key.
   /// Failure also: not_found for a store that is none.
   [[nodiscard]] Task<void> take(const Context& context, const std::string& store,
-                                const std::string& from, const catalog::Page& known);
+                                const std::string& from, const catalog::Offer& known);
 
   /// See ReplicatedStore::review and `resolve`.
   [[nodiscard]] Task<ReviewPage> review(const Context& context, const ReviewQuery& query);
@@ -217,13 +213,8 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Receipt receipt_of(const Member& member, replica::Written written) const;
   [[nodiscard]] Task<WriteTurns::Turn> take_turn(const Context& context, const std::string& key,
                                                  const std::optional<Expected>& expected);
-  [[nodiscard]] Task<replica::Written> put_at(const Context& context, const Member& to,
-                                              const std::string& key,
-                                              const replica::PutRequest& request);
-  [[nodiscard]] Task<replica::Written> remove_at(const Context& context, const Member& to,
-                                                 const std::string& key,
-                                                 const std::optional<Expected>& expected,
-                                                 const catalog::Clock& replaced);
+  [[nodiscard]] Task<replica::Written> write_at(const Context& context, const Member& to,
+                                                const ClientWrite& write);
   [[nodiscard]] Task<void> prepare(const Context& context, const Member& to, const std::string& key,
                                    const std::optional<Expected>& expected);
   [[nodiscard]] Task<void> replicate_from(const Context& context, const Member& from,
@@ -251,6 +242,7 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] asio::awaitable<void> expire_versions(Context context);
   [[nodiscard]] asio::awaitable<void> watch(Context context);
   void tell_changes();
+  [[nodiscard]] bool is_away(const replica::Peer& peer) const;
   [[nodiscard]] TargetStatus status_of(const Member& member, WallTime now) const;
   [[nodiscard]] TargetStatus status_of(const replica::RemoteReplica& remote, WallTime now) const;
 

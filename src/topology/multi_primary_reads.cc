@@ -87,7 +87,7 @@ Task<void> MultiPrimary::replicate_newest(const Context& context, const std::str
     for (Follower* const follower : followers) {
       const bool is_source = std::ranges::find(sources, &follower->peer()) != sources.end();
       if (&follower->member() != &to || !is_source) continue;
-      GODWIT_CO_TRY(const catalog::Page known, co_await follower->peer().read_key(context, key));
+      GODWIT_CO_TRY(const catalog::Offer known, co_await follower->peer().read_key(context, key));
       GODWIT_CO_CHECK(co_await follower->replicate_now(context, known));
     }
     // A source may show it already, and not have heard so from its store.

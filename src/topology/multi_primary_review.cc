@@ -63,8 +63,7 @@ std::string reason_of(const replica::Archived& kept) {
 Task<bool> is_dead_letter(const Context& context, const Member& member, const std::string& name) {
   if (member.replica->self().refused == 0) co_return false;
   const std::string key = name.substr(name.find('/') + 1);
-  GODWIT_CO_TRY(const catalog::Page known, co_await member.replica->read_key(context, key));
-  const catalog::Offer& now = known.offers.front();
+  GODWIT_CO_TRY(const catalog::Offer now, co_await member.replica->read_key(context, key));
   co_return now.stored.gap == catalog::Gap::refused&& now.record.versions.size() == 1 &&
       replica::archive_key(now.record.versions.front().dot, key).ends_with("/" + name);
 }
@@ -189,8 +188,8 @@ Task<void> MultiPrimary::resolve(const Context& context, const std::string& id,
   if (action == ReviewAction::restore) {
     co_return co_await replica.fill_gap(context, key, catalog::Gap::held);
   }
-  GODWIT_CO_TRY(const catalog::Page known, co_await replica.read_key(context, key));
-  if (known.offers.front().stored.gap != catalog::Gap::held) co_return not_listed(id);
+  GODWIT_CO_TRY(const catalog::Offer known, co_await replica.read_key(context, key));
+  if (known.stored.gap != catalog::Gap::held) co_return not_listed(id);
   co_return co_await replica.accept_removal(context, key);
 }
 

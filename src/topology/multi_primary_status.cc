@@ -16,6 +16,14 @@ const std::string kDuplicate =
 
 }  // namespace
 
+bool MultiPrimary::is_away(const replica::Peer& peer) const {
+  if (peer.self().is_paused || !peer.trouble().empty()) return true;
+  const auto remote = std::ranges::find(options_.remote, &peer);
+  const Health health = remote != options_.remote.end() ? (*remote)->report().health
+                                                        : (*find(peer.name()))->health.health();
+  return health == Health::degraded || health == Health::unhealthy;
+}
+
 TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
   replica::Verifier& verifier = member.replica->verifier();
   TargetStatus status{.name = member.name(),
@@ -44,6 +52,10 @@ TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
   status.counts.put_back = member.replica->status().put_back;
   for (Follower* const follower : followers_) {
     if (&follower->member() != &member) continue;
+    // What another target alone has, and cannot give now, shows in the status of that one.
+    const bool is_of_target =
+        member.replica->is_target() && follower->peer().name() != roles_.primary;
+    if (is_of_target && is_away(follower->peer())) continue;
     const bool is_recorded = follower->peer().unrecorded() == 0;
     status.caught_up = status.caught_up && is_recorded && follower->has_all();
     // Mostly they are at the same keys.

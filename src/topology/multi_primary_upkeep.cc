@@ -53,8 +53,8 @@ asio::awaitable<ScanReport> MultiPrimary::scan(const Context& context) {
   const MonoTime begun = world_.mono_now();
   TaskGroup tasks(world_.executor());
   for (Member* const member : members_) {
-    const bool is_away = member->is_paused() || member->health.health() == Health::unhealthy;
-    if (is_away && member->replica->is_target()) {
+    const bool is_out = member->is_paused() || member->health.health() == Health::unhealthy;
+    if (is_out && member->replica->is_target()) {
       report.skipped.push_back(member->name());
     } else {
       tasks.spawn(scan(context, *member, report));
@@ -86,17 +86,19 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
   MonoTime next_probe = world_.mono_now();
   MonoTime next_scan = next_probe + kScan;
   replica::Replica& replica = *member.replica;
+  const replica::Verifier& verifier = replica.verifier();
   while (context.check()) {
     if (member.is_removed) {
       (void)co_await context.sleep(kWatch / 4);
       continue;
     }
-    const bool is_due =
-        world_.mono_now() >= next_probe || replica.verifier().has_failed().cancelled();
+    const bool is_due = world_.mono_now() >= next_probe || verifier.has_failed().cancelled();
     if (is_due) co_await check_store(context, member);
     const bool is_well = member.health.health() == Health::healthy;
-    if (is_due)
-      next_probe = world_.mono_now() + (is_well ? options_.health_check_interval : Duration());
+    // A store that has been filled is whole once a later look finds it so: see Verifier.
+    const bool is_filled = !verifier.incomplete().empty() && !verifier.lacks_objects();
+    const Duration rest = is_well && !is_filled ? options_.health_check_interval : Duration();
+    if (is_due) next_probe = world_.mono_now() + rest;
     (void)co_await forget_others();
     (void)co_await replica.tidy(context);
     if (world_.mono_now() >= next_scan || (is_well && replica.needs_scan())) {
@@ -108,7 +110,7 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
         std::min(is_well ? kTidy : kProbeWhenDown, options_.health_check_interval);
     const Duration least = is_well ? std::min(pause, kWatch / 4) : pause;
     (void)co_await context.sleep(least);
-    const CancelScope until_failure(context, replica.verifier().has_failed());
+    const CancelScope until_failure(context, verifier.has_failed());
     if (pause > least) (void)co_await until_failure.context().sleep(pause - least);
   }
 }

@@ -18,9 +18,10 @@ bool goes_elsewhere(const Context& context, const Error& error, const WriteOptio
 }
 
 /// How long one store is waited for, where another one can take the write.
-Duration patience_for(Duration probe, std::optional<Bytes> size) {
+Duration patience_for(Duration probe, const ClientWrite& write) {
   constexpr Bytes kSlowest = kMiB;  // a second
-  return 2 * probe + std::chrono::seconds(size.value_or(0) / kSlowest);
+  const Bytes size = write.body == nullptr ? 0 : write.body->rest.size.value_or(0);
+  return 2 * probe + std::chrono::seconds(size / kSlowest);
 }
 
 /// A write of the future would win over all that is written until then.
@@ -76,80 +77,55 @@ Task<Receipt> MultiPrimary::put(const Context& context, const std::string& key,
   GODWIT_CO_CHECK(check_time(options.time, world_.wall_now() + options_.max_clock_drift));
   GODWIT_CO_TRY(const std::vector<Member*> order, writers(options));
   GODWIT_CO_TRY(transfer::BegunBody held, co_await transfer::begin_body(body));
-  catalog::Clock replaced;
-  co_return co_await put_to(context, order, key, held, options, replaced);
+  ClientWrite put{.key = key, .body = &held, .options = options};
+  co_return co_await write_to(context, order, put);
 }
 
-Task<Receipt> MultiPrimary::put_to(const Context& context, const std::vector<Member*>& order,
-                                   const std::string& key, transfer::BegunBody& body,
-                                   const WriteOptions& options, catalog::Clock& replaced) {
-  const MonoTime begun = world_.mono_now();
-  GODWIT_CO_TRY(WriteTurns::Turn turn, co_await take_turn(context, key, options.expected));
-  replica::PutRequest request{.body = body,
-                              .metadata = options.metadata,
-                              .expected = options.expected,
-                              .time = options.time,
-                              .is_joined = options.merge};
-  // What others have is joined when it is read; and what a former primary alone has, is kept.
-  if (!options.merge && options_.topology == Topology::leaderless) {
-    GODWIT_CO_TRY(const catalog::Clock known, co_await known_of(context, key));
-    replaced.join(known);
+Task<Receipt> MultiPrimary::remove(const Context& context, const std::string& key,
+                                   const WriteOptions& options) {
+  if (options.time) {
+    co_return fail(Error(Code::unsupported, "a removal is of the time when it is made")
+                       .with_hint("leave out the time"));
   }
-  const Duration patience = patience_for(options_.health_check_timeout, body.rest.size);
+  GODWIT_CO_TRY(const std::vector<Member*> order, writers(options));
+  ClientWrite removal{.key = key, .body = nullptr, .options = options};
+  co_return co_await write_to(context, order, removal);
+}
+
+Task<Receipt> MultiPrimary::write_to(const Context& context, const std::vector<Member*>& order,
+                                     ClientWrite& write) {
+  const MonoTime begun = world_.mono_now();
+  const std::string& key = write.key;
+  const WriteOptions& options = write.options;
+  const bool is_put = write.body != nullptr;
+  GODWIT_CO_TRY(WriteTurns::Turn turn, co_await take_turn(context, key, options.expected));
+  // What others have is joined when it is read; and what a former primary alone has, a put keeps.
+  if (!is_put || (!options.merge && options_.topology == Topology::leaderless)) {
+    GODWIT_CO_TRY(const catalog::Clock known, co_await known_of(context, key));
+    write.replaced.join(known);
+  }
+  const Duration patience = patience_for(options_.health_check_timeout, write);
   for (std::size_t i = 0;; ++i) {
-    replica::Replica& replica = *order[i]->replica;
-    const bool is_last = i + 1 == order.size() || !body.is_whole;
+    const bool is_last = i + 1 == order.size() || write.is_large();
     const Context patient = is_last ? context : context.with_timeout(patience);
-    request.replaced = replaced;
-    auto written = co_await put_at(patient, *order[i], key, request);
+    auto written = co_await write_at(patient, *order[i], write);
     if (written) {
       turn.end();
-      auto told = co_await acknowledge(context, *order[i], key, *std::move(written), options);
-      counts_.write_time.add(world_.mono_now() - begun);
-      co_return told;
+      auto receipt = co_await acknowledge(context, *order[i], key, *std::move(written), options);
+      if (is_put) counts_.write_time.add(world_.mono_now() - begun);
+      co_return receipt;
     }
-    const bool is_unknown = written.error().outcome() == Outcome::unknown;
-    if (is_unknown && !options.merge) {
-      const auto& pending = replica.status().pending;
-      if (pending.contains(key)) replaced.raise(*pending.at(key).shows);
+    replica::Replica& replica = *order[i]->replica;
+    const bool may_land = is_put && written.error().outcome() == Outcome::unknown;
+    const auto& pending = replica.status().pending;
+    if (may_land && !options.merge && pending.contains(key)) {
+      write.replaced.raise(*pending.at(key).shows);
     }
     if (is_last || !goes_elsewhere(context, written.error(), options)) {
       co_return std::unexpected(written.error());
     }
     replica.note_failure();
-    if (is_unknown) world_.mark("a put that was not answered is made elsewhere");
-  }
-}
-
-Task<Receipt> MultiPrimary::remove(const Context& context, const std::string& key,
-                                   const WriteOptions& options) {
-  GODWIT_CO_TRY(const std::vector<Member*> order, writers(options));
-  const catalog::Clock nothing_else;
-  co_return co_await remove_from(context, order, key, options, nothing_else);
-}
-
-Task<Receipt> MultiPrimary::remove_from(const Context& context, const std::vector<Member*>& order,
-                                        const std::string& key, const WriteOptions& options,
-                                        const catalog::Clock& replaced) {
-  if (options.time) {
-    co_return fail(Error(Code::unsupported, "a removal is of the time when it is made")
-                       .with_hint("leave out the time"));
-  }
-  GODWIT_CO_TRY(WriteTurns::Turn turn, co_await take_turn(context, key, options.expected));
-  GODWIT_CO_TRY(catalog::Clock known, co_await known_of(context, key));
-  known.join(replaced);
-  const Duration patience = patience_for(options_.health_check_timeout, 0);
-  for (std::size_t i = 0;; ++i) {
-    const bool is_last = i + 1 == order.size();
-    const Context patient = is_last ? context : context.with_timeout(patience);
-    auto written = co_await remove_at(patient, *order[i], key, options.expected, known);
-    if (written) {
-      turn.end();
-      co_return co_await acknowledge(context, *order[i], key, *std::move(written), options);
-    }
-    if (is_last || !goes_elsewhere(context, written.error(), options)) {
-      co_return std::unexpected(written.error());
-    }
+    if (may_land) world_.mark("a put that was not answered is made elsewhere");
   }
 }
 
@@ -165,19 +141,20 @@ Task<WriteTurns::Turn> MultiPrimary::take_turn(const Context& context, const std
 }
 
 /// To one of the stores, which may fail.
-Task<replica::Written> MultiPrimary::put_at(const Context& context, const Member& to,
-                                            const std::string& key,
-                                            const replica::PutRequest& request) {
-  GODWIT_CO_CHECK(co_await prepare(context, to, key, request.expected));
-  co_return co_await to.replica->put(context, key, request);
-}
-
-Task<replica::Written> MultiPrimary::remove_at(const Context& context, const Member& to,
-                                               const std::string& key,
-                                               const std::optional<Expected>& expected,
-                                               const catalog::Clock& replaced) {
-  GODWIT_CO_CHECK(co_await prepare(context, to, key, expected));
-  co_return co_await to.replica->remove(context, key, expected, replaced);
+Task<replica::Written> MultiPrimary::write_at(const Context& context, const Member& to,
+                                              const ClientWrite& write) {
+  const WriteOptions& options = write.options;
+  GODWIT_CO_CHECK(co_await prepare(context, to, write.key, options.expected));
+  if (write.body == nullptr) {
+    co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced);
+  }
+  const replica::PutRequest request{.body = *write.body,
+                                    .metadata = options.metadata,
+                                    .expected = options.expected,
+                                    .time = options.time,
+                                    .replaced = write.replaced,
+                                    .is_joined = options.merge};
+  co_return co_await to.replica->put(context, write.key, request);
 }
 
 /// Where there is a condition, has the store learn all that the others know of the key. With the
@@ -209,7 +186,7 @@ Task<void> MultiPrimary::replicate_from(const Context& context, const Member& fr
     co_return fail(Error(Code::unavailable, paused + " is paused, and the stores differ")
                        .with_hint("resume it before you write with a condition"));
   }
-  GODWIT_CO_TRY(const catalog::Page known, co_await from.replica->read_resolved_key(context, key));
+  GODWIT_CO_TRY(const catalog::Offer known, co_await from.replica->read_resolved_key(context, key));
   co_return co_await follower(to, *from.replica).replicate_now(context, known);
 }
 
@@ -320,7 +297,7 @@ Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& wr
 Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& context,
                                                              const Member& writer,
                                                              const std::string& key, Mode mode) {
-  GODWIT_CO_TRY(const catalog::Page known, co_await writer.replica->read_key(context, key));
+  GODWIT_CO_TRY(const catalog::Offer known, co_await writer.replica->read_key(context, key));
   std::vector<quorum::Acks::Ask> others;
   for (Follower* const follower : followers_) {
     const Member& to = follower->member();
@@ -328,19 +305,16 @@ Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& cont
     auto replicate_now = [&by = *follower, known](const Context& patient) {
       return by.replicate_now(patient, known);
     };
-    const bool is_away = to.health.health() == Health::unhealthy;
-    others.push_back(
-        {.store = to.name(), .seems_away = is_away, .replicate_now = std::move(replicate_now)});
+    const bool seems_away = to.health.health() == Health::unhealthy;
+    others.push_back({to.name(), seems_away, std::move(replicate_now)});
   }
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
     auto replicate_now = [remote, from = writer.name(), known](const Context& patient) {
       return remote->take(patient, from, known);
     };
-    const bool is_away = !remote->trouble().empty();
-    others.push_back({.store = remote->name(),
-                      .seems_away = is_away,
-                      .replicate_now = std::move(replicate_now)});
+    const bool seems_away = !remote->trouble().empty();
+    others.push_back({remote->name(), seems_away, std::move(replicate_now)});
   }
   std::erase_if(others, [&](const quorum::Acks::Ask& each) {
     return mode == Mode::semi_sync && role_of(each.store).is_read_replica;
@@ -350,7 +324,7 @@ Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& cont
 }
 
 Task<void> MultiPrimary::take(const Context& context, const std::string& store,
-                              const std::string& from, const catalog::Page& known) {
+                              const std::string& from, const catalog::Offer& known) {
   GODWIT_CO_TRY(const Member* const member, find(store));
   if (member->is_paused()) co_return fail(Code::unavailable, store + " is paused");
   for (Follower* const follower : followers_) {

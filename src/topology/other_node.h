@@ -22,18 +22,6 @@ struct Heartbeat {
   bool is_stopping = false;
 };
 
-/// A put or a removal on its way to the primary.
-struct ClientWrite {
-  const std::string& key;
-  transfer::BegunBody* body = nullptr;  ///< null: a removal
-  const WriteOptions& options;
-  /// Beside what the primary knows: what earlier tries may have left.
-  catalog::Clock replaced = {};
-
-  /// Its body is not held, and can be sent only once.
-  [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }
-};
-
 /// What a target must know of a key to answer a read. Absent: the key is being written, and only
 /// the primary can answer.
 using NewestRecord = std::optional<catalog::Record>;

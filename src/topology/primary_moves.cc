@@ -20,7 +20,8 @@ std::string story_of(const MoveReport& report) {
   constexpr std::size_t kMostNames = 20;
   std::string story = "from " + report.from;
   if (report.at_risk.empty()) {
-    return report.exact ? story : story + "; what it alone has taken is at risk until it is back";
+    return report.exact ? story
+                        : story + "; what no target had acknowledged is at risk until it is back";
   }
   const std::size_t count = report.at_risk.size();
   story += "; at risk until it is back: " +
@@ -67,7 +68,15 @@ Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replic
 asio::awaitable<bool> is_known_at(const Context& context, replica::Peer& store,
                                   const std::string& key, const catalog::Record& record) {
   const auto known = co_await store.read_key(context, key);
-  co_return known && !is_news(record, known->record());
+  co_return known && !is_news(record, known->record);
+}
+
+/// A store that has only just come back answers, and is unhealthy until its next two checks.
+asio::awaitable<void> until_checked(const Context& context, const Member& store) {
+  const Context patient = context.with_timeout(std::chrono::seconds(5));
+  for (Result<void> slept; slept && store.health.health() == Health::unhealthy;) {
+    slept = co_await patient.sleep(kLook);
+  }
 }
 
 asio::awaitable<void> note_if_silent(Context context, Member& member, Duration timeout,
@@ -121,7 +130,8 @@ Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
     if (found == stores.end()) return std::unexpected(stores_->find(wanted).error());
     const std::string reason = why_not(**found, silent);
     if (reason.empty()) return *found;
-    return fail(Code::precondition_failed, "'" + wanted + "' " + reason);
+    return fail(Error(Code::precondition_failed, "'" + wanted + "' " + reason)
+                    .with_hint("`godwit status` shows each store"));
   }
   catalog::Clock all;
   for (const replica::Peer* const each : stores) all.join(each->self().clock);
@@ -235,6 +245,7 @@ Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
     silent = co_await silent_targets(context);
   } else if (const auto named = stores_->find(options.to)) {
     co_await note_if_silent(context, **named, options_.failover.check_timeout, silent);
+    if (silent.empty()) co_await until_checked(context, **named);
   }
   GODWIT_CO_CHECK(check_unmoved());
   if (options.automatic) GODWIT_CO_CHECK(check_enough_answer(silent));

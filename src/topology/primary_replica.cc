@@ -233,12 +233,8 @@ Task<Receipt> PrimaryReplica::write_here(const Context& context, Member& primary
     write.replaced.join(known);
   }
   const std::vector<Member*> order{&primary};
-  if (write.body == nullptr) {
-    co_return co_await stores_->remove_from(context, order, write.key, write.options,
-                                            write.replaced);
-  }
-  auto put = co_await stores_->put_to(context, order, write.key, *write.body, write.options,
-                                      write.replaced);
+  auto put = co_await stores_->write_to(context, order, write);
+  if (write.body == nullptr) co_return put;
   if (put) {
     refusal_.reset();
   } else if (put.error().code() == Code::no_space ||
@@ -267,11 +263,15 @@ GroupStatus PrimaryReplica::status() const {
   status.read_quorum = 0;
   const auto primary = std::ranges::find(status.targets, status.primary, &TargetStatus::name);
   status.primary_region = primary->region;
-  status.primary_health = health_.health();
+  // Until its next tick the watch speaks of the former primary.
+  const bool is_watched = watched_.epoch == role_.epoch();
+  status.primary_health = is_watched ? health_.health() : Health::unknown;
   // The watch notes the first check only at its next tick.
   const bool has_answered = !lease_ && check_.answered() != MonoTime();
-  if (health_.health() == Health::unknown && has_answered) status.primary_health = Health::healthy;
-  status.primary_error = health_.last_error();
+  if (status.primary_health == Health::unknown && has_answered) {
+    status.primary_health = Health::healthy;
+  }
+  if (is_watched) status.primary_error = health_.last_error();
   // The primary may lack what a former one has. What it has before its store was compared, and what
   // a silent one takes, nobody knows.
   const Member* const here = locate().here;
@@ -285,7 +285,7 @@ GroupStatus PrimaryReplica::status() const {
     target->caught_up = target->caught_up && is_known && (is_read || peer->self().is_paused);
   }
   status.refusal = refusal_;
-  status.failover_hold = hold_;
+  if (is_watched) status.failover_hold = hold_;
   const WallTime last_failover = role_.state().failovers.last;
   if (last_failover != WallTime()) status.last_failover = last_failover;
   status.failover_is_paused = role_.state().failover_is_paused;

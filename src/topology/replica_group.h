@@ -3,6 +3,7 @@
 #include <memory>
 #include <string>
 
+#include "catalog/rules.h"
 #include "godwit/replicated_store.h"
 #include "store/store.h"
 #include "topology/events.h"
@@ -16,6 +17,18 @@ struct Answer {
   GetResult object;
   Version version;
   std::string from;
+};
+
+/// A put or a removal on its way to the store that takes it.
+struct ClientWrite {
+  const std::string& key;
+  transfer::BegunBody* body = nullptr;  ///< null: a removal
+  const WriteOptions& options;
+  /// What it replaces beside all that the store knows: what earlier tries may have left.
+  catalog::Clock replaced = {};
+
+  /// Its body is not held, and can be sent only once.
+  [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }
 };
 
 /// Stores that hold the same objects.

@@ -68,9 +68,9 @@ Task<void> Takeover::until_compared(const Context& context, const Member& primar
 }
 
 /// Absent: it does not count; or it is silent, and its feed has told nothing new of the key.
-Task<std::optional<catalog::Page>> Takeover::ask(const Context& context, const Member& primary,
-                                                 const Source& source,
-                                                 const std::string& key) const {
+Task<std::optional<catalog::Offer>> Takeover::ask(const Context& context, const Member& primary,
+                                                  const Source& source,
+                                                  const std::string& key) const {
   GODWIT_CO_CHECK(co_await until_compared(context, primary, source, key));
   while (is_asked(source)) {
     const MonoTime begun = world_.mono_now();
@@ -84,9 +84,7 @@ Task<std::optional<catalog::Page>> Takeover::ask(const Context& context, const M
   const catalog::Offer* const offer =
       counts(source) ? stores_.follower(primary, *source.peer).window().find(key) : nullptr;
   if (offer == nullptr) co_return std::nullopt;
-  catalog::Page known;
-  known.offers.push_back(*offer);
-  co_return known;
+  co_return *offer;
 }
 
 Task<void> Takeover::fetch(const Context& context, const Member& primary, const std::string& key) {
@@ -97,9 +95,8 @@ Task<void> Takeover::fetch(const Context& context, const Member& primary, const 
     GODWIT_CO_TRY(const auto own,
                   co_await primary.replica->record_of(key, replica::Pending::left_out));
     // A removal counts also where the primary has nothing: what it has removed may be on its way.
-    const catalog::Offer& offer = known->offers.front();
-    const bool is_removal = offer.position != 0 && offer.record.versions.empty();
-    if (!is_removal && !is_news(known->record(), own)) continue;
+    const bool is_removal = known->position != 0 && known->record.versions.empty();
+    if (!is_removal && !is_news(known->record, own)) continue;
     world_.mark("a new primary fetches a key ahead of the feed");
     auto fetched = co_await stores_.follower(primary, *source.peer).replicate_now(context, *known);
     if (!fetched) co_return fail(std::move(fetched).error().with(Outcome::not_applied));
@@ -114,9 +111,8 @@ Task<catalog::Clock> Takeover::known_of(const Context& context, const Member& pr
   for (const Source& source : others) {
     GODWIT_CO_TRY(const auto known, co_await ask(context, primary, source, key));
     if (!known) continue;
-    const catalog::Record record = known->record();
-    all.join(record.context);
-    for (const catalog::Version& each : record.versions) {
+    all.join(known->record.context);
+    for (const catalog::Version& each : known->record.versions) {
       (void)stores_.clock().observe(each.time, world_.wall_now());
     }
   }

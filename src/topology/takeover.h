@@ -53,9 +53,9 @@ class Takeover {
                                           const Source& source, const std::string& key) const;
   [[nodiscard]] bool counts(const Source& source) const;
   [[nodiscard]] bool is_asked(const Source& source) const;
-  [[nodiscard]] Task<std::optional<catalog::Page>> ask(const Context& context,
-                                                       const Member& primary, const Source& source,
-                                                       const std::string& key) const;
+  [[nodiscard]] Task<std::optional<catalog::Offer>> ask(const Context& context,
+                                                        const Member& primary, const Source& source,
+                                                        const std::string& key) const;
   [[nodiscard]] Task<void> advance(const Context& context, Source& source);
 
   World& world_;

@@ -322,6 +322,42 @@ TEST_F(Targets, one_that_is_added_gets_all_and_one_that_is_removed_may_come_back
   EXPECT_EQ(get("k"), "2");
 }
 
+TEST_F(Targets, one_that_was_emptied_is_active_soon_after_it_is_filled) {
+  check_interval_ = 1h;
+  open();
+  ASSERT_TRUE(put("k", "1", {.mode = Mode::sync}));
+  ASSERT_TRUE(run(group_->remove_target("nyc3")));
+  for (const char* key : {"k", ".godwit/group"}) erase("nyc3", key);
+  ASSERT_TRUE(run(group_->add_target(context_, store_of("nyc3"), {})));
+  wait(15s);
+  EXPECT_EQ(held("k"), "1|1|1");
+  EXPECT_EQ(status("nyc3").state, State::active);
+}
+
+TEST_F(Targets, what_only_a_lost_primary_has_is_not_held_against_the_others) {
+  options_.failover.automatic = false;
+  open();
+  outages_["nyc3"] = outages_["fra1"] = Outage::refuses;
+  ASSERT_TRUE(put("k", "1"));
+  only_fails("sgp1");
+  ASSERT_TRUE(move({.kind = MoveKind::failover, .to = "nyc3"}));
+  wait(15s);
+  EXPECT_FALSE(status("sgp1").caught_up);
+  EXPECT_TRUE(status("fra1").caught_up);
+  EXPECT_EQ(status("fra1").lag, 0s);
+  EXPECT_EQ(status("fra1").last_error, "");
+}
+
+TEST_F(Targets, a_failback_waits_for_the_checks_of_a_store_that_has_just_come_back) {
+  open();
+  only_fails("sgp1");
+  wait(15s);
+  ASSERT_EQ(status("sgp1").health, Health::unhealthy);
+  only_fails("");
+  const auto moved = move({.to = "sgp1"});
+  EXPECT_TRUE(moved) << moved.error().to_string();
+}
+
 TEST_F(Targets, a_lost_primary_that_is_removed_holds_up_nothing) {
   open();
   only_fails("sgp1");

@@ -185,8 +185,7 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Multi
   GODWIT_CO_CHECK(check_user_key(key));
   replica::Replica& replica = *stores.home().replica;
   GODWIT_CO_CHECK(co_await replica.verifier().until_known(context));
-  GODWIT_CO_TRY(const catalog::Page known, co_await replica.read_key(context, key));
-  const catalog::Offer& now = known.offers.front();
+  GODWIT_CO_TRY(const catalog::Offer now, co_await replica.read_key(context, key));
   std::vector<ObjectVersion> all;
   const std::string prefix = replica::version_key(key, "");
   for (std::string after; true;) {

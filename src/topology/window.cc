@@ -17,9 +17,9 @@ void Window::add(catalog::Offer offer) {
   add(since, std::move(offer));
 }
 
-/// `since`: the place of the oldest change of the key that is not applied.
+/// `since`: the position of the oldest change of the key that is not applied.
 void Window::add(catalog::FeedPosition since, catalog::Offer offer) {
-  const auto [known, is_new] = places_.try_emplace(offer.key, since);
+  const auto [known, is_new] = positions_.try_emplace(offer.key, since);
   const auto item = items_.try_emplace(known->second).first;
   if (!is_new) stop_waiting(item);
   if (item->second.is_active && item->second.next == 0) item->second.next = offer.position;
@@ -48,8 +48,8 @@ std::optional<Window::Turn> Window::begin(MonoTime now) {
 void Window::end(const Turn& turn) {
   --lane_of(turn.offer).active;
   misses_ = 0;
-  const auto known = places_.find(turn.offer.key);
-  if (known == places_.end()) return;
+  const auto known = positions_.find(turn.offer.key);
+  if (known == positions_.end()) return;
   const auto item = items_.find(known->second);
   stop_waiting(item);
   if (const auto& failure = item->second.failure) {
@@ -59,7 +59,7 @@ void Window::end(const Turn& turn) {
   const catalog::FeedPosition next = item->second.next;
   catalog::Offer offer = std::move(item->second.offer);
   items_.erase(item);
-  places_.erase(known);
+  positions_.erase(known);
   // The key was written again meanwhile, perhaps more than once: that is missing since the first.
   if (next != 0) add(next, std::move(offer));
 }
@@ -68,8 +68,8 @@ void Window::fail(const Turn& turn, const Error& error, Fault fault, MonoTime no
   --lane_of(turn.offer).active;
   // Where nothing gets through it is the store that is out of reach, not a key.
   if (fault != Fault::of_key && ++misses_ >= kMostMisses) pause_until_ = now + kPause;
-  const auto known = places_.find(turn.offer.key);
-  if (known == places_.end()) return;
+  const auto known = positions_.find(turn.offer.key);
+  if (known == positions_.end()) return;
   const auto item = items_.find(known->second);
   stop_waiting(item);
   item->second.is_active = false;
@@ -102,8 +102,8 @@ Duration Window::pause_after(const Item& item, Fault fault) const {
 }
 
 void Window::retry(const std::string& key) {
-  const auto known = places_.find(key);
-  if (known == places_.end()) return;
+  const auto known = positions_.find(key);
+  if (known == positions_.end()) return;
   const auto item = items_.find(known->second);
   if (const auto& failure = item->second.failure; failure && failure->dead_since) {
     failure->dead_since.reset();
@@ -124,8 +124,8 @@ std::vector<Window::DeadLetter> Window::dead_letters() const {
 }
 
 const Window::Failure* Window::failure_of(const std::string& key) const {
-  const auto found = places_.find(key);
-  return found == places_.end() ? nullptr : items_.at(found->second).failure.get();
+  const auto found = positions_.find(key);
+  return found == positions_.end() ? nullptr : items_.at(found->second).failure.get();
 }
 
 bool Window::has_tried_up_to(catalog::FeedPosition end) const {
@@ -136,7 +136,7 @@ bool Window::has_tried_up_to(catalog::FeedPosition end) const {
 
 void Window::clear() {
   items_.clear();
-  places_.clear();
+  positions_.clear();
   small_.waiting.clear();
   large_.waiting.clear();
   failing_ = dead_ = 0;

@@ -90,13 +90,13 @@ class Window {
 
   /// The newest row of a key; null where it has none here.
   [[nodiscard]] const catalog::Offer* find(const std::string& key) const {
-    const auto found = places_.find(key);
-    return found == places_.end() ? nullptr : &items_.at(found->second).offer;
+    const auto found = positions_.find(key);
+    return found == positions_.end() ? nullptr : &items_.at(found->second).offer;
   }
   [[nodiscard]] std::size_t size() const { return items_.size(); }
   [[nodiscard]] bool empty() const { return items_.empty(); }
   [[nodiscard]] bool has_failures() const { return failing_ > 0; }
-  /// The place of the oldest change that is not applied.
+  /// The position of the oldest change that is not applied.
   [[nodiscard]] std::optional<catalog::FeedPosition> oldest() const;
 
  private:
@@ -129,7 +129,7 @@ class Window {
   const Bytes large_from_;
   const CopyLimits& limits_;
   Items items_;  ///< by the oldest change of the key that is not applied
-  std::unordered_map<std::string, catalog::FeedPosition> places_;  ///< of each key in `items_`
+  std::unordered_map<std::string, catalog::FeedPosition> positions_;  ///< of each key in `items_`
   Lane small_;
   Lane large_;
   std::size_t failing_ = 0;  ///< keys whose last try has failed

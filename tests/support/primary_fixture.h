@@ -121,7 +121,7 @@ class PrimaryReplicaTest : public testing::Test {
                             .on_insufficient_acks = on_insufficient_acks_,
                             .policy = policy_,
                             .late_write_window = 1s,
-                            .health_check_interval = 1s,
+                            .health_check_interval = check_interval_,
                             .health_check_timeout = 1s,
                             .keep_versions = keep_versions_,
                             .detection = detection_,
@@ -246,6 +246,7 @@ class PrimaryReplicaTest : public testing::Test {
   Mode mode_ = Mode::async;
   OnInsufficientAcks on_insufficient_acks_ = OnInsufficientAcks::fail;
   ConflictPolicy policy_ = ConflictPolicy::last_write_wins;
+  Duration check_interval_ = 1s;
   Duration keep_versions_{};
   Detection detection_;
   std::map<std::string, Requests> requests_;

@@ -1,0 +1,129 @@
+#pragma once
+
+#include <boost/describe/class.hpp>
+#include <boost/describe/members.hpp>
+#include <chrono>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+
+#include "base/enum_names.h"
+#include "base/packing.h"
+
+/// Packs and unpacks whole values (packing.h), so that the order of their fields is written once.
+///
+///   number, bool, duration, time   a number
+///   enum                           a number; BOOST_DESCRIBE_ENUM says which ones there are
+///   string                         its size, and its bytes
+///   optional                       0, or 1 and the value
+///   vector, set, map               how many, and each of them
+///   struct                         the fields that BOOST_DESCRIBE_STRUCT lists, in that order
+///   all else                       as its specialization of `Packed` says
+namespace godwit {
+
+template <class T>
+struct Packed {
+  static void add(Packer& packer, const T& value);
+  /// False for what `add` does not write. `value` is as it was constructed.
+  [[nodiscard]] static bool read(Unpacker& packed, T& value);
+};
+
+template <class... T>
+void pack_into(Packer& packer, const T&... values) {
+  (Packed<T>::add(packer, values), ...);
+}
+
+/// False where one of them is not there. More may follow.
+template <class... T>
+[[nodiscard]] bool unpack_from(Unpacker& packed, T&... values) {
+  return (Packed<T>::read(packed, values) && ...) && !packed.is_broken();
+}
+
+template <class... T>
+[[nodiscard]] std::string pack(const T&... values) {
+  Packer packer;
+  pack_into(packer, values...);
+  return packer.take();
+}
+
+/// False unless `text` is these values, and nothing else.
+template <class... T>
+[[nodiscard]] bool unpack(std::string_view text, T&... values) {
+  Unpacker packed(text);
+  return unpack_from(packed, values...) && packed.whole();
+}
+
+namespace packing {
+
+template <class T>
+using Fields = boost::describe::describe_members<T, boost::describe::mod_public>;
+
+/// Of a vector, set or map.
+template <class T>
+[[nodiscard]] bool read_one_more(Unpacker& packed, T& all) {
+  if constexpr (requires { typename T::mapped_type; }) {
+    typename T::key_type key{};
+    return unpack_from(packed, key) && unpack_from(packed, all[key]);
+  } else {
+    typename T::value_type one{};
+    if (!unpack_from(packed, one)) return false;
+    all.insert(all.end(), std::move(one));
+    return true;
+  }
+}
+
+}  // namespace packing
+
+template <class T>
+void Packed<T>::add(Packer& packer, const T& value) {
+  if constexpr (std::is_integral_v<T> || std::is_enum_v<T>) {
+    packer.add(static_cast<std::uint64_t>(value));
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    packer.add(std::string_view(value));
+  } else if constexpr (requires { value.time_since_epoch(); }) {
+    pack_into(packer, value.time_since_epoch());
+  } else if constexpr (requires { value.count(); }) {
+    pack_into(packer, value.count());
+  } else if constexpr (requires { value.has_value(); }) {
+    pack_into(packer, value.has_value());
+    if (value) pack_into(packer, *value);
+  } else if constexpr (requires { value.second; }) {
+    pack_into(packer, value.first, value.second);
+  } else if constexpr (requires { value.begin(); }) {
+    pack_into(packer, value.size());
+    for (const auto& each : value) pack_into(packer, each);
+  } else {
+    boost::mp11::mp_for_each<packing::Fields<T>>(
+        [&](auto field) { pack_into(packer, value.*field.pointer); });
+  }
+}
+
+template <class T>
+bool Packed<T>::read(Unpacker& packed, T& value) {
+  bool is_read = true;
+  if constexpr (std::is_integral_v<T> || std::is_enum_v<T>) {
+    const std::uint64_t number = packed.number();
+    value = static_cast<T>(number);
+    is_read = static_cast<std::uint64_t>(value) == number;
+    if constexpr (std::is_enum_v<T>) is_read = is_read && !enum_name(value).empty();
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    value = packed.text();
+  } else if constexpr (requires { value.time_since_epoch(); }) {
+    value = T(typename T::duration(static_cast<typename T::rep>(packed.number())));
+  } else if constexpr (requires { value.count(); }) {
+    value = T(static_cast<typename T::rep>(packed.number()));
+  } else if constexpr (requires { value.has_value(); }) {
+    if (packed.number() != 0) is_read = unpack_from(packed, value.emplace());
+  } else if constexpr (requires { value.begin(); }) {
+    for (std::uint64_t left = packed.number(); left > 0 && is_read; --left) {
+      is_read = packing::read_one_more(packed, value);
+    }
+  } else {
+    boost::mp11::mp_for_each<packing::Fields<T>>(
+        [&](auto field) { is_read = is_read && unpack_from(packed, value.*field.pointer); });
+  }
+  return is_read;
+}
+
+}  // namespace godwit
