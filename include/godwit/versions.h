@@ -42,7 +42,9 @@ struct RestoreOptions {
 struct RestoreStep {
   std::string key;
   std::optional<ObjectVersion> version;  ///< that becomes a new write; absent: the key is removed
-  std::optional<Error> error = {};       ///< why that has failed
+  /// Why that has failed. Also in a dry run: not_found where the key had an object then that was
+  /// not kept; `version` names only the key then.
+  std::optional<Error> error = {};
 };
 
 struct RestoreReport {

@@ -37,7 +37,7 @@ bool read_versions(Unpacker& row, std::vector<Version>& versions) {
   return !row.is_broken();
 }
 
-// Rows end where the rest is as usual: most have no gap, and no epoch.
+// Rows end where the rest is as usual: most have no gap and no epoch, and were written once.
 
 bool has_epochs(const std::vector<Version>& versions) {
   return std::ranges::any_of(versions, [](const Version& each) { return each.epoch != 1; });
@@ -46,7 +46,6 @@ bool has_epochs(const std::vector<Version>& versions) {
 bool goes_on(const Unpacker& row) { return !row.whole() && !row.is_broken(); }
 
 void add_epochs(Packer& packer, const std::vector<Version>& versions) {
-  if (!has_epochs(versions)) return;
   for (const Version& each : versions) packer.add(std::uint64_t{each.epoch});
 }
 
@@ -79,9 +78,11 @@ std::string encode(const Entry& entry) {
   Packer packer;
   add_versions(packer, record.versions);
   pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
-  if (entry.stored.gap == Gap::none && !has_epochs(record.versions)) return packer.take();
+  const bool is_new = entry.exists_since == entry.position;
+  if (entry.stored.gap == Gap::none && !has_epochs(record.versions) && is_new) return packer.take();
   pack_into(packer, entry.stored.refusal, entry.stored.gap);
   add_epochs(packer, record.versions);
+  pack_into(packer, entry.exists_since);
   return packer.take();
 }
 
@@ -90,7 +91,7 @@ std::string encode(const Intent& intent) {
   pack_into(packer, intent.key, intent.number, intent.own.value_or(Dot{}));
   add_versions(packer, intent.change.versions);
   pack_into(packer, intent.change.context, intent.shows);
-  add_epochs(packer, intent.change.versions);
+  if (has_epochs(intent.change.versions)) add_epochs(packer, intent.change.versions);
   return packer.take();
 }
 
@@ -124,6 +125,7 @@ Result<Entry> decode_entry(std::string_view text) {
     entry.stored.gap = goes_on(row) ? static_cast<Gap>(row.number()) : Gap::refused;
   }
   read_epochs(row, record.versions);
+  entry.exists_since = goes_on(row) ? row.number() : entry.position;
   return if_whole(is_read && row.whole(), std::move(entry));
 }
 

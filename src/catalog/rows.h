@@ -82,6 +82,8 @@ struct Entry {
   Record record;
   FeedPosition position = 0;
   StoredObject stored;  ///< for the version that readers get
+  /// The key has had a version here, one or another, at least since it had this position.
+  FeedPosition exists_since = 0;
 };
 
 /// What will be known of a key once the store has carried out what it was told.

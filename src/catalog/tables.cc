@@ -280,10 +280,12 @@ void CatalogTables::replace(Changes& changes, const std::string& key, const Entr
   for (const auto& [peer, read_by] : self_.read_by) self_.missing.try_emplace(peer, self_.last);
   if (record.versions.empty()) changes.put(removed_key(self_.last), key);
   changes.put(feed_key(self_.last), key);
+  const bool stays = !old.record.versions.empty() && !record.versions.empty();
   const Entry entry{
       .record = {.versions = std::move(record.versions), .context = std::move(beyond)},
       .position = self_.last,
-      .stored = stored};
+      .stored = stored,
+      .exists_since = stays ? old.exists_since : self_.last};
   changes.put(record_key(key), encode(entry));
 }
 

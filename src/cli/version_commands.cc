@@ -167,8 +167,7 @@ Task<int> run_restore(Session& session, SharedVersions a) {
   if (!has_steps && a->prefix && !wants_json(session)) {
     print(session, "No key that begins with '" + named.key +
                        "' had another object then. Is that prefix right, and was it written by "
-                       "then?\nWhat others wrote straight to a store counts after `godwit jobs "
-                       "sync`.\n");
+                       "then?\n");
   }
   co_return counts.failed > 0 ? kPartial : kDone;
 }

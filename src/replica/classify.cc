@@ -7,8 +7,12 @@ Finding classify(const FoundObject& object, const KeyRecord& record,
   const auto& expected = record.expected;
   const bool is_expected = object.stamp && expected && object.stamp->dot == expected->dot;
   if (object.stamp && !is_expected) {
-    const bool is_known = record.seen.covers(object.stamp->dot);
-    return is_known ? Finding::replaced_write : Finding::unheard_write;
+    if (!record.seen.covers(object.stamp->dot)) return Finding::unheard_write;
+    if (copy || record.is_of_target) return Finding::replaced_write;
+    // A file keeps its stamp when it is edited again and again, or moved away and back.
+    const bool is_edited =
+        !record.has_late_writes && expected && object.modified >= expected->time.wall();
+    return record.others_write || is_edited ? Finding::reused_stamp : Finding::replaced_write;
   }
   // A file that others have changed in place has its stamp still.
   const Finding of_others = record.is_of_target ? Finding::stray : Finding::external;

@@ -16,6 +16,7 @@ enum class Finding : std::uint8_t {
   stray,              ///< the same at a target, of a key that the group lacks: it is left alone
   unheard_write,      ///< the group has written it, and the catalog has not heard of that
   replaced_write,     ///< the group has written it, and has replaced or removed it since
+  reused_stamp,       ///< it has the stamp of such a write, and others seem to have put it there
   recorded,           ///< the expected version, under another token
   possibly_recorded,  ///< the expected version or an older one: only its content tells
   removed             ///< an old copy of what was removed since
@@ -33,7 +34,9 @@ struct KeyRecord {
   std::optional<catalog::Version> expected;  ///< what the store should show; absent: nothing
   catalog::StoredObject stored;              ///< of that version
   catalog::Clock seen;                       ///< all writes that are known, or were replaced
-  bool is_of_target = false;  ///< another store is the primary: nobody may replace a version here
+  bool is_of_target = false;    ///< another store is the primary: nobody may replace a version here
+  bool others_write = false;    ///< Detection::others_write
+  bool has_late_writes = true;  ///< what was sent to the store may land after it was given up
 };
 
 /// A store whose files are another copy than those that the catalog speaks of: it was emptied,

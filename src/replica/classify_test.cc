@@ -50,6 +50,22 @@ TEST(Classify, says_what_an_unexpected_object_is) {
   }
 }
 
+TEST(Classify, takes_an_old_stamp_for_the_work_of_others_only_where_that_is_likely) {
+  FoundObject object{.stamp = Stamp{.dot = kReplaced}, .size = 3, .modified = kAfter};
+  KeyRecord record{.expected = catalog::Version{kExpected, HybridTime::at(kCopied)}};
+  record.seen.raise(kExpected);
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write) << "it may be late";
+  record.has_late_writes = false;
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp) << "it was edited";
+  object.modified = kBefore;
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write) << "of a backup";
+  record.others_write = true;
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp);
+  EXPECT_EQ(classify(object, record, StoreCopy{kCopied}), Finding::replaced_write);
+  record.is_of_target = true;
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write);
+}
+
 TEST(Classify, leaves_what_others_put_to_a_target_under_a_key_that_the_group_lacks) {
   const FoundObject object{.stamp = {}, .size = 3, .modified = kAfter};
   const KeyRecord record{.expected = {}, .stored = {}, .seen = {}, .is_of_target = true};

@@ -17,7 +17,7 @@ bool is_same(const ListEntry& listed, const catalog::Row& known) {
 
 Task<void> Differences::fill(const Context& context) {
   const auto is_left_out = [this](const auto& each) {
-    return options_.prefix.empty() && each.key.starts_with(kOwnKeys);
+    return !options_.prefix.starts_with(kOwnKeys) && each.key.starts_with(kOwnKeys);
   };
   while (listed_.empty() && !is_all_listed_) {
     GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing_->next(context));
@@ -49,7 +49,8 @@ Task<std::vector<std::string>> Differences::next(const Context& context) {
                              (options_.wants_removed || !known_.front().entry.stored.is_removed());
     const bool is_as_known =
         is_listed ? is_known && is_same(listed_.front(), known_.front()) : !is_expected;
-    if (!is_as_known) keys.push_back(is_listed ? listed_.front().key : known_.front().key);
+    last_key_ = is_listed ? listed_.front().key : known_.front().key;
+    if (!is_as_known) keys.push_back(last_key_);
     if (is_listed || is_expected) ++total_;
     if (is_listed) listed_.pop_front();
     if (is_known) known_.pop_front();

@@ -90,10 +90,17 @@ Task<std::optional<Version>> Replica::matches_catalog(const std::string& key,
 
 Task<KeyRecord> Replica::key_record(const std::string& key) const {
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
-  co_return KeyRecord{.expected = copy_of(chosen(options_.policy, known.record.versions)),
-                      .stored = known.stored,
-                      .seen = seen(known.record, catalog_->self().clock),
-                      .is_of_target = !imports()};
+  const auto expected = copy_of(chosen(options_.policy, known.record.versions));
+  // Nobody edits an older version on purpose.
+  const bool is_of_target = !imports() || (expected && is_version_key(key));
+  const bool is_open_to_others = !is_version_key(key) && !given_up_.contains(key);
+  co_return KeyRecord{
+      .expected = expected,
+      .stored = known.stored,
+      .seen = seen(known.record, catalog_->self().clock),
+      .is_of_target = is_of_target,
+      .others_write = options_.detection.others_write && is_open_to_others,
+      .has_late_writes = !store_->capabilities().ends_with_process || !is_open_to_others};
 }
 
 Task<void> Replica::reconcile(const Context& context, const std::string& key) {
@@ -198,7 +205,12 @@ Task<ExternalChange> Replica::reconcile_object(const Context& context, const Obj
                                                const KeyRecord& record, Stance stance) {
   const std::string& key = there.key;
   const FoundObject object = found_object(there, options_.owner_of(key));
-  const Finding finding = classify(object, record, verifier_.copy());
+  Finding finding = classify(object, record, verifier_.copy());
+  if (finding == Finding::reused_stamp) {
+    // Unless the whole store was set back, and nobody has noticed that yet.
+    GODWIT_CO_TRY(const bool is_whole, co_await verifier_.is_whole(context));
+    finding = is_whole ? Finding::external : Finding::replaced_write;
+  }
   if (finding == Finding::stray && !stance.imports_stray) {
     has_strays_ = true;
     ++strays_;

@@ -44,8 +44,10 @@ Task<bool> Replica::make_room(const Context& context, const std::string& key) {
   for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
     const std::string above = key.substr(0, end);
     if (above.empty()) co_return false;
-    GODWIT_CO_TRY(const auto there, co_await look(context, *store_, above));
-    if (!there) continue;
+    const auto there = co_await look(context, *store_, above);
+    if (!there && is_refused(*store_, there.error())) co_return false;
+    if (!there) co_return std::unexpected(there.error());
+    if (!*there) continue;
     GODWIT_CO_CHECK(co_await set_aside(context, above));
     co_return true;
   }

@@ -17,6 +17,8 @@ using catalog::StoredObject;
 
 /// How often a write that waits for an earlier one looks what became of that.
 constexpr Duration kLook = std::chrono::milliseconds(500);
+/// After `late_write_window`: see `given_up_`.
+constexpr Duration kLatestWrite = std::chrono::minutes(10);
 /// What peers know comes hardly later; doubles with each try.
 constexpr Duration kSoon = std::chrono::milliseconds(5);
 
@@ -292,6 +294,7 @@ Task<bool> Replica::resolve_doubt(const Context& context, const std::string& key
     // That there is nothing proves no removal: there may have been nothing before.
     const bool has_landed = shown == wanted && (wanted != kNothing || (is_over && !there));
     if (!has_landed && !is_over) co_return false;
+    if (!has_landed) given_up_[key] = world_.mono_now();
     std::optional<StoredObject> ended;
     if (has_landed) ended = there ? StoredObject{there->size, there->etag} : StoredObject();
     auto step = [&](CatalogTables& tables, Changes& changes) {
@@ -318,6 +321,8 @@ Task<void> Replica::tidy(const Context& context) {
   const bool are_all_known = std::ranges::count(peers, 0U) == 0;
   if (are_all_known) GODWIT_CO_CHECK(co_await catalog_->write(collect, kv::Durability::later));
   (void)co_await verifier_.begin_to_vote();  // if it waits for somebody, `status` tells
+  const MonoTime forgotten = world_.mono_now() - kLatestWrite;
+  std::erase_if(given_up_, [forgotten](const auto& each) { return each.second < forgotten; });
   std::vector<std::string> keys;
   for (const auto& [key, until] : doubts_) keys.push_back(key);
   for (const std::string& key : keys) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "replica/differences.h"
 #include "replica/fetcher.h"
 #include "replica/merging.h"
 #include "replica/verifier.h"
@@ -86,6 +87,10 @@ class Replica final : public Peer {
   /// put right. Cost: a LIST per page, and a HEAD of each object that differs.
   [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
                                       const ScanWatch* watch = nullptr);
+  /// The same of a thousand keys that begin with `prefix`, behind `after`, as reading each of them
+  /// would. Yields the last of them; "": there are no more.
+  [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
+                                                 const std::string& after);
   /// The same of one key, however young its object is.
   [[nodiscard]] Task<void> reconcile(const Context& context, const std::string& key);
   /// It was the primary: what others have written there counts, until it has been scanned.
@@ -132,6 +137,10 @@ class Replica final : public Peer {
   /// Forgets who has left the group: if one returns, its feed is read from the start. All peers
   /// must have told their ids.
   [[nodiscard]] Task<void> forget_former_peers();
+  /// See Catalog::find_latest.
+  [[nodiscard]] Task<catalog::Entry> entry_of(const std::string& key) {
+    return catalog_->find_latest(key);
+  }
   /// See Catalog::rows.
   [[nodiscard]] Task<std::vector<catalog::Row>> rows(const std::string& prefix,
                                                      const std::string& after) const {
@@ -206,6 +215,8 @@ class Replica final : public Peer {
   [[nodiscard]] Task<void> compare_all(const Context& context, Scan& scan);
   [[nodiscard]] Task<void> compare_below(const Context& context, const std::string& prefix,
                                          Scan& scan);
+  [[nodiscard]] Task<void> compare_some(const Context& context, Differences& differences,
+                                        Scan& scan);
   [[nodiscard]] asio::awaitable<void> compare(const Context& context,
                                               std::vector<std::string>& keys, Scan& scan);
   [[nodiscard]] Task<ExternalChange> compare_key(const Context& context, const std::string& key,
@@ -324,10 +335,13 @@ class Replica final : public Peer {
   std::uint64_t restored_ = 0;  ///< objects that the store had lost, or should not have had
   std::uint64_t put_back_ = 0;  ///< of those, the ones that others had removed
   std::map<std::string, MonoTime> doubts_;  ///< until then the last write may land
-  std::set<std::string> rechecked_;         ///< keys that are looked at now
-  std::size_t unrecorded_ = 0;              ///< writes whose end is being recorded
-  std::set<std::string> unfinished_;        ///< keys of those whose end could not be recorded
-  const std::string trouble_ = {};          ///< it is in this process
+  /// When a key's write in doubt was given up. What shows an old stamp there for a while after
+  /// that may be this write, and is not taken for a change by others.
+  std::map<std::string, MonoTime> given_up_;
+  std::set<std::string> rechecked_;   ///< keys that are looked at now
+  std::size_t unrecorded_ = 0;        ///< writes whose end is being recorded
+  std::set<std::string> unfinished_;  ///< keys of those whose end could not be recorded
+  const std::string trouble_ = {};    ///< it is in this process
   CancelSource stopped_;
   TaskGroup tasks_;
 };

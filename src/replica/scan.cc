@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "replica/details.h"
-#include "replica/differences.h"
 #include "replica/version_key.h"
 
 namespace godwit::replica {
@@ -76,16 +75,29 @@ Task<void> Replica::compare_below(const Context& context, const std::string& pre
   ScanReport& report = scan.found.report;
   const bool wants_removed = is_target() || verifier_.copy().has_value();
   Differences differences(*store_, *catalog_, {.prefix = prefix, .wants_removed = wants_removed});
-  while (!report.error && !differences.has_ended()) {
-    GODWIT_CO_CHECK(context.check());
-    GODWIT_CO_TRY(std::vector<std::string> keys, co_await differences.next(context));
+  while (!differences.has_ended()) {
+    GODWIT_CO_CHECK(co_await compare_some(context, differences, scan));
     if (prefix.empty()) report.total = differences.total();
     if (scan.watch != nullptr) GODWIT_CO_CHECK((*scan.watch)(report.total));
-    TaskGroup workers(world_.executor());
-    for (std::size_t i = 0; i < kComparers; ++i) workers.spawn(compare(context, keys, scan));
-    co_await workers.join();
   }
-  if (report.error) co_return std::unexpected(*report.error);
+  co_return Result<void>();
+}
+
+Task<std::string> Replica::reconcile_some(const Context& context, const std::string& prefix,
+                                          const std::string& after) {
+  Differences differences(*store_, *catalog_, {.prefix = prefix, .start_after = after});
+  Scan scan;
+  GODWIT_CO_CHECK(co_await compare_some(context, differences, scan));
+  co_return differences.has_ended() ? "" : differences.last_key();
+}
+
+Task<void> Replica::compare_some(const Context& context, Differences& differences, Scan& scan) {
+  GODWIT_CO_CHECK(context.check());
+  GODWIT_CO_TRY(std::vector<std::string> keys, co_await differences.next(context));
+  TaskGroup workers(world_.executor());
+  for (std::size_t i = 0; i < kComparers; ++i) workers.spawn(compare(context, keys, scan));
+  co_await workers.join();
+  if (scan.found.report.error) co_return std::unexpected(*scan.found.report.error);
   co_return Result<void>();
 }
 

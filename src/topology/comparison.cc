@@ -65,6 +65,7 @@ class Examiner final : public transfer::Observer {
   [[nodiscard]] asio::awaitable<void> compare(Difference& one, const catalog::Offer& ours,
                                               const catalog::Offer& theirs);
   [[nodiscard]] Task<void> mend(const Difference& one);
+  [[nodiscard]] Task<void> replace_damaged(const Difference& one);
   [[nodiscard]] Task<void> count(Difference one);
   [[nodiscard]] Task<void> remove_extras();
   [[nodiscard]] Task<void> remove_extra(const std::string& key);
@@ -237,15 +238,31 @@ asio::awaitable<void> Examiner::compare(Difference& one, const catalog::Offer& o
   }
 }
 
-/// Each store is put right by its own catalog. Where that is not enough, the source is believed.
+/// Each store is put right by its own catalog, where that tells which of them is wrong.
 Task<void> Examiner::mend(const Difference& one) {
   GODWIT_CO_CHECK(co_await source_.state_of(context_, one.key));
   GODWIT_CO_TRY(const catalog::Offer known, co_await source_.read_key(context_, one.key));
   GODWIT_CO_CHECK(co_await stores_.follower(target_, source_).replicate_now(context_, known));
-  if (one.is_hidden) co_return co_await target_.replica->replace_shown(context_, one.key, source_);
+  if (one.is_hidden) co_return co_await replace_damaged(one);
   GODWIT_CO_CHECK(co_await target_.replica->reconcile(context_, one.key));
   GODWIT_CO_CHECK(co_await target_.replica->read_key(context_, one.key));  // until it is recorded
   co_return Result<void>();
+}
+
+/// The source is believed, unless a third store has the bytes of the target.
+Task<void> Examiner::replace_damaged(const Difference& one) {
+  replica::Replica& target = *target_.replica;
+  const std::vector<replica::Peer*> peers = stores_.peers();
+  for (replica::Peer* const third : peers) {
+    if (third == &source_ || third == &target || one.kind != FindingKind::different) continue;
+    const transfer::StorePair stores{third->store(), target.store()};
+    const auto pair = co_await transfer::check_objects(context_, stores, one.key, options_.level,
+                                                       report_.found.bytes_read);
+    if (!pair || *pair == transfer::PairClass::different) continue;
+    GODWIT_CO_TRY(Member* const outvoted, stores_.find(source_.name()));
+    co_return co_await outvoted->replica->replace_shown(context_, one.key, target);
+  }
+  co_return co_await target.replace_shown(context_, one.key, source_);
 }
 
 Task<void> Examiner::count(Difference one) {
@@ -354,6 +371,11 @@ Task<RepairReport> repair(const Context& context, MultiPrimary& stores, std::str
                           RepairOptions options, const FindingSink& sink) {
   GODWIT_CO_TRY(const auto pair, co_await pair_to_compare(context, stores, target));
   GODWIT_CO_CHECK(check_takes_copies(pair.target));
+  if (options.extra == Extra::remove && stores.options().topology != Topology::primary_replica) {
+    co_return fail(
+        Error(Code::unsupported, "without a primary no store says which objects are extra")
+            .with_hint("repair without --delete; `godwit review` has held removals"));
+  }
   const VerifyOptions how{
       .level = options.level, .prefix = options.prefix, .progress = options.progress};
   Examiner examiner(context, stores, pair, how, &options, sink);

@@ -39,6 +39,45 @@ TEST_F(ExternalChanges, what_others_put_to_the_primary_gets_to_every_target_and_
   EXPECT_THAT(review(), IsEmpty());
 }
 
+TEST_F(ExternalChanges, what_others_edit_again_and_again_or_move_away_and_back_stays) {
+  detection_.propagate_removals = true;
+  open();
+  ASSERT_TRUE(put("k", "0"));
+  const Metadata stamped = metadata_at("sgp1", "k");
+  for (const char* body : {"1", "2", "3"}) {
+    scribble("sgp1", "k", body, stamped);
+    EXPECT_EQ(import("k"), "written");
+    wait(1s);
+  }
+  erase("sgp1", "k");
+  EXPECT_EQ(import("k"), "removed");
+  wait(20s);
+  scribble("sgp1", "k", "3", stamped);
+  EXPECT_EQ(import("k"), "written");
+  wait(1s);
+  EXPECT_EQ(held("k"), "3|3|3");
+  EXPECT_THAT(review(), IsEmpty());
+}
+
+TEST_F(ExternalChanges, an_old_object_of_a_primary_that_was_set_back_is_no_edit) {
+  check_interval_ = 1h;
+  open();
+  ASSERT_TRUE(put("k", "old"));
+  const Metadata stamped = metadata_at("sgp1", "k");
+  ASSERT_TRUE(put("k", "new", {.mode = Mode::sync}));
+  erase("sgp1", ".godwit/group");
+  scribble("sgp1", "k", "old", stamped);
+  EXPECT_EQ(get("k"), "new");
+}
+
+TEST_F(ExternalChanges, the_review_list_does_not_wait_for_a_store_that_has_begun_to_hang) {
+  open();
+  outages_["nyc3"] = Outage::hangs;
+  const MonoTime begun = world_.mono_now();
+  EXPECT_THAT(run(stores().review(context_, {}))->skipped, ElementsAre("nyc3"));
+  EXPECT_LT(world_.mono_now() - begun, 5s);
+}
+
 TEST_F(ExternalChanges, word_of_our_own_write_costs_no_request) {
   open();
   const Receipt receipt = put("k", "1").value();

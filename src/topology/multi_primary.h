@@ -122,6 +122,8 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Follower& follower(const Member& member, const replica::Peer& peer);
   /// All replicas of the group, this node's first.
   [[nodiscard]] std::vector<replica::Peer*> peers() const;
+  /// It is paused, or has failed its last check.
+  [[nodiscard]] bool is_away(const replica::Peer& peer) const;
   [[nodiscard]] TargetRole role_of(const std::string& store) const;
   [[nodiscard]] const MultiPrimaryOptions& options() const { return options_; }
   /// From now on what others put into the other stores replaces no version of the group.
@@ -242,7 +244,6 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] asio::awaitable<void> expire_versions(Context context);
   [[nodiscard]] asio::awaitable<void> watch(Context context);
   void tell_changes();
-  [[nodiscard]] bool is_away(const replica::Peer& peer) const;
   [[nodiscard]] TargetStatus status_of(const Member& member, WallTime now) const;
   [[nodiscard]] TargetStatus status_of(const replica::RemoteReplica& remote, WallTime now) const;
 

@@ -4,6 +4,7 @@
 
 #include "replica/archive.h"
 #include "topology/multi_primary.h"
+#include "topology/store_check.h"
 
 namespace godwit::topology {
 namespace {
@@ -68,20 +69,20 @@ Task<bool> is_dead_letter(const Context& context, const Member& member, const st
       replica::archive_key(now.record.versions.front().dot, key).ends_with("/" + name);
 }
 
-/// A store that has not answered of late is not waited for long.
-Context with_patience(const Context& context, const Member& member) {
-  constexpr Duration kPatience = std::chrono::seconds(2);
-  return member.health.health() == Health::healthy ? context : context.with_timeout(kPatience);
+/// Before work that may take long: a store may have begun to hang since its last check.
+Task<void> check_answers(const Context& context, Member& member) {
+  constexpr Duration kPatience = std::chrono::seconds(3);
+  if (member.health.health() == Health::unhealthy) co_return fail(Code::unavailable, "it is away");
+  co_return co_await ping(context, member, kPatience);
 }
 
-Task<std::vector<replica::Archived>> conflicts_of(const Context& context, const Member& member,
+Task<std::vector<replica::Archived>> conflicts_of(const Context& context, Member& member,
                                                   std::string after, std::size_t most) {
-  if (member.health.health() == Health::unhealthy) co_return fail(Code::unavailable, "it is away");
-  const Context patient = with_patience(context, member);
+  GODWIT_CO_CHECK(co_await check_answers(context, member));
   std::vector<replica::Archived> found;
   for (bool is_last = false; !is_last && found.size() < most;) {
     GODWIT_CO_TRY(auto some,
-                  co_await replica::list_archive(patient, member.replica->store(), after, most));
+                  co_await replica::list_archive(context, member.replica->store(), after, most));
     is_last = some.size() < most;
     for (replica::Archived& each : some) {
       after = each.name;
@@ -92,7 +93,7 @@ Task<std::vector<replica::Archived>> conflicts_of(const Context& context, const 
   co_return found;
 }
 
-asio::awaitable<void> add_conflicts(const Context& context, const Member& member,
+asio::awaitable<void> add_conflicts(const Context& context, Member& member,
                                     const ReviewQuery& query, ReviewPage& page) {
   const auto after = start_below(query, ReviewKind::conflict, "");
   if (!after) co_return;
@@ -148,7 +149,7 @@ Task<ReviewPage> MultiPrimary::review(const Context& context, const ReviewQuery&
     members = {only};
   }
   ReviewPage page;
-  for (const Member* const member : members) {
+  for (Member* const member : members) {
     co_await add_conflicts(context, *member, query, page);
     GODWIT_CO_CHECK(co_await add_gaps(*member, ReviewKind::dead_letter, query, page));
     GODWIT_CO_CHECK(co_await add_gaps(*member, ReviewKind::removal, query, page));
@@ -210,16 +211,14 @@ Task<void> MultiPrimary::resolve_conflict(const Context& context, const std::str
   const std::vector<Member*> members = members_;
   bool is_resolved = false;
   for (Member* const member : members) {
-    if (member->health.health() == Health::unhealthy) continue;
-    const Context patient = with_patience(context, *member);
-    Result<void> done;
+    Result<void> done = co_await check_answers(context, *member);
+    if (!done) continue;
     if (action == ReviewAction::restore && !is_resolved) {
-      done = co_await restore_conflict(patient, *member, name);
+      done = co_await restore_conflict(context, *member, name);
     } else {
-      done = co_await replica::drop_archived(patient, member->replica->store(), name);
+      done = co_await replica::drop_archived(context, member->replica->store(), name);
     }
-    const bool is_well = member->health.health() == Health::healthy;
-    if (!done && done.error().code() != Code::not_found && is_well && !is_resolved) co_return done;
+    if (!done && done.error().code() != Code::not_found && !is_resolved) co_return done;
     is_resolved = is_resolved || done.has_value();
   }
   for (Member* const member : members) {

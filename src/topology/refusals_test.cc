@@ -6,7 +6,7 @@
 #include "store/file/file_store.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
-#include "topology/multi_primary.h"
+#include "topology/comparison.h"
 #include "world/sim/sim_world.h"
 
 namespace godwit::topology {
@@ -38,7 +38,10 @@ class RefusalsTest : public testing::Test {
       }
       stores.push_back({region, region, registry_.open(world_, spec).value()});
     }
-    MultiPrimaryOptions options{.group = "g", .region = regions[0].first, .data_dir = "/data"};
+    MultiPrimaryOptions options{.group = "g",
+                                .region = regions[0].first,
+                                .data_dir = "/data",
+                                .keep_versions = keep_versions_};
     group_ =
         run(MultiPrimary::open(context_, engine_, std::move(options), std::move(stores))).value();
   }
@@ -68,6 +71,7 @@ class RefusalsTest : public testing::Test {
     return to_review(ReviewKind::dead_letter, region);
   }
 
+  Duration keep_versions_{};
   StoreRegistry registry_;
   SimWorld world_{1};
   Context context_{world_};
@@ -94,6 +98,27 @@ TEST_F(RefusalsTest, of_a_file_and_a_folder_with_one_name_the_folder_stays_and_t
     Store& files = (*group_->find(store.name))->replica->store();
     EXPECT_EQ(run(replica::list_archive(context_, files, "", 10))->at(0).key, "report");
   }
+}
+
+TEST_F(RefusalsTest, an_older_version_that_no_file_can_be_holds_up_nothing) {
+  keep_versions_ = 1h;
+  open({{"bucket", "memory"}, {"files", "file"}});
+  for (const std::string& key : {std::string("docs/"), std::string(300, 'x') + "/y"}) {
+    put("bucket", key);
+    wait(5s);
+    remove(key);
+  }
+  wait(5s);
+  const TargetStatus files = group_->status().targets.back();
+  EXPECT_EQ(files.lag, 0s);
+  EXPECT_EQ(files.tasks, 0U);
+}
+
+TEST_F(RefusalsTest, without_a_primary_a_repair_removes_nothing) {
+  open({{"a", "memory"}, {"b", "memory"}});
+  const FindingSink nobody;
+  const RepairOptions options{.extra = Extra::remove};
+  EXPECT_EQ(run(repair(context_, *group_, "b", options, nobody)).error().code(), Code::unsupported);
 }
 
 TEST_F(RefusalsTest, a_directory_lacks_what_no_file_can_be_until_that_is_gone) {

@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/timestamp.h"
 #include "replica/version_key.h"
+#include "topology/comparison.h"
 #include "transfer/content_check.h"
 
 namespace godwit::topology {
@@ -38,21 +39,44 @@ Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTim
   if (options.at.has_value() == !options.version.empty()) return wrong("name a time or a version");
   if (options.is_prefix && !options.at) return wrong("a prefix is restored to a time");
   if (!options.is_prefix) GODWIT_CHECK(check_user_key(options.key));
+  if (options.start_after.find_first_of("skv") > 0 && !options.start_after.empty()) {
+    return wrong("start_after is the `next` of the call before");
+  }
   if (options.most == 0) return wrong("most must be at least 1");
   if (!options.at) return {};
   if (*options.at > now) return wrong(timestamp(*options.at) + " is in the future");
-  if (!options.remove_newer || *options.at >= now - keep) return {};
-  return wrong("versions are kept for " + format_duration(keep) + ": nobody knows which keys had " +
-               "no object at " + timestamp(*options.at) + ", so none can be removed");
+  if (!(options.remove_newer || options.is_prefix) || *options.at >= now - keep) return {};
+  return wrong("versions are kept for " + format_duration(keep) + ": nobody knows any more " +
+               "which keys had an object before " + timestamp(now - keep));
+}
+
+/// What others have replaced in a store, the other stores keep when they hear of that, and it
+/// learns so from their feeds.
+Task<void> until_exchanged(const Context& context, MultiPrimary& stores, replica::Peer& peer) {
+  constexpr Duration kLook = std::chrono::milliseconds(5);
+  const Member& home = stores.home();
+  const catalog::FeedPosition own_end = home.replica->self().last;
+  while (catalog::position_of(home.replica->self().read_by, peer.self().id) < own_end) {
+    GODWIT_CO_CHECK(co_await context.sleep(kLook));
+  }
+  GODWIT_CO_TRY(const auto feed, co_await peer.read_feed(context, catalog::kEndOfFeed, 1));
+  while (!stores.follower(home, peer).has_tried_up_to(feed.end)) {
+    GODWIT_CO_CHECK(co_await context.sleep(kLook));
+  }
+  co_return Result<void>();
 }
 
 /// One call of `restore`.
 class Restore {
  public:
   /// All arguments outlive this.
-  Restore(const Context& context, ReplicaGroup& group, const MultiPrimary& stores,
+  Restore(const Context& context, ReplicaGroup& group, MultiPrimary& stores,
           const RestoreOptions& options)
-      : context_(context), group_(group), stores_(stores), options_(options) {}
+      : context_(context),
+        group_(group),
+        stores_(stores),
+        home_(*stores.home().replica),
+        options_(options) {}
 
   Task<RestoreReport> run() {
     if (options_.is_prefix) {
@@ -67,16 +91,29 @@ class Restore {
   }
 
  private:
+  /// Of a prefix, in this order; the letter with which `next` begins. What is removed makes room
+  /// first: a directory may have a folder where it had a file.
+  enum Phase : char {
+    kStore = 's',    ///< what others have changed in the store is imported
+    kKeys = 'k',     ///< the keys of today
+    kVersions = 'v'  ///< the older versions
+  };
+
   Task<void> plan_key() {
     const std::string& key = options_.key;
+    if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconcile(context_, key));
+    co_await hear_from_others();
     GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, key));
     const auto named = std::ranges::find(all, options_.version, &ObjectVersion::id);
     const ObjectVersion* wanted = named == all.end() ? nullptr : &*named;
     if (options_.at) wanted = version_at(all, *options_.at);
-    const bool is_there = !all.empty() && !all.front().replaced;
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(key));
+    if (wanted != nullptr && !wanted->replaced && entry.stored.is_removed()) {
+      report_.steps.push_back({key, *wanted});
+    }
     if (wanted != nullptr) co_return co_await plan_step(*wanted, all.front());
     if (options_.at && options_.remove_newer) {
-      if (is_there) report_.steps.push_back({key, std::nullopt});
+      plan_unknown(key, entry);
       co_return Result<void>();
     }
     const std::string which = options_.at ? "of " + timestamp(*options_.at) : options_.version;
@@ -84,39 +121,92 @@ class Restore {
                        .with_hint("`godwit versions` lists those that are kept"));
   }
 
-  /// First the older versions; then, for `remove_newer`, the keys of today. `next` tells which: it
-  /// is a letter, and the last row that was read.
-  Task<void> plan_prefix() {
-    const std::string& start = options_.start_after;
-    const std::string of_versions = std::string(replica::kVersionKeys) + options_.key;
-    const bool is_second = start.starts_with('k');
-    const std::string& prefix = is_second ? options_.key : of_versions;
-    std::string after = start.substr(std::min<std::size_t>(start.size(), 1));
-    for (std::size_t read = 0; true;) {
-      GODWIT_CO_TRY(const auto rows, co_await stores_.home().replica->rows(prefix, after));
-      if (rows.empty()) break;
-      for (const catalog::Row& row : rows) {
-        GODWIT_CO_CHECK(co_await plan_row(row, is_second));
-        after = row.key;
-        if (report_.steps.size() < options_.most && ++read < kRowsPerStep * options_.most) continue;
-        report_.next = (is_second ? "k" : "v") + after;
-        co_return Result<void>();
-      }
+  /// As far as they answer soon.
+  asio::awaitable<void> hear_from_others() {
+    const Context patient = context_.with_timeout(stores_.options().health_check_timeout);
+    (void)co_await home_.entry_of(options_.key);  // until what was imported is in the feed
+    const std::vector<replica::Peer*> peers = stores_.peers();
+    for (replica::Peer* const peer : peers) {
+      if (peer == &home_ || stores_.is_away(*peer)) continue;
+      (void)co_await until_exchanged(patient, stores_, *peer);
     }
-    if (!is_second && options_.remove_newer) report_.next = "k";
+  }
+
+  /// `next` is the letter of a phase, and the last key or row that it has passed.
+  Task<void> plan_prefix() {
+    std::string& next = report_.next;
+    next = options_.start_after.empty() ? std::string(1, kStore) : options_.start_after;
+    if (next.front() == kStore) GODWIT_CO_CHECK(co_await import_some());
+    if (next.front() == kKeys) GODWIT_CO_CHECK(co_await plan_rows(kKeys));
+    const bool makes_room = !report_.steps.empty() && !options_.dry_run;
+    if (next.front() == kVersions && !makes_room) GODWIT_CO_CHECK(co_await plan_rows(kVersions));
     co_return Result<void>();
   }
 
-  Task<void> plan_row(const catalog::Row& row, bool is_of_today) {
-    const WallTime at = *options_.at;
-    if (is_of_today) {
-      const auto* const current = chosen(stores_.options().policy, row.entry.record.versions);
-      const bool may_be_newer = current != nullptr && current->time.wall() > at;
-      if (!may_be_newer || row.key.starts_with(kOwnKeys)) co_return Result<void>();
-      GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, row.key));
-      if (version_at(all, at) == nullptr) report_.steps.push_back({row.key, std::nullopt});
-      co_return Result<void>();
+  Task<void> import_some() {
+    std::string last;
+    if (!home_.is_target()) {
+      const std::string after = report_.next.substr(1);
+      GODWIT_CO_TRY(last, co_await home_.reconcile_some(context_, options_.key, after));
     }
+    report_.next = static_cast<char>(last.empty() ? kKeys : kStore) + last;
+    if (last.empty()) co_await hear_from_others();
+    co_return Result<void>();
+  }
+
+  Task<void> plan_rows(Phase phase) {
+    const std::string prefix =
+        std::string(phase == kKeys ? "" : replica::kVersionKeys) + options_.key;
+    std::string after = report_.next.substr(1);
+    while (true) {
+      GODWIT_CO_TRY(const auto rows, co_await home_.rows(prefix, after));
+      if (rows.empty()) break;
+      for (const catalog::Row& row : rows) {
+        if (report_.steps.size() >= options_.most || ++rows_ > kRowsPerStep * options_.most) {
+          report_.next = static_cast<char>(phase) + after;
+          co_return Result<void>();
+        }
+        if (phase == kKeys) GODWIT_CO_CHECK(co_await plan_current(row));
+        if (phase == kVersions) GODWIT_CO_CHECK(co_await plan_older(row));
+        after = row.key;
+      }
+    }
+    report_.next = phase == kKeys ? std::string(1, kVersions) : "";
+    co_return Result<void>();
+  }
+
+  /// A key of today that no older version brings back.
+  Task<void> plan_current(const catalog::Row& row) {
+    const catalog::Entry& entry = row.entry;
+    const auto* const current = chosen(stores_.options().policy, entry.record.versions);
+    if (current == nullptr || row.key.starts_with(kOwnKeys)) co_return Result<void>();
+    const bool may_be_newer = current->time.wall() > *options_.at;
+    if (!may_be_newer && !entry.stored.is_removed()) co_return Result<void>();
+    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, row.key));
+    const ObjectVersion* const wanted = version_at(all, *options_.at);
+    if (wanted == nullptr) plan_unknown(row.key, entry);
+    const bool is_lacking = wanted != nullptr && !wanted->replaced && entry.stored.is_removed();
+    if (is_lacking) report_.steps.push_back({row.key, *wanted});
+    co_return Result<void>();
+  }
+
+  /// No version is known of that time. That does not prove that the key had none.
+  void plan_unknown(const std::string& key, const catalog::Entry& entry) {
+    const auto is_since = [this](catalog::FeedPosition position) {
+      return HybridTime{position}.wall() > *options_.at;
+    };
+    // Others may give a file any time.
+    if (entry.record.versions.empty() || !is_since(entry.position)) return;
+    if (!is_since(entry.exists_since)) {
+      report_.steps.push_back({key, ObjectVersion{.key = key},
+                               Error(Code::not_found, "the object that it had then was not kept")});
+    } else if (options_.remove_newer) {
+      report_.steps.push_back({key, std::nullopt});
+    }
+  }
+
+  Task<void> plan_older(const catalog::Row& row) {
+    const WallTime at = *options_.at;
     const auto version = older_version(row);
     const bool may_be_it = version && version->key.starts_with(options_.key) &&
                            version->written <= at && at < *version->replaced;
@@ -137,44 +227,56 @@ class Restore {
   }
 
   Task<bool> equals_current(const ObjectVersion& version) {
-    replica::Replica& home = *stores_.home().replica;
     // A target may lag.
-    if (home.is_target()) co_return false;
+    if (home_.is_target()) co_return false;
     const std::string name = replica::version_key(version.key, version.id);
-    GODWIT_CO_TRY(const Head kept, co_await home.head(context_, name));
-    GODWIT_CO_TRY(const Head current, co_await home.head(context_, version.key));
+    GODWIT_CO_TRY(const Head kept, co_await home_.head(context_, name));
+    GODWIT_CO_TRY(const Head current, co_await home_.head(context_, version.key));
     const bool may_be =
         kept.info.size == current.info.size &&
         replica::without_stamp(kept.info.metadata) == replica::without_stamp(current.info.metadata);
     if (!may_be) co_return false;
-    co_return co_await transfer::same_content(context_, home.store(), kept.info, current.info);
+    co_return co_await transfer::same_content(context_, home_.store(), kept.info, current.info);
   }
 
   /// One step after the other, beside others that do the same.
   asio::awaitable<void> carry_out() {
     while (begun_ < report_.steps.size()) {
       RestoreStep& step = report_.steps[begun_++];
-      const Result<Receipt> written = co_await write(step);
+      if (step.error) continue;
+      const Result<void> written = co_await write(step);
       if (!written) step.error = written.error();
     }
   }
 
-  Task<Receipt> write(const RestoreStep& step) {
+  Task<void> write(const RestoreStep& step) {
     WriteOptions how;
-    if (!step.version) co_return co_await group_.remove(context_, step.key, how);
+    if (!step.version) {
+      GODWIT_CO_CHECK(co_await group_.remove(context_, step.key, how));
+      co_return Result<void>();
+    }
+    if (!step.version->replaced) {
+      // Others have removed it here, and the other stores have it still.
+      GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(step.key));
+      if (!entry.stored.is_removed()) co_return Result<void>();
+      co_return co_await home_.fill_gap(context_, step.key, entry.stored.gap);
+    }
     const std::string kept = replica::version_key(step.key, step.version->id);
     const ReadOptions whole{.preference = ReadPreference::primary};
     GODWIT_CO_TRY(const Answer got, co_await group_.get(context_, kept, whole));
     how.metadata = got.object.info.metadata;
     const transfer::Incoming body{.body = got.object.body.get(), .size = got.object.info.size};
-    co_return co_await group_.put(context_, step.key, body, how);
+    GODWIT_CO_CHECK(co_await group_.put(context_, step.key, body, how));
+    co_return Result<void>();
   }
 
   const Context& context_;
   ReplicaGroup& group_;
-  const MultiPrimary& stores_;
+  MultiPrimary& stores_;
+  replica::Replica& home_;
   const RestoreOptions& options_;
   RestoreReport report_;
+  std::size_t rows_ = 0;   ///< that this call has read
   std::size_t begun_ = 0;  ///< of the steps
 };
 
@@ -185,7 +287,7 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Multi
   GODWIT_CO_CHECK(check_user_key(key));
   replica::Replica& replica = *stores.home().replica;
   GODWIT_CO_CHECK(co_await replica.verifier().until_known(context));
-  GODWIT_CO_TRY(const catalog::Offer now, co_await replica.read_key(context, key));
+  GODWIT_CO_TRY(const catalog::Entry now, co_await replica.entry_of(key));
   std::vector<ObjectVersion> all;
   const std::string prefix = replica::version_key(key, "");
   for (std::string after; true;) {
@@ -220,10 +322,11 @@ const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, Wall
   return first;
 }
 
-Task<RestoreReport> restore(const Context& context, ReplicaGroup& group, const MultiPrimary& stores,
+Task<RestoreReport> restore(const Context& context, ReplicaGroup& group, MultiPrimary& stores,
                             const RestoreOptions& options) {
   const Duration keep = stores.options().keep_versions;
   GODWIT_CO_CHECK(check_restore(options, keep, context.world().wall_now()));
+  GODWIT_CO_CHECK(check_takes_copies(stores.home()));
   GODWIT_CO_CHECK(co_await stores.home().replica->verifier().until_known(context));
   Restore restore(context, group, stores, options);
   co_return co_await restore.run();

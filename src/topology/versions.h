@@ -18,7 +18,6 @@ namespace godwit::topology {
                                               WallTime time);
 /// `group`: takes the writes; it stands on `stores`.
 [[nodiscard]] Task<RestoreReport> restore(const Context& context, ReplicaGroup& group,
-                                          const MultiPrimary& stores,
-                                          const RestoreOptions& options);
+                                          MultiPrimary& stores, const RestoreOptions& options);
 
 }  // namespace godwit::topology

@@ -148,7 +148,7 @@ TEST_F(OlderVersions, a_folder_is_made_what_it_was_page_by_page_and_that_can_be_
   EXPECT_EQ(get("d/changed"), "worse");
   folder.dry_run = false;
   folder.remove_newer = true;
-  EXPECT_EQ(bring_back_all(folder), " d/changed/below d/changed d/removed -d/gone -d/new");
+  EXPECT_EQ(bring_back_all(folder), " -d/gone -d/new d/changed/below d/changed d/removed");
   EXPECT_EQ(list(), "d/changedd/changed/belowd/removedd/sameother");
   EXPECT_EQ(get("d/changed") + get("d/removed") + get("other"), "oldoldworse");
   const auto head = run(group_->head(context_, "d/changed", {}));
@@ -157,6 +157,49 @@ TEST_F(OlderVersions, a_folder_is_made_what_it_was_page_by_page_and_that_can_be_
   folder.at = bad;
   bring_back_all(folder);
   EXPECT_EQ(get("d/changed") + get("d/new") + get("d/removed"), "worseworsenot_found");
+}
+
+TEST_F(OlderVersions, a_restore_finds_what_others_have_overwritten_or_removed_by_itself) {
+  detection_ = {.others_write = true};
+  open();
+  for (const char* key : {"d/changed", "d/removed", "changed", "removed"}) {
+    ASSERT_TRUE(put(key, "good"));
+  }
+  const WallTime good = moment();
+  for (const char* key : {"d/changed", "d/new", "changed"}) scribble("sgp1", key, "bad");
+  for (const char* key : {"d/removed", "removed"}) erase("sgp1", key);
+  EXPECT_EQ(bring_back_all({.key = "d/", .is_prefix = true, .at = good, .remove_newer = true}),
+            " -d/new d/removed d/changed");
+  for (const char* key : {"changed", "removed"}) bring_back_all({.key = key, .at = good});
+  wait(2s);
+  for (const char* key : {"d/changed", "d/removed", "changed", "removed"}) {
+    EXPECT_EQ(held(key), "good|good|good") << key;
+  }
+}
+
+TEST_F(OlderVersions, a_key_whose_object_of_then_was_not_kept_is_named_and_stays) {
+  keep_versions_ = {};
+  open();
+  ASSERT_TRUE(put("k", "good"));
+  const WallTime good = moment();
+  ASSERT_TRUE(put("k", "bad"));
+  keep_versions_ = 1h;
+  reopen();
+  const auto report = bring_back({.is_prefix = true, .at = good, .remove_newer = true});
+  ASSERT_EQ(report->steps.size(), 1U);
+  EXPECT_EQ(report->steps[0].error->code(), Code::not_found);
+  EXPECT_EQ(get("k"), "bad");
+}
+
+TEST_F(OlderVersions, one_that_is_damaged_is_taken_from_another_store) {
+  open();
+  ASSERT_TRUE(put("k", "good"));
+  const WallTime good = moment();
+  ASSERT_TRUE(put("k", "bad", {.mode = Mode::sync}));
+  const std::string name = replica::version_key("k", versions("k").back().id);
+  scribble("sgp1", name, "g", metadata_at("sgp1", name));
+  EXPECT_EQ(bring_back_all({.key = "k", .at = good}), " k");
+  EXPECT_EQ(get("k"), "good");
 }
 
 TEST_F(OlderVersions, other_bytes_of_the_same_size_are_restored) {

@@ -86,6 +86,20 @@ class Compared(Faces):
         self.assertEqual(len([each for each in checks if each["id"] == "differs"]), 2)
         self.assertIn("At risk: 202 objects that differed at ", self.godwit("failover").stdout)
 
+    def test_a_repair_believes_two_targets_against_a_primary_that_has_rotted(self):
+        self.config()
+        daemon = self.start().wait_ready()
+        self.assertEqual(daemon.ask("PUT", f"{GROUP}/objects/k?mode=sync", b"good data")[0], 200)
+        self.wait_settled(daemon)
+        before = os.stat(self.path("a", "k"))
+        with open(self.path("a", "k"), "r+b") as file:
+            file.write(b"BAD")
+        os.utime(self.path("a", "k"), ns=(before.st_atime_ns, before.st_mtime_ns))
+        self.godwit("jobs", "repair", "--level", "content")
+        for name in "abc":
+            with open(self.path(name, "k"), "rb") as file:
+                self.assertEqual(file.read(), b"good data", name)
+
     def test_what_others_wrote_to_the_primary_is_missing_at_the_targets_until_a_repair(self):
         self.config()
         daemon = self.start().wait_ready()

@@ -185,12 +185,18 @@ class PrimaryReplicaTest : public testing::Test {
     for (const ListEntry& each : *page) keys += each.key;
     return keys;
   }
-  void scribble(const std::string& store, const std::string& key, const std::string& text) {
+  void scribble(const std::string& store, const std::string& key, const std::string& text,
+                const Metadata& metadata = {}) {
     MemoryBody body(text);
     const Upload upload{.body = &body, .size = text.size()};
-    const PutOptions plainly;
+    const PutOptions options{.metadata = metadata};
     const auto there = bare(store);
-    ASSERT_TRUE(run(there->put(context_, key, upload, plainly)));
+    ASSERT_TRUE(run(there->put(context_, key, upload, options)));
+  }
+  /// With the stamp, which stays where others edit a file.
+  Metadata metadata_at(const std::string& store, const std::string& key) {
+    const auto there = bare(store);
+    return run(there->head(context_, key)).value().metadata;
   }
   void erase(const std::string& store, const std::string& key) {
     const auto there = bare(store);
