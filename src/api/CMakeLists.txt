@@ -1,5 +1,5 @@
 godwit_add_library(api
-  SOURCES event_pump.cc examination.cc item_objects.cc json.cc json_reports.cc object_calls.cc object_store.cc pipe.cc places.cc plan.cc replicated_store.cc
+  SOURCES event_pump.cc examination.cc item_objects.cc json.cc json_shapes.cc object_calls.cc object_store.cc pipe.cc places.cc plan.cc replicated_store.cc
           replication_manager.cc runner.cc session.cc upkeep.cc
   DEPS base world kv http store store_schemes store_layers store_coding version
        coordination transfer peers topology

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -7,12 +8,10 @@
 
 namespace godwit::service {
 
-/// A part of an answer. Its `type` is one of JSON Schema ("string", "integer", "number",
-/// "boolean"), the name of a Schema, "[T]" for a list, "{T}" for values by name, "a|b" for one of
-/// these words or schemas; with a '?' behind it, it may be null.
+/// A part of an answer.
 struct Property {
-  std::string_view name;  ///< with a '?' behind it: not in every answer
-  std::string_view type;
+  std::string name;  ///< with a '?' behind it: not in every answer
+  std::string type;  ///< as JsonValue::type (api/json.h)
   std::string_view help = "";
 };
 
@@ -22,8 +21,8 @@ struct Schema {
   std::vector<Property> properties;
 };
 
-/// Those of all answers, for the OpenAPI document. ServiceTest holds each answer that any test gets
-/// against it: what is written and what is promised cannot part.
+/// Those of all answers, for the OpenAPI document. Most are read from the Shape that makes the
+/// answer (api/json.h). ServiceTest holds each answer that any test gets against them.
 [[nodiscard]] const std::vector<Schema>& schemas();
 
 /// JSON Schema of a type as Property has it.

@@ -5,6 +5,7 @@
 #include "http/calls.h"
 #include "service/request.h"
 #include "service/service.h"
+#include "service/shapes.h"
 
 namespace godwit::service {
 namespace {
@@ -250,17 +251,7 @@ unsigned status_of(Code code) {
 }
 
 Json error_json(const Error& error, const std::string& request_id) {
-  Json detail{{"code", to_string(error.code())},
-              {"message", error.message()},
-              {"retry", error.retry() == Retry::later},
-              {"outcome", to_string(error.outcome())}};
-  if (!error.hint().empty()) detail["hint"] = error.hint();
-  const Where& where = error.where();
-  if (!where.region.empty()) detail["region"] = where.region;
-  if (!where.store.empty()) detail["store"] = where.store;
-  if (!where.operation.empty()) detail["operation"] = where.operation;
-  if (!where.key.empty()) detail["key"] = where.key;
-  return {{"error", std::move(detail)}, {"request_id", request_id}};
+  return {{"error", shape_of_error(error).json()}, {"request_id", request_id}};
 }
 
 Reply error_reply(const Error& error, const std::string& request_id) {

@@ -18,31 +18,23 @@ Task<Reply> json_reply(Call& call, F ask) {
   auto result = co_await call.service.calls().quick(std::move(work));
   if (!result) co_return std::unexpected(std::move(result).error());
   Reply reply;
-  reply.body = Json::parse(to_json(*result));
+  reply.body = shape_of(*result).json();
   co_return reply;
 }
 
 Task<Json> json_of(Call& call, const ServedGroup& group) {
   auto ask = [&group, config = group.config]() -> Result<Json> {
     GODWIT_TRY(const GroupStatus status, group.store->status());
-    Json json = shape(status, *config, group.scan_trouble());
-    json["open"] = true;
-    json["last_drill"] = group.drills->last();
-    return json;
+    return shape_of(status, *config, group.scan_trouble(), group.drills->last()).json();
   };
   co_return co_await call.service.calls().quick(std::move(ask));
-}
-
-Json why_closed(const ServedGroup& group) {
-  if (!group.failure) return {{"kind", "opening"}, {"message", "not open yet"}};
-  return {{"kind", "not_served"}, {"message", "not served: " + group.failure->to_string()}};
 }
 
 Task<Reply> list_groups(Call& call) {
   Reply reply;
   reply.body["groups"] = Json::array();
   for (const auto& [name, group] : call.service.groups().all()) {
-    Json json{{"name", name}, {"open", false}, {"attention", Json::array({why_closed(group)})}};
+    Json json = shape_of_closed(name, group.failure).json();
     if (group.store) {
       GODWIT_CO_TRY(json, co_await json_of(call, group));
     }
@@ -89,7 +81,7 @@ Task<Reply> group_events(Call& call) {
     const auto events = co_await call.service.calls().quick(std::move(work));
     if (!events) co_return std::unexpected(events.error());
     for (const Event& event : *events) {
-      if (event.type == EventType::write_replicated) all.push_back(Json::parse(to_json(event)));
+      if (event.type == EventType::write_replicated) all.push_back(shape_of(event).json());
     }
     std::ranges::sort(all, {},
                       [](const Json& event) { return event["number"].get<std::uint64_t>(); });
@@ -125,8 +117,7 @@ Task<Reply> move(Call& call, MoveOptions options) {
   const auto report = co_await call.service.calls().slow(std::move(work));
   if (!report) co_return std::unexpected(report.error());
   Reply reply;
-  reply.body = shape(*report);
-  reply.body["dry_run"] = options.dry_run;
+  reply.body = shape_of(*report, options).json();
   co_return reply;
 }
 
@@ -190,7 +181,7 @@ Task<Reply> replicate(Call& call) {
   const auto status = co_await call.service.calls().slow(std::move(work));
   if (!status) co_return std::unexpected(status.error());
   Reply reply{.status = 202};
-  reply.body = Json::parse(to_json(*status));
+  reply.body = shape_of(*status).json();
   co_return reply;
 }
 

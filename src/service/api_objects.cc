@@ -272,14 +272,16 @@ Result<Reply> answer_write(const Call& call, const Result<Receipt>& written,
                            const Receipt& receipt) {
   Reply reply;
   if (written) {
-    reply.body = shape(*written);
+    reply.body = shape_of(*written).json();
     return reply;
   }
   reply = error_reply(written.error(), call.id);
   const auto expected = expected_by(call);
   const bool conditional = expected && !expected->empty();
   if (conditional && written.error().code() == Code::precondition_failed) reply.status = 412;
-  if (written.error().outcome() == Outcome::applied) reply.body["receipt"] = shape(receipt);
+  if (written.error().outcome() == Outcome::applied) {
+    reply.body["receipt"] = shape_of(receipt).json();
+  }
   return reply;
 }
 
@@ -355,8 +357,7 @@ Task<Reply> list_objects(Call& call) {
   api::ObjectCalls objects(call.service.world(), *group->store);
   GODWIT_CO_TRY(const api::ListPage page, co_await objects.list(range, most, options));
   Reply reply;
-  reply.body = {{"objects", Json::array()}, {"more", page.has_more}};
-  for (const ListEntry& entry : page.entries) reply.body["objects"].push_back(shape(entry));
+  reply.body = {{"objects", JsonValue(page.entries).json}, {"more", page.has_more}};
   co_return reply;
 }
 

@@ -21,7 +21,7 @@ Task<Reply> list_review(Call& call) {
   auto work = [query](ReplicatedStore& store) { return store.review(query); };
   GODWIT_CO_TRY(const ReviewPage page, co_await ask_group(call, std::move(work)));
   Reply reply;
-  reply.body = shape(page);
+  reply.body = shape_of(page).json();
   co_return reply;
 }
 

@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/timestamp.h"
 #include "service/api.h"
 #include "service/request.h"
 #include "service/service.h"
@@ -16,8 +15,7 @@ Task<Reply> list_versions(Call& call) {
   auto work = [key = call.argument("key")](ReplicatedStore& store) { return store.versions(key); };
   GODWIT_CO_TRY(const auto versions, co_await ask_group(call, std::move(work)));
   Reply reply;
-  reply.body["versions"] = Json::array();
-  for (const ObjectVersion& version : versions) reply.body["versions"].push_back(shape(version));
+  reply.body["versions"] = JsonValue(versions).json;
   co_return reply;
 }
 
@@ -52,11 +50,7 @@ Task<Reply> restore_versions(Call& call) {
                             call.path["group"], fields);
   }
   Reply reply;
-  reply.body["dry_run"] = options.dry_run;
-  if (options.at) reply.body["at"] = timestamp(*options.at);
-  reply.body["steps"] = Json::array();
-  for (const RestoreStep& step : report.steps) reply.body["steps"].push_back(shape(step));
-  reply.body["next"] = report.next;
+  reply.body = shape_of(report, options).json();
   co_return reply;
 }
 

@@ -385,19 +385,20 @@ std::vector<Checked> examine(const Facts& facts) {
   return all;
 }
 
+Shape shape_of(const Checked& check) {
+  return {"Check",
+          {{"id", check.id, "stays as it is"},
+           {"severity", {to_string(check.severity), "ok|advice|warning|problem"}},
+           {"group", if_any(check.group)},
+           {"about", if_any(check.about), "a store"},
+           {"what", check.what},
+           {"why", if_any(check.why)},
+           {"todo", if_any(check.todo)}}};
+}
+
 Json shape(const std::vector<Checked>& checks) {
-  Json list = Json::array();
-  for (const Checked& each : checks) {
-    Json json{{"id", each.id}, {"severity", to_string(each.severity)}};
-    if (!each.group.empty()) json["group"] = each.group;
-    if (!each.about.empty()) json["about"] = each.about;
-    json["what"] = each.what;
-    if (!each.why.empty()) json["why"] = each.why;
-    if (!each.todo.empty()) json["todo"] = each.todo;
-    list.push_back(std::move(json));
-  }
   const Severity worst = checks.empty() ? Severity::ok : checks.front().severity;
-  return {{"severity", to_string(worst)}, {"checks", std::move(list)}};
+  return {{"severity", to_string(worst)}, {"checks", JsonValue(checks).json}};
 }
 
 }  // namespace godwit::service

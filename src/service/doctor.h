@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "api/json.h"
 #include "godwit/config.h"
 #include "godwit/status.h"
 #include "patroni/state.h"
@@ -67,6 +68,7 @@ struct Facts {
 /// All that follows from the facts, the worst first; what is well too.
 [[nodiscard]] std::vector<Checked> examine(const Facts& facts);
 
+[[nodiscard]] Shape shape_of(const Checked& check);
 /// {"severity", "checks": [...]}.
 [[nodiscard]] Json shape(const std::vector<Checked>& checks);
 

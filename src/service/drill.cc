@@ -350,23 +350,6 @@ class Drill {
   std::uint64_t done_ = 0;
 };
 
-double milliseconds(Duration duration) {
-  return std::chrono::duration<double, std::milli>(duration).count();
-}
-
-Json shape(const StoreDrill& store) {
-  Json json{{"store", store.store},
-            {"region", store.region},
-            {"role", store.role},
-            {"result", enum_name(store.proof)}};
-  if (store.written) json["written_ms"] = milliseconds(*store.written);
-  json["verified"] = store.verified;
-  if (store.removed) json["removed_ms"] = milliseconds(*store.removed);
-  if (!store.why.empty()) json["why"] = store.why;
-  if (!store.hint.empty()) json["hint"] = store.hint;
-  return json;
-}
-
 }  // namespace
 
 Proof DrillReport::proof() const {
@@ -375,19 +358,29 @@ Proof DrillReport::proof() const {
   return worst;
 }
 
-Json shape(const DrillReport& report) {
-  const auto at =
-      std::chrono::duration_cast<std::chrono::milliseconds>(report.began.time_since_epoch());
-  Json json{{"result", enum_name(report.proof())},
-            {"key", report.key},
-            {"at", timestamp(report.began)},
-            {"at_ms", at.count()},
-            {"took_ms", milliseconds(report.took)},
-            {"size", report.size},
-            {"cleaned", report.cleaned},
-            {"stores", Json::array()}};
-  for (const StoreDrill& store : report.stores) json["stores"].push_back(shape(store));
-  return json;
+Shape shape_of(const StoreDrill& store) {
+  return {"StoreDrill",
+          {{"store", store.store},
+           {"region", store.region},
+           {"role", {store.role, "primary|target|replica"}},
+           {"result", store.proof},
+           {"written_ms", store.written},
+           {"verified", store.verified},
+           {"removed_ms", store.removed},
+           {"why", if_any(store.why)},
+           {"hint", if_any(store.hint)}}};
+}
+
+Shape shape_of(const DrillReport& report) {
+  return {"Drill",
+          {{"result", report.proof()},
+           {"key", report.key},
+           {"at", report.began},
+           {"at_ms", since_1970(report.began), "since 1970"},
+           {"took_ms", report.took},
+           {"size", report.size},
+           {"cleaned", report.cleaned},
+           {"stores", report.stores}}};
 }
 
 Result<DrillReport> run_drill(World& world, ReplicatedStore& store, const DrillOptions& options,
@@ -413,7 +406,7 @@ Result<void> DrillRecord::load() {
 
 Result<void> DrillRecord::save(const DrillReport& report) {
   const std::lock_guard lock(mutex_);
-  last_ = shape(report);
+  last_ = shape_of(report).json();
   const std::string text = dump(last_) + "\n";
   GODWIT_CHECK(replace_file(world_.disk(), path_, as_bytes(text), godwit::Access::owner_only));
   return {};

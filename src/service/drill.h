@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "api/json.h"
 #include "base/enum_names.h"
 #include "godwit/replicated_store.h"
 #include "service/json.h"
@@ -53,8 +54,9 @@ struct DrillReport {
   /// That of the store which has done worst.
   [[nodiscard]] Proof proof() const;
 };
-/// {"result", "key", "at", "at_ms", "took_ms", "size", "cleaned", "stores"}.
-[[nodiscard]] Json shape(const DrillReport& report);
+
+[[nodiscard]] Shape shape_of(const StoreDrill& store);
+[[nodiscard]] Shape shape_of(const DrillReport& report);
 
 struct DrillOptions {
   std::uint64_t seed = 0;  ///< of the object's name and its bytes
@@ -88,7 +90,7 @@ class DrillRecord {
   [[nodiscard]] Result<void> load();
   /// Failure: the disk's; it is known until the process ends all the same.
   [[nodiscard]] Result<void> save(const DrillReport& report);
-  /// As `shape(DrillReport)`; null where there was none.
+  /// As `shape_of(DrillReport)`; null where there was none.
   [[nodiscard]] Json last() const;
 
  private:

@@ -3,7 +3,7 @@
 #include <functional>
 #include <utility>
 
-#include "base/timestamp.h"
+#include "api/json_shapes.h"
 #include "service/drill.h"
 #include "service/groups.h"
 
@@ -12,14 +12,14 @@ namespace {
 
 /// What a job yields: the report as JSON, and whether all is well now.
 struct Outcome {
-  std::string report;
+  Json report;
   bool complete = false;
 };
 
 template <class Report>
 Result<Outcome> outcome_of(Result<Report> report, bool (Report::*is_complete)() const) {
   if (!report) return std::unexpected(std::move(report).error());
-  return Outcome{to_json(*report), ((*report).*is_complete)()};
+  return Outcome{shape_of(*report).json(), ((*report).*is_complete)()};
 }
 
 /// What a job works with.
@@ -83,7 +83,7 @@ Result<Outcome> drill(const Bench& bench) {
     log.write(LogLevel::error, "the drill's result could not be kept",
               {{"error", saved.error().to_string()}});
   }
-  return Outcome{dump(shape(report)), proven};
+  return Outcome{shape_of(report).json(), proven};
 }
 
 Result<Outcome> work(const Bench& bench) {
@@ -94,14 +94,6 @@ Result<Outcome> work(const Bench& bench) {
     case JobKind::drill: return drill(bench);
   }
   std::unreachable();
-}
-
-/// Nothing is said of what nobody knows.
-void tell_progress(const WorkProgress& progress, Json& json) {
-  json["done"] = progress.done;
-  if (progress.total) json["total"] = *progress.total;
-  if (progress.total_is_estimate) json["total_is_estimate"] = true;
-  if (const auto percent = progress.percent()) json["percent"] = *percent;
 }
 
 }  // namespace
@@ -193,7 +185,7 @@ void Jobs::note(std::uint64_t number, const Finding& finding) {
   const std::lock_guard lock(mutex_);
   Job& job = jobs_.at(number);
   ++job.found;
-  if (job.findings.size() < kMostFindings) job.findings.push_back(to_json(finding));
+  if (job.findings.size() < kMostFindings) job.findings.push_back(finding);
 }
 
 void Jobs::note_progress(std::uint64_t number, const WorkProgress& progress) {
@@ -212,25 +204,34 @@ void Jobs::forget_old() {
   }
 }
 
-Json Jobs::tell(std::uint64_t number, const Job& job) const {
-  const WallTime until = job.state == State::running ? world_.wall_now() : job.ended;
-  Json json{{"id", number},
-            {"kind", enum_name(job.order.kind)},
-            {"group", job.order.group},
-            {"target", job.order.target},
-            {"state", enum_name(job.state)},
-            {"began", timestamp(job.began)},
-            {"elapsed_ms", std::chrono::duration<double, std::milli>(until - job.began).count()},
-            {"findings_count", job.found}};
-  if (!job.order.prefix.empty()) json["prefix"] = job.order.prefix;
-  if (job.progress) tell_progress(*job.progress, json);
-  const bool asked = job.stop.stop_requested();
-  if (job.state == State::running && asked) json["cancelling"] = true;
-  if (job.state == State::completed) json["all_well"] = job.complete;
-  if (!job.report.empty()) json["report"] = Json::parse(job.report);
-  if (!job.error.empty()) json["error"] = job.error;
-  return json;
+Shape Jobs::shape(std::uint64_t number, const Job& job, WallTime now,
+                  const std::optional<std::vector<Finding>>& findings) {
+  const bool is_running = job.state == State::running;
+  const WorkProgress progress = job.progress.value_or(WorkProgress());
+  const JsonValue report(job.report, "VerifyReport|RepairReport|SyncReport|Drill");
+  return {
+      "Job",
+      {{"id", number},
+       {"kind", job.order.kind},
+       {"group", job.order.group},
+       {"target", job.order.target, "\"\": all"},
+       {"state", job.state},
+       {"began", job.began},
+       {"elapsed_ms", (is_running ? now : job.ended) - job.began},
+       {"findings_count", job.found},
+       {"prefix", if_any(job.order.prefix)},
+       {"done", only_if(job.progress.has_value(), progress.done)},
+       {"total", progress.total},
+       {"total_is_estimate", only_if(progress.total_is_estimate, true)},
+       {"percent", progress.percent()},
+       {"cancelling", only_if(is_running && job.stop.stop_requested(), true)},
+       {"all_well", only_if(job.state == State::completed, job.complete), "once it is completed"},
+       {"report", only_if(!job.report.is_null(), report)},
+       {"error", if_any(job.error)},
+       {"findings", findings, "the first 1000; not in lists of jobs"}}};
 }
+
+Shape Jobs::shape() { return shape(0, Job(), WallTime(), std::nullopt); }
 
 Result<Json> Jobs::find(std::uint64_t number) {
   const std::lock_guard lock(mutex_);
@@ -238,19 +239,14 @@ Result<Json> Jobs::find(std::uint64_t number) {
   if (found == jobs_.end()) {
     return fail(Code::not_found, "there is no job " + std::to_string(number));
   }
-  Json json = tell(number, found->second);
-  json["findings"] = Json::array();
-  for (const std::string& finding : found->second.findings) {
-    json["findings"].push_back(Json::parse(finding));
-  }
-  return json;
+  return shape(number, found->second, world_.wall_now(), found->second.findings).json();
 }
 
 Json Jobs::list() {
   const std::lock_guard lock(mutex_);
   Json all = Json::array();
   for (auto job = jobs_.rbegin(); job != jobs_.rend(); ++job) {
-    all.push_back(tell(job->first, job->second));
+    all.push_back(shape(job->first, job->second, world_.wall_now(), std::nullopt).json());
   }
   return all;
 }

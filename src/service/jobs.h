@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "api/json.h"
 #include "base/enum_names.h"
 #include "godwit/replication_manager.h"
 #include "service/json.h"
@@ -61,6 +62,8 @@ class Jobs {
   [[nodiscard]] std::size_t running();
   /// Waits for all that run.
   void join();
+  /// That of an empty job, for the OpenAPI document.
+  [[nodiscard]] static Shape shape();
 
  private:
   enum class State : std::uint8_t { running, completed, failed, cancelled };
@@ -74,8 +77,8 @@ class Jobs {
     WallTime began{};
     WallTime ended{};
     std::uint64_t found = 0;
-    std::vector<std::string> findings;
-    std::string report;     ///< of the library
+    std::vector<Finding> findings;
+    Json report;            ///< null until there is one
     bool complete = false;  ///< it says that all is well now
     std::string error;
     std::optional<WorkProgress> progress;  ///< the last that was reported
@@ -88,7 +91,8 @@ class Jobs {
   void note(std::uint64_t number, const Finding& finding);
   void note_progress(std::uint64_t number, const WorkProgress& progress);
   void forget_old();
-  [[nodiscard]] Json tell(std::uint64_t number, const Job& job) const;
+  [[nodiscard]] static Shape shape(std::uint64_t number, const Job& job, WallTime now,
+                                   const std::optional<std::vector<Finding>>& findings);
 
   World& world_;
   std::mutex mutex_;

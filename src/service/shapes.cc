@@ -3,99 +3,100 @@
 #include <charconv>
 
 #include "base/duration.h"
-#include "base/timestamp.h"
-#include "service/attention.h"
+#include "service/postgres_attention.h"
 
 namespace godwit::service {
 
-Json shape(const Attention& attention) {
-  Json json{{"kind", attention.kind}, {"message", attention.message}};
-  if (!attention.target.empty()) json["target"] = attention.target;
-  if (!attention.todo.empty()) json["todo"] = attention.todo;
-  return json;
+Shape shape_of(const Attention& attention) {
+  return {"Attention",
+          {{"kind", attention.kind},
+           {"message", attention.message},
+           {"target", if_any(attention.target)},
+           {"todo", if_any(attention.todo), "what helps"}}};
 }
 
-Json shape(const GroupStatus& status, const ReplicationConfig& config,
-           const std::string& scan_trouble) {
-  Json json = Json::parse(to_json(status));
-  json["configured_primary"] = config.primary.name;
+Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
+  return shape_of(target).with({{"note", note_of(target, status), "how it stands, in words"},
+                                {"compared", comparison_of(target, status.at),
+                                 "when it was last compared, and what differs, in words"}});
+}
+
+Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
+               const std::string& scan_trouble, const Json& last_drill) {
+  const auto in_words = [&](const TargetStatus& each) { return shape_of(each, status); };
   const std::vector<PrimaryStore> remote = config.remote_stores();
-  json["primary_remote"] = std::ranges::count(remote, status.primary, &PrimaryStore::name) > 0;
-  for (std::size_t i = 0; i < status.targets.size(); ++i) {
-    const TargetStatus& target = status.targets[i];
-    json["targets"][i]["note"] = note_of(target, status);
-    json["targets"][i]["compared"] = comparison_of(target, status.at);
-  }
-  json["attention"] = Json::array();
-  for (const Attention& each : attention_of(status, config, scan_trouble)) {
-    json["attention"].push_back(shape(each));
-  }
-  return json;
+  const bool is_remote = std::ranges::count(remote, status.primary, &PrimaryStore::name) > 0;
+  return shape_of(status).with(
+      {{"targets", JsonValue::list_of(status.targets, in_words)},
+       {"configured_primary", config.primary.name},
+       {"primary_remote", is_remote, "another node serves the primary"},
+       {"attention", attention_of(status, config, scan_trouble), "what a person should look at"},
+       {"open", true},
+       {"last_drill", {last_drill, "Drill?"}}});
 }
 
-Json shape(const Receipt& receipt) {
-  Json targets = Json::array();
-  for (const TargetAck& ack : receipt.targets) {
-    targets.push_back({{"target", ack.target}, {"ack", enum_name(ack.ack)}});
-  }
-  return {{"version", receipt.version.to_text()},
-          {"etag", receipt.etag},
-          {"superseded", receipt.superseded},
-          {"targets", std::move(targets)}};
+Shape shape_of(const patroni::Promotion& promotion) {
+  return {"PostgresPromotion",
+          {{"timeline", promotion.timeline, "that has ended"},
+           {"position", promotion.position, "where"},
+           {"when", promotion.when},
+           {"leader", promotion.leader, "of the next one; \"\": it was not noted"},
+           {"why", promotion.why}}};
 }
 
-Json shape(const ReviewPage& page) {
-  Json items = Json::array();
-  for (const ReviewItem& item : page.items) {
-    Json json{{"id", item.id},
-              {"kind", to_string(item.kind)},
-              {"key", item.key},
-              {"store", item.store},
-              {"region", item.region},
-              {"reason", item.reason},
-              {"size", item.size},
-              {"written", timestamp(item.written)},
-              {"since", timestamp(item.since)},
-              {"tries", item.tries}};
-    if (item.next_try) json["next_try"] = timestamp(*item.next_try);
-    items.push_back(std::move(json));
-  }
-  return {{"items", std::move(items)}, {"skipped", page.skipped}};
+Shape shape_of(const patroni::ProxyCounts& counts) {
+  return {"PostgresProxy",
+          {{"sessions", counts.sessions, "now"},
+           {"waiting", counts.waiting, "of them: for a leader"},
+           {"begun", counts.begun},
+           {"cut", counts.cut, "that were with a former leader"},
+           {"refused", counts.refused},
+           {"bytes", counts.bytes, "both ways"}}};
 }
 
-Json shape(const ObjectVersion& version) {
-  Json json{{"key", version.key},
-            {"id", version.id},
-            {"size", version.size},
-            {"written", timestamp(version.written)}};
-  if (version.replaced) json["replaced"] = timestamp(*version.replaced);
-  return json;
+Shape shape_of(const std::string& name, const patroni::Status& status) {
+  const Json seen = Json::parse(postgres::to_json(status.servers));
+  const patroni::State state = status.state.value_or(patroni::State());
+  const auto promotion = [](const patroni::Promotion& each) { return shape_of(each); };
+  return {"PostgresCluster",
+          {{"name", name},
+           {"open", true},
+           {"leader", state.leader, "as Patroni has it; \"\": nobody"},
+           {"failover_paused", state.is_paused, "Patroni lets the leader stay where it is"},
+           {"cluster", {seen["cluster"], "string"}, "PostgreSQL's system identifier"},
+           {"primary", status.servers.primary, "the server that takes writes, as it says itself"},
+           {"alarms", status.servers.alarms},
+           {"servers", {seen["servers"], "[PostgresServer]"}},
+           {"synchronous",
+            {status.state ? to_string(state.synchronous) : "unknown", "unknown|off|on|quorum"}},
+           {"may_lose_bytes", or_null(may_lose(status)),
+            "of the WAL, if the leader were lost now; null: nobody knows"},
+           {"history", JsonValue::list_of(state.history, promotion), "the oldest first"},
+           {"proxy", shape_of(status.proxy)},
+           {"sessions_ended", status.sessions_ended, "of leaders that this node has proven dead"},
+           {"last_failover_ms", or_null(status.last_failover), "from the proof to the next leader"},
+           {"attention", attention_of(name, status), "what a person should look at"}}};
 }
 
-Json shape(const RestoreStep& step) {
-  Json json{{"key", step.key}, {"action", step.version ? "restore" : "remove"}};
-  if (step.version) json["version"] = shape(*step.version);
-  if (step.error) json["error"] = step.error->to_string();
-  return json;
+Shape shape_of_closed(const std::string& name, const std::optional<Error>& failure) {
+  const Attention why{.kind = failure ? "not_served" : "opening",
+                      .message = failure ? "not served: " + failure->to_string() : "not open yet"};
+  return {"GroupThatOpens", {{"name", name}, {"open", false}, {"attention", std::vector{why}}}};
 }
 
-Json shape(const MoveReport& report) {
-  Json at_risk = Json::array();
-  for (const WriteAtRisk& write : report.at_risk) {
-    at_risk.push_back(
-        {{"key", write.key}, {"version", write.version.to_text()}, {"removal", write.removal}});
-  }
-  return {{"from", report.from},           {"to", report.to},
-          {"epoch", report.epoch},         {"kind", enum_name(report.kind)},
-          {"lacking", report.lacking},     {"backfilled", report.backfilled},
-          {"at_risk", std::move(at_risk)}, {"exact", report.exact}};
-}
-
-Json shape(const ListEntry& entry) {
-  return {{"key", entry.key},
-          {"size", entry.size},
-          {"etag", entry.etag},
-          {"modified", timestamp(entry.modified)}};
+Shape shape_of_error(const Error& error) {
+  return {"ErrorDetail",
+          {{"code", std::string(to_string(error.code()))},
+           {"message", error.message()},
+           {"retry", error.retry() == Retry::later, "the same call may succeed later"},
+           {"outcome",
+            {to_string(error.outcome()), "not_applied|applied|unknown"},
+            "whether the write took effect"},
+           {"hint", if_any(error.hint()), "what to do"},
+           {"region", if_any(error.where().region)},
+           {"store", if_any(error.where().store)},
+           {"operation", if_any(error.where().operation), "of the store"},
+           {"key", if_any(error.where().key)}}};
 }
 
 Result<std::optional<Duration>> duration_argument(const std::string& name,

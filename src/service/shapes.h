@@ -1,25 +1,28 @@
 #pragma once
 
+#include "api/json_shapes.h"
 #include "base/public_enums.h"
-#include "godwit/replicated_store.h"
+#include "patroni/managed_cluster.h"
 #include "service/api.h"
 #include "service/attention.h"
 #include "service/json.h"
 
-// What the library yields, as JSON of the API.
+// What the daemon answers beyond the library's shapes (api/json.h), and how it reads arguments.
 namespace godwit::service {
 
-/// The status, and what there is to say of it: `configured_primary`, a `note` for each target, and
-/// `attention` (attention.h).
-[[nodiscard]] Json shape(const GroupStatus& status, const ReplicationConfig& config,
-                         const std::string& scan_trouble);
-[[nodiscard]] Json shape(const Attention& attention);
-[[nodiscard]] Json shape(const Receipt& receipt);
-[[nodiscard]] Json shape(const ReviewPage& page);
-[[nodiscard]] Json shape(const ObjectVersion& version);
-[[nodiscard]] Json shape(const RestoreStep& step);
-[[nodiscard]] Json shape(const MoveReport& report);
-[[nodiscard]] Json shape(const ListEntry& entry);
+[[nodiscard]] Shape shape_of(const Attention& attention);
+/// The library's shape, and what there is to say of the target in words.
+[[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
+/// The same of a group that is open. `last_drill`: as DrillRecord::last.
+[[nodiscard]] Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
+                             const std::string& scan_trouble, const Json& last_drill);
+[[nodiscard]] Shape shape_of(const patroni::Promotion& promotion);
+[[nodiscard]] Shape shape_of(const patroni::ProxyCounts& counts);
+/// What godwit sees of the servers, and what Patroni says of the cluster.
+[[nodiscard]] Shape shape_of(const std::string& name, const patroni::Status& status);
+/// A group or a cluster that is not open. `failure`: why it will not be.
+[[nodiscard]] Shape shape_of_closed(const std::string& name, const std::optional<Error>& failure);
+[[nodiscard]] Shape shape_of_error(const Error& error);
 
 // Arguments as texts. Failure: invalid_argument with the argument's name. Empty: nothing.
 [[nodiscard]] Result<std::optional<Duration>> duration_argument(const std::string& name,
