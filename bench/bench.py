@@ -30,12 +30,12 @@ os.environ["HOME"] = LAB
 os.environ["RCLONE_CONFIG"] = f"{LAB}/rclone.conf"
 
 
-def peak_memory(pid):
-    """MiB, by the kernel's high-water mark of the process as it is now."""
+def peak_memory(pid, field="VmHWM"):
+    """MiB, by the kernel's high-water mark of the process as it is now; or another field of its status."""
     try:
         with open(f"/proc/{pid}/status") as status:
             for line in status:
-                if line.startswith("VmHWM"):
+                if line.startswith(field):
                     return int(line.split()[1]) / 1024
     except OSError:
         pass
@@ -462,8 +462,9 @@ def service_case():
     warm = share_of_cpu(idle, seconds)
     stop.set()
     reader.join()
-    print(f"10 groups, idle: {peak_memory(idle.process.pid):.1f} MiB at most, {alone:.2f} % of one CPU over "
-          f"{seconds} s; {warm:.2f} % while another process keeps its pages in memory")
+    print(f"10 groups, idle: {peak_memory(idle.process.pid):.1f} MiB at most "
+          f"({peak_memory(idle.process.pid, 'RssAnon'):.1f} of them no pages of a file), "
+          f"{alone:.2f} % of one CPU over {seconds} s; {warm:.2f} % while another process keeps its pages in memory")
     idle.close()
     many = Service.of_directories(groups=14, targets=14)
     series = sum(not line.startswith(b"#") for line in many.get("/metrics").splitlines())

@@ -325,7 +325,7 @@ class FailoverRun {
   /// Whether a failover soon after a write has said that it may be missing for a while.
   [[nodiscard]] bool is_named(const std::string& key, const Call& write) const {
     const auto names = [&key](const auto& move) {
-      return move.second.contains("'" + key + "'") || move.second.contains("what it alone has");
+      return move.second.contains("'" + key + "'") || move.second.contains("what no target had");
     };
     const auto& moves = cluster_.moves();
     return std::any_of(moves.lower_bound(write.begun),

@@ -79,7 +79,6 @@ add_test(NAME monitoring COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2
 add_test(NAME comparisons COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/comparisons.py
                                   $<TARGET_FILE:godwit>)
 add_test(NAME nodes COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/nodes.py $<TARGET_FILE:godwit>)
-set_tests_properties(nodes PROPERTIES LABELS e2e TIMEOUT 300)
 add_test(NAME primary_nodes COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/primary_nodes.py
                                     $<TARGET_FILE:godwit>)
 add_test(NAME patterns COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/patterns.py $<TARGET_FILE:godwit>)
@@ -90,9 +89,7 @@ add_test(NAME python COMMAND ${WITH_RGW} ${CMAKE_SOURCE_DIR}/python/tests/run.sh
 add_test(NAME postgres COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/postgres/run.sh ${CMAKE_BINARY_DIR})
 add_test(NAME chaos_checker COMMAND /usr/bin/python3 -m unittest discover
                                     -s ${CMAKE_CURRENT_SOURCE_DIR}/chaos -p *_test.py)
-# These two wait more than they work, so they run beside each other.
 add_test(NAME chaos COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/chaos $<TARGET_FILE:godwit> --suite)
-set_tests_properties(chaos PROPERTIES LABELS e2e TIMEOUT 600)
 add_test(NAME demo COMMAND ${CMAKE_SOURCE_DIR}/scripts/demo)
 add_test(NAME demo_primaries COMMAND ${CMAKE_SOURCE_DIR}/scripts/demo-primaries)
 set_tests_properties(demo demo_primaries
@@ -105,7 +102,15 @@ foreach(part failover_test.Proof failover_test.Lease failover_test.Pool failover
                                 /usr/bin/python3 -W error::ResourceWarning -m unittest ${part})
   set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 600 SKIP_RETURN_CODE 77)
 endforeach()
-set_tests_properties(conformance_rgw conformance_databases databases regions command_line command_line_tls daemon primary_nodes faults dashboard monitoring comparisons documents installed_library python postgres PROPERTIES LABELS e2e TIMEOUT 600 RUN_SERIAL ON)
+# All of them wait more than they work, and have servers and ports of their own: several run at once.
+set_tests_properties(conformance_rgw conformance_databases databases regions command_line
+                     command_line_tls daemon nodes primary_nodes faults dashboard monitoring
+                     comparisons documents installed_library python postgres chaos
+                     PROPERTIES LABELS e2e TIMEOUT 900)
+# The longest begin first.
+set_tests_properties(python chaos nodes conformance_rgw failover_lease PROPERTIES COST 200)
+# Both install from the build directory.
+set_tests_properties(documents installed_library PROPERTIES RESOURCE_LOCK install)
 
 # What those need, so that the release build of scripts/test makes nothing else.
 add_custom_target(e2e_programs DEPENDS godwit godwit_sim conformance_test regions_test relay

@@ -131,12 +131,14 @@ actions.set('restore-prefix', async () => {
 
 function planOf(plan, isAll) {
   const removed = plan.filter((step) => step.action === 'remove').length;
+  const notKept = plan.filter((step) => step.error).length;
   return [
     h('p', null, h('strong', null, 'A dry run: nothing has changed yet.')),
-    h('p', null, `${isAll ? '' : 'At least '}${plural(plan.length - removed, 'key', 'keys')} to restore` +
-      `${removed > 0 ? `, ${plural(removed, 'key', 'keys')} to remove` : ''}. ` +
+    h('p', null, `${isAll ? '' : 'At least '}${plural(plan.length - removed - notKept, 'key', 'keys')} to restore` +
+      `${removed > 0 ? `, ${plural(removed, 'key', 'keys')} to remove` : ''}` +
+      `${notKept > 0 ? `, ${plural(notKept, 'key', 'keys')} that cannot be restored` : ''}. ` +
       'What stands there now is kept in its turn.'),
-    named(plan, plan.length, (step) => (step.version ? summary(step.version) : 'is removed')),
+    named(plan, plan.length, (step) => step.error ?? (step.version ? summary(step.version) : 'is removed')),
   ];
 }
 

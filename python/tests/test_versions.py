@@ -64,7 +64,7 @@ class Versions(StoresTest):
         self.store.delete("a/deleted")
         plan = self.store.restore(prefix="a/", at=before, remove_newer=True, dry_run=True)
         self.assertEqual([(step.key, step.version is None) for step in plan],
-                         [("a/changed", False), ("a/deleted", False), ("a/later", True)])
+                         [("a/later", True), ("a/changed", False), ("a/deleted", False)])
         self.assertEqual(self.store.get("a/changed"), b"new")
         age = datetime.now(timezone.utc) - before
         self.assertEqual(self.store.restore(prefix="", at=age + timedelta(hours=1)), [])

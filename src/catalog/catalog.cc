@@ -185,8 +185,18 @@ asio::awaitable<void> Catalog::work() {
     for (Ended& each : batch->ended) each(batch->result);
     batch->is_done = true;
     batch->done.notify_all();
-    if (!batch->steps.empty()) changed_.notify_all();
+    if (!batch->steps.empty()) wake();
   }
+}
+
+CancelToken Catalog::next_change() {
+  if (!next_change_) next_change_.emplace();
+  return next_change_->token();
+}
+
+void Catalog::wake() {
+  changed_.notify_all();
+  if (auto waited_for = std::exchange(next_change_, std::nullopt)) waited_for->cancel();
 }
 
 void Catalog::publish(Batch& batch) {
@@ -229,7 +239,7 @@ Task<void> Catalog::close() {
   is_closing_ = true;
   wake_.notify_one();
   co_await tasks_.join();
-  changed_.notify_all();
+  wake();
   co_return Result<void>();
 }
 

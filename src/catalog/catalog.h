@@ -92,8 +92,10 @@ class Catalog {
   [[nodiscard]] const ReplicaState& self() const { return self_; }
   /// Returns after the next commit.
   [[nodiscard]] asio::awaitable<void> changed() { co_await changed_.wait(); }
-  /// Wakes all who wait for `changed`.
-  void wake() { changed_.notify_all(); }
+  /// Is cancelled then: for who waits for it no longer than so long.
+  [[nodiscard]] CancelToken next_change();
+  /// Wakes all who wait for either.
+  void wake();
   /// Ends what is in the background. No call may follow.
   [[nodiscard]] Task<void> close();
 
@@ -119,6 +121,7 @@ class Catalog {
   std::shared_ptr<Batch> next_;
   Signal wake_;
   Signal changed_;
+  std::optional<CancelSource> next_change_;
   bool is_closing_ = false;
   TaskGroup tasks_;
 };

@@ -151,7 +151,7 @@ Task<int> run_restore(Session& session, SharedVersions a) {
   RestoreCounts counts{.dry_run = call.body.value("dry_run", true)};
   const Result<void> ended = co_await restore_all(session, client, call, counts);
   const bool has_steps = counts.restored + counts.removed + counts.failed > 0;
-  if (!ended && ended.error().code() == Code::not_found && a->key.ends_with('/')) {
+  if (!ended && a->key.ends_with('/') && ended.error().to_string().contains(named.key)) {
     co_return fail(Error(ended.error()).with_hint("a folder is restored with --prefix"));
   }
   if (!ended && !has_steps) co_return std::unexpected(ended.error());

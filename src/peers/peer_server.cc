@@ -11,8 +11,8 @@ namespace {
 
 /// A follower that knows all is answered after so long at the latest.
 constexpr Duration kWait = std::chrono::seconds(15);
-/// How often is looked for news meanwhile.
-constexpr Duration kLook = std::chrono::milliseconds(10);
+/// How often is looked meanwhile for news that is not of the catalog, such as the store's health.
+constexpr Duration kLook = std::chrono::milliseconds(250);
 /// Each other node may have hundreds of copies, acks and forwarded calls under way.
 constexpr std::size_t kMostConnections = 4096;
 
@@ -53,7 +53,8 @@ Result<std::unique_ptr<PeerServer>> PeerServer::start(World& world, PeerServerOp
 }
 
 asio::awaitable<void> PeerServer::drain(const Context& context) const {
-  for (Result<void> slept; slept && forwarded_ > 0;) slept = co_await context.sleep(kLook);
+  constexpr Duration kSoon = std::chrono::milliseconds(10);
+  for (Result<void> slept; slept && forwarded_ > 0;) slept = co_await context.sleep(kSoon);
 }
 
 asio::awaitable<void> PeerServer::stop() { return server_->stop(std::chrono::seconds(1)); }
@@ -184,10 +185,10 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
 Task<Known> PeerServer::wait_for_news(const Context& context, replica::Replica& replica,
                                       const std::string& arguments) const {
   GODWIT_CO_TRY(const Known known, decode_known(arguments));
-  const Context patient = context.with_timeout(kWait);
-  while (known_of(replica) == known) {
-    const auto slept = co_await patient.sleep(kLook);
-    if (!slept) break;
+  const MonoTime until = world_.mono_now() + kWait;
+  while (known_of(replica) == known && context.check() && world_.mono_now() < until) {
+    const CancelScope until_changed(context, replica.next_change());
+    (void)co_await until_changed.context().sleep(kLook);
   }
   co_return known_of(replica);
 }

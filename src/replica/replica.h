@@ -137,6 +137,8 @@ class Replica final : public Peer {
   /// Forgets who has left the group: if one returns, its feed is read from the start. All peers
   /// must have told their ids.
   [[nodiscard]] Task<void> forget_former_peers();
+  /// See Catalog::next_change.
+  [[nodiscard]] CancelToken next_change() { return catalog_->next_change(); }
   /// See Catalog::find_latest.
   [[nodiscard]] Task<catalog::Entry> entry_of(const std::string& key) {
     return catalog_->find_latest(key);

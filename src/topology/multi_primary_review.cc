@@ -62,11 +62,17 @@ std::string reason_of(const replica::Archived& kept) {
 
 /// What a store cannot hold under its key is in its archive too, and has lost nothing.
 Task<bool> is_dead_letter(const Context& context, const Member& member, const std::string& name) {
-  if (member.replica->self().refused == 0) co_return false;
   const std::string key = name.substr(name.find('/') + 1);
+  const auto is_of = [&](const catalog::Dot& dot) {
+    return replica::archive_key(dot, key).ends_with("/" + name);
+  };
+  // It is archived before the refusal is recorded.
+  const auto& pending = member.replica->status().pending;
+  if (pending.contains(key) && is_of(*pending.at(key).shows)) co_return true;
+  if (member.replica->self().refused == 0) co_return false;
   GODWIT_CO_TRY(const catalog::Offer now, co_await member.replica->read_key(context, key));
-  co_return now.stored.gap == catalog::Gap::refused&& now.record.versions.size() == 1 &&
-      replica::archive_key(now.record.versions.front().dot, key).ends_with("/" + name);
+  if (now.stored.gap != catalog::Gap::refused) co_return false;
+  co_return now.record.versions.size() == 1 && is_of(now.record.versions.front().dot);
 }
 
 /// Before work that may take long: a store may have begun to hang since its last check.

@@ -95,9 +95,7 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
     const bool is_due = world_.mono_now() >= next_probe || verifier.has_failed().cancelled();
     if (is_due) co_await check_store(context, member);
     const bool is_well = member.health.health() == Health::healthy;
-    // A store that has been filled is whole once a later look finds it so: see Verifier.
-    const bool is_filled = !verifier.incomplete().empty() && !verifier.lacks_objects();
-    const Duration rest = is_well && !is_filled ? options_.health_check_interval : Duration();
+    const Duration rest = is_well ? options_.health_check_interval : Duration();
     if (is_due) next_probe = world_.mono_now() + rest;
     (void)co_await forget_others();
     (void)co_await replica.tidy(context);

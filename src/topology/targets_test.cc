@@ -322,18 +322,6 @@ TEST_F(Targets, one_that_is_added_gets_all_and_one_that_is_removed_may_come_back
   EXPECT_EQ(get("k"), "2");
 }
 
-TEST_F(Targets, one_that_was_emptied_is_active_soon_after_it_is_filled) {
-  check_interval_ = 1h;
-  open();
-  ASSERT_TRUE(put("k", "1", {.mode = Mode::sync}));
-  ASSERT_TRUE(run(group_->remove_target("nyc3")));
-  for (const char* key : {"k", ".godwit/group"}) erase("nyc3", key);
-  ASSERT_TRUE(run(group_->add_target(context_, store_of("nyc3"), {})));
-  wait(15s);
-  EXPECT_EQ(held("k"), "1|1|1");
-  EXPECT_EQ(status("nyc3").state, State::active);
-}
-
 TEST_F(Targets, what_only_a_lost_primary_has_is_not_held_against_the_others) {
   options_.failover.automatic = false;
   open();

@@ -241,7 +241,10 @@ class Daemon:
 
     def connect(self, patience=40):
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=patience)
-        connection.connect()
+        try:
+            connection.connect()
+        except ConnectionResetError as error:  # It was killed in the handshake: nothing was sent either.
+            raise ConnectionRefusedError from error
         connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return connection
 

@@ -605,8 +605,8 @@ class Commands(EndToEnd):
             self.assertEqual(self.read(store, "other"), b"spoilt")
         self.assertIn("restored 0 objects", self.command(*restore, "--yes").stdout, "it is as it was already")
         self.assertIn("Is that prefix right", self.command("restore", "--prefix", "report/", "--at", then).stdout)
-        self.assertIn("with --prefix", self.command("restore", "reports/", "--at", then, expect=4).stderr)
-        self.assertIn("'g' is a group", self.command("ls", "g:reports/", expect=2).stderr)
+        self.assertIn("with --prefix", self.command("restore", "reports/", "--at", then, expect=2).stderr)
+        self.assertIn("'g' is a group", self.godwit("ls", "g:reports/", expect=2).stderr)
         self.assertIn("all well", self.command("jobs", "verify").stdout)
 
     def test_a_target_is_added_verified_and_repaired(self):

@@ -796,9 +796,8 @@ class Documents(EndToEnd):
         with socket.socket() as probe:
             probe.bind(("127.0.0.1", 0))
             api = f"127.0.0.1:{probe.getsockname()[1]}"
-        for said, here in (("http://127.0.0.1:7480", A), ("http://127.0.0.1:7481", B),
-                           ("127.0.0.1:7070", api)):
-            script = script.replace(said, here)
+        here = {"http://127.0.0.1:7480": A, "http://127.0.0.1:7481": B, "127.0.0.1:7070": api}
+        script = re.sub("|".join(map(re.escape, here)), lambda said: here[said[0]], script)
         env = {"HOME": self.home, "PATH": os.environ["PATH"], "GODWIT_API_LISTEN": api,
                "GODWIT_API": f"http://{api}", "GODWIT_RGW_DIR": os.environ["GODWIT_RGW_DIR"]}
         run = subprocess.run(["bash", "-c", script], stdout=subprocess.PIPE, text=True, env=env,

@@ -119,7 +119,7 @@ class WithAPrimary(Regions):
         self.assertEqual((answers.count(200), len(set(answers))), (1, 2), answers)
         self.wait_well()
         self.assertEqual(self.ask("nyc3", "POST", "/targets/nyc3/pause")[0] // 100, 2)
-        self.assertEqual(self.get("fra1", "lock?from=nyc3"), 412, "the store that is named answers, not the primary")
+        self.assertEqual(self.get("fra1", "lock?from=nyc3"), 409, "the store that is named answers, not the primary")
 
     def test_a_killed_and_a_frozen_primary_are_replaced_and_follow_again(self):
         self.begin()
