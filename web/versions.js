@@ -133,7 +133,7 @@ function planOf(plan, isAll) {
   const removed = plan.filter((step) => step.action === 'remove').length;
   const notKept = plan.filter((step) => step.error).length;
   return [
-    h('p', null, h('strong', null, 'A dry run: nothing has changed yet.')),
+    h('p', null, h('strong', null, 'A dry run: nothing was restored yet.')),
     h('p', null, `${isAll ? '' : 'At least '}${plural(plan.length - removed - notKept, 'key', 'keys')} to restore` +
       `${removed > 0 ? `, ${plural(removed, 'key', 'keys')} to remove` : ''}` +
       `${notKept > 0 ? `, ${plural(notKept, 'key', 'keys')} that cannot be restored` : ''}. ` +

@@ -211,7 +211,7 @@ class Writes(MultiPrimaryTest):
                 begun = time.monotonic()
                 self.assertEqual(db.write("k", 1).pending, ("results",))
                 self.assertEqual((db.read("k"), db.keys(), db.conflicts()), (1, ["k"], []))
-                self.assertLess(time.monotonic() - begun, 30, "a request is given up after a minute")
+                self.assertLess(time.monotonic() - begun, 10)
                 db.close(0)
 
     def test_without_any_node_a_call_says_what_each_of_them_does(self):

@@ -162,12 +162,12 @@ Task<int> run_restore(Session& session, SharedVersions a) {
     co_return ended.error().code() == Code::cancelled ? kInterrupted : kPartial;
   }
   if (counts.dry_run && has_steps && !wants_json(session)) {
-    print(session, a->dry_run ? "Nothing has changed.\n" : "Nothing has changed; --yes does it.\n");
+    print(session,
+          a->dry_run ? "Nothing was restored.\n" : "Nothing was restored; --yes does it.\n");
   }
   if (!has_steps && a->prefix && !wants_json(session)) {
-    print(session, "No key that begins with '" + named.key +
-                       "' had another object then. Is that prefix right, and was it written by "
-                       "then?\n");
+    print(session, "No key below '" + named.key + "' differs from then. " +
+                       "If you expected some, check the prefix and the time.\n");
   }
   co_return counts.failed > 0 ? kPartial : kDone;
 }

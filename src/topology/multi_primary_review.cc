@@ -77,7 +77,7 @@ Task<bool> is_dead_letter(const Context& context, const Member& member, const st
 
 /// Before work that may take long: a store may have begun to hang since its last check.
 Task<void> check_answers(const Context& context, Member& member) {
-  constexpr Duration kPatience = std::chrono::seconds(3);
+  constexpr Duration kPatience = std::chrono::seconds(2);
   if (member.health.health() == Health::unhealthy) co_return fail(Code::unavailable, "it is away");
   co_return co_await ping(context, member, kPatience);
 }

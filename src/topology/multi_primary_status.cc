@@ -19,8 +19,9 @@ const std::string kDuplicate =
 bool MultiPrimary::is_away(const replica::Peer& peer) const {
   if (peer.self().is_paused || !peer.trouble().empty()) return true;
   const auto remote = std::ranges::find(options_.remote, &peer);
-  const Health health = remote != options_.remote.end() ? (*remote)->report().health
-                                                        : (*find(peer.name()))->health.health();
+  Health health = Health::unhealthy;  // of one that was removed meanwhile
+  if (remote != options_.remote.end()) health = (*remote)->report().health;
+  if (const auto member = find(peer.name())) health = (*member)->health.health();
   return health == Health::degraded || health == Health::unhealthy;
 }
 

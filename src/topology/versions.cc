@@ -50,8 +50,8 @@ Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTim
                "which keys had an object before " + timestamp(now - keep));
 }
 
-/// What others have replaced in a store, the other stores keep when they hear of that, and it
-/// learns so from their feeds.
+/// Until `peer` has read the feed of the home store, and that store has read the peer's. Only a
+/// peer can keep a version that others have overwritten in the home store.
 Task<void> until_exchanged(const Context& context, MultiPrimary& stores, replica::Peer& peer) {
   constexpr Duration kLook = std::chrono::milliseconds(5);
   const Member& home = stores.home();
@@ -121,7 +121,7 @@ class Restore {
                        .with_hint("`godwit versions` lists those that are kept"));
   }
 
-  /// As far as they answer soon.
+  /// Waits for each peer that is there, up to `health_check_timeout` in all.
   asio::awaitable<void> hear_from_others() {
     const Context patient = context_.with_timeout(stores_.options().health_check_timeout);
     (void)co_await home_.entry_of(options_.key);  // until what was imported is in the feed
@@ -175,7 +175,7 @@ class Restore {
     co_return Result<void>();
   }
 
-  /// A key of today that no older version brings back.
+  /// Plans for a key that has no older version of that time.
   Task<void> plan_current(const catalog::Row& row) {
     const catalog::Entry& entry = row.entry;
     const auto* const current = chosen(stores_.options().policy, entry.record.versions);
@@ -195,7 +195,7 @@ class Restore {
     const auto is_since = [this](catalog::FeedPosition position) {
       return HybridTime{position}.wall() > *options_.at;
     };
-    // Others may give a file any time.
+    // By its position in the feed: the time of a file may be in the future.
     if (entry.record.versions.empty() || !is_since(entry.position)) return;
     if (!is_since(entry.exists_since)) {
       report_.steps.push_back({key, ObjectVersion{.key = key},

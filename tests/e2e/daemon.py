@@ -592,7 +592,7 @@ class Commands(EndToEnd):
         self.assertEqual(daemon.ask("DELETE", f"{GROUP}/objects/{keys[1]}")[0], 200)
         restore = ("restore", "--prefix", "g:reports/", "--at", then, "--delete")
         self.assertRegex(self.command(*restore).stdout,
-                         r"\nwould restore 129 objects .*, would remove 1\nNothing has changed; --yes does it.\n\Z")
+                         r"\nwould restore 129 objects .*, would remove 1\nNothing was restored; --yes does it.\n\Z")
         self.assertEqual(self.read("a", keys[2]), b"spoilt")
         done = self.command(*restore, "--yes", "--json", "--progress")
         summary = json.loads(done.stdout.splitlines()[-1])
@@ -604,7 +604,7 @@ class Commands(EndToEnd):
             self.assertFalse(os.path.exists(self.path(store, "reports", "ransom")))
             self.assertEqual(self.read(store, "other"), b"spoilt")
         self.assertIn("restored 0 objects", self.command(*restore, "--yes").stdout, "it is as it was already")
-        self.assertIn("Is that prefix right", self.command("restore", "--prefix", "report/", "--at", then).stdout)
+        self.assertIn("check the prefix and the time", self.command("restore", "--prefix", "report/", "--at", then).stdout)
         self.assertIn("with --prefix", self.command("restore", "reports/", "--at", then, expect=2).stderr)
         self.assertIn("'g' is a group", self.godwit("ls", "g:reports/", expect=2).stderr)
         self.assertIn("all well", self.command("jobs", "verify").stdout)

@@ -571,7 +571,7 @@ class Restored(Browsed):
         self.find("#restore-newer").click()
         self.ask_for_prefix("db/", before)
         self.wait_text("25 keys to restore, 1 key to remove.", "dialog[open]")
-        for part in ("A dry run: nothing has changed yet.", "db/00: 3 B, written ", "and 6 more"):
+        for part in ("A dry run: nothing was restored yet.", "db/00: 3 B, written ", "and 6 more"):
             self.assertIn(part, self.text("dialog"))
         self.shot("restore")
         self.assertEqual(self.read("a", "db/00"), b"oops")
