@@ -475,11 +475,12 @@ TEST_F(ManagerTest, status_and_kpis_are_of_real_bytes_and_times) {
   EXPECT_TRUE(kpis.all_met()) << to_json(kpis);
   ASSERT_TRUE(store_->pause("b"));
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "x"));
+  // A write counts as waiting once its end is in the catalog, which its answer does not wait for.
+  ASSERT_TRUE(soon([&] { return manager_->status()->queue_size > 2; }));
   kpis = manager_->kpis({.lag = 1ns, .queue = 3, .bytes_per_second = 1e15}).value();
   EXPECT_FALSE(kpis.queue.met);
   EXPECT_FALSE(kpis.lag_seconds.met);
   EXPECT_FALSE(kpis.bytes_per_second.met);
-  EXPECT_GT(manager_->status()->queue_size, 2U);
   ASSERT_TRUE(store_->close());
   EXPECT_FALSE(manager_->status()->running);
 }

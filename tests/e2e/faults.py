@@ -118,7 +118,9 @@ class TwoNodes(Faults):
             return status == 409
         self.wait_for(is_refused, 15)
         self.assertEqual([second.ask("GET", f"{GROUP}/objects/{key}") for key in taken], [(200, b"1")] * len(taken))
-        self.wait_for(lambda: all(self.read(name, key) == b"1" for name in "abc" for key in taken))
+        copies = [(name, key) for name in "abc" for key in taken]
+        self.wait_for(lambda: all(os.path.exists(self.path(*copy)) for copy in copies))
+        self.assertEqual([self.read(*copy) for copy in copies], [b"1"] * len(copies))
 
 
 class FullDisk(Faults):
