@@ -70,6 +70,10 @@ add_test(NAME command_line_tls COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/t
                                        $<TARGET_FILE:godwit>)
 add_test(NAME daemon COMMAND ${WITH_RGW} python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/daemon.py
                              $<TARGET_FILE:godwit>)
+foreach(name gateway gateway_clients)
+  add_test(NAME ${name} COMMAND ${WITH_RGW} /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/${name}.py
+                                $<TARGET_FILE:godwit>)
+endforeach()
 add_test(NAME faults COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/faults.py
                              $<TARGET_FILE:godwit>)
 add_test(NAME dashboard COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/e2e/dashboard.py
@@ -104,11 +108,11 @@ foreach(part failover_test.Proof failover_test.Lease failover_test.Pool failover
 endforeach()
 # All of them wait more than they work, and have servers and ports of their own: several run at once.
 set_tests_properties(conformance_rgw conformance_databases databases regions command_line
-                     command_line_tls daemon nodes primary_nodes faults dashboard monitoring
+                     command_line_tls daemon nodes primary_nodes gateway gateway_clients faults dashboard monitoring
                      comparisons documents installed_library python postgres chaos
                      PROPERTIES LABELS e2e TIMEOUT 900)
 # The longest begin first.
-set_tests_properties(python chaos nodes conformance_rgw failover_lease PROPERTIES COST 200)
+set_tests_properties(python chaos nodes gateway_clients conformance_rgw failover_lease PROPERTIES COST 200)
 # Both install from the build directory.
 set_tests_properties(documents installed_library PROPERTIES RESOURCE_LOCK install)
 

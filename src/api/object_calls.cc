@@ -136,6 +136,11 @@ class ObjectCalls::Rest final : public Body {
 ObjectCalls::ObjectCalls(World& caller, ReplicatedStore& store, CancelToken unwanted)
     : caller_(caller), in_(*store.impl_), unwanted_(std::move(unwanted)) {}
 
+GroupOnLoop ObjectCalls::on_loop(ReplicatedStore& store) {
+  Session& session = store.impl_->session;
+  return {session.group(), session.at_callers_pace({}, {})};
+}
+
 Task<OpenObject> ObjectCalls::get(const std::string& key, const ReadOptions& options) {
   auto call = std::make_shared<CancelSource>();
   const CancelRegistration leaving =

@@ -8,9 +8,19 @@
 
 #include "godwit/replicated_store.h"
 #include "world/body.h"
-#include "world/world.h"
+#include "world/context.h"
+
+namespace godwit::topology {
+class ReplicaGroup;
+}
 
 namespace godwit::api {
+
+/// An open store, for coroutines of its own event loop: no call changes the thread.
+struct GroupOnLoop {
+  topology::ReplicaGroup& group;  ///< until the store is closed
+  Context context;                ///< without a deadline
+};
 
 /// An object whose body comes at the reader's pace.
 struct OpenObject {
@@ -48,6 +58,9 @@ class ObjectCalls {
 
   /// `unwanted` ends a `get` that still waits for its first bytes.
   ObjectCalls(World& caller, ReplicatedStore& store, CancelToken unwanted = {});
+
+  /// Any thread.
+  [[nodiscard]] static GroupOnLoop on_loop(ReplicatedStore& store);
 
   /// Costs one read of a store. Where `options.timeout` is 0, it may take as long as the caller
   /// likes.

@@ -23,6 +23,13 @@ unsigned char* raw(std::array<std::byte, N>& digest) {
   return reinterpret_cast<unsigned char*>(digest.data());
 }
 
+/// Looked up once: `EVP_sha256()` has that done at each use, which costs more than a short hash.
+const EVP_MD* algorithm_of(Sha::Kind kind) {
+  static const EVP_MD* const kSha1 = EVP_MD_fetch(nullptr, "SHA1", nullptr);
+  static const EVP_MD* const kSha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  return kind == Sha::Kind::sha1 ? kSha1 : kSha256;
+}
+
 }  // namespace
 
 struct Md5::Impl {
@@ -97,21 +104,54 @@ Xxh128Digest Xxh128::finish() {
   return digest;
 }
 
+struct Sha::Impl {
+  std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context{EVP_MD_CTX_new(),
+                                                                  EVP_MD_CTX_free};
+};
+
+Sha::Sha(Kind kind) : impl_(std::make_unique<Impl>()) {
+  if (!impl_->context) throw std::bad_alloc();
+  EVP_DigestInit_ex(impl_->context.get(), algorithm_of(kind), nullptr);
+}
+Sha::Sha(Sha&&) noexcept = default;
+Sha& Sha::operator=(Sha&&) noexcept = default;
+Sha::~Sha() = default;
+
+void Sha::update(ByteSpan bytes) {
+  EVP_DigestUpdate(impl_->context.get(), bytes.data(), bytes.size());
+}
+
+std::string Sha::finish() {
+  std::array<std::byte, EVP_MAX_MD_SIZE> digest{};
+  unsigned size = 0;
+  EVP_DigestFinal_ex(impl_->context.get(), raw(digest), &size);
+  EVP_DigestInit_ex(impl_->context.get(), nullptr, nullptr);
+  return std::string(as_text(ByteSpan(digest).first(size)));
+}
+
 Md5Digest md5(ByteSpan bytes) {
-  Md5Digest digest{};
-  EVP_Digest(bytes.data(), bytes.size(), raw(digest), nullptr, EVP_md5(), nullptr);
-  return digest;
+  Md5 hash;
+  hash.update(bytes);
+  return hash.finish();
 }
 
 Sha256Digest sha256(ByteSpan bytes) {
   Sha256Digest digest{};
-  EVP_Digest(bytes.data(), bytes.size(), raw(digest), nullptr, EVP_sha256(), nullptr);
+  EVP_Digest(bytes.data(), bytes.size(), raw(digest), nullptr, algorithm_of(Sha::Kind::sha256),
+             nullptr);
   return digest;
 }
 
 Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message) {
   Sha256Digest digest{};
   HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), raw(message), message.size(),
+       raw(digest), nullptr);
+  return digest;
+}
+
+std::array<std::byte, 20> hmac_sha1(ByteSpan key, ByteSpan message) {
+  std::array<std::byte, 20> digest{};
+  HMAC(EVP_sha1(), key.data(), static_cast<int>(key.size()), raw(message), message.size(),
        raw(digest), nullptr);
   return digest;
 }

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -55,11 +56,31 @@ class Xxh128 {
   std::unique_ptr<Impl> impl_;
 };
 
+/// An incremental SHA-1 or SHA-256 (FIPS 180-4).
+class Sha {
+ public:
+  enum class Kind : std::uint8_t { sha1, sha256 };
+
+  explicit Sha(Kind kind);
+  Sha(Sha&&) noexcept;
+  Sha& operator=(Sha&&) noexcept;
+  ~Sha();
+  void update(ByteSpan bytes);
+  /// The bytes of the digest of all updates; the hasher starts anew.
+  [[nodiscard]] std::string finish();
+
+ private:
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
 [[nodiscard]] Md5Digest md5(ByteSpan bytes);
 /// FIPS 180-4.
 [[nodiscard]] Sha256Digest sha256(ByteSpan bytes);
 /// RFC 2104 with SHA-256.
 [[nodiscard]] Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message);
+/// The same with SHA-1, for old protocols.
+[[nodiscard]] std::array<std::byte, 20> hmac_sha1(ByteSpan key, ByteSpan message);
 
 /// Takes as long where they differ in the first byte as in the last. An empty secret is no one's.
 [[nodiscard]] bool is_same_secret(std::string_view given, std::string_view secret);

@@ -78,11 +78,13 @@ std::string encode(const Entry& entry) {
   Packer packer;
   add_versions(packer, record.versions);
   pack_into(packer, beyond, entry.position, entry.stored.size, entry.stored.etag);
+  const bool is_plain = entry.stored.gap == Gap::none && entry.stored.cuts.empty();
   const bool is_new = entry.exists_since == entry.position;
-  if (entry.stored.gap == Gap::none && !has_epochs(record.versions) && is_new) return packer.take();
+  if (is_plain && !has_epochs(record.versions) && is_new) return packer.take();
   pack_into(packer, entry.stored.refusal, entry.stored.gap);
   add_epochs(packer, record.versions);
   pack_into(packer, entry.exists_since);
+  if (!entry.stored.cuts.empty()) pack_into(packer, entry.stored.cuts);
   return packer.take();
 }
 
@@ -126,7 +128,8 @@ Result<Entry> decode_entry(std::string_view text) {
   }
   read_epochs(row, record.versions);
   entry.exists_since = goes_on(row) ? row.number() : entry.position;
-  return if_whole(is_read && row.whole(), std::move(entry));
+  const bool has_rest = !goes_on(row) || unpack_from(row, entry.stored.cuts);
+  return if_whole(is_read && has_rest && row.whole(), std::move(entry));
 }
 
 Result<Intent> decode_intent(std::string_view text) {

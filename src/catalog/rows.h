@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "catalog/rules.h"
 #include "godwit/status.h"
@@ -74,6 +75,9 @@ struct StoredObject {
   std::string etag;  ///< "": not known, or there is none
   Gap gap = Gap::none;
   std::string refusal = {};  ///< of Gap::refused: what the store has said
+  /// How an S3 client has cut it (transfer::cuts_of), so that copies get the same ETag. Empty: they
+  /// are cut at will.
+  std::vector<Bytes> cuts = {};
   [[nodiscard]] bool is_removed() const { return gap == Gap::kept || gap == Gap::held; }
   bool operator==(const StoredObject&) const = default;
 };

@@ -9,6 +9,17 @@
 namespace godwit::cli {
 namespace {
 
+void describe_s3(Session& session, const service::S3Config& s3) {
+  const gateway::Config& config = s3.gateway;
+  session.output().line("s3 on " + s3.listen + ": " + counted(config.keys.size(), "access key"));
+  for (const auto& [name, place] : config.buckets) {
+    session.output().line("  " + name + " = group " + place.group +
+                          (place.prefix.empty() ? "" : ", below " + place.prefix));
+  }
+  if (config.new_buckets_in.empty()) return;
+  session.output().line("  clients make buckets in the group " + config.new_buckets_in);
+}
+
 /// Their files are there, and right: looked at here, since who only asks the daemon cannot read
 /// them.
 Result<void> check_keys(World& world, const std::string& name, StoreSpec spec) {
@@ -51,6 +62,7 @@ Task<int> check_config(Session& session, std::string file) {
       session.output().line("  " + target.name + " = " + where(target));
     }
   }
+  if (config.s3) describe_s3(session, *config.s3);
   co_return kDone;
 }
 

@@ -16,6 +16,9 @@ namespace {
 /// way takes the rest of the body for the next request.
 Result<void> check_framing(const beast::request_parser<beast::buffer_body>& parser) {
   const auto& message = parser.get();
+  if (message.count(beast::field::content_length) > 1) {
+    return fail(Code::corrupted, "not HTTP: the length of the body is told twice");
+  }
   const auto codings = message.count(beast::field::transfer_encoding);
   if (codings == 0) return {};
   if (message.count(beast::field::content_length) > 0 || message.version() < 11) {
@@ -24,6 +27,12 @@ Result<void> check_framing(const beast::request_parser<beast::buffer_body>& pars
   const auto coding = message[beast::field::transfer_encoding];
   if (codings == 1 && boost::beast::iequals(coding, "chunked")) return {};
   return fail(Error(Code::unsupported, "the only Transfer-Encoding that is known is 'chunked'"));
+}
+
+/// Beast joins the lines of a folded field (RFC 9112, 5.2); a proxy before us may have seen two.
+Result<void> check_unfolded(std::string_view fields) {
+  if (!fields.contains("\n ") && !fields.contains("\n\t")) return {};
+  return fail(Code::corrupted, "not HTTP: a header goes on in a further line");
 }
 
 }  // namespace
@@ -51,6 +60,7 @@ Result<std::size_t> RequestParser::put(ByteSpan bytes) {
   boost::system::error_code error;
   const std::size_t used = impl_->parser.put(asio::buffer(bytes.data(), bytes.size()), error);
   if (!error || error == beast::error::need_more || error == beast::error::need_buffer) {
+    if (!had_head) GODWIT_CHECK(check_unfolded(as_text(bytes.first(used))));
     if (!had_head && has_head()) GODWIT_CHECK(check_framing(impl_->parser));
     return used;
   }

@@ -226,6 +226,7 @@ asio::awaitable<bool> AsioServer::answer_one(Wire& wire) {
   RequestHead head = parser.head();
   head.peer = wire.peer;
   ServerExchange exchange(wire, parser, std::move(head), stopping_.token());
+  co_await exchange.continue_empty_body();
   co_await handler_(exchange);
   if (!exchange.answered()) {
     Answer missing = options_.refuse(500, "nobody answered the request");

@@ -1,5 +1,6 @@
 #include "http/server_exchange.h"
 
+#include <algorithm>
 #include <array>
 #include <boost/asio/error.hpp>
 #include <boost/beast/http/status.hpp>
@@ -12,6 +13,8 @@ namespace {
 using boost::system::error_code;
 
 constexpr std::size_t kReadSize = 64 * kKiB;
+/// All that an idle connection holds: room for a head and a small body.
+constexpr std::size_t kHeadRoom = 8 * kKiB;
 /// Together with its head an answer up to this size leaves in one piece.
 constexpr std::size_t kOnePiece = 64 * kKiB;
 /// Of a body that nobody wanted.
@@ -57,12 +60,12 @@ void Wire::look(MonoTime now) {
   if (only_waits && (answer_due <= now || stream->has_left())) unwanted.cancel();
 }
 
-Task<std::size_t> Wire::read_more(MonoTime deadline) {
+Task<std::size_t> Wire::read_more(MonoTime deadline, std::size_t room) {
   if (begin == end) begin = end = 0;
-  if (input.size() - end < kReadSize / 2) {
-    input.erase(0, begin);
+  if (input.size() - end < room / 2) {
+    input.erase(input.begin(), input.begin() + static_cast<std::ptrdiff_t>(begin));
     end -= std::exchange(begin, 0);
-    input.resize(end + kReadSize);
+    input.resize(end + room);
   }
   const MutableByteSpan space = std::as_writable_bytes(std::span(input)).subspan(end);
   error_code error;
@@ -77,9 +80,11 @@ Task<std::size_t> Wire::read_more(MonoTime deadline) {
 Task<bool> Wire::read_head(RequestParser& parser) {
   if (unread().empty()) {
     idle = true;
+    begin = end = 0;
+    if (input.size() > kHeadRoom) input = std::vector<char>();
     waits_since = world.mono_now();
     const Duration patience = has_asked ? options.keep_alive : options.head_timeout;
-    const Result<std::size_t> first = co_await read_more(waits_since + patience);
+    const Result<std::size_t> first = co_await read_more(waits_since + patience, kHeadRoom);
     idle = false;
     if (!first || *first == 0) co_return false;
   }
@@ -89,7 +94,7 @@ Task<bool> Wire::read_head(RequestParser& parser) {
     begin += used;
     has_asked = parser.has_head();
     if (has_asked) co_return true;
-    const Result<std::size_t> more = co_await read_more(deadline);
+    const Result<std::size_t> more = co_await read_more(deadline, kHeadRoom);
     if (!more && more.error().code() == Code::timed_out) co_return std::unexpected(more.error());
     if (!more || *more == 0) co_return false;
   }
@@ -108,7 +113,7 @@ asio::awaitable<void> Wire::drain() {
   const MonoTime deadline = world.mono_now() + std::min(kLongestDrain, options.idle_timeout);
   for (Bytes drained = 0; drained < kMostDrained;) {
     begin = end;
-    const Result<std::size_t> count = co_await read_more(deadline);
+    const Result<std::size_t> count = co_await read_more(deadline, kReadSize);
     if (!count || *count == 0) break;
     drained += *count;
   }
@@ -153,17 +158,27 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
     if (!used) co_return fail(Code::invalid_argument, used.error().message());
     wire_.begin += *used;
     if (*used > 0) continue;
-    GODWIT_CO_TRY(const std::size_t more, co_await wire_.read_more(deadline));
+    const auto room = static_cast<std::size_t>(
+        std::clamp<Bytes>(parser_.length().value_or(kReadSize), kHeadRoom, kReadSize));
+    GODWIT_CO_TRY(const std::size_t more, co_await wire_.read_more(deadline, room));
     if (more == 0) co_return fail(Code::invalid_argument, "the body ended too early");
   }
   co_return parser_.body_count();
 }
 
+Task<void> ServerExchange::send_continue() {
+  continued_ = true;
+  return wire_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n"));
+}
+
+/// botocore takes a final answer in place of the 100 for that of its next request too.
+asio::awaitable<void> ServerExchange::continue_empty_body() {
+  if (parser_.is_done() && parser_.expects_continue()) (void)co_await send_continue();
+}
+
 Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
-  const bool is_awaited = parser_.expects_continue() && !parser_.is_done() && !refused_;
-  if (is_awaited && !std::exchange(continued_, true)) {
-    GODWIT_CO_CHECK(co_await wire_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n")));
-  }
+  const bool is_awaited = !continued_ && !refused_ && parser_.expects_continue();
+  if (is_awaited) GODWIT_CO_CHECK(co_await send_continue());
   Result<std::size_t> count = 0;
   if (!refused_) count = co_await read_piece(into, wire_.options.idle_timeout);
   if (refused_) co_return fail(Code::cancelled, "the body is not wanted any more");

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "http/server.h"
 #include "http/stream.h"
@@ -17,8 +18,8 @@ struct Wire {
   /// False: the client has gone, or asked for nothing in time.
   /// Failure: as RequestParser::put; timed_out.
   [[nodiscard]] Task<bool> read_head(RequestParser& parser);
-  /// Reads more behind what is unread. 0: the client has ended its side.
-  [[nodiscard]] Task<std::size_t> read_more(MonoTime deadline);
+  /// Reads more behind what is unread, into about `room` bytes. 0: the client has ended its side.
+  [[nodiscard]] Task<std::size_t> read_more(MonoTime deadline, std::size_t room);
   [[nodiscard]] Task<void> write(ByteSpan bytes);
   /// Reads what the client still sends, for a while: an answer is lost when its connection is
   /// closed over unread bytes.
@@ -28,7 +29,7 @@ struct Wire {
   void look(MonoTime now);
 
   [[nodiscard]] ByteSpan unread() const {
-    return as_bytes(std::string_view(input).substr(begin, end - begin));
+    return std::as_bytes(std::span(input)).subspan(begin, end - begin);
   }
 
   World& world;
@@ -50,7 +51,7 @@ struct Wire {
   MonoTime answer_due = kNoDeadline;  ///< as of Exchange::answer_by
   CancelSource unwanted;              ///< that answer
 
-  std::string input;  ///< what is unread is [begin, end)
+  std::vector<char> input;  ///< what is unread is [begin, end)
   std::size_t begin = 0;
   std::size_t end = 0;
 
@@ -95,12 +96,15 @@ class ServerExchange final : public Exchange {
     wire_.stream->interrupt();
   }
 
+  /// Before the handler.
+  [[nodiscard]] asio::awaitable<void> continue_empty_body();
   /// After the handler. Whether the connection can serve another request.
   [[nodiscard]] asio::awaitable<bool> finish();
 
  private:
   enum class State : std::uint8_t { waiting, streaming, ended, broken };
   [[nodiscard]] Task<void> pass(ByteSpan bytes);
+  [[nodiscard]] Task<void> send_continue();
   /// 0: the body has ended.
   [[nodiscard]] Task<std::size_t> read_piece(MutableByteSpan into, Duration most);
   /// Reads what is left of a body that nobody wants, for a while: an answer is lost when its

@@ -148,11 +148,13 @@ ChunkSigner Signer::chunks(const Credentials& credentials, WallTime time,
   return {key_for(credentials, date), std::move(written), scope_of(date), std::move(seed)};
 }
 
-std::string ChunkSigner::sign(ByteSpan chunk) {
+std::string ChunkSigner::sign(ByteSpan chunk) { return sign_digest(sha256(chunk)); }
+
+std::string ChunkSigner::sign_digest(ByteSpan digest) {
   static const std::string kEmpty = to_hex(sha256({}));
   std::string to_sign = "AWS4-HMAC-SHA256-PAYLOAD\n";
   to_sign.append(time_).append("\n").append(scope_).append("\n").append(previous_);
-  to_sign.append("\n").append(kEmpty).append("\n").append(to_hex(sha256(chunk)));
+  to_sign.append("\n").append(kEmpty).append("\n").append(to_hex(digest));
   return chain(to_sign);
 }
 

@@ -50,6 +50,8 @@ class ChunkSigner {
 
   /// The signature of the next chunk; of an empty one at the end.
   [[nodiscard]] std::string sign(ByteSpan chunk);
+  /// The same of a chunk that has this SHA-256.
+  [[nodiscard]] std::string sign_digest(ByteSpan digest);
   /// Of the trailing headers, written "name:value\n" each, after the empty chunk.
   [[nodiscard]] std::string sign_trailer(std::string_view trailer);
 

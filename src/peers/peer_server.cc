@@ -128,7 +128,7 @@ Task<void> PeerServer::recognize(const Context& context, const http::RequestHead
   co_return Result<void>();
 }
 
-Known PeerServer::known_of(const replica::Replica& replica) const {
+Known PeerServer::known_of(replica::Replica& replica) const {
   const catalog::ReplicaState& self = replica.self();
   Known known{.id = self.id,
               .last = self.last,
@@ -136,6 +136,7 @@ Known PeerServer::known_of(const replica::Replica& replica) const {
               .is_complete = self.is_complete,
               .may_vote = self.may_vote,
               .unrecorded = replica.unrecorded(),
+              .etag_is_md5 = replica.store().capabilities().etag_is_md5,
               .clock = self.clock,
               .node = options_.known.own,
               .report = served_.stores.report_of(replica.name())};

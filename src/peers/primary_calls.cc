@@ -5,6 +5,7 @@
 #include "base/checksum.h"
 #include "http/calls.h"
 #include "peers/remote_store.h"
+#include "peers/remote_uploads.h"
 #include "peers/wire.h"
 
 namespace godwit::peers {
@@ -30,23 +31,32 @@ struct ForwardedBody final : Body {
   Bytes so_far = 0;
 };
 
-/// `bytes`: null for a removal.
-Task<Receipt> write_forwarded(const Context& context, PrimaryReplica& group, const Forwarded& call,
-                              ForwardedBody* bytes) {
+/// Of 10,000 parts.
+constexpr Bytes kLongestUploaded = 2 * kMiB;
+
+Task<Receipt> write_forwarded(const Context& context, PrimaryReplica& group,
+                              const std::string& name, const Forwarded& call,
+                              ForwardedBody& bytes) {
   topology::ClientWrite write{
       .key = call.key, .body = nullptr, .options = call.write, .replaced = call.replaced};
-  if (bytes == nullptr) co_return co_await group.write(context, write);
-  const transfer::Incoming incoming{.body = bytes, .size = bytes->exchange.body_size()};
+  if (name == "remove") co_return co_await group.write(context, write);
+  transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.md5};
+  transfer::Uploaded uploaded;
+  if (name == "complete") {
+    GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, kLongestUploaded));
+    GODWIT_CO_CHECK(decode_into(text, uploaded));
+    incoming = {.size = uploaded.size(), .uploaded = &uploaded};
+  }
   GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
   write.body = &body;
   co_return co_await group.write(context, write);
 }
 
-Task<std::string> answer_write(const Context& context, PrimaryReplica& group, Forwarded& call,
-                               ForwardedBody* bytes) {
+Task<std::string> answer_write(const Context& context, PrimaryReplica& group,
+                               const std::string& name, Forwarded& call, ForwardedBody& bytes) {
   WriteResult result;
   call.write.receipt = &result.receipt;
-  const auto written = co_await write_forwarded(context, group, call, bytes);
+  const auto written = co_await write_forwarded(context, group, name, call, bytes);
   if (!written) result.error = written.error();
   co_return pack(result);
 }
@@ -69,9 +79,17 @@ Task<std::string> answer_heartbeat(http::Exchange& exchange, PrimaryReplica& gro
 
 Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, PrimaryReplica& group,
                             const std::string& name) {
-  const bool is_write = name == "put" || name == "remove";
+  const bool is_write = name == "put" || name == "complete" || name == "remove";
   std::string arguments =
       from_base64(exchange.head().headers.find(http::kArgumentsHeader).value_or("")).value_or("");
+  constexpr std::string_view kOfUploads = "uploads/";
+  if (name.starts_with(kOfUploads)) {
+    ForwardedBody bytes(exchange);
+    auto work = answer_upload_call(context, group, name.substr(kOfUploads.size()), arguments,
+                                   {&bytes, exchange.body_size().value_or(0)});
+    co_await http::answer_call(context.world(), exchange, std::move(work), &bytes.is_reading);
+    co_return Result<void>();
+  }
   if (!is_write) {
     GODWIT_CO_TRY(arguments, co_await exchange.read_body(kLongestArguments));
   }
@@ -87,7 +105,7 @@ Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, Pr
   }
   if (is_write) {
     ForwardedBody bytes(exchange);
-    auto work = answer_write(patient, group, call, name == "put" ? &bytes : nullptr);
+    auto work = answer_write(patient, group, name, call, bytes);
     co_await http::answer_call(context.world(), exchange, std::move(work), &bytes.is_reading);
   } else {
     auto work = answer_question(patient, group, name, call);

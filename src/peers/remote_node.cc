@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "peers/remote_uploads.h"
+
 namespace godwit::peers {
 namespace {
 
@@ -16,13 +18,38 @@ std::string with_timeout(const Context& context, Forwarded call) {
   return pack(call);
 }
 
+/// Yields the packed WriteResult.
+Task<std::string> send_write(const Context& context, const http::Caller& node, Forwarded call,
+                             transfer::BegunBody* body) {
+  std::string name = body == nullptr ? "remove" : "put";
+  std::string uploaded;
+  std::string_view held;
+  if (body != nullptr) {
+    call.s3_etag = body->rest.s3_etag;
+    call.md5 = body->rest.md5;
+    held = body->begun;
+  }
+  const std::string arguments = with_timeout(context, std::move(call));
+  if (body != nullptr && body->rest.uploaded != nullptr) {
+    name = "complete";
+    held = uploaded = pack(*body->rest.uploaded);
+  } else if (body != nullptr && !body->is_whole) {
+    transfer::ChainedBody bytes(*body);
+    const Bytes size = body->rest.size.value_or(http::kUnknownSize);
+    co_return co_await node.send(context, name, arguments, bytes, size);
+  }
+  ViewBody bytes(as_bytes(held));
+  co_return co_await node.send(context, name, arguments, bytes, held.size());
+}
+
 }  // namespace
 
 RemoteNode::RemoteNode(const Transports& transports, const RemoteOptions& options, RemotePeer& peer)
     : peer_(peer),
       // No heartbeat waits for a connection behind copies.
       heartbeats_(transports.nodes, options.node, options.calls() + "primary/", http::Lane::second),
-      calls_(transports.forwarded, options.node, options.calls() + "primary/") {}
+      calls_(transports.forwarded, options.node, options.calls() + "primary/"),
+      uploads_(make_remote_uploads(calls_, options.name)) {}
 
 void RemoteNode::set_token(const std::string& token) {
   heartbeats_.set_token(token);
@@ -41,18 +68,9 @@ Task<topology::Heartbeat> RemoteNode::exchange(const Context& context,
 
 Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
                                 const topology::ClientWrite& write) {
-  const std::string arguments = with_timeout(
-      context,
-      {.state = state, .key = write.key, .write = write.options, .replaced = write.replaced});
-  const std::string call = write.body == nullptr ? "remove" : "put";
-  transfer::BegunBody nothing{.is_whole = true};
-  transfer::BegunBody& body = write.body == nullptr ? nothing : *write.body;
-  std::unique_ptr<Body> bytes = std::make_unique<ViewBody>(as_bytes(body.begun));
-  if (!body.is_whole) bytes = std::make_unique<transfer::ChainedBody>(body);
-  const Bytes size =
-      body.is_whole ? body.begun.size() : body.rest.size.value_or(http::kUnknownSize);
-  GODWIT_CO_TRY(const std::string answer,
-                co_await calls_.send(context, call, arguments, *bytes, size));
+  const Forwarded call{
+      .state = state, .key = write.key, .write = write.options, .replaced = write.replaced};
+  GODWIT_CO_TRY(const std::string answer, co_await send_write(context, calls_, call, write.body));
   Result<WriteResult> result = decode<WriteResult>(answer);
   if (!result) co_return fail(std::move(result).error().with(Outcome::unknown));
   const bool is_applied = !result->error || result->error->outcome() == Outcome::applied;

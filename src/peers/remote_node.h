@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@ class RemoteNode final : public topology::OtherNode {
  public:
   /// `peer`, the replica there, outlives this.
   RemoteNode(const Transports& transports, const RemoteOptions& options, RemotePeer& peer);
+  RemoteNode(RemoteNode&&) = delete;
 
   void set_token(const std::string& token);
 
@@ -37,6 +39,7 @@ class RemoteNode final : public topology::OtherNode {
                                 const std::string& key, const ReadOptions& options) override;
   [[nodiscard]] Task<topology::NewestRecord> newest(const Context& context, const GroupState& state,
                                                     const std::string& key) override;
+  [[nodiscard]] Multipart& uploads() override { return *uploads_; }
   [[nodiscard]] Task<std::vector<ListEntry>> list(const Context& context, const GroupState& state,
                                                   const ListOptions& range) override;
   [[nodiscard]] Task<MoveReport> move_primary(const Context& context, const GroupState& state,
@@ -46,6 +49,7 @@ class RemoteNode final : public topology::OtherNode {
   RemotePeer& peer_;
   http::Caller heartbeats_;
   http::Caller calls_;
+  std::unique_ptr<Multipart> uploads_;
   bool refuses_ = false;
 };
 

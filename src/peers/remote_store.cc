@@ -44,13 +44,12 @@ class RemoteListing final : public Listing {
 
 class RemoteStore final : public Store {
  public:
-  RemoteStore(const http::Caller& caller, const bool& is_silent)
+  RemoteStore(const http::Caller& caller, const bool& is_silent, const Capabilities& capabilities)
       : caller_(caller),
         is_silent_(is_silent),
         identity_{
-            .scheme = "node", .url = caller.url(), .service = caller.url(), .place = caller.url()} {
-    capabilities_.user_metadata = true;
-  }
+            .scheme = "node", .url = caller.url(), .service = caller.url(), .place = caller.url()},
+        capabilities_(capabilities) {}
 
   [[nodiscard]] const StoreIdentity& identity() const override { return identity_; }
   [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
@@ -100,13 +99,14 @@ class RemoteStore final : public Store {
   const http::Caller& caller_;
   const bool& is_silent_;
   StoreIdentity identity_;
-  Capabilities capabilities_;
+  const Capabilities& capabilities_;
 };
 
 }  // namespace
 
-std::unique_ptr<Store> make_remote_store(const http::Caller& caller, const bool& is_silent) {
-  return std::make_unique<RemoteStore>(caller, is_silent);
+std::unique_ptr<Store> make_remote_store(const http::Caller& caller, const bool& is_silent,
+                                         const Capabilities& capabilities) {
+  return std::make_unique<RemoteStore>(caller, is_silent, capabilities);
 }
 
 std::string object_head(const http::Response& answer) {

@@ -11,9 +11,10 @@ namespace godwit::peers {
 
 /// The objects of a replica on another node, to be read: all else is unsupported.
 /// While `is_silent` its calls fail at once: a copy holds the lock of its key through all its
-/// tries.
+/// tries. All arguments outlive it.
 [[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::Caller& caller,
-                                                       const bool& is_silent);
+                                                       const bool& is_silent,
+                                                       const Capabilities& capabilities);
 
 /// The `head` that `send_object` has sent; "" where there is none.
 [[nodiscard]] std::string object_head(const http::Response& answer);

@@ -33,6 +33,7 @@
 ///
 ///   primary/heartbeat  Heartbeat                   -> Heartbeat
 ///   primary/put        the bytes are sent          -> WriteResult
+///   primary/complete   Uploaded is sent            -> WriteResult
 ///   primary/remove     no bytes are sent           -> WriteResult
 ///   primary/get                                    -> the bytes; the Head is in kInfoHeader
 ///   primary/head                                   -> Head
@@ -40,11 +41,19 @@
 ///   primary/list                                   -> a page of ListEntry
 ///   primary/move                                   -> MoveReport
 ///
+/// And those of Multipart, for the primary's store. Their arguments are an `UploadCall`:
+///
+///   primary/uploads/create                         -> UploadId
+///   primary/uploads/put_part  the bytes are sent   -> PartInfo
+///   primary/uploads/parts                          -> PartInfo of each
+///   primary/uploads/abort                          -> nothing
+///   primary/uploads/list                           -> UploadId of each
+///
 /// Arguments and answers are packed (base/described.h); the lists at the end say with which fields.
 namespace godwit::peers {
 
 /// Of the protocol. Nodes of another one are refused.
-inline constexpr std::uint64_t kProtocol = 4;
+inline constexpr std::uint64_t kProtocol = 5;
 /// Of a call, but for the bytes of an object.
 inline constexpr Bytes kLongestArguments = 64 * kKiB;
 /// Of a feed, in one answer.
@@ -75,6 +84,7 @@ struct Known {
   bool is_complete = false;
   bool may_vote = false;
   std::size_t unrecorded = 0;
+  bool etag_is_md5 = false;  ///< of its store
   catalog::Clock clock = {};
   NodeInfo node = {};
   /// By a store of each: nodes of which that one has met two processes lately.
@@ -93,6 +103,16 @@ struct Forwarded {
   ReadOptions read = {};
   ListOptions list = {};
   MoveOptions move = {};
+  bool s3_etag = false;  ///< this and the next: as of transfer::Incoming
+  std::string md5 = {};
+};
+
+/// Each call looks at what it needs.
+struct UploadCall {
+  std::string store;
+  UploadId upload;  ///< of `create` the key alone; of `list` that is the prefix
+  Metadata metadata = {};
+  std::uint32_t part = 0;
 };
 
 /// What became of a write. One that too few targets have acknowledged has both.
@@ -137,9 +157,11 @@ template <class T>
 
 BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
 BOOST_DESCRIBE_STRUCT(Known, (),
-                      (protocol, id, last, is_paused, is_complete, may_vote, unrecorded, clock,
-                       node, duplicates, report))
-BOOST_DESCRIBE_STRUCT(Forwarded, (), (state, timeout, key, write, replaced, read, list, move))
+                      (protocol, id, last, is_paused, is_complete, may_vote, unrecorded,
+                       etag_is_md5, clock, node, duplicates, report))
+BOOST_DESCRIBE_STRUCT(Forwarded, (),
+                      (state, timeout, key, write, replaced, read, list, move, s3_etag, md5))
+BOOST_DESCRIBE_STRUCT(UploadCall, (), (store, upload, metadata, part))
 BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt))
 
 }  // namespace godwit::peers
@@ -147,7 +169,7 @@ BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt))
 namespace godwit::catalog {
 BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch))
 BOOST_DESCRIBE_STRUCT(Record, (), (versions, context))
-BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag))
+BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, cuts))
 BOOST_DESCRIBE_STRUCT(Offer, (), (key, record, position, stored))
 BOOST_DESCRIBE_STRUCT(Page, (), (offers, end, is_last, clock))
 }  // namespace godwit::catalog
@@ -158,6 +180,10 @@ BOOST_DESCRIBE_STRUCT(SelfReport, (),
                       (health, last_error, caught_up, tasks, lacks_since, in_doubt, replicated,
                        bytes, counted_since))
 }  // namespace godwit::replica
+
+namespace godwit::transfer {
+BOOST_DESCRIBE_STRUCT(Uploaded, (), (store, upload, parts))
+}  // namespace godwit::transfer
 
 namespace godwit::topology {
 BOOST_DESCRIBE_STRUCT(Heartbeat, (),
@@ -177,6 +203,8 @@ BOOST_DESCRIBE_STRUCT(Metadata, (),
 BOOST_DESCRIBE_STRUCT(ObjectInfo, (), (key, size, etag, modified, metadata, parts, part_size))
 BOOST_DESCRIBE_STRUCT(Head, (), (info, version, from))
 BOOST_DESCRIBE_STRUCT(ListEntry, (), (key, size, etag, modified, is_prefix))
+BOOST_DESCRIBE_STRUCT(UploadId, (), (key, id, started))
+BOOST_DESCRIBE_STRUCT(PartInfo, (), (number, size, etag))
 BOOST_DESCRIBE_STRUCT(ByteRange, (), (offset, size))
 BOOST_DESCRIBE_STRUCT(GetOptions, (), (range, if_match))
 BOOST_DESCRIBE_STRUCT(ListOptions, (), (prefix, start_after, end_before, depth, page_size))

@@ -179,7 +179,8 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   const bool is_moved = is_older_version && source.replica == &own_;
   const bool is_in_service = (!is_small || is_moved) && transfer::same_service(stores);
   // Without a token it goes in parts, also where it was put whole: a failure costs one of them.
-  if (row.size > options_.part_size && !is_in_service) row.etag.clear();
+  if (row.size > options_.part_size && !is_in_service && source.cuts.empty()) row.etag.clear();
+  copier.cut_as(source.cuts);
   const transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};
   Result<catalog::StoredObject> copied;
   if (is_in_service) {
@@ -187,6 +188,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   } else {
     copied = co_await copy_with(context, copier, row, wanted.target_key, guard);
   }
+  if (copied && copied->etag == source.row.etag) copied->cuts = source.cuts;
   if (!is_other) co_return copied;
   // Where it was found out too late, the store shows that other version now.
   const bool is_harmless = !copied && copied.error().outcome() == Outcome::not_applied;

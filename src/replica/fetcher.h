@@ -26,10 +26,12 @@ class Fetcher {
   struct Source {
     Peer* replica = nullptr;
     ListEntry row;
+    std::vector<Bytes> cuts = {};  ///< see catalog::StoredObject
 
     /// What `peer` shows of a key, as it has offered that.
     [[nodiscard]] static Source of(Peer& peer, const catalog::Offer& offer) {
-      return {&peer, {.key = offer.key, .size = offer.stored.size, .etag = offer.stored.etag}};
+      const catalog::StoredObject& stored = offer.stored;
+      return {&peer, {.key = offer.key, .size = stored.size, .etag = stored.etag}, stored.cuts};
     }
   };
   /// A version, and where it is to go.

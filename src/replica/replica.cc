@@ -114,14 +114,20 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
   put_stamp(options.metadata, options_.owner_of(key), written.stamp);
   transfer::BegunBody& body = request.body;
   const auto size = body.is_whole ? std::optional<Bytes>(body.begun.size()) : body.rest.size;
-  auto put = co_await transfer::put_body(context, *store_, key, body, options);
+  auto put = co_await transfer::put_body(context, *store_, key, body, std::move(options));
   if (!put) {
     end(key, std::unexpected(put.error()));
     co_return std::unexpected(std::move(put).error());
   }
   written.etag = std::move(put->etag);
   // Without a size nobody can tell how to copy it: then the store is asked.
-  end(key, size ? StoredObject{*size, written.etag} : StoredObject());
+  StoredObject stored = size ? StoredObject{*size, written.etag} : StoredObject();
+  stored.cuts = transfer::cuts_of(body, written.etag);
+  end(key, stored);
+  if (body.rest.uploaded == nullptr) co_return written;
+  // S3 took its metadata before this write had a stamp: the catalog alone knows it, by its ETag.
+  auto recorded = co_await catalog_->read_key(key);
+  if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::applied));
   co_return written;
 }
 

@@ -22,13 +22,13 @@ godwit_add_library(service
   SOURCES answers.cc api.cc api_doctor.cc api_groups.cc api_jobs.cc api_objects.cc api_postgres.cc api_system.cc
           api_hooks.cc api_review.cc api_targets.cc api_versions.cc ${assets_dir}/assets.cc attention.cc change_queue.cc changes.cc config.cc daemon.cc
           dashboard.cc doctor.cc drill.cc environment_group.cc event_hub.cc event_record.cc event_webhook.cc groups.cc history.cc jobs.cc
-          keys.cc line_log.cc metrics_text.cc openapi.cc postgres_attention.cc postgres_clusters.cc rate_limit.cc reload.cc request.cc s3_events.cc service.cc shapes.cc value.cc
-  DEPS base world http store store_coding api patroni
+          keys.cc line_log.cc metrics_text.cc openapi.cc postgres_attention.cc postgres_clusters.cc rate_limit.cc reload.cc request.cc s3_endpoint.cc s3_events.cc service.cc shapes.cc value.cc
+  DEPS base world http store store_coding gateway api patroni
   LINK tomlplusplus::tomlplusplus nlohmann_json::nlohmann_json
   TESTS api_test.cc attention_test.cc changes_test.cc config_test.cc dashboard_test.cc doctor_test.cc drill_test.cc event_record_test.cc event_webhook_test.cc
         history_test.cc objects_test.cc postgres_attention_test.cc rate_limit_test.cc request_test.cc review_test.cc routes_test.cc s3_events_test.cc service_test.cc
         versions_test.cc)
-set_source_files_properties(${assets_dir}/assets.cc history.cc jobs.cc metrics_text.cc s3_events.cc rate_limit_test.cc
+set_source_files_properties(${assets_dir}/assets.cc history.cc jobs.cc metrics_text.cc s3_endpoint.cc s3_events.cc rate_limit_test.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(GODWIT_TESTS)
   target_compile_definitions(service_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

@@ -9,13 +9,15 @@
 #include "service/keys.h"
 #include "service/request.h"
 #include "store/coding/coding_spec.h"
+#include "store/objects.h"
 #include "world/disk.h"
 
 namespace godwit::service {
 namespace {
 
 constexpr Bytes kLargestFile = kMiB;
-const std::vector<std::string> kSections = {"node", "api", "log", "stores", "groups", "postgres"};
+const std::vector<std::string> kSections = {"node",   "api",    "s3",      "log",
+                                            "stores", "groups", "postgres"};
 
 template <class T>
 std::vector<std::string> names_of(const Keys<T>& keys) {
@@ -70,6 +72,8 @@ class Reader {
   [[nodiscard]] Result<void> read_groups(const toml::table& root);
   /// Needs the groups too: both have their names in events and metrics.
   [[nodiscard]] Result<void> read_clusters(const toml::table& root);
+  /// Needs the groups.
+  [[nodiscard]] Result<void> read_s3(const toml::table& root);
 
  private:
   [[nodiscard]] std::unexpected<Error> at(const toml::node& node, const Error& error) const {
@@ -92,6 +96,12 @@ class Reader {
   Result<void> read_store(const std::string& name, const toml::node& node);
   Result<void> read_group(const std::string& name, const toml::node& node);
   Result<void> read_cluster(const std::string& name, const toml::node& node);
+  Result<void> read_bucket(const std::string& name, const toml::node& node);
+  Result<void> read_access_key(const std::string& name, const toml::node& node);
+  [[nodiscard]] Result<void> check_group(const std::string& name, const toml::node& node) const;
+  /// Calls `take` for each [`path`.NAME], of which `tables` is the first part; null: there is none.
+  using TakeNamed = Result<void> (Reader::*)(const std::string& name, const toml::node& node);
+  Result<void> read_named(const toml::node* tables, const std::string& path, TakeNamed take_one);
   Result<void> read_target(const toml::node& node, const std::string& group,
                            ReplicationConfig& into);
   Result<void> read_replica(const toml::node& node, const std::string& group,
@@ -126,8 +136,8 @@ Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
       }
       return at(value, "'" + name + "' is not a key of " + what, suggest(name, names_of(keys)));
     }
+    if (!known->take) continue;
     const auto given = value_of(world_, value);
-    if (!given && (name == kTargets || name == kReplicas)) continue;
     if (!given) return at(value, "'" + name + "' cannot be a table, a list or a date", "");
     auto taken = take(*known, what, *given, into, config_);
     if (!taken) return at(value, std::move(taken).error().because_of("'" + name + "'"));
@@ -153,11 +163,16 @@ Result<void> Reader::read(const toml::table& root) {
   GODWIT_CHECK(read_section(root, "node", node_keys(), config_.node));
   GODWIT_CHECK(read_section(root, "api", api_keys(), config_.api));
   GODWIT_CHECK(read_section(root, "log", log_keys(), config_.log));
-  const toml::node* stores = root.get("stores");
-  if (stores == nullptr) return {};
-  if (!stores->is_table()) return at(*stores, "'stores' must be a table", "[stores.NAME]");
-  for (const auto& [name, store] : *stores->as_table()) {
-    GODWIT_CHECK(read_store(std::string(name.str()), store));
+  return read_named(root.get("stores"), "stores", &Reader::read_store);
+}
+
+Result<void> Reader::read_named(const toml::node* tables, const std::string& path,
+                                TakeNamed take_one) {
+  if (tables == nullptr) return {};
+  if (!tables->is_table())
+    return at(*tables, "'" + path + "' must be a table", "[" + path + ".NAME]");
+  for (const auto& [name, table] : *tables->as_table()) {
+    GODWIT_CHECK((this->*take_one)(std::string(name.str()), table));
   }
   return {};
 }
@@ -370,23 +385,11 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
 }
 
 Result<void> Reader::read_groups(const toml::table& root) {
-  const toml::node* groups = root.get("groups");
-  if (groups == nullptr) return {};
-  if (!groups->is_table()) return at(*groups, "'groups' must be a table", "[groups.NAME]");
-  for (const auto& [name, group] : *groups->as_table()) {
-    GODWIT_CHECK(read_group(std::string(name.str()), group));
-  }
-  return {};
+  return read_named(root.get("groups"), "groups", &Reader::read_group);
 }
 
 Result<void> Reader::read_clusters(const toml::table& root) {
-  const toml::node* clusters = root.get("postgres");
-  if (clusters == nullptr) return {};
-  if (!clusters->is_table()) return at(*clusters, "'postgres' must be a table", "[postgres.NAME]");
-  for (const auto& [name, cluster] : *clusters->as_table()) {
-    GODWIT_CHECK(read_cluster(std::string(name.str()), cluster));
-  }
-  return {};
+  return read_named(root.get("postgres"), "postgres", &Reader::read_cluster);
 }
 
 Result<void> Reader::read_cluster(const std::string& name, const toml::node& node) {
@@ -409,6 +412,77 @@ Result<void> Reader::read_cluster(const std::string& name, const toml::node& nod
   const auto valid = patroni::check(cluster);
   if (!valid) return blame(table, valid.error());
   config_.postgres.push_back(std::move(cluster));
+  return {};
+}
+
+Result<void> Reader::read_s3(const toml::table& root) {
+  const toml::node* node = root.get("s3");
+  if (node == nullptr) return {};
+  GODWIT_CHECK(read_table(*node, s3_keys(), "s3", config_.s3.emplace()));
+  const toml::table& table = *node->as_table();
+  const gateway::Config& s3 = config_.s3->gateway;
+  if (!s3.new_buckets_in.empty())
+    GODWIT_CHECK(check_group(s3.new_buckets_in, *table.get("new_buckets_in")));
+  GODWIT_CHECK(read_named(table.get(kBuckets), "s3.buckets", &Reader::read_bucket));
+  if (s3.buckets.empty() && s3.new_buckets_in.empty()) {
+    return at(*node, "[s3] has no bucket", "add [s3.buckets.NAME] with group = \"GROUP\"");
+  }
+  GODWIT_CHECK(read_named(table.get(kAccessKeys), "s3.keys", &Reader::read_access_key));
+  if (s3.keys.empty()) return at(*node, "[s3] has no access key", "add [s3.keys.ID]");
+  return {};
+}
+
+Result<void> Reader::check_group(const std::string& name, const toml::node& node) const {
+  std::vector<std::string> known;
+  for (const ReplicationConfig& group : config_.groups) known.push_back(group.name);
+  if (std::ranges::count(known, name) > 0) return {};
+  if (name.empty()) return at(node, "'group' is missing", "group = \"GROUP\"");
+  return at(node, "there is no [groups." + name + "]", suggest(name, known));
+}
+
+Result<void> Reader::read_bucket(const std::string& name, const toml::node& node) {
+  gateway::Config& s3 = config_.s3->gateway;
+  if (const auto legal = gateway::check_bucket_name(name); !legal) return at(node, legal.error());
+  gateway::BucketPlace& place = s3.buckets[name];
+  GODWIT_CHECK(read_table(node, bucket_keys(), "s3.buckets." + name, place));
+  GODWIT_CHECK(check_group(place.group, node));
+  // Whoever may make a bucket could give it the keys of this one.
+  if (place.group == s3.new_buckets_in) {
+    return at(node, "the group '" + place.group + "' is for the buckets that clients make",
+              "let a client make this one, or give it another group");
+  }
+  if (place.prefix.empty()) return {};
+  if (!place.prefix.ends_with('/') || place.prefix.starts_with('/')) {
+    return at(node, "'prefix' ends in '/', and begins with none", "such as photos/");
+  }
+  if (const auto legal = check_user_key(place.prefix); !legal) return at(node, legal.error());
+  return {};
+}
+
+Result<void> Reader::read_access_key(const std::string& name, const toml::node& node) {
+  gateway::Config& s3 = config_.s3->gateway;
+  const std::string section = "[s3.keys." + name + "]";
+  if (name.empty() || name.find_first_of("/, =") != std::string::npos) {
+    return at(node, section + ": no client can sign with that id", "use letters, digits and -");
+  }
+  gateway::AccessKey& key = s3.keys.emplace_back(name);
+  GODWIT_CHECK(read_table(node, access_key_keys(), "s3.keys." + name, key));
+  if (key.secret.empty()) return at(node, section + " has no secret", "add secret_key_file");
+  std::vector<std::string> named;
+  for (const auto* const right : {&key.read, &key.write, &key.remove, &key.list}) {
+    named.insert(named.end(), right->begin(), right->end());
+  }
+  if (named.empty()) return at(node, section + " may do nothing", "add read = [\"BUCKET\"], say");
+  if (!s3.new_buckets_in.empty()) return {};
+  std::vector<std::string> known;
+  for (const auto& [bucket, place] : s3.buckets) known.push_back(bucket);
+  for (const std::string& pattern : named) {
+    const auto is_named = [&](const auto& bucket) {
+      return gateway::names_bucket(pattern, bucket);
+    };
+    if (std::ranges::any_of(known, is_named)) continue;
+    return at(node, section + ": there is no bucket '" + pattern + "'", suggest(pattern, known));
+  }
   return {};
 }
 
@@ -482,6 +556,9 @@ Result<void> check_reach(const ApiConfig& api) {
 std::vector<SectionInfo> config_sections() {
   return {info_of("node", node_keys()),
           info_of("api", api_keys()),
+          info_of("s3", s3_keys()),
+          info_of("s3.keys.ID", access_key_keys()),
+          info_of("s3.buckets.NAME", bucket_keys()),
           info_of("log", log_keys()),
           info_of("stores.NAME", store_keys()),
           info_of("groups.NAME", group_keys()),
@@ -523,6 +600,7 @@ Result<Config> parse_config(World& world, const std::string& text, const std::st
   }
   GODWIT_CHECK(reader.read_groups(root));
   GODWIT_CHECK(reader.read_clusters(root));
+  GODWIT_CHECK(reader.read_s3(root));
   return config;
 }
 

@@ -2,10 +2,12 @@
 
 #include <boost/describe/enum.hpp>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "gateway/config.h"
 #include "godwit/config.h"
 #include "patroni/managed_cluster.h"
 #include "store/spec.h"
@@ -38,6 +40,15 @@ struct ApiConfig {
   std::string key_file;
 };
 
+/// [s3]: the endpoint for S3 clients.
+struct S3Config {
+  std::string listen = "127.0.0.1:9000";
+  std::string certificate_file;
+  std::string key_file;
+  std::size_t max_connections = 2048;
+  gateway::Config gateway;
+};
+
 enum class LogFormat : std::uint8_t { text, json };
 BOOST_DESCRIBE_ENUM(LogFormat, text, json)
 
@@ -67,6 +78,7 @@ struct Config {
   std::string file;  ///< where it was read from; empty: there is none
   NodeConfig node;
   ApiConfig api;
+  std::optional<S3Config> s3;
   LogConfig log;
   std::map<std::string, StoreSpec> stores;
   std::vector<ReplicationConfig> groups;              ///< by name; each checked

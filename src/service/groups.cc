@@ -90,17 +90,21 @@ asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
                       {"targets", config->targets.size() + config->replicas.size()}});
 }
 
-/// Groups share as many threads as the config says: what each has to do is little, mostly.
+/// Groups share as many threads as the config says: what each has to do is little, mostly. Those
+/// that have buckets share the first one with the S3 endpoint.
 void Groups::prepare(const Config& config) {
   const std::size_t wanted = config.node.event_loops;
   const std::size_t most = wanted > 0 ? wanted : RealThread::most_at_once();
-  std::vector<std::shared_ptr<EventLoop>> loops;
+  std::vector<std::shared_ptr<EventLoop>> loops(most);
+  std::size_t turn = config.s3 ? 1 : 0;
   for (const ReplicationConfig& each : config.groups) {
-    if (loops.size() < most) loops.push_back(make_event_loop());
+    const bool has_buckets = config.s3 && config.s3->gateway.uses(each.name);
+    std::shared_ptr<EventLoop>& loop = loops[has_buckets ? 0 : turn++ % most];
+    if (!loop) loop = make_event_loop();
     ServedGroup& group = groups_[each.name];
     auto prepared = std::make_shared<ReplicationConfig>(each);
     prepared->log = std::make_shared<GroupLog>(log_, each.name);
-    prepared->event_loop = loops[(groups_.size() - 1) % most];
+    prepared->event_loop = loop;
     group.config = std::move(prepared);
     if (const auto found = config.detect.find(each.name); found != config.detect.end()) {
       group.detect = found->second;

@@ -97,13 +97,15 @@ Result<void> judge_data_dir(const NodeConfig& node) {
   return fail(Error(Code::invalid_argument, "is empty").with_hint("such as /var/lib/godwit"));
 }
 
-Result<void> judge_listen(const ApiConfig& api) {
-  GODWIT_CHECK(parse_listen(api.listen));
+template <class T>
+Result<void> judge_listen(const T& server) {
+  GODWIT_CHECK(parse_listen(server.listen));
   return {};
 }
 
-Result<void> judge_connections(const ApiConfig& api) {
-  if (api.max_connections > 0) return {};
+template <class T>
+Result<void> judge_connections(const T& server) {
+  if (server.max_connections > 0) return {};
   return fail(Code::invalid_argument, "must be at least 1: with 0 nobody is answered");
 }
 
@@ -139,31 +141,36 @@ Keys<NodeConfig> make_node_keys() {
               "threads that the groups share, beside those for what blocks; 0: one for each CPU")};
 }
 
-Keys<ApiConfig> make_api_keys() {
-  using T = ApiConfig;
-  const auto listen = key<T>(
-      "listen", [](T& t) -> auto& { return t.listen; },
-      "ADDRESS:PORT; an address that is not of this machine alone needs an operate token");
-  Keys<T> keys = {judged(listen, judge_listen)};
-  add_secret<T>(
-      keys, "read_token", [](T& t) -> auto& { return t.read_token; },
-      "the bearer token for those who may look");
-  add_secret<T>(
-      keys, "operate_token", [](T& t) -> auto& { return t.operate_token; },
-      "the bearer token for those who may change things");
+template <class T>
+void add_certificate(Keys<T>& keys) {
   keys.push_back(file_key<T>(
       "certificate_file", [](T& t) -> auto& { return t.certificate_file; },
       "PEM chain for https (default: plain http); a renewed one can be reloaded"));
   keys.push_back(file_key<T>(
       "key_file", [](T& t) -> auto& { return t.key_file; },
       "PEM key of that (default: it is in the same file); can be reloaded"));
+}
+
+Keys<ApiConfig> make_api_keys() {
+  using T = ApiConfig;
+  const auto listen = key<T>(
+      "listen", [](T& t) -> auto& { return t.listen; },
+      "ADDRESS:PORT; an address that is not of this machine alone needs an operate token");
+  Keys<T> keys = {judged(listen, judge_listen<T>)};
+  add_secret<T>(
+      keys, "read_token", [](T& t) -> auto& { return t.read_token; },
+      "the bearer token for those who may look");
+  add_secret<T>(
+      keys, "operate_token", [](T& t) -> auto& { return t.operate_token; },
+      "the bearer token for those who may change things");
+  add_certificate(keys);
   keys.push_back(size_key<T>(
       "max_body", [](T& t) -> auto& { return t.max_body; }, "the largest object that can be put"));
   const auto connections = key<T>(
       "max_connections", [](T& t) -> auto& { return t.max_connections; },
       "at once; a further one takes the place of one that waits for a request, or whose client has "
       "shown no token; where there is none it is turned away with 503");
-  keys.push_back(judged(connections, judge_connections));
+  keys.push_back(judged(connections, judge_connections<T>));
   keys.push_back(key<T>(
       "request_timeout", [](T& t) -> auto& { return t.request_timeout; },
       "of calls for objects and lists, unless the request names one"));
@@ -179,6 +186,45 @@ Keys<ApiConfig> make_api_keys() {
       "a prefix under which `/metrics` has four series more: "
       "`genesis_replication_` makes the queries of that guide run as printed");
   keys.push_back(judged(alias, judge_alias));
+  return keys;
+}
+
+Keys<S3Config> make_s3_keys() {
+  using T = S3Config;
+  const auto text = [](const char* name, std::string gateway::Config::* field, const char* help) {
+    return key<T>(name, [field](T& t) -> auto& { return t.gateway.*field; }, help);
+  };
+  const auto listen = key<T>("listen", [](T& t) -> auto& { return t.listen; }, "ADDRESS:PORT");
+  const auto connections = key<T>(
+      "max_connections", [](T& t) -> auto& { return t.max_connections; },
+      "at once; a further one takes the place of an idle one, or is turned away with 503");
+  Keys<T> keys = {
+      judged(listen, judge_listen<T>),
+      text("region", &gateway::Config::region, "what clients are told; they may sign for any"),
+      text("domain", &gateway::Config::domain,
+           "with it the host `BUCKET.DOMAIN` names a bucket too (default: only the path does)"),
+      text("new_buckets_in", &gateway::Config::new_buckets_in,
+           "the group in which clients may make buckets, each the prefix `NAME/` (default: they "
+           "may not)"),
+      judged(connections, judge_connections<T>)};
+  add_certificate(keys);
+  keys.push_back({.info = {.name = kAccessKeys, .values = "tables", .help = "by access key id"}});
+  keys.push_back({.info = {.name = kBuckets, .values = "tables", .help = "by name"}});
+  return keys;
+}
+
+Keys<gateway::AccessKey> make_access_key_keys() {
+  using T = gateway::AccessKey;
+  Keys<T> keys;
+  add_secret<T>(keys, "secret_key", [](T& t) -> auto& { return t.secret; }, "its secret");
+  const auto add = [&keys](const char* name, std::vector<std::string> T::* field,
+                           const char* help) {
+    keys.push_back(key<T>(name, [field](T& t) -> auto& { return t.*field; }, help));
+  };
+  add("read", &T::read, "buckets whose objects it may get; `*` at the end stands for any rest");
+  add("write", &T::write, "those in which it may put objects, and that it may make");
+  add("delete", &T::remove, "those in which it may delete objects, and that it may delete");
+  add("list", &T::list, "those whose keys it may list");
   return keys;
 }
 
@@ -456,14 +502,12 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
       "of such moves, by the UTC day"));
   keys.push_back({.info = {.name = kTargets,
                            .values = "array of tables",
-                           .help = "the stores that get all writes; their keys are below"},
-                  .take = [](T&, const Value&) { return Result<void>(); }});
+                           .help = "the stores that get all writes; their keys are below"}});
   keys.push_back(
       {.info = {.name = kReplicas,
                 .values = "array of tables",
                 .help = "of the other topologies, in place of `primary` and `targets`: all "
-                        "stores, each with its `store`, `name` and `region`"},
-       .take = [](T&, const Value&) { return Result<void>(); }});
+                        "stores, each with its `store`, `name` and `region`"}});
 }
 
 Keys<ReplicaDraft> make_replica_keys() {
@@ -607,6 +651,27 @@ const Keys<NodeConfig>& node_keys() {
 
 const Keys<ApiConfig>& api_keys() {
   static const Keys<ApiConfig> keys = make_api_keys();
+  return keys;
+}
+
+const Keys<S3Config>& s3_keys() {
+  static const Keys<S3Config> keys = make_s3_keys();
+  return keys;
+}
+
+const Keys<gateway::AccessKey>& access_key_keys() {
+  static const Keys<gateway::AccessKey> keys = make_access_key_keys();
+  return keys;
+}
+
+const Keys<gateway::BucketPlace>& bucket_keys() {
+  using T = gateway::BucketPlace;
+  static const Keys<T> keys = {
+      key<T>(
+          "group", [](T& t) -> auto& { return t.group; }, "that has its objects"),
+      key<T>(
+          "prefix", [](T& t) -> auto& { return t.prefix; },
+          "of their keys there; it ends in `/` (default: the bucket is the whole group)")};
   return keys;
 }
 

@@ -15,6 +15,7 @@ namespace godwit::service {
 template <class T>
 struct Key {
   KeyInfo info;
+  /// Null for one that holds tables, which have keys of their own.
   std::function<Result<void>(T&, const Value&)> take;
   /// What a secret is. Null for others: what the file says of those is what they are.
   std::function<std::string(T&)> secret;
@@ -56,6 +57,9 @@ struct GroupDraft {
 
 [[nodiscard]] const Keys<NodeConfig>& node_keys();
 [[nodiscard]] const Keys<ApiConfig>& api_keys();
+[[nodiscard]] const Keys<S3Config>& s3_keys();
+[[nodiscard]] const Keys<gateway::AccessKey>& access_key_keys();
+[[nodiscard]] const Keys<gateway::BucketPlace>& bucket_keys();
 [[nodiscard]] const Keys<LogConfig>& log_keys();
 [[nodiscard]] const Keys<StoreDraft>& store_keys();
 [[nodiscard]] const Keys<GroupDraft>& group_keys();
@@ -69,5 +73,8 @@ struct GroupDraft {
 // The keys of a group that hold its stores.
 inline constexpr const char* kTargets = "targets";
 inline constexpr const char* kReplicas = "replicas";
+// Those of [s3] that hold tables.
+inline constexpr const char* kAccessKeys = "keys";
+inline constexpr const char* kBuckets = "buckets";
 
 }  // namespace godwit::service

@@ -58,6 +58,7 @@ asio::awaitable<ReloadReport> Reload::run() {
   take_tokens();
   take_api();
   take_certificate();
+  co_await take_s3();
   take_node();
   take_keys();
   take_new_stores();
@@ -119,6 +120,20 @@ void Reload::take_certificate() {
   changed_.insert("api.certificate_file");
   settle("api.certificate_file", renewed);
   settle("api.key_file", renewed);
+}
+
+asio::awaitable<void> Reload::take_s3() {
+  if (parts_.s3 == nullptr || !fresh_.s3) co_return;
+  const auto taken = co_await parts_.s3->set_keys(fresh_.s3->gateway.keys);
+  settle("s3.keys.", taken);
+  const http::TlsOptions wanted{.certificate_file = fresh_.s3->certificate_file,
+                                .key_file = fresh_.s3->key_file};
+  if (parts_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
+  const auto renewed = co_await parts_.s3->renew_certificate(wanted);
+  // Another one may be in the file of the same name.
+  changed_.insert("s3.certificate_file");
+  settle("s3.certificate_file", renewed);
+  settle("s3.key_file", renewed);
 }
 
 void Reload::take_node() {

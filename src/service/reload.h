@@ -10,6 +10,7 @@
 #include "service/groups.h"
 #include "service/line_log.h"
 #include "service/rate_limit.h"
+#include "service/s3_endpoint.h"
 
 namespace godwit::service {
 
@@ -38,6 +39,7 @@ class Reload {
     RateLimit& rate_limit;
     Groups& groups;
     http::Server& server;
+    S3Endpoint* s3;  ///< null: there is none
   };
 
   Reload(const Parts& parts, const Config& fresh);
@@ -50,6 +52,7 @@ class Reload {
   void take_tokens();
   void take_api();
   void take_certificate();
+  [[nodiscard]] asio::awaitable<void> take_s3();
   void take_node();
   void take_keys();
   void take_new_stores();

@@ -101,9 +101,20 @@ Task<void> Service::open() {
   log_.line(LogLevel::info, "listening", {}, fields);
   start_webhooks();
   GODWIT_CO_CHECK(co_await groups_.open(config_));
+  if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
   co_await postgres_.open(config_);
   ready_ = true;
   helpers_.spawn(keep_history(*this));
+  co_return Result<void>();
+}
+
+Task<void> Service::open_s3() {
+  const S3Config& config = *config_.s3;
+  s3_ = std::make_unique<S3Endpoint>(config, groups_, log_);
+  auto at = co_await s3_->listen(config);
+  if (!at) co_return fail(std::move(at).error().because_of("[s3]"));
+  const std::array fields{LogField{"address", at->to_string()}};
+  log_.line(LogLevel::info, "listening for S3 clients", {}, fields);
   co_return Result<void>();
 }
 
@@ -145,6 +156,7 @@ asio::awaitable<void> Service::close() {
   // Longer than the groups take, so that who waits for a store hears what became of his call.
   if (server_) stopping.spawn(stop_server(*server_, config_.node.drain + 2 * kGrace));
   const Context patient = Context(world_).with_timeout(kGrace);
+  if (s3_) co_await s3_->close(kGrace);
   while (stopping.running() > 0) {
     const Result<void> slept = co_await patient.sleep(kLook);
     if (!slept) break;
@@ -159,6 +171,7 @@ asio::awaitable<void> Service::close() {
     return Result<void>();
   };
   (void)co_await run_blocking(world_, std::move(join));
+  s3_.reset();
   groups_.let_go();
 }
 
@@ -173,7 +186,8 @@ Task<ReloadReport> Service::reload() {
                  .log = log_,
                  .rate_limit = rate_limit_,
                  .groups = groups_,
-                 .server = *server_},
+                 .server = *server_,
+                 .s3 = s3_.get()},
                 fresh);
   ReloadReport report = co_await taking.run();
   for (const std::string& key : report.applied) {

@@ -18,6 +18,7 @@
 #include "service/postgres_clusters.h"
 #include "service/rate_limit.h"
 #include "service/reload.h"
+#include "service/s3_endpoint.h"
 #include "world/signal.h"
 
 namespace godwit::service {
@@ -72,6 +73,7 @@ class Service {
 
  private:
   [[nodiscard]] Result<void> listen();
+  [[nodiscard]] Task<void> open_s3();
   static asio::awaitable<void> keep_history(Service& service);
   void start_webhooks();
   static asio::awaitable<void> stop_server(http::Server& server, Duration grace);
@@ -90,6 +92,7 @@ class Service {
   RateLimit rate_limit_;
   RateLimit wrong_tokens_;
   std::unique_ptr<http::Server> server_;
+  std::unique_ptr<S3Endpoint> s3_;                ///< null where the config has none
   std::unique_ptr<http::Client> webhook_client_;  ///< null where no group has one
   CancelSource closing_;
   TaskGroup helpers_;

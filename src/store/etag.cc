@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "store/store.h"
+
 namespace godwit {
 namespace {
 
@@ -41,6 +43,13 @@ std::optional<std::string> compose_etag(std::span<const std::string> part_md5s) 
     all.update(digest);
   }
   return to_hex(all.finish()) + "-" + std::to_string(part_md5s.size());
+}
+
+std::optional<std::string> compose_etag(std::span<const PartInfo> parts) {
+  std::vector<std::string> md5s;
+  md5s.reserve(parts.size());
+  for (const PartInfo& part : parts) md5s.push_back(part.etag);
+  return compose_etag(md5s);
 }
 
 }  // namespace godwit

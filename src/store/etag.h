@@ -28,5 +28,8 @@ inline constexpr std::string_view kDoubtful = "doubtful-";
 /// The token of an object made of parts with these MD5s (32 hex digits each).
 /// Precondition: each is well-formed; nothing if one is not.
 [[nodiscard]] std::optional<std::string> compose_etag(std::span<const std::string> part_md5s);
+struct PartInfo;
+/// The same of parts that are named by their MD5s.
+[[nodiscard]] std::optional<std::string> compose_etag(std::span<const PartInfo> parts);
 
 }  // namespace godwit

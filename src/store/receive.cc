@@ -33,4 +33,16 @@ Task<std::string> read_exactly(Upload upload) {
   co_return bytes;
 }
 
+Task<std::size_t> Md5Body::read(MutableByteSpan into) {
+  GODWIT_CO_TRY(const std::size_t count, co_await inner_.read(into));
+  md5_.update(into.first(count));
+  co_return count;
+}
+
+Result<void> Md5Body::rewind() {
+  GODWIT_CHECK(inner_.rewind());
+  md5_ = Md5();
+  return {};
+}
+
 }  // namespace godwit

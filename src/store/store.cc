@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "base/utf8.h"
+#include "store/etag.h"
 
 namespace godwit {
 namespace {
@@ -25,6 +26,15 @@ Result<void> check_parts(std::span<const PartInfo> parts) {
   const bool rising = std::ranges::is_sorted(parts, std::ranges::less_equal(), &PartInfo::number);
   if (!parts.empty() && rising) return {};
   return fail(Code::invalid_argument, "an upload is completed of parts, each once and in order");
+}
+
+PutOptions completed_like_s3(PutOptions options, Metadata created,
+                             std::span<const PartInfo> parts) {
+  options.metadata.user.merge(created.user);
+  created.user = std::move(options.metadata.user);
+  options.metadata = std::move(created);
+  options.content_etag = compose_etag(parts).value_or("");
+  return options;
 }
 
 Where location_of(const Store& store, std::string operation, std::string key) {

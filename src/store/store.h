@@ -51,6 +51,11 @@ struct PutOptions {
   /// A plain MD5 is checked by stores that can before anything becomes visible (`corrupted`);
   /// stores whose own tokens say nothing of the content record it as the object's etag.
   std::string content_etag;
+  /// The object gets the ETag that S3 would give it: where `content_etag` is empty, directories and
+  /// RocksDB hash the body on its way. An upload that is created so is like one of S3: its parts
+  /// are named by their MD5s, and its metadata are those of `create`. `complete` adds its own user
+  /// metadata where the store can.
+  bool s3_etag = false;
 };
 
 struct RemoveOptions {
@@ -117,6 +122,10 @@ struct PartInfo {
 
 /// Where a part lies: stores without numbered parts write it at its offset.
 struct PartPlace {
+  /// Of all parts of an upload, or of none: it follows from the sizes of those that `complete`
+  /// names.
+  static constexpr Bytes kAnyOffset = ~Bytes{0};
+
   std::uint32_t number = 0;
   Bytes offset = 0;
 };
@@ -238,6 +247,10 @@ inline constexpr std::size_t kLongestKey = 1024;
 [[nodiscard]] Result<void> check_key(std::string_view key);
 /// What `complete` takes: at least one part, by rising number. Failure: invalid_argument.
 [[nodiscard]] Result<void> check_parts(std::span<const PartInfo> parts);
+/// Of an upload with `PutOptions::s3_etag`: what its object is put with. `created`: the metadata of
+/// `create`.
+[[nodiscard]] PutOptions completed_like_s3(PutOptions options, Metadata created,
+                                           std::span<const PartInfo> parts);
 /// The place of an error: `fail(Error(...).at(location_of(*this, "put", key)))`.
 [[nodiscard]] Where location_of(const Store& store, std::string operation, std::string key);
 [[nodiscard]] std::unexpected<Error> no_such_object();

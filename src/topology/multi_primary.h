@@ -97,6 +97,7 @@ class MultiPrimary final : public ReplicaGroup {
                                 const ReadOptions& options) override;
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range,
                                               const ReadOptions& options) override;
+  [[nodiscard]] Task<Uploads> uploads(const Context& context, const std::string& store) override;
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;
   [[nodiscard]] Events& events() override { return events_; }

@@ -75,7 +75,10 @@ Receipt MultiPrimary::receipt_of(const Member& member, replica::Written written)
 Task<Receipt> MultiPrimary::put(const Context& context, const std::string& key,
                                 const transfer::Incoming& body, const WriteOptions& options) {
   GODWIT_CO_CHECK(check_time(options.time, world_.wall_now() + options_.max_clock_drift));
-  GODWIT_CO_TRY(const std::vector<Member*> order, writers(options));
+  GODWIT_CO_TRY(std::vector<Member*> order, writers(options));
+  if (body.uploaded != nullptr) {
+    std::ranges::partition(order, [&](auto* each) { return each->name() == body.uploaded->store; });
+  }
   GODWIT_CO_TRY(transfer::BegunBody held, co_await transfer::begin_body(body));
   ClientWrite put{.key = key, .body = &held, .options = options};
   co_return co_await write_to(context, order, put);
@@ -90,6 +93,20 @@ Task<Receipt> MultiPrimary::remove(const Context& context, const std::string& ke
   GODWIT_CO_TRY(const std::vector<Member*> order, writers(options));
   ClientWrite removal{.key = key, .body = nullptr, .options = options};
   co_return co_await write_to(context, order, removal);
+}
+
+Task<Uploads> MultiPrimary::uploads(const Context& context, const std::string& store) {
+  GODWIT_CO_TRY(std::vector<Member*> order, writers({}));
+  if (!store.empty()) std::erase_if(order, [&](auto* each) { return each->name() != store; });
+  Result<void> is_open = upload_elsewhere(store);
+  for (Member* const member : order) {
+    is_open = co_await member->replica->verifier().until_open(context);
+    if (!is_open) continue;
+    Multipart* const multipart = member->replica->store().multipart();
+    if (multipart != nullptr) co_return Uploads{member->name(), multipart};
+    is_open = fail(Code::unsupported, member->name() + " takes no uploads in parts");
+  }
+  co_return std::unexpected(is_open.error());
 }
 
 Task<Receipt> MultiPrimary::write_to(const Context& context, const std::vector<Member*>& order,
@@ -147,6 +164,10 @@ Task<replica::Written> MultiPrimary::write_at(const Context& context, const Memb
   GODWIT_CO_CHECK(co_await prepare(context, to, write.key, options.expected));
   if (write.body == nullptr) {
     co_return co_await to.replica->remove(context, write.key, options.expected, write.replaced);
+  }
+  const transfer::Uploaded* const uploaded = write.body->rest.uploaded;
+  if (uploaded != nullptr && uploaded->store != to.name()) {
+    co_return upload_elsewhere(uploaded->store);
   }
   const replica::PutRequest request{.body = *write.body,
                                     .metadata = options.metadata,

@@ -50,6 +50,8 @@ class OtherNode {
                                         const std::string& key, const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<NewestRecord> newest(const Context& context, const GroupState& state,
                                                   const std::string& key) = 0;
+  /// Those of its store, while that is the primary. It completes and copies nothing.
+  [[nodiscard]] virtual Multipart& uploads() = 0;
   /// The first page of a listing.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> list(const Context& context,
                                                           const GroupState& state,

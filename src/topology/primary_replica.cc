@@ -181,6 +181,15 @@ Task<Receipt> PrimaryReplica::remove(const Context& context, const std::string& 
   co_return co_await write(context, removal);
 }
 
+Task<Uploads> PrimaryReplica::uploads(const Context& context, const std::string& store) {
+  GODWIT_CO_TRY(const Primary primary, co_await until_serving(context));
+  const std::string name = role_.primary();
+  if (!store.empty() && store != name) co_return upload_elsewhere(store);
+  if (primary.there != nullptr) co_return Uploads{name, &primary.there->uploads()};
+  check_.note_use();
+  co_return co_await stores_->uploads(context, name);
+}
+
 Task<Receipt> PrimaryReplica::write(const Context& context, ClientWrite& write) {
   GODWIT_CO_CHECK(check_options(write.options));
   Outcome so_far = Outcome::not_applied;

@@ -52,6 +52,7 @@ class PrimaryReplica final : public ReplicaGroup {
                                 const ReadOptions& options) override;
   [[nodiscard]] std::unique_ptr<Listing> list(const ListOptions& range,
                                               const ReadOptions& options) override;
+  [[nodiscard]] Task<Uploads> uploads(const Context& context, const std::string& store) override;
   [[nodiscard]] GroupStatus status() const override;
   [[nodiscard]] ReplicationMetrics metrics() const override;
   [[nodiscard]] Events& events() override { return stores_->events(); }

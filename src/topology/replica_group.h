@@ -31,6 +31,13 @@ struct ClientWrite {
   [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }
 };
 
+/// Where clients put the parts of large bodies.
+struct Uploads {
+  std::string store;
+  /// Lives as long as the group. An upload is completed by a `put` of transfer::Uploaded.
+  Multipart* multipart = nullptr;
+};
+
 /// Stores that hold the same objects.
 ///
 /// `WriteOptions` and `ReadOptions` are those of ReplicatedStore; their time limits are the
@@ -53,6 +60,9 @@ class ReplicaGroup {
   /// Starts no I/O. Lives no longer than the group.
   [[nodiscard]] virtual std::unique_ptr<Listing> list(const ListOptions& range,
                                                       const ReadOptions& options) = 0;
+  /// Those of `store`; "": of the one that takes writes now. Failure: not_found where that one
+  /// takes none any more, or not through this node; unsupported where it has no uploads in parts.
+  [[nodiscard]] virtual Task<Uploads> uploads(const Context& context, const std::string& store) = 0;
 
   /// But for what only ReplicatedStore knows.
   [[nodiscard]] virtual GroupStatus status() const = 0;
@@ -63,5 +73,11 @@ class ReplicaGroup {
   /// Ends what is in the background. What is not delivered goes on after the next opening.
   [[nodiscard]] virtual Task<void> close() = 0;
 };
+
+/// Of an upload that was begun at `store`.
+[[nodiscard]] inline std::unexpected<Error> upload_elsewhere(const std::string& store) {
+  return fail(Error(Code::not_found, "the upload is at " + store + ", which takes no writes here")
+                  .with_hint("begin it anew"));
+}
 
 }  // namespace godwit::topology

@@ -147,6 +147,7 @@ struct Copier::Impl {
     const auto token = token_of(stores.source, entry.etag);
     const bool cut = token && token->parts > 0;
     if (cut && target.capabilities().put_tells_md5) return true;
+    if (cut && !cuts.empty() && !same_service(stores)) return true;
     if (same_service(stores) || (token && !cut)) return false;
     return entry.size > options.multipart_threshold;
   }
@@ -155,12 +156,15 @@ struct Copier::Impl {
   const TransferOptions& options;
   CopyResources resources;
   BandwidthLimiter bandwidth;
+  std::vector<Bytes> cuts;
 };
 
 Copier::Copier(StorePair stores, const TransferOptions& options, CopyResources resources)
     : impl_(std::make_unique<Impl>(stores, options, resources)) {}
 
 Copier::~Copier() = default;
+
+void Copier::cut_as(std::vector<Bytes> cuts) { impl_->cuts = std::move(cuts); }
 
 Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const Precondition& replaced) {
@@ -190,7 +194,7 @@ Task<Bytes> Copier::copy_in_service(const Context& context, const ListEntry& ent
     co_return co_await impl_->in_service(context, entry, target_key, &info);
   }
   const PartsCopyNeeds needs{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
-                             nullptr,       kAnything,      info.etag};
+                             nullptr,       kAnything,      info.etag,        impl_->cuts};
   co_return co_await copy_in_parts(context, needs, entry.key, target_key);
 }
 
@@ -201,14 +205,14 @@ bool Copier::goes_in_one_put(const ListEntry& entry) const {
 Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
                              const std::string& target_key, const CopyGuard& guard) {
   const bool is_large = entry.size > impl_->options.multipart_threshold;
-  if (!is_large || !impl_->wants_parts(entry)) {
+  if ((!is_large && impl_->cuts.empty()) || !impl_->wants_parts(entry)) {
     co_return co_await impl_->stream(context, entry, target_key, guard);
   }
   Store& source = impl_->stores.source;
   GODWIT_CO_TRY(ObjectInfo info, co_await source.head(context, entry.key));
   if (guard.fits && !guard.fits(info)) co_return fail(not_wanted(source, entry.key));
   const PartsCopyNeeds needs{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
-                             nullptr,       guard.target,   info.etag};
+                             nullptr,       guard.target,   info.etag,        impl_->cuts};
   GODWIT_CO_CHECK(co_await copy_in_parts(context, needs, entry.key, target_key));
   auto there = co_await impl_->stores.target.head(context, target_key);
   if (!there) co_return fail(std::move(there).error().with(Outcome::applied));

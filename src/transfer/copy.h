@@ -3,6 +3,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "store/store.h"
 #include "transfer/checkpoint.h"
@@ -74,6 +75,9 @@ class Copier {
   Copier(Copier&&) = delete;
   ~Copier();
 
+  /// Says how the object that is copied next was cut (`cuts_of`): its copy is cut there too, where
+  /// the target takes such parts, and so gets the same ETag.
+  void cut_as(std::vector<Bytes> cuts);
   /// Copies `entry`, a row of the source's listing, to `target_key`; yields the bytes moved.
   /// Effect: the target holds one version that the source had during the call, or what it held
   /// before. `progress.bytes` grows as bytes move.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/etag.h"
 #include "transfer/part_layout.h"
 #include "transfer/part_upload.h"
 #include "world/signal.h"
@@ -73,8 +74,30 @@ Task<PutResult> put_parts(const Context& context, Store& store, const std::strin
 
 }  // namespace
 
+Bytes Uploaded::size() const {
+  Bytes size = 0;
+  for (const PartInfo& part : parts) size += part.size;
+  return size;
+}
+
+std::vector<Bytes> cuts_of(const BegunBody& body, const std::string& etag) {
+  const Incoming& incoming = body.rest;
+  if (incoming.uploaded == nullptr) {
+    const auto token = incoming.s3_etag ? ContentEtag::parse(etag) : std::nullopt;
+    // What is held is copied whole anyway.
+    if (body.is_whole || !incoming.size || !token || token->parts > 0) return {};
+    return {*incoming.size};
+  }
+  if (compose_etag(incoming.uploaded->parts) != etag) return {};
+  std::vector<Bytes> sizes;
+  for (const PartInfo& part : incoming.uploaded->parts) sizes.push_back(part.size);
+  return cuts_of(std::move(sizes));
+}
+
 Task<BegunBody> begin_body(const Incoming& incoming) {
   BegunBody body{.rest = incoming};
+  const bool streams = incoming.s3_etag && incoming.size >= kHeldBody;
+  if (streams || incoming.uploaded != nullptr) co_return body;
   // One byte more shows that there is more than was announced.
   const Bytes most = std::min(incoming.size.value_or(kHeldBody) + 1, kHeldBody);
   GODWIT_CO_TRY(body.begun, co_await read_up_to(*incoming.body, {}, most));
@@ -86,13 +109,25 @@ Task<BegunBody> begin_body(const Incoming& incoming) {
 }
 
 Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
-                         BegunBody& body, const PutOptions& options) {
+                         BegunBody& body, PutOptions options) {
+  if (const Uploaded* const uploaded = body.rest.uploaded) {
+    co_return co_await store.multipart()->complete(context, uploaded->upload, uploaded->parts,
+                                                   options);
+  }
+  options.s3_etag = body.rest.s3_etag;
+  options.content_etag = body.rest.md5;
   if (body.is_whole) {
+    if (options.s3_etag && options.content_etag.empty()) {
+      options.content_etag = to_hex(md5(as_bytes(body.begun)));
+    }
     ViewBody bytes(as_bytes(body.begun));
     const Upload upload{.body = &bytes, .size = body.begun.size()};
     co_return co_await store.put(context, key, upload, options);
   }
-  if (store.multipart() != nullptr) {
+  const bool is_one_put =
+      options.s3_etag && body.rest.size && *body.rest.size <= store.capabilities().max_put_size;
+  if (store.multipart() != nullptr && !is_one_put) {
+    options.s3_etag = false;
     co_return co_await put_parts(context, store, key, body, options);
   }
   if (!body.rest.size) {

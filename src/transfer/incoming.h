@@ -2,15 +2,30 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "store/store.h"
 
 namespace godwit::transfer {
 
+/// A body that lies in a store already, as the parts of an upload with PutOptions::s3_etag.
+struct Uploaded {
+  std::string store;  ///< its name in the group
+  UploadId upload;
+  std::vector<PartInfo> parts;
+
+  [[nodiscard]] Bytes size() const;
+};
+
 /// A body that comes in, of a length that may not be known yet.
 struct Incoming {
   Body* body = nullptr;
   std::optional<Bytes> size;  ///< that it must have; absent: as far as it reaches
+  /// It goes to the store in one put where that takes its size, and gets its MD5 as its ETag.
+  bool s3_etag = false;
+  /// Where that is known before, in hexadecimal. The body fails at its end if it has another.
+  std::string md5 = {};
+  const Uploaded* uploaded = nullptr;  ///< in place of `body`
 };
 
 /// A body of which the beginning has been read: all of it where it is small.
@@ -38,8 +53,8 @@ class ChainedBody final : public Body {
 /// Bodies up to this size are held in memory.
 inline constexpr Bytes kHeldBody = 8 * kMiB;
 
-/// Reads up to kHeldBody bytes. Failure: what the body failed with; invalid_argument where a whole
-/// one is of another size than announced.
+/// Reads up to kHeldBody bytes; none of one that goes in one put and is larger. Failure: what the
+/// body failed with; invalid_argument where a whole one is of another size than announced.
 [[nodiscard]] Task<BegunBody> begin_body(const Incoming& incoming);
 
 /// Puts all of a body: in one put where it is held, else in parts as it comes in. Memory: a few
@@ -47,6 +62,10 @@ inline constexpr Bytes kHeldBody = 8 * kMiB;
 /// Failure: as Store::put, and of the body; invalid_argument for another size than announced;
 /// limit_exceeded for one of unknown length where the store has no multipart uploads.
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
-                                       BegunBody& body, const PutOptions& options);
+                                       BegunBody& body, PutOptions options);
+
+/// How copies of a body that was put with `etag` must be cut to get that too (`cuts_of`). Empty
+/// where no client has asked for that, or the store has not given it S3's ETag.
+[[nodiscard]] std::vector<Bytes> cuts_of(const BegunBody& body, const std::string& etag);
 
 }  // namespace godwit::transfer

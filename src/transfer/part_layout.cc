@@ -15,11 +15,37 @@ Bytes divide_up(Bytes value, Bytes by) { return (value + by - 1) / by; }
 }  // namespace
 
 std::uint32_t PartLayout::count() const {
-  return static_cast<std::uint32_t>(std::max<Bytes>(1, divide_up(size, part_size)));
+  const Bytes even = size - (uneven_ends.empty() ? 0 : uneven_ends.back());
+  return static_cast<std::uint32_t>(uneven_ends.size() +
+                                    std::max<Bytes>(1, divide_up(even, part_size)));
+}
+
+Bytes PartLayout::offset(std::uint32_t number) const {
+  const std::size_t uneven = std::min<std::size_t>(number - 1, uneven_ends.size());
+  return (uneven == 0 ? 0 : uneven_ends[uneven - 1]) + (number - 1 - uneven) * part_size;
 }
 
 Bytes PartLayout::part(std::uint32_t number) const {
-  return std::min(part_size, size - offset(number));
+  return std::min(offset(number + 1), size) - offset(number);
+}
+
+std::vector<Bytes> cuts_of(std::vector<Bytes> sizes) {
+  const auto before_last = [&sizes] { return sizes[sizes.size() - 2]; };
+  if (sizes.size() > 1 && sizes.back() <= before_last()) sizes.pop_back();
+  while (sizes.size() > 1 && sizes.back() == before_last()) sizes.pop_back();
+  return sizes;
+}
+
+std::optional<PartLayout> layout_of_cuts(Bytes size, const std::vector<Bytes>& cuts) {
+  if (cuts.empty() || cuts.back() == 0) return std::nullopt;
+  PartLayout layout{size, cuts.back()};
+  Bytes end = 0;
+  for (std::size_t i = 0; i + 1 < cuts.size(); ++i) {
+    if (cuts[i] >= size - end) return std::nullopt;
+    end += cuts[i];
+    layout.uneven_ends.push_back(end);
+  }
+  return layout;
 }
 
 std::vector<Bytes> guess_part_sizes(Bytes size, std::uint32_t parts) {
@@ -63,8 +89,13 @@ Bytes part_of_unknown_body(Bytes first, std::uint32_t number, const Capabilities
 
 bool fits(const PartLayout& layout, const Capabilities& target) {
   const std::uint32_t count = layout.count();
+  const auto uneven = static_cast<std::uint32_t>(layout.uneven_ends.size());
+  for (std::uint32_t number = 1; number <= uneven; ++number) {
+    const Bytes size = layout.part(number);
+    if (size < target.min_part_size || size > target.max_part_size) return false;
+  }
   return count <= target.max_parts && layout.part_size <= target.max_part_size &&
-         (count == 1 || layout.part_size >= target.min_part_size);
+         (count == uneven + 1 || layout.part_size >= target.min_part_size);
 }
 
 }  // namespace godwit::transfer

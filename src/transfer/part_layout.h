@@ -9,15 +9,22 @@
 
 namespace godwit::transfer {
 
-/// How an object is cut: all parts of one size but the last, which is not larger.
+/// How an object is cut: all parts of one size but the last, which is not larger. Parts of other
+/// sizes may come before those.
 struct PartLayout {
-  Bytes size = 0;       ///< of the object
-  Bytes part_size = 0;  ///< > 0
+  Bytes size = 0;                       ///< of the object
+  Bytes part_size = 0;                  ///< > 0
+  std::vector<Bytes> uneven_ends = {};  ///< where each of those others ends
 
   [[nodiscard]] std::uint32_t count() const;
-  [[nodiscard]] Bytes offset(std::uint32_t number) const { return (number - 1) * part_size; }
+  [[nodiscard]] Bytes offset(std::uint32_t number) const;
   [[nodiscard]] Bytes part(std::uint32_t number) const;  ///< number from 1 to count()
 };
+
+/// The sizes of an object's parts, in short: the last one repeats until the object ends.
+[[nodiscard]] std::vector<Bytes> cuts_of(std::vector<Bytes> sizes);
+/// What `cuts_of` has said of an object of `size` bytes; nothing where that cannot be.
+[[nodiscard]] std::optional<PartLayout> layout_of_cuts(Bytes size, const std::vector<Bytes>& cuts);
 
 /// The part sizes that cut `size` bytes into `parts` parts and that uploaders use, the likeliest
 /// first: sizes of whole MiB, those that are common defaults before the others. At most

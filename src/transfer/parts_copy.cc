@@ -345,6 +345,10 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
     const bool comparable = token && token->parts == layout.count() && to.put_tells_md5;
     plans.push_back({.layout = layout, .must_match_source = comparable});
   }
+  const auto told = token ? layout_of_cuts(info.size, needs.cuts) : std::nullopt;
+  if (told && told->count() == token->parts && fits(*told, to)) {
+    return std::vector<Plan>{{*told, !to.put_tells_md5, true}};
+  }
   const bool cut_evenly = info.part_size != Bytes{0};
   if (token && token->parts > 0 && cut_evenly) {
     const std::vector<Bytes> sizes = info.part_size ? std::vector<Bytes>{*info.part_size}

@@ -70,6 +70,8 @@ class File {
   [[nodiscard]] virtual Result<FileStat> stat() = 0;
   /// Copies inside the kernel where it can (reflink, copy_file_range), else through memory.
   [[nodiscard]] virtual Result<void> copy_from(File& source, Bytes offset, Bytes count) = 0;
+  /// The same to another offset. Holes are copied as zeros.
+  [[nodiscard]] virtual Result<void> copy_range(File& source, ByteRange range, Bytes to) = 0;
   /// Extended attribute; absent is nullopt; `unsupported` where the file system has none, or has
   /// no room for it.
   [[nodiscard]] virtual Result<std::optional<std::string>> attribute(const std::string& name) = 0;

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # rgw.sh up NAME | down NAME: a one-node Ceph cluster (mon, osd on memstore, radosgw) on loopback.
+# rgw.sh crash NAME | revive NAME: kill -9 of its radosgw, and a new one; the objects stay.
 # rgw.sh join NAME OTHER: makes two that are up replicate each other themselves (Ceph multisite).
 #
 # `up` makes the bucket `backups`, prints what a client needs, as shell assignments, and writes the
@@ -168,12 +169,18 @@ admin() { # admin REGION ARGUMENT...
 
 endpoint_of() { sed -n 's/^ENDPOINT=//p' "$dir/$1/env"; }
 
+crash() { end rgw KILL; }
+
+revive() {
+  begin rgw radosgw -c "$home/ceph.conf" -n "client.rgw.$name" -f
+  wait_for 60 "the gateway" curl --noproxy '*' -s -o /dev/null "$(endpoint_of "$name")/"
+}
+
 serve_zone() { # serve_zone REGION: its gateway begins anew, as that zone
   name=$1 home=$dir/$1
   printf 'rgw_realm = earth\nrgw_zonegroup = all\nrgw_zone = %s\n' "$name" >>"$home/ceph.conf"
   end rgw TERM
-  begin rgw radosgw -c "$home/ceph.conf" -n "client.rgw.$name" -f
-  wait_for 60 "the gateway" curl --noproxy '*' -s -o /dev/null "$(endpoint_of "$name")/"
+  revive
 }
 
 # As https://docs.ceph.com/en/pacific/radosgw/multisite/ says. What was in the regions before is not

@@ -1,5 +1,5 @@
 godwit_add_library(store_file
-  SOURCES file_copy.cc file_key.cc file_listing.cc file_metadata.cc file_multipart.cc file_receive.cc
+  SOURCES file_copy.cc file_key.cc file_listing.cc file_metadata.cc file_multipart.cc file_parts.cc file_receive.cc
           file_records.cc file_store.cc file_tree.cc file_unflushed.cc
           file_uploads.cc
   DEPS store

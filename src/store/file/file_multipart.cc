@@ -5,6 +5,7 @@
 #include "store/driver.h"
 #include "store/file/file_key.h"
 #include "store/file/file_receive.h"
+#include "store/receive.h"
 
 namespace godwit::file {
 
@@ -15,11 +16,11 @@ auto FileMultipart::run(const char* operation, const std::string& key, F work) {
 }
 
 Task<UploadId> FileMultipart::create(const Context& context, const std::string& key,
-                                     const PutOptions&) {
+                                     const PutOptions& options) {
   GODWIT_CO_CHECK(context.check());
-  auto work = [key, random = world_.random()](Uploads& uploads) -> Result<UploadId> {
+  auto work = [key, options, random = world_.random()](Uploads& uploads) -> Result<UploadId> {
     GODWIT_CHECK(check_key(key));
-    return uploads.create(key, random);
+    return uploads.create(key, options, random);
   };
   co_return co_await run("create upload", key, std::move(work));
 }
@@ -33,11 +34,15 @@ Task<PartInfo> FileMultipart::put_part(const Context& context, const UploadId& u
 
 Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadId& upload,
                                            PartPlace place, Upload part) {
-  auto begin = [uploads = uploads_, upload, place] { return uploads->begin_part(upload, place); };
-  GODWIT_CO_TRY(const std::shared_ptr<File> file, co_await run_blocking(world_, std::move(begin)));
-  GODWIT_CO_CHECK(co_await receive_into(context, *file, place.offset, part));
-  auto end = [uploads = uploads_, file, upload, place, size = part.size] {
-    return uploads->end_part(upload, place, size, *file);
+  auto begin = [uploads = uploads_, upload, place, size = part.size] {
+    return uploads->begin_part(upload, place, size);
+  };
+  GODWIT_CO_TRY(Uploads::OpenPart open, co_await run_blocking(world_, std::move(begin)));
+  HashedUpload hashed(part, open.wants_md5);
+  GODWIT_CO_CHECK(co_await receive_into(context, *open.file, open.where.offset, hashed.upload()));
+  open.where.md5 = hashed.md5_or("");
+  auto end = [uploads = uploads_, upload, open = std::move(open)] {
+    return uploads->end_part(upload, open);
   };
   co_return co_await run_blocking(world_, std::move(end));
 }

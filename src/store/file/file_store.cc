@@ -212,10 +212,11 @@ class FileStore final : public Driver, public MountPoint {
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     GODWIT_CO_CHECK(begin(context, "put", key));
+    HashedUpload hashed(upload, options);
     if (upload.size <= kOneVisit) {
-      co_return placed(co_await put_small(key, upload, options), "put", key);
+      co_return placed(co_await put_small(key, hashed, options), "put", key);
     }
-    co_return placed(co_await put_large(context, key, upload, options), "put", key);
+    co_return placed(co_await put_large(context, key, hashed, options), "put", key);
   }
 
   Task<PutResult> copy(const Context& context, const std::string& key, const CopySource& source,
@@ -289,9 +290,10 @@ class FileStore final : public Driver, public MountPoint {
     co_return **std::move(outcome);
   }
 
-  Task<PutResult> put_small(const std::string& key, Upload upload, const PutOptions& options) {
-    GODWIT_CO_TRY(std::string bytes, co_await read_exactly(upload));
-    auto work = [tree = tree_, key, options, bytes = std::move(bytes),
+  Task<PutResult> put_small(const std::string& key, HashedUpload& hashed, PutOptions options) {
+    GODWIT_CO_TRY(std::string bytes, co_await read_exactly(hashed.upload()));
+    options.content_etag = hashed.md5_or(options.content_etag);
+    auto work = [tree = tree_, key, options = std::move(options), bytes = std::move(bytes),
                  random = world_.random()]() -> Result<PutResult> {
       GODWIT_TRY(StagedUpload staged, tree->stage(key, random));
       GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));
@@ -300,8 +302,8 @@ class FileStore final : public Driver, public MountPoint {
     co_return co_await run_blocking(world_, std::move(work));
   }
 
-  Task<PutResult> put_large(const Context& context, const std::string& key, Upload upload,
-                            const PutOptions& options) {
+  Task<PutResult> put_large(const Context& context, const std::string& key, HashedUpload& hashed,
+                            PutOptions options) {
     auto stage = [tree = tree_, key,
                   random = world_.random()]() -> Result<std::shared_ptr<StagedUpload>> {
       GODWIT_TRY(StagedUpload staged, tree->stage(key, random));
@@ -309,8 +311,9 @@ class FileStore final : public Driver, public MountPoint {
     };
     GODWIT_CO_TRY(const std::shared_ptr<StagedUpload> staged,
                   co_await run_blocking(world_, std::move(stage)));
-    GODWIT_CO_CHECK(co_await receive_into(context, *staged->file, 0, upload));
-    auto work = [tree = tree_, staged, key, options] {
+    GODWIT_CO_CHECK(co_await receive_into(context, *staged->file, 0, hashed.upload()));
+    options.content_etag = hashed.md5_or(options.content_etag);
+    auto work = [tree = tree_, staged, key, options = std::move(options)] {
       return tree->commit(*staged, key, options);
     };
     co_return co_await run_blocking(world_, std::move(work));

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdio>
 #include <optional>
 #include <utility>
@@ -41,52 +40,78 @@ Result<void> remove_if_there(const Result<void>& removed) {
   return {};
 }
 
-/// "NUMBER OFFSET SIZE ." of a part that arrived, "NUMBER ." of one that no longer counts. A line
-/// that was torn lacks its end.
-struct Line {
-  std::uint32_t number = 0;  ///< 0: the line says nothing
-  std::optional<Bytes> offset;
-  Bytes size = 0;
-};
+/// A smaller part is the last one of its upload, says S3: it tells nothing of the others.
+constexpr Bytes kLeastStride = 5 * kMiB;
 
-Line parse_line(std::string_view text) {
-  if (!text.ends_with(" .")) return {};
-  const char* stop = text.data() + text.size() - 2;
-  std::uint32_t number = 0;
-  const auto first = std::from_chars(text.data(), stop, number);
-  if (first.ec != std::errc() || first.ptr == stop) return {number, std::nullopt, 0};
-  Bytes offset = 0;
-  Bytes size = 0;
-  const auto second = std::from_chars(first.ptr + 1, stop, offset);
-  const auto third = std::from_chars(std::min(second.ptr + 1, stop), stop, size);
-  if (third.ec != std::errc() || third.ptr != stop) return {};
-  return {number, offset, size};
+/// The parts that are wanted, as they have arrived.
+Result<std::vector<PartFile>> find_parts(const PartList& list, std::span<const PartInfo> wanted) {
+  GODWIT_CHECK(check_parts(wanted));
+  std::vector<PartFile> parts;
+  Bytes end = 0;
+  for (const PartInfo& part : wanted) {
+    const auto found = list.arrived.find(part.number);
+    const bool is_it = found != list.arrived.end() && found->second.info().etag == part.etag;
+    const bool is_guessed = is_it && (list.stride || found->second.own_file != 0);
+    if (!is_it || (!is_guessed && found->second.offset != end)) {
+      return fail(Code::invalid_argument,
+                  "part " + std::to_string(part.number) + " is not the one that arrived");
+    }
+    parts.push_back(found->second);
+    end += parts.back().size;
+  }
+  return parts;
+}
+
+/// Whether those that are in the data lie where the object has them.
+bool are_in_place(const std::vector<PartFile>& parts) {
+  Bytes end = 0;
+  for (const PartFile& part : parts) {
+    if (part.own_file == 0 && part.offset != end) return false;
+    end += part.size;
+  }
+  return true;
 }
 
 }  // namespace
 
-PartInfo Uploads::info(std::uint32_t number, const Arrived& part) {
-  return {number, part.size,
-          "p-" + std::to_string(number) + "-" + std::to_string(part.size) + "-" +
-              std::to_string(part.line)};
+std::string Uploads::path_of(const std::string& id, std::string_view file) const {
+  return tree_->own_path("uploads/").append(id).append(file);
 }
 
-std::string Uploads::path_of(const std::string& id, const char* file) const {
-  return tree_->own_path("uploads/") + id + file;
+std::string Uploads::path_of(const std::string& id, const PartFile& part) const {
+  return path_of(id, part.own_file == 0 ? "/data" : "/part-" + std::to_string(part.own_file));
 }
 
-Result<UploadId> Uploads::create(const std::string& key, std::uint64_t random) const {
+Result<UploadId> Uploads::create(const std::string& key, const PutOptions& options,
+                                 std::uint64_t random) const {
   std::array<char, 24> id{};
   std::snprintf(id.data(), id.size(), "%016llx", static_cast<unsigned long long>(random));
   Disk& disk = tree_->disk();
+  const bool is_durable = tree_->options().fsync != Fsync::never;
   GODWIT_CHECK(disk.make_directory(path_of(id.data(), ""), Access::owner_only));
+  if (options.s3_etag) {
+    GODWIT_TRY(const auto file, disk.open(path_of(id.data(), "/metadata"), OpenMode::write_new));
+    GODWIT_CHECK(file->write_at(0, as_bytes(encode({.metadata = options.metadata}))));
+    if (is_durable) GODWIT_CHECK(file->sync());
+  }
   GODWIT_CHECK(write_text(disk, path_of(id.data(), "/data"), ""));
   GODWIT_CHECK(write_text(disk, path_of(id.data(), "/parts"), ""));
   GODWIT_CHECK(write_text(disk, path_of(id.data(), "/key"), key));
   // Parts that are noted and no file with their data would be worse than no upload.
-  if (tree_->options().fsync != Fsync::never)
-    GODWIT_CHECK(tree_->sync_names(path_of(id.data(), "")));
+  if (is_durable) GODWIT_CHECK(tree_->sync_names(path_of(id.data(), "")));
   return UploadId{key, id.data(), {}};
+}
+
+/// Those of an upload with PutOptions::s3_etag. Its id comes from a client, who may name any key.
+Result<std::optional<Metadata>> Uploads::read_metadata(const UploadId& upload) const {
+  Disk& disk = tree_->disk();
+  GODWIT_TRY(const auto text,
+             read_file_if_there(disk, path_of(upload.id, "/metadata"), kLargestList));
+  if (!text) return std::nullopt;
+  GODWIT_TRY(const std::string key, read_file(disk, path_of(upload.id, "/key"), kLargestList));
+  std::optional<Record> record = decode(*text);
+  if (!record || key != upload.key) return no_upload();
+  return std::move(record->metadata);
 }
 
 Result<Bytes> Uploads::add_line(const UploadId& upload, const std::string& line, Sync sync) const {
@@ -97,52 +122,79 @@ Result<Bytes> Uploads::add_line(const UploadId& upload, const std::string& line,
   if (stat.size > 0) GODWIT_CHECK(file->read_at(stat.size - 1, last));
   // What a crash tore must not become the beginning of this line.
   const bool torn = last[0] != std::byte{'\n'};
-  GODWIT_CHECK(file->write_at(stat.size, as_bytes((torn ? "\n" : "") + line + " .\n")));
+  GODWIT_CHECK(file->write_at(stat.size, as_bytes((torn ? "\n" : "") + line + "\n")));
   if (sync == Sync::now) GODWIT_CHECK(file->sync());
   return stat.size + (torn ? 1 : 0);
 }
 
-Result<std::shared_ptr<File>> Uploads::begin_part(const UploadId& upload, PartPlace place) {
-  if (!is_id(upload.id)) return no_upload();
-  const std::lock_guard lock(lines_);
-  GODWIT_TRY(const auto parts, arrived(upload));
-  if (parts.contains(place.number)) {
-    const Sync sync = tree_->options().fsync == Fsync::never ? Sync::later : Sync::now;
-    GODWIT_CHECK(add_line(upload, std::to_string(place.number), sync));
+/// With the lock. No place in the data is given twice: who had it before may still be writing.
+Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& list,
+                                      PartFile part) const {
+  std::optional<Bytes> stride = list.stride;
+  if (!stride && (part.number == 1 || part.size >= kLeastStride)) {
+    stride = part.size;
+    GODWIT_CHECK(add_line(upload, PartList::line_of_stride(part.size), Sync::later));
   }
-  return tree_->disk().open(path_of(upload.id, "/data"), OpenMode::write_existing);
+  const bool is_free = !list.begun.contains(part.number) && !completing_.contains(upload.id);
+  if (is_free && stride && part.size <= *stride) {
+    GODWIT_CHECK(add_line(upload, PartList::line_of_begun(part.number), Sync::later));
+    part.offset = (part.number - 1) * *stride;
+    return part;
+  }
+  // An empty line says nothing, and has a place that no other one has.
+  GODWIT_TRY(const Bytes line, add_line(upload, "", Sync::later));
+  part.offset = 0;
+  part.own_file = line + 1;
+  (void)tree_->disk().remove_file(path_of(upload.id, part));  // a power loss took its line
+  return part;
 }
 
-Result<PartInfo> Uploads::end_part(const UploadId& upload, PartPlace place, Bytes size,
-                                   File& file) {
-  // A line that outlives a crash must speak of data that do.
-  if (tree_->options().fsync != Fsync::never) GODWIT_CHECK(file.sync());
+Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPlace place, Bytes size) {
   const std::lock_guard lock(lines_);
-  const std::string line = std::to_string(place.number) + " " + std::to_string(place.offset) + " " +
-                           std::to_string(size);
-  GODWIT_TRY(const Bytes at, add_line(upload, line, Sync::later));
-  return info(place.number, {place.offset, size, at});
+  GODWIT_TRY(const PartList list, read_list(upload));
+  GODWIT_TRY(const auto metadata, read_metadata(upload));
+  OpenPart open{.where = {.number = place.number, .offset = place.offset, .size = size},
+                .wants_md5 = metadata.has_value()};
+  const bool is_guessed = place.offset == PartPlace::kAnyOffset;
+  if (is_guessed) {
+    GODWIT_TRY(open.where, guess_place(upload, list, open.where));
+  } else if (list.arrived.contains(place.number)) {
+    const Sync sync = tree_->options().fsync == Fsync::never ? Sync::later : Sync::now;
+    GODWIT_CHECK(add_line(upload, PartList::line_of_begun(place.number), sync));
+  }
+  const bool is_in_data = open.where.own_file == 0;
+  GODWIT_TRY(open.file,
+             tree_->disk().open(path_of(upload.id, open.where),
+                                is_in_data ? OpenMode::write_existing : OpenMode::write_new));
+  std::erase_if(writers_, [](const auto& each) { return each.second.expired(); });
+  if (is_guessed && is_in_data) writers_.emplace(upload.id, open.file);
+  return open;
 }
 
-Result<std::map<std::uint32_t, Uploads::Arrived>> Uploads::arrived(const UploadId& upload) const {
+Result<PartInfo> Uploads::end_part(const UploadId& upload, const OpenPart& part) {
+  // A line that outlives a crash must speak of data that do.
+  if (tree_->options().fsync != Fsync::never) {
+    GODWIT_CHECK(part.file->sync());
+    if (part.where.own_file != 0) GODWIT_CHECK(tree_->sync_names(path_of(upload.id, "")));
+  }
+  const std::lock_guard lock(lines_);
+  PartFile arrived = part.where;
+  GODWIT_TRY(arrived.line, add_line(upload, PartList::line_of(arrived), Sync::later));
+  return arrived.info();
+}
+
+Result<PartList> Uploads::read_list(const UploadId& upload) const {
   if (!is_id(upload.id)) return no_upload();
   GODWIT_TRY(const std::string text,
              read_file(tree_->disk(), path_of(upload.id, "/parts"), kLargestList));
-  std::map<std::uint32_t, Arrived> parts;
-  Bytes at = 0;
-  for (std::size_t end = text.find('\n'); end != std::string::npos; end = text.find('\n', at)) {
-    const Line line = parse_line(std::string_view(text).substr(at, end - at));
-    if (line.offset) parts[line.number] = {*line.offset, line.size, at};
-    if (!line.offset) parts.erase(line.number);
-    at = end + 1;
-  }
-  return parts;
+  return PartList::parse(text);
 }
 
 Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
-  GODWIT_TRY(const auto found, arrived(upload));
+  GODWIT_TRY(const PartList list, read_list(upload));
+  GODWIT_CHECK(read_metadata(upload));
   std::vector<PartInfo> parts;
-  for (const auto& [number, part] : found) parts.push_back(info(number, part));
+  for (const auto& [number, part] : list.arrived) parts.push_back(part.info());
   return parts;
 }
 
@@ -156,32 +208,67 @@ Result<void> Uploads::describe(StagedUpload& staged, const PutOptions& options, 
   return {};
 }
 
-Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const PartInfo> wanted,
-                                    const PutOptions& options) const {
-  GODWIT_TRY(const auto parts, arrived(upload));
-  if (wanted.empty()) return fail(Code::invalid_argument, "an upload of no parts is no object");
+bool Uploads::is_written(const std::string& id) {
+  const std::lock_guard lock(lines_);
+  const auto [first, end] = writers_.equal_range(id);
+  return std::any_of(first, end, [](const auto& each) { return !each.second.expired(); });
+}
+
+/// Makes `staged` a file that has the parts one behind the other: the data, or else a new one.
+Result<void> Uploads::gather(const UploadId& upload, const std::vector<PartFile>& parts,
+                             StagedUpload& staged) {
+  Disk& disk = tree_->disk();
+  const bool keeps_data = are_in_place(parts) && !is_written(upload.id);
+  const std::string path = path_of(upload.id, keeps_data ? "/data" : "/joined");
+  if (!keeps_data) GODWIT_CHECK(remove_if_there(disk.remove_file(path)));
+  GODWIT_TRY(staged.file,
+             disk.open(path, keeps_data ? OpenMode::write_existing : OpenMode::write_new));
   Bytes end = 0;
-  std::uint32_t before = 0;
-  for (const PartInfo& part : wanted) {
-    const auto found = parts.find(part.number);
-    if (found == parts.end() || info(part.number, found->second).etag != part.etag ||
-        found->second.offset != end || part.number <= before) {
-      return fail(Code::invalid_argument,
-                  "part " + std::to_string(part.number) + " is not the one that arrived");
+  for (const PartFile& part : parts) {
+    if (!keeps_data || part.own_file != 0) {
+      GODWIT_TRY(const auto from, disk.open(path_of(upload.id, part), OpenMode::read));
+      GODWIT_CHECK(staged.file->copy_range(*from, {part.offset, part.size}, end));
     }
     end += part.size;
-    before = part.number;
+  }
+  staged.disk = &disk;
+  staged.path = path;
+  return {};
+}
+
+Result<PutResult> Uploads::put_together(const UploadId& upload, std::span<const PartInfo> wanted,
+                                        const PutOptions& options) {
+  GODWIT_TRY(const PartList list, read_list(upload));
+  GODWIT_TRY(const auto metadata, read_metadata(upload));
+  GODWIT_TRY(const std::vector<PartFile> parts, find_parts(list, wanted));
+  const PutOptions whole = metadata ? completed_like_s3(options, *metadata, wanted) : options;
+  Bytes size = 0;
+  for (const PartFile& part : parts) size += part.size;
+  // What the object leaves out may be written over, or cut off.
+  for (const auto& [number, part] : list.arrived) {
+    if (std::ranges::binary_search(wanted, number, {}, &PartInfo::number)) continue;
+    const std::lock_guard lock(lines_);
+    GODWIT_CHECK(add_line(upload, PartList::line_of_begun(number), Sync::now));
   }
   StagedUpload staged;
-  staged.disk = &tree_->disk();
-  const std::string path = path_of(upload.id, "/data");
-  GODWIT_TRY(staged.file, tree_->disk().open(path, OpenMode::write_existing));
-  staged.path = path;
-  GODWIT_CHECK(describe(staged, options, end));
-  Result<PutResult> stored = tree_->commit(staged, upload.key, options);
+  GODWIT_CHECK(gather(upload, parts, staged));
+  const Result<void> described = describe(staged, whole, size);
+  Result<PutResult> stored =
+      described ? tree_->commit(staged, upload.key, whole) : std::unexpected(described.error());
   // The upload stays for another try unless it was completed.
   if (!stored) staged.path.clear();
+  return stored;
+}
+
+Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const PartInfo> wanted,
+                                    const PutOptions& options) {
+  if (const std::lock_guard lock(lines_); !completing_.insert(upload.id).second) {
+    return fail(Code::unavailable, "the upload is being completed");
+  }
+  Result<PutResult> stored = put_together(upload, wanted, options);
   if (stored) (void)remove(upload.id);
+  const std::lock_guard lock(lines_);
+  completing_.erase(upload.id);
   return stored;
 }
 
@@ -191,8 +278,11 @@ Result<void> Uploads::remove(const std::string& id) const {
     return remove_if_there(disk.remove_file(tree_->own_path("tmp/" + id.substr(kStagedId.size()))));
   }
   if (!is_id(id)) return {};
-  for (const char* name : {"/parts", "/key", "/data"}) {
-    GODWIT_CHECK(remove_if_there(disk.remove_file(path_of(id, name))));
+  // The list first: without it there is no upload.
+  GODWIT_CHECK(remove_if_there(disk.remove_file(path_of(id, "/parts"))));
+  GODWIT_TRY(const auto files, list_if_there(disk, path_of(id, "")));
+  for (const DirectoryEntry& file : files) {
+    GODWIT_CHECK(remove_if_there(disk.remove_file(path_of(id, "/" + file.name))));
   }
   return remove_if_there(disk.remove_directory(path_of(id, "")));
 }

@@ -18,6 +18,7 @@ struct MemoryUpload {
   std::string key;
   WallTime started{};
   std::map<std::uint32_t, std::string> parts;
+  std::optional<Metadata> like_s3 = {};  ///< of one with PutOptions::s3_etag
 };
 
 class MemoryBucket {
@@ -211,11 +212,12 @@ class MemoryStore final : public Store, public Multipart {
   // Multipart.
 
   Task<UploadId> create(const Context& context, const std::string& key,
-                        const PutOptions&) override {
+                        const PutOptions& options) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_CHECK(check(key, "create upload"));
     const std::string id = std::to_string(++bucket_->last_upload);
     bucket_->uploads[id] = {.key = key, .started = world_.wall_now(), .parts = {}};
+    if (options.s3_etag) bucket_->uploads[id].like_s3 = options.metadata;
     co_return UploadId{key, id, {}};
   }
 
@@ -250,7 +252,6 @@ class MemoryStore final : public Store, public Multipart {
       co_return fail(std::move(checked).error().at(location_of(*this, "complete", upload.key)));
     }
     auto bytes = std::make_shared<std::string>();
-    std::vector<std::string> md5s;
     for (const PartInfo& part : parts) {
       const auto found = open->parts.find(part.number);
       if (found == open->parts.end() || to_hex(md5(as_bytes(found->second))) != part.etag) {
@@ -259,9 +260,11 @@ class MemoryStore final : public Store, public Multipart {
                            .at(location_of(*this, "complete", upload.key)));
       }
       *bytes += found->second;
-      md5s.push_back(part.etag);
     }
-    Result<PutResult> stored = commit(upload.key, bytes, compose_etag(md5s).value(), options);
+    PutOptions kept = options;
+    // As S3, which takes no metadata at the end.
+    if (open->like_s3) kept.metadata = *open->like_s3;
+    Result<PutResult> stored = commit(upload.key, bytes, compose_etag(parts).value(), kept);
     if (stored) bucket_->uploads.erase(upload.id);
     co_return stored;
   }

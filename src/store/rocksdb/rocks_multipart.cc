@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "store/driver.h"
+#include "store/receive.h"
 
 namespace godwit::rocks {
 namespace {
@@ -32,12 +33,13 @@ auto RocksMultipart::run(const char* operation, const std::string& key, F work) 
 }
 
 Task<UploadId> RocksMultipart::create(const Context& context, const std::string& key,
-                                      const PutOptions&) {
+                                      const PutOptions& options) {
   GODWIT_CO_CHECK(context.check());
   const std::string id = new_id(calls_.world());
   UploadRow row;
   row.key = root_ + key;
   row.started = calls_.world().wall_now();
+  if (options.s3_etag) row.like_s3 = options.metadata;
   auto work = [id, row, key](Uploads& uploads) -> Result<void> {
     GODWIT_CHECK(check_key(key));
     return uploads.create(id, row);
@@ -58,13 +60,16 @@ Task<PartInfo> RocksMultipart::put_part(const Context& context, const UploadId& 
 
 Task<PartInfo> RocksMultipart::receive_part(const Context& context, const UploadId& upload,
                                             PartPlace place, Upload part) {
-  auto check = [upload](const std::shared_ptr<Tables>& tables) {
-    return tables->uploads.check(upload);
+  auto find = [upload](const std::shared_ptr<Tables>& tables) {
+    return tables->uploads.find(upload);
   };
-  GODWIT_CO_CHECK(co_await calls_.run(std::move(check)));
-  GODWIT_CO_TRY(StagedUpload staged, co_await calls_.receive(context, part));
-  auto commit = [upload, place, staged = std::move(staged), description = calls_.description()](
-                    const std::shared_ptr<Tables>& tables) mutable {
+  GODWIT_CO_TRY(const UploadRow row, co_await calls_.run(std::move(find)));
+  HashedUpload hashed(part, row.like_s3.has_value());
+  GODWIT_CO_TRY(StagedUpload staged, co_await calls_.receive(context, hashed.upload()));
+  Description description = calls_.description();
+  description.token = hashed.md5_or(description.token);
+  auto commit = [upload, place, staged = std::move(staged),
+                 description](const std::shared_ptr<Tables>& tables) mutable {
     auto part_info = tables->uploads.commit(upload, place.number, staged, description);
     if (!part_info) tables->bodies.discard(staged);
     return part_info;

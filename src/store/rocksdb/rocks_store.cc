@@ -4,6 +4,7 @@
 
 #include "store/driver.h"
 #include "store/etag.h"
+#include "store/receive.h"
 #include "store/rocksdb/commits.h"
 #include "store/rocksdb/rocks_body.h"
 #include "store/rocksdb/rocks_listing.h"
@@ -162,11 +163,13 @@ class RocksStore final : public Driver, public MountPoint {
 
   Task<PutResult> store(const Context& context, const std::string& key, Upload upload,
                         const PutOptions& options) {
-    GODWIT_CO_TRY(StagedUpload staged, co_await calls_.receive(context, upload));
+    HashedUpload hashed(upload, options);
+    GODWIT_CO_TRY(StagedUpload staged, co_await calls_.receive(context, hashed.upload()));
     Put put{.key = root_ + key,
             .staged = std::move(staged),
             .options = options,
             .description = calls_.description()};
+    put.options.content_etag = hashed.md5_or(options.content_etag);
     co_return co_await commits_.put(std::move(put));
   }
 

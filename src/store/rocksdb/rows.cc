@@ -104,6 +104,7 @@ std::string encode(const UploadRow& upload) {
   Packer row;
   row.add(std::string_view(upload.key));
   add(row, upload.started);
+  if (upload.like_s3) pack(row, *upload.like_s3);
   return row.take();
 }
 
@@ -112,6 +113,7 @@ Result<UploadRow> decode_upload(std::string_view bytes) {
   UploadRow upload;
   upload.key = row.text();
   upload.started = time_of(row);
+  if (!row.whole()) upload.like_s3 = unpack_metadata(row);
   if (!row.whole()) return no_row("an upload");
   return upload;
 }

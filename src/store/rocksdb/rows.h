@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -49,6 +50,7 @@ struct Header {
 struct UploadRow {
   std::string key;
   WallTime started{};
+  std::optional<Metadata> like_s3 = {};  ///< of one with PutOptions::s3_etag
 };
 
 [[nodiscard]] std::string object_row(std::string_view key);

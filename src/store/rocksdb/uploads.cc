@@ -33,19 +33,19 @@ Result<void> Uploads::create(const std::string& id, const UploadRow& upload) {
   return database_.write(batch, kv::Durability::later);
 }
 
-Result<void> Uploads::check(const UploadId& upload) const {
+Result<UploadRow> Uploads::find(const UploadId& upload) const {
   GODWIT_TRY(const auto row, database_.get(upload_row(upload.id)));
   if (!row) return no_such_upload();
-  GODWIT_TRY(const UploadRow found, decode_upload(*row));
+  GODWIT_TRY(UploadRow found, decode_upload(*row));
   if (found.key != upload.key) return no_such_upload();
-  return {};
+  return found;
 }
 
 // Not synced: a power loss that takes a part takes it from `parts` too, and `complete` syncs all.
 Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, StagedUpload& staged,
                                  const Description& description) {
   const std::lock_guard lock(lock_of(upload.id));
-  GODWIT_CHECK(check(upload));
+  GODWIT_CHECK(find(upload));
   const std::string row = part_row(upload.id, number);
   GODWIT_TRY(const auto before, database_.get(row));
   Header old;
@@ -78,7 +78,7 @@ Result<Uploads::Parts> Uploads::read_parts(const std::string& id) const {
 }
 
 Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
-  GODWIT_CHECK(check(upload));
+  GODWIT_CHECK(find(upload));
   GODWIT_TRY(const Parts parts, read_parts(upload.id));
   std::vector<PartInfo> arrived;
   for (const auto& [number, part] : parts) arrived.push_back({number, part.size, part.etag});
@@ -99,10 +99,11 @@ Objects::Along Uploads::end_of(const std::string& id, const Parts& unowned) {
 Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const PartInfo> wanted,
                                     const PutOptions& options, const Description& description) {
   const std::lock_guard lock(lock_of(upload.id));
-  GODWIT_CHECK(check(upload));
+  GODWIT_TRY(const UploadRow row, find(upload));
   GODWIT_CHECK(check_parts(wanted));
   GODWIT_TRY(Parts parts, read_parts(upload.id));
-  Header header = Objects::header_of(options, description);
+  Header header = Objects::header_of(
+      row.like_s3 ? completed_like_s3(options, *row.like_s3, wanted) : options, description);
   for (const PartInfo& part : wanted) {
     const auto found = parts.find(part.number);
     if (found == parts.end() || found->second.etag != part.etag) {
@@ -120,8 +121,9 @@ Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const Part
 
 Result<void> Uploads::remove(const UploadId& upload) {
   const std::lock_guard lock(lock_of(upload.id));
-  const Result<void> there = check(upload);
-  if (!there) return there.error().code() == Code::not_found ? Result<void>() : there;
+  const Result<UploadRow> there = find(upload);
+  if (!there && there.error().code() == Code::not_found) return {};
+  GODWIT_CHECK(there);
   GODWIT_TRY(const Parts parts, read_parts(upload.id));
   const Objects::Along along = end_of(upload.id, parts);
   GODWIT_CHECK(database_.write(along.batch, kv::Durability::later));

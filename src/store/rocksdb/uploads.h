@@ -19,7 +19,7 @@ class Uploads {
       : database_(database), bodies_(bodies), objects_(objects) {}
 
   [[nodiscard]] Result<void> create(const std::string& id, const UploadRow& upload);
-  [[nodiscard]] Result<void> check(const UploadId& upload) const;
+  [[nodiscard]] Result<UploadRow> find(const UploadId& upload) const;
   /// Makes the staged upload the part, in place of what it was.
   [[nodiscard]] Result<PartInfo> commit(const UploadId& upload, std::uint32_t number,
                                         StagedUpload& staged, const Description& description);

@@ -12,27 +12,9 @@
 namespace godwit::s3 {
 namespace {
 
-constexpr std::string_view kUserPrefix = "x-amz-meta-";
 constexpr std::string_view kModifiedHeader = "x-amz-meta-mtime";
 
 using TextField = std::string Metadata::*;
-/// Header name (as SigV4 wants it) and where it is kept.
-constexpr std::array<std::pair<std::string_view, TextField>, 7> kFields = {{
-    {"content-type", &Metadata::content_type},
-    {"cache-control", &Metadata::cache_control},
-    {"content-disposition", &Metadata::content_disposition},
-    {"content-encoding", &Metadata::content_encoding},
-    {"content-language", &Metadata::content_language},
-    {"expires", &Metadata::expires},
-    {"x-amz-storage-class", &Metadata::storage_class},
-}};
-
-std::string lower(std::string_view text) {
-  std::string result(text);
-  std::ranges::transform(result, result.begin(),
-                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return result;
-}
 
 std::string decode_base64(std::string_view text) {
   std::string plain(text.size(), '\0');
@@ -84,6 +66,13 @@ std::string mtime_text(WallTime time) {
 }
 
 }  // namespace
+
+std::string lower(std::string_view text) {
+  std::string result(text);
+  std::ranges::transform(result, result.begin(),
+                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  return result;
+}
 
 std::optional<Bytes> to_size(std::string_view text) {
   Bytes number = 0;

@@ -1,10 +1,30 @@
 #pragma once
 
+#include <array>
+#include <string>
+#include <string_view>
+#include <utility>
+
 #include "http/transport.h"
 #include "store/s3/s3_config.h"
 #include "store/store.h"
 
 namespace godwit::s3 {
+
+/// Headers of metadata, but for the user's own: the name in lower case, and where it is kept.
+inline constexpr std::array<std::pair<std::string_view, std::string Metadata::*>, 7> kFields = {{
+    {"content-type", &Metadata::content_type},
+    {"cache-control", &Metadata::cache_control},
+    {"content-disposition", &Metadata::content_disposition},
+    {"content-encoding", &Metadata::content_encoding},
+    {"content-language", &Metadata::content_language},
+    {"expires", &Metadata::expires},
+    {"x-amz-storage-class", &Metadata::storage_class},
+}};
+inline constexpr std::string_view kUserPrefix = "x-amz-meta-";
+
+/// Of ASCII letters.
+[[nodiscard]] std::string lower(std::string_view text);
 
 /// Adds what a new object is to be: metadata, tags, storage class, encryption.
 void add_metadata(http::Headers& headers, const PutOptions& options, const Config& config);

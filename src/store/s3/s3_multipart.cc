@@ -18,13 +18,6 @@ std::string part_query(const UploadId& upload, std::uint32_t number) {
   return "partNumber=" + std::to_string(number) + "&uploadId=" + encode(upload.id);
 }
 
-/// The token of an object of these parts; empty where theirs are no MD5s.
-std::string composed_etag(std::span<const PartInfo> parts) {
-  std::vector<std::string> md5s;
-  for (const PartInfo& part : parts) md5s.push_back(part.etag);
-  return compose_etag(md5s).value_or("");
-}
-
 /// A list that would never end, or shows what nobody asked for.
 std::unexpected<Error> stuck(Where place) {
   return fail(Error(Code::corrupted, "the service's list does not go on, or left its prefix")
@@ -134,7 +127,7 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   call.body = &body;
   call.body_size = xml.size();
   call.body_hash = payload_hash(xml);
-  Expected expected{composed_etag(parts), context.world().mono_now()};
+  Expected expected{compose_etag(parts).value_or(""), context.world().mono_now()};
   Result<std::string> answer = co_await client_.send_for_text(context, call);
   if (answer && root_name(*answer) != "CompleteMultipartUploadResult") {
     answer = fail(Error(Code::corrupted, "the service's answer does not say that it is complete")

@@ -43,16 +43,4 @@ Task<PutResult> settle(Client& client, const Context& context, const std::string
   co_return PutResult{std::move(etag)};
 }
 
-Task<std::size_t> Md5Body::read(MutableByteSpan into) {
-  GODWIT_CO_TRY(const std::size_t count, co_await inner_.read(into));
-  md5_.update(into.first(count));
-  co_return count;
-}
-
-Result<void> Md5Body::rewind() {
-  GODWIT_CHECK(inner_.rewind());
-  md5_ = Md5();
-  return {};
-}
-
 }  // namespace godwit::s3

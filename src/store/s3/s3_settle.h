@@ -22,18 +22,4 @@ struct Expected {
 [[nodiscard]] Task<PutResult> settle(Client& client, const Context& context, const std::string& key,
                                      const Expected& expected, Error error);
 
-/// A body that tells the MD5 of what went through it, for writes that may have to be settled.
-class Md5Body final : public Body {
- public:
-  explicit Md5Body(Body& inner) : inner_(inner) {}
-  [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
-  [[nodiscard]] Result<void> rewind() override;
-  /// In hexadecimal; once, at the end.
-  [[nodiscard]] std::string finish() { return to_hex(md5_.finish()); }
-
- private:
-  Body& inner_;
-  Md5 md5_;
-};
-
 }  // namespace godwit::s3

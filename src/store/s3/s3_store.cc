@@ -4,6 +4,7 @@
 
 #include "http/url.h"
 #include "store/etag.h"
+#include "store/receive.h"
 #include "store/s3/s3_chunked_body.h"
 #include "store/s3/s3_client.h"
 #include "store/s3/s3_errors.h"

@@ -208,8 +208,27 @@ class RealFile final : public File {
     while (offset < end) {
       const ByteRange data = from.data_at(offset, end);
       if (data.size == 0) return end_with_hole(from, end);
-      GODWIT_CHECK(copy_data(from, data.offset, data.size));
+      GODWIT_CHECK(copy_range(from, data, data.offset));
       offset = data.offset + data.size;
+    }
+    return {};
+  }
+
+  Result<void> copy_range(File& source, ByteRange range, Bytes to) override {
+    auto& from = dynamic_cast<RealFile&>(source);
+    auto read_offset = static_cast<off_t>(range.offset);
+    auto write_offset = static_cast<off_t>(to);
+    for (Bytes count = range.size; count > 0;) {
+      const ssize_t copied = uninterrupted([&] {
+        return ::copy_file_range(from.fd(), &read_offset, fd(), &write_offset, count, 0);
+      });
+      if (copied < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP)) {
+        const ByteRange left{static_cast<Bytes>(read_offset), count};
+        return copy_through_memory(from, left, static_cast<Bytes>(write_offset));
+      }
+      if (copied < 0) return failed("copy to", path_);
+      if (copied == 0) return ended_early(from.path_);
+      count -= static_cast<Bytes>(copied);
     }
     return {};
   }
@@ -283,33 +302,15 @@ class RealFile final : public File {
     return truncate(end);
   }
 
-  Result<void> copy_data(RealFile& from, Bytes offset, Bytes count) {
-    auto read_offset = static_cast<off_t>(offset);
-    auto write_offset = static_cast<off_t>(offset);
-    while (count > 0) {
-      const ssize_t copied = uninterrupted([&] {
-        return ::copy_file_range(from.fd(), &read_offset, fd(), &write_offset, count, 0);
-      });
-      if (copied < 0 && (errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP)) {
-        return copy_through_memory(from, static_cast<Bytes>(read_offset), count);
-      }
-      if (copied < 0) return failed("copy to", path_);
-      if (copied == 0) return ended_early(from.path_);
-      count -= static_cast<Bytes>(copied);
-    }
-    return {};
-  }
-
-  Result<void> copy_through_memory(RealFile& from, Bytes offset, Bytes count) {
+  Result<void> copy_through_memory(RealFile& from, ByteRange range, Bytes to) {
     std::string buffer(kCopyBuffer, '\0');
-    while (count > 0) {
-      const auto want = static_cast<std::size_t>(std::min<Bytes>(buffer.size(), count));
+    for (Bytes done = 0; done < range.size;) {
+      const auto want = static_cast<std::size_t>(std::min<Bytes>(buffer.size(), range.size - done));
       const auto space = std::as_writable_bytes(std::span(buffer)).first(want);
-      GODWIT_TRY(const std::size_t got, from.read_at(offset, space));
+      GODWIT_TRY(const std::size_t got, from.read_at(range.offset + done, space));
       if (got == 0) return ended_early(from.path_);
-      GODWIT_CHECK(write_at(offset, space.first(got)));
-      offset += got;
-      count -= got;
+      GODWIT_CHECK(write_at(to + done, space.first(got)));
+      done += got;
     }
     return {};
   }

@@ -70,11 +70,15 @@ Result<FileStat> SimFile::stat() {
 }
 
 Result<void> SimFile::copy_from(File& source, Bytes offset, Bytes count) {
-  std::string buffer(count, '\0');
+  return copy_range(source, {offset, count}, offset);
+}
+
+Result<void> SimFile::copy_range(File& source, ByteRange range, Bytes to) {
+  std::string buffer(range.size, '\0');
   GODWIT_TRY(const std::size_t got,
-             source.read_at(offset, std::as_writable_bytes(std::span(buffer))));
-  GODWIT_CHECK(write_at(offset, as_bytes(buffer).first(got)));
-  if (got == count) return {};
+             source.read_at(range.offset, std::as_writable_bytes(std::span(buffer))));
+  GODWIT_CHECK(write_at(to, as_bytes(buffer).first(got)));
+  if (got == range.size) return {};
   return failed(Code::precondition_failed, "copy to", path_, "the source became shorter meanwhile");
 }
 

@@ -20,6 +20,7 @@ class SimFile final : public File {
   [[nodiscard]] Result<void> truncate(Bytes size) override;
   [[nodiscard]] Result<FileStat> stat() override;
   [[nodiscard]] Result<void> copy_from(File& source, Bytes offset, Bytes count) override;
+  [[nodiscard]] Result<void> copy_range(File& source, ByteRange range, Bytes to) override;
   [[nodiscard]] Result<std::optional<std::string>> attribute(const std::string& name) override;
   [[nodiscard]] Result<void> set_attribute(const std::string& name,
                                            const std::string& value) override;

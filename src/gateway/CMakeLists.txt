@@ -1,0 +1,5 @@
+godwit_add_library(gateway
+  SOURCES auth.cc bucket_calls.cc buckets.cc call.cc chunk_decoder.cc config.cc gateway.cc listing.cc object_calls.cc
+          object_headers.cc payload.cc request.cc s3_error.cc upload_calls.cc xml.cc
+  DEPS base world http store store_s3 transfer topology
+  LINK PkgConfig::ZLIB)

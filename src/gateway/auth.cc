@@ -1,0 +1,245 @@
+#include "gateway/auth.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "http/url.h"
+#include "store/s3/s3_headers.h"
+#include "store/s3/s3_xml.h"
+
+namespace godwit::gateway {
+namespace {
+
+constexpr std::string_view kAlgorithm = "AWS4-HMAC-SHA256";
+constexpr std::string_view kLinkSignature = "X-Amz-Signature";
+constexpr std::size_t kSignatureSize = 64;
+constexpr Duration kMostSkew = std::chrono::minutes(15);
+constexpr std::chrono::seconds kLongestLink = std::chrono::days(7);
+
+/// The parameters that a signature of version 2 covers, beside those that begin with "response-".
+/// Others that it would cover are refused as not built.
+constexpr std::array<std::string_view, 7> kSubresources = {
+    "delete", "location", "partNumber", "tagging", "uploadId", "uploads", "versioning"};
+
+std::vector<std::string_view> split(std::string_view text, char between) {
+  std::vector<std::string_view> pieces;
+  while (!text.empty()) {
+    pieces.push_back(text.substr(0, text.find(between)));
+    text.remove_prefix(std::min(text.size(), pieces.back().size() + 1));
+  }
+  return pieces;
+}
+
+/// "20130524T000000Z".
+std::optional<WallTime> parse_amz_date(std::string_view text) {
+  if (text.size() != 16) return std::nullopt;
+  std::string written(text);
+  written.insert(13, ":").insert(11, ":").insert(6, "-").insert(4, "-");
+  return s3::parse_timestamp(written);
+}
+
+/// Of "NAME=VALUE, NAME=VALUE".
+std::string_view field_of(std::string_view header, std::string_view name) {
+  const std::size_t at = header.find(name);
+  if (at == std::string_view::npos) return {};
+  const std::string_view rest = header.substr(at + name.size());
+  return rest.substr(0, rest.find_first_of(", "));
+}
+
+std::string canonical_query(const Query& query) {
+  std::string text;
+  for (const auto& [name, value] : query) {
+    if (name == kLinkSignature) continue;
+    text.append(http::uri_encode(name, http::Slash::encode)).append("=");
+    text.append(http::uri_encode(value, http::Slash::encode)).append("&");
+  }
+  return text;
+}
+
+/// Whether a header is one of the query, all of which is signed.
+bool is_of_query(const Request& request, const http::Headers::Field& header) {
+  return std::ranges::any_of(request.query, [&](const auto& each) {
+    return each.second == header.second && s3::lower(each.first) == header.first;
+  });
+}
+
+using SignedHeaders = std::vector<std::pair<std::string_view, std::string_view>>;
+
+/// Whoever has a link, or has seen a request, must not add what it does.
+OrRefused<SignedHeaders> signed_headers(const Request& request, std::string_view list) {
+  const std::vector<std::string_view> names = split(list, ';');
+  if (!std::ranges::count(names, "host")) return refuse(kAccessDenied, "Host is not signed");
+  SignedHeaders headers{{"host", request.host}};
+  for (const auto& header : request.headers.fields()) {
+    const std::string& name = header.first;
+    const bool is_signed = std::ranges::count(names, name) > 0;
+    if (is_signed && name != "host") headers.emplace_back(name, header.second);
+    const bool must_be = name.starts_with("x-amz-") && name != "x-amz-content-sha256";
+    if (must_be && !is_signed && !is_of_query(request, header)) {
+      return refuse(kAccessDenied, "the header '" + name + "' is not signed");
+    }
+  }
+  // A proxy answers it, and does not pass it on.
+  if (std::ranges::count(names, "expect") > 0 && !request.headers.find("expect")) {
+    headers.emplace_back("expect", "100-continue");
+  }
+  return headers;
+}
+
+std::unexpected<S3Error> other_signature() {
+  return refuse(kSignatureMismatch,
+                "the signature is not that of this request: is the secret key right, and does a "
+                "proxy pass on Host and the path as they are?");
+}
+
+std::unexpected<S3Error> expired() { return refuse(kAccessDenied, "Request has expired"); }
+
+std::string text_to_sign_v2(const Request& request, std::string_view expires) {
+  std::string text = request.method + "\n";
+  text.append(request.headers.find("content-md5").value_or("")).append("\n");
+  text.append(request.headers.find("content-type").value_or("")).append("\n");
+  text.append(expires).append("\n");
+  std::map<std::string_view, std::string> amz;
+  for (const auto& [name, value] : request.headers.fields()) {
+    if (!name.starts_with("x-amz-")) continue;
+    const auto [field, is_new] = amz.try_emplace(name);
+    field->second.append(is_new ? "" : ",").append(value);
+  }
+  for (const auto& [name, value] : amz) text.append(name).append(":").append(value).append("\n");
+  if (request.is_bucket_in_host) text.append("/").append(request.bucket);
+  text += request.raw_path;
+  char before = '?';
+  for (const auto& [name, value] : request.query) {
+    if (!name.starts_with("response-") && !std::ranges::count(kSubresources, name)) continue;
+    text.append(1, std::exchange(before, '&')).append(name);
+    if (!value.empty()) text.append("=").append(value);
+  }
+  return text;
+}
+
+}  // namespace
+
+/// What a request says of its signature of version 4.
+struct Authenticator::Claim {
+  std::string_view credential;  ///< "KEY/DATE/REGION/s3/aws4_request"
+  std::string_view headers;     ///< "host;x-amz-date"
+  std::string_view signature;
+  std::string_view payload;
+  WallTime time{};
+};
+
+Authenticator::Authenticator(const std::vector<AccessKey>& keys) {
+  for (const AccessKey& key : keys) keys_[key.id].key = std::make_shared<const AccessKey>(key);
+}
+
+OrRefused<Authenticator::Known*> Authenticator::find(std::string_view id) {
+  const auto found = keys_.find(id);
+  if (found != keys_.end()) return &found->second;
+  return refuse(kInvalidAccessKey, "there is no such access key");
+}
+
+OrRefused<Signed> Authenticator::check(const Request& request, WallTime now) {
+  if (request.headers.find("authorization")) {
+    GODWIT_TRY(const Claim claim, claim_of_header(request, now));
+    return check_v4(request, claim);
+  }
+  if (request.query.contains(kLinkSignature)) {
+    GODWIT_TRY(const Claim claim, claim_of_link(request, now));
+    return check_v4(request, claim);
+  }
+  if (request.query.contains("Signature")) return check_v2(request, now);
+  return refuse(kAccessDenied, "the request is not signed");
+}
+
+OrRefused<Authenticator::Claim> Authenticator::claim_of_header(const Request& request,
+                                                               WallTime now) {
+  const std::string_view header = request.headers.find("authorization").value_or("");
+  if (header.substr(0, header.find(' ')) != kAlgorithm) {
+    return refuse(kNotImplemented, "godwit takes signatures of version 4: use AWS4-HMAC-SHA256");
+  }
+  const auto amz_date = request.headers.find("x-amz-date");
+  const auto time = amz_date ? parse_amz_date(*amz_date)
+                             : s3::parse_http_date(request.headers.find("date").value_or(""));
+  if (!time) return refuse(kAccessDenied, "the request has no x-amz-date that is a time");
+  if (*time > now + kMostSkew || *time < now - kMostSkew) {
+    return refuse(kTimeSkewed, "the client's clock is off by over 15 minutes: here it is " +
+                                   http::amz_date(now));
+  }
+  const auto payload = request.headers.find("x-amz-content-sha256");
+  if (!payload) return refuse(kInvalidRequest, "the header x-amz-content-sha256 is missing");
+  return Claim{.credential = field_of(header, "Credential="),
+               .headers = field_of(header, "SignedHeaders="),
+               .signature = field_of(header, "Signature="),
+               .payload = *payload,
+               .time = *time};
+}
+
+OrRefused<Authenticator::Claim> Authenticator::claim_of_link(const Request& request, WallTime now) {
+  const auto said = [&](std::string_view name) { return request.parameter(name).value_or(""); };
+  const auto time = parse_amz_date(said("X-Amz-Date"));
+  const auto seconds = s3::to_size(said("X-Amz-Expires"));
+  if (said("X-Amz-Algorithm") != kAlgorithm || !time || !seconds ||
+      std::cmp_greater(*seconds, kLongestLink.count())) {
+    return refuse(kLinkMalformed,
+                  "a link needs X-Amz-Algorithm, X-Amz-Date, and X-Amz-Expires of at most 7 days");
+  }
+  if (*time > now + kMostSkew) return refuse(kAccessDenied, "Request is not valid yet");
+  if (now > *time + std::chrono::seconds(*seconds)) return expired();
+  return Claim{
+      .credential = said("X-Amz-Credential"),
+      .headers = said("X-Amz-SignedHeaders"),
+      .signature = said(kLinkSignature),
+      .payload = request.headers.find("x-amz-content-sha256").value_or(http::kUnsignedPayload),
+      .time = *time};
+}
+
+OrRefused<Signed> Authenticator::check_v4(const Request& request, const Claim& claim) {
+  const std::vector<std::string_view> scope = split(claim.credential, '/');
+  if (scope.size() != 5 || scope[3] != "s3") {
+    return refuse(kAuthorizationMalformed, "the credential is not KEY/DATE/REGION/s3/aws4_request");
+  }
+  GODWIT_TRY(Known* const known, find(scope[0]));
+  GODWIT_TRY(const SignedHeaders headers, signed_headers(request, claim.headers));
+  if (!known->signer || known->signer->region() != scope[2]) {
+    known->signer.emplace(std::string(scope[2]), "s3");
+  }
+  const http::Credentials credentials{known->key->id, known->key->secret, {}};
+  const std::string query = canonical_query(request.query);
+  const auto sign = [&](std::string_view path) {
+    return known->signer->authorization(
+        credentials, {request.method, path, query, headers, claim.payload, claim.time});
+  };
+  const auto holds = [&claim](std::string_view expected) {
+    return is_same_secret(claim.signature, expected.substr(expected.size() - kSignatureSize));
+  };
+  std::string expected = sign(request.raw_path);
+  // A browser or a proxy may have escaped the path otherwise than who signed it.
+  if (!holds(expected)) {
+    expected = sign(http::uri_encode(http::uri_decode(request.raw_path).value_or(""),
+                                     http::Slash::keep));
+  }
+  if (!holds(expected)) return other_signature();
+  Signed by{known->key, std::string(claim.payload)};
+  if (claim.payload.starts_with(http::kSignedChunks)) {
+    by.chunks = known->signer->chunks(credentials, claim.time, expected);
+  }
+  return by;
+}
+
+OrRefused<Signed> Authenticator::check_v2(const Request& request, WallTime now) {
+  const std::string_view expires = request.parameter("Expires").value_or("");
+  const auto until = s3::to_size(expires);
+  if (!until) return refuse(kAccessDenied, "a link needs AWSAccessKeyId, Expires and Signature");
+  GODWIT_TRY(const Known* const known, find(request.parameter("AWSAccessKeyId").value_or("")));
+  const auto expected =
+      hmac_sha1(as_bytes(known->key->secret), as_bytes(text_to_sign_v2(request, expires)));
+  if (!is_same_secret(request.parameter("Signature").value_or(""), to_base64(expected))) {
+    return other_signature();
+  }
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
+  if (std::cmp_greater(seconds.count(), *until)) return expired();
+  return Signed{known->key, std::string(http::kUnsignedPayload)};
+}
+
+}  // namespace godwit::gateway

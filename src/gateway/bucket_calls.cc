@@ -1,0 +1,148 @@
+#include <algorithm>
+#include <utility>
+
+#include "base/timestamp.h"
+#include "base/utf8.h"
+#include "gateway/call.h"
+#include "http/url.h"
+
+namespace godwit::gateway {
+namespace {
+
+bool is_second_version(const Request& request) { return request.parameter("list-type") == "2"; }
+
+OrRefused<PageQuery> page_query_of(const Request& request) {
+  const auto said = [&](std::string_view name) {
+    return std::string(request.parameter(name).value_or(""));
+  };
+  GODWIT_TRY(const Bytes most, count_of(request, "max-keys", kFullPage));
+  PageQuery query{.prefix = said("prefix"),
+                  .delimiter = said("delimiter"),
+                  .after = said(is_second_version(request) ? "start-after" : "marker"),
+                  .most = std::min<std::size_t>(most, kFullPage)};
+  if (const std::string token = said("continuation-token"); !token.empty()) {
+    const auto after = from_hex(token);
+    if (!after) return refuse(kInvalidArgument, "the continuation token is none of this service");
+    query.after = *after;
+  }
+  for (const std::string* const text : {&query.prefix, &query.delimiter, &query.after}) {
+    if (!is_utf8(*text) || text->contains('\0')) {
+      return refuse(kInvalidArgument, "prefix, delimiter and marker are UTF-8 without a NUL");
+    }
+  }
+  if (request.parameter("encoding-type").value_or("url") != "url") {
+    return refuse(kInvalidArgument, "the only encoding-type is 'url'");
+  }
+  return query;
+}
+
+/// Where the page began, and where the next one does.
+void add_markers(XmlWriter& xml, const Request& request, const Page& page) {
+  const std::string last = page.entries.empty() ? "" : page.entries.back().key;
+  if (!is_second_version(request)) {
+    xml.add("Marker", listed_name(request, request.parameter("marker").value_or("")));
+    if (page.is_truncated) xml.add("NextMarker", listed_name(request, last));
+    return;
+  }
+  xml.add("KeyCount", page.entries.size());
+  if (const auto after = request.parameter("start-after")) {
+    xml.add("StartAfter", listed_name(request, *after));
+  }
+  if (const auto token = request.parameter("continuation-token")) {
+    xml.add("ContinuationToken", *token);
+  }
+  if (page.is_truncated) xml.add("NextContinuationToken", to_hex(as_bytes(last)));
+}
+
+void add_owner(XmlWriter& xml) {
+  xml.open("Owner").add("ID", "godwit").add("DisplayName", "godwit").close();
+}
+
+void add_entries(XmlWriter& xml, const Request& request, const Page& page) {
+  const bool has_owner = !is_second_version(request) || request.parameter("fetch-owner") == "true";
+  for (const ListEntry& entry : page.entries) {
+    if (entry.is_prefix) continue;
+    xml.open("Contents").add("Key", listed_name(request, entry.key));
+    xml.add("LastModified", timestamp(entry.modified)).add("ETag", quoted(entry.etag));
+    xml.add("Size", entry.size).add("StorageClass", "STANDARD");
+    if (has_owner) add_owner(xml);
+    xml.close();
+  }
+  for (const ListEntry& entry : page.entries) {
+    if (!entry.is_prefix) continue;
+    xml.open("CommonPrefixes").add("Prefix", listed_name(request, entry.key)).close();
+  }
+}
+
+}  // namespace
+
+std::string listed_name(const Request& request, std::string_view name) {
+  if (!request.query.contains("encoding-type")) return std::string(name);
+  return http::uri_encode(name, http::Slash::keep);
+}
+
+Reply list_buckets(const Call& call) {
+  GODWIT_CO_TRY(const std::vector<ListEntry> buckets, co_await call.buckets.all(call.id));
+  XmlWriter xml("ListAllMyBucketsResult");
+  add_owner(xml);
+  xml.open("Buckets");
+  for (const ListEntry& bucket : buckets) {
+    if (!call.signer.may(Right::any, bucket.key)) continue;
+    xml.open("Bucket").add("Name", bucket.key).add("CreationDate", timestamp(bucket.modified));
+    xml.close();
+  }
+  co_return with_document(answer_of(call.world, call.id), xml.finish());
+}
+
+Reply create_bucket(const Call& call) {
+  // It may name a region. A bucket is in all of its group's.
+  GODWIT_CO_CHECK(co_await call.payload.read_text());
+  GODWIT_CO_CHECK(co_await call.buckets.create(call.request.bucket, call.id));
+  http::Answer answer = answer_of(call.world, call.id);
+  answer.headers.add("Location", "/" + call.request.bucket);
+  co_return answer;
+}
+
+Reply head_bucket(const Call& call) {
+  GODWIT_CO_CHECK(co_await call.buckets.find(call.request.bucket, call.id));
+  http::Answer answer = answer_of(call.world, call.id);
+  answer.headers.add("x-amz-bucket-region", call.config.region);
+  co_return answer;
+}
+
+Reply delete_bucket(const Call& call) {
+  GODWIT_CO_CHECK(co_await call.buckets.remove(call.request.bucket, call.id));
+  co_return answer_of(call.world, call.id, 204);
+}
+
+Reply get_location(const Call& call) {
+  GODWIT_CO_CHECK(co_await call.buckets.find(call.request.bucket, call.id));
+  XmlWriter xml("LocationConstraint");
+  // S3 has no word for its first region.
+  if (call.config.region != "us-east-1") xml.text(call.config.region);
+  co_return with_document(answer_of(call.world, call.id), xml.finish());
+}
+
+/// As of a bucket that never had versions: those of `keep_versions` are not shown here.
+Reply get_versioning(const Call& call) {
+  GODWIT_CO_CHECK(co_await call.buckets.find(call.request.bucket, call.id));
+  co_return with_document(answer_of(call.world, call.id),
+                          XmlWriter("VersioningConfiguration").finish());
+}
+
+Reply list_objects(const Call& call) {
+  const Request& request = call.request;
+  GODWIT_CO_TRY(const Bucket bucket, co_await call.buckets.find(request.bucket, call.id));
+  GODWIT_CO_TRY(const PageQuery query, page_query_of(request));
+  GODWIT_CO_TRY(const Page page, co_await bucket.list(query));
+  XmlWriter xml("ListBucketResult");
+  xml.add("Name", request.bucket).add("Prefix", listed_name(request, query.prefix));
+  if (!query.delimiter.empty()) xml.add("Delimiter", listed_name(request, query.delimiter));
+  if (request.query.contains("encoding-type")) xml.add("EncodingType", "url");
+  xml.add("MaxKeys", query.most).flag("IsTruncated", page.is_truncated);
+  add_markers(xml, request, page);
+  add_entries(xml, request, page);
+  co_return with_document(answer_of(call.world, call.id), xml.finish());
+}
+
+}  // namespace godwit::gateway

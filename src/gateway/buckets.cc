@@ -1,0 +1,150 @@
+#include "gateway/buckets.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "store/objects.h"
+
+namespace godwit::gateway {
+namespace {
+
+/// No bucket has such a name.
+constexpr const char* kMarkers = "_buckets/";
+constexpr Duration kSeenFor = std::chrono::seconds(10);
+/// Bytes a second: nobody waits for a body that is slower.
+constexpr Bytes kSlowest = 16 * kKiB;
+
+std::unexpected<S3Error> no_bucket(const std::string& name) {
+  return refuse(kNoSuchBucket, "there is no bucket '" + name + "'");
+}
+
+}  // namespace
+
+OrRefused<std::string> Bucket::key_of(const std::string& key) const {
+  std::string whole = prefix + key;
+  if (whole.size() > kLongestKey) {
+    return refuse(kKeyTooLong,
+                  "a key has at most " + std::to_string(kLongestKey - prefix.size()) + " bytes here");
+  }
+  GODWIT_CHECK(check_key(whole));
+  GODWIT_CHECK(check_user_key(whole));
+  return whole;
+}
+
+Context Bucket::patient(Bytes size) const {
+  if (timeout == Duration::zero()) return context;
+  return context.with_timeout(timeout + std::chrono::seconds(size / kSlowest));
+}
+
+Task<Page> Bucket::list(PageQuery query) const {
+  query.prefix.insert(0, prefix);
+  if (!query.after.empty()) query.after.insert(0, prefix);
+  const OpenListing open = [this](const ListOptions& range) { return group->list(range, reads); };
+  const Context limited = patient();
+  Result<Page> listed = co_await list_page(limited, open, query);
+  // The store can hold no key that begins so.
+  if (!listed && listed.error().code() == Code::invalid_argument) co_return Page();
+  GODWIT_CO_TRY(Page page, std::move(listed));
+  for (ListEntry& entry : page.entries) entry.key.erase(0, prefix.size());
+  // Others may have put an object there that is named like the prefix itself.
+  std::erase_if(page.entries, [](const ListEntry& each) { return each.key.empty(); });
+  co_return page;
+}
+
+Buckets::Buckets(const Config& config, Groups groups, const CancelToken& stop)
+    : config_(config), groups_(std::move(groups)) {
+  for (Group& group : std::views::values(groups_)) group.context = group.context.with_cancel(stop);
+}
+
+OrRefused<Bucket> Buckets::at(const BucketPlace& place, const std::string& request_id) const {
+  const auto found = groups_.find(place.group);
+  if (found == groups_.end()) {
+    return refuse(kUnavailable, "the group '" + place.group + "' is not served: see the log");
+  }
+  const Group& group = found->second;
+  return Bucket{.group = group.replicas,
+                .prefix = place.prefix,
+                .context = group.context.with_request_id(request_id),
+                .timeout = group.timeout,
+                .reads = {.region = group.region}};
+}
+
+OrRefused<Bucket> Buckets::markers(const std::string& request_id) const {
+  return at({config_.new_buckets_in, kMarkers}, request_id);
+}
+
+Step<Bucket> Buckets::find(const std::string& name, const std::string& request_id) {
+  const auto configured = config_.buckets.find(name);
+  if (configured != config_.buckets.end()) co_return at(configured->second, request_id);
+  if (config_.new_buckets_in.empty() || !check_bucket_name(name)) co_return no_bucket(name);
+  GODWIT_CO_TRY(Bucket bucket, markers(request_id));
+  const MonoTime now = bucket.context.world().mono_now();
+  const auto seen = seen_.find(name);
+  if (seen == seen_.end() || now - seen->second > kSeenFor) {
+    const Context context = bucket.patient();
+    const auto marker = co_await bucket.group->head(context, bucket.prefix + name, bucket.reads);
+    if (!marker && marker.error().code() == Code::not_found) {
+      seen_.erase(name);
+      co_return no_bucket(name);
+    }
+    GODWIT_CO_CHECK(marker);
+    seen_[name] = now;
+  }
+  bucket.prefix = name + "/";
+  co_return bucket;
+}
+
+Step<std::vector<ListEntry>> Buckets::all(const std::string& request_id) const {
+  std::vector<ListEntry> buckets;
+  for (const auto& [name, place] : config_.buckets) buckets.push_back({.key = name});
+  if (config_.new_buckets_in.empty()) co_return buckets;
+  GODWIT_CO_TRY(const Bucket made, markers(request_id));
+  PageQuery query;
+  for (bool has_more = true; has_more;) {
+    GODWIT_CO_TRY(const Page page, co_await made.list(query));
+    for (const ListEntry& each : page.entries) {
+      if (check_bucket_name(each.key) && !config_.buckets.contains(each.key)) buckets.push_back(each);
+      query.after = each.key;
+    }
+    has_more = page.is_truncated;
+  }
+  std::ranges::sort(buckets, {}, &ListEntry::key);
+  co_return buckets;
+}
+
+Step<void> Buckets::create(const std::string& name, const std::string& request_id) {
+  const auto there = co_await find(name, request_id);
+  if (there) co_return OrRefused<void>();
+  if (there.error().code != kNoSuchBucket) co_return std::unexpected(there.error());
+  GODWIT_CO_CHECK(where(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
+  if (config_.new_buckets_in.empty()) {
+    co_return refuse(kAccessDenied,
+                     "clients make no buckets here: add [s3.buckets." + name + "] to the config");
+  }
+  GODWIT_CO_TRY(const Bucket made, markers(request_id));
+  const Context context = made.patient();
+  ViewBody nothing({});
+  const transfer::Incoming marker{.body = &nothing, .size = 0};
+  const WriteOptions options;
+  GODWIT_CO_CHECK(co_await made.group->put(context, made.prefix + name, marker, options));
+  co_return OrRefused<void>();
+}
+
+Step<void> Buckets::remove(const std::string& name, const std::string& request_id) {
+  if (config_.buckets.contains(name)) {
+    co_return refuse(kAccessDenied, "the bucket is one of the config: remove it there");
+  }
+  GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
+  const PageQuery first{.most = 1};
+  GODWIT_CO_TRY(const Page page, co_await bucket.list(first));
+  if (!page.entries.empty()) co_return refuse(kBucketNotEmpty, "the bucket has objects");
+  const Context context = bucket.patient();
+  const WriteOptions options;
+  const auto removed = co_await bucket.group->remove(context, kMarkers + name, options);
+  seen_.erase(name);
+  GODWIT_CO_CHECK(removed);
+  co_return OrRefused<void>();
+}
+
+}  // namespace godwit::gateway

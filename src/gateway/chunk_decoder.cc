@@ -1,0 +1,104 @@
+#include "gateway/chunk_decoder.h"
+
+#include <algorithm>
+#include <charconv>
+#include <cstring>
+#include <utility>
+
+#include "store/s3/s3_headers.h"
+
+namespace godwit::gateway {
+namespace {
+
+constexpr std::size_t kLongestLine = 256;
+/// Clients differ in how many empty ones they send.
+constexpr std::size_t kMostTrailerLines = 8;
+
+std::unexpected<S3Error> no_frames(const char* why) {
+  return refuse(kIncompleteBody, std::string("the body is not aws-chunked: ") + why);
+}
+
+}  // namespace
+
+OrRefused<std::size_t> ChunkDecoder::decode(MutableByteSpan bytes) {
+  std::size_t count = 0;
+  for (std::size_t at = 0; at < bytes.size();) {
+    if (state_ == State::bytes) {
+      const auto size = static_cast<std::size_t>(std::min<Bytes>(left_, bytes.size() - at));
+      if (signer_) hash_.update(bytes.subspan(at, size));
+      if (at != count) std::memmove(&bytes[count], &bytes[at], size);
+      count += size;
+      at += size;
+      left_ -= size;
+      if (left_ == 0) state_ = State::end_of_chunk;
+      continue;
+    }
+    const char next = static_cast<char>(bytes[at++]);
+    if (next != '\n') {
+      if (line_.size() == kLongestLine) return no_frames("a line is too long");
+      line_ += next;
+      continue;
+    }
+    if (line_.ends_with('\r')) line_.pop_back();
+    GODWIT_CHECK(take_line(line_));
+    line_.clear();
+  }
+  return count;
+}
+
+OrRefused<void> ChunkDecoder::take_line(std::string_view line) {
+  if (state_ == State::size) return take_size(line);
+  if (state_ == State::trailer) return take_trailer(line);
+  if (!line.empty()) return no_frames("a chunk is longer than it says");
+  state_ = State::size;
+  return check_chunk();
+}
+
+OrRefused<void> ChunkDecoder::take_size(std::string_view line) {
+  constexpr std::string_view kSignature = ";chunk-signature=";
+  const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), left_, 16);
+  const std::string_view rest = line.substr(static_cast<std::size_t>(end - line.data()));
+  if (error != std::errc() || (signer_ ? !rest.starts_with(kSignature) : !rest.empty())) {
+    return no_frames("a chunk begins with no size, or not with the signature that was announced");
+  }
+  if (signer_) signature_ = rest.substr(kSignature.size());
+  state_ = left_ > 0 ? State::bytes : State::trailer;
+  if (left_ > 0) return {};
+  return check_chunk();
+}
+
+OrRefused<void> ChunkDecoder::check_chunk() {
+  if (!signer_ || is_same_secret(signature_, signer_->sign_digest(as_bytes(hash_.finish())))) {
+    return {};
+  }
+  return refuse(kChunkSignatureMismatch, "a chunk has another signature than it says");
+}
+
+OrRefused<void> ChunkDecoder::take_trailer(std::string_view line) {
+  if (++trailer_lines_ > kMostTrailerLines) return no_frames("too much follows the last chunk");
+  if (line.empty()) return {};
+  const std::size_t colon = line.find(':');
+  if (colon == std::string_view::npos || colon == 0) return no_frames("a trailer is no header");
+  std::string name = s3::lower(line.substr(0, colon));
+  std::string_view value = line.substr(colon + 1);
+  value.remove_prefix(std::min(value.find_first_not_of(' '), value.size()));
+  if (trailer_.first.empty()) {
+    trailer_ = {std::move(name), std::string(value)};
+    return {};
+  }
+  if (!signer_ || name != "x-amz-trailer-signature") return no_frames("there are several trailers");
+  is_trailer_signed_ =
+      is_same_secret(value, signer_->sign_trailer(trailer_.first + ":" + trailer_.second + "\n"));
+  if (is_trailer_signed_) return {};
+  return refuse(kChunkSignatureMismatch, "the trailer has another signature than it says");
+}
+
+OrRefused<http::Headers::Field> ChunkDecoder::finish() const {
+  if (state_ != State::trailer || !line_.empty()) return no_frames("it ends too early");
+  if (signer_ && !trailer_.first.empty() && !is_trailer_signed_) {
+    return refuse(kChunkSignatureMismatch, "the trailer is not signed");
+  }
+  return trailer_;
+}
+
+}  // namespace godwit::gateway

@@ -1,0 +1,57 @@
+#include "gateway/listing.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::gateway {
+namespace {
+
+/// U+10FFFF, the last character: hardly a key goes on behind it, and services take only UTF-8.
+constexpr std::string_view kLastCharacter = "\xf4\x8f\xbf\xbf";
+
+/// Where a walk through all keys goes on behind `key`: behind all of its common prefix.
+std::string behind(const PageQuery& query, const std::string& key) {
+  const std::string_view common = query.common_prefix(key);
+  return common.empty() ? key : std::max(key, std::string(common).append(kLastCharacter));
+}
+
+/// False when the page is full, and `entry` is left out for that.
+bool add_entry(const PageQuery& query, ListEntry entry, Page& page) {
+  const std::string_view common = query.common_prefix(entry.key);
+  if (!common.empty()) entry = {.key = std::string(common), .is_prefix = true};
+  if (entry.key <= (page.entries.empty() ? query.after : page.entries.back().key)) return true;
+  if (page.entries.size() == query.most) return false;
+  page.entries.push_back(std::move(entry));
+  return true;
+}
+
+}  // namespace
+
+std::string_view PageQuery::common_prefix(std::string_view key) const {
+  if (delimiter.empty() || !key.starts_with(prefix)) return {};
+  const std::size_t found = key.find(delimiter, prefix.size());
+  return found == std::string_view::npos ? "" : key.substr(0, found + delimiter.size());
+}
+
+Task<Page> list_page(const Context& context, const OpenListing& open, const PageQuery& query) {
+  Page page;
+  if (query.most == 0) co_return page;
+  // Stores skip what lies below a '/' by themselves.
+  const bool is_by_level = query.delimiter == "/";
+  ListOptions range{.prefix = query.prefix,
+                    .start_after = is_by_level ? query.after : behind(query, query.after),
+                    .depth = is_by_level ? Depth::level : Depth::all,
+                    .page_size = std::min(query.most + 1, kFullPage)};
+  std::unique_ptr<Listing> listing = open(range);
+  while (!page.is_truncated) {
+    GODWIT_CO_TRY(std::vector<ListEntry> entries, co_await listing->next(context));
+    if (entries.empty()) break;
+    range.start_after = behind(query, entries.back().key);
+    if (!is_by_level && range.start_after != entries.back().key) listing = open(range);
+    const auto add = [&](ListEntry& entry) { return add_entry(query, std::move(entry), page); };
+    page.is_truncated = !std::ranges::all_of(entries, add) || page.entries.size() == kFullPage;
+  }
+  co_return page;
+}
+
+}  // namespace godwit::gateway

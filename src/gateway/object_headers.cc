@@ -1,0 +1,159 @@
+#include "gateway/object_headers.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/utf8.h"
+#include "gateway/xml.h"
+#include "http/server.h"
+#include "store/s3/s3_headers.h"
+#include "store/s3/s3_xml.h"
+
+namespace godwit::gateway {
+namespace {
+
+constexpr Bytes kMostMetadata = 2 * kKiB;
+constexpr std::size_t kMostTags = 10;
+/// No object is larger.
+constexpr Bytes kToTheEnd = Bytes{1} << 62;
+
+/// Takes the first item off a list with commas.
+std::string_view take_item(std::string_view& list) {
+  std::string_view item = list.substr(0, list.find(','));
+  list.remove_prefix(std::min(list.size(), item.size() + 1));
+  item.remove_prefix(std::min(item.find_first_not_of(' '), item.size()));
+  return item.substr(0, item.find_last_not_of(' ') + 1);
+}
+
+/// The frames are gone when the body is stored.
+std::string without_frames(std::string_view codings) {
+  if (!codings.contains("aws-chunked")) return std::string(codings);
+  std::string left;
+  while (!codings.empty()) {
+    const std::string_view coding = take_item(codings);
+    if (coding != "aws-chunked") left.append(left.empty() ? "" : ",").append(coding);
+  }
+  return left;
+}
+
+/// What a link has in its query need not be fit for the headers of the next store.
+bool is_fit_for_headers(std::string_view name, std::string_view value) {
+  const auto is_control = [](unsigned char c) { return (c < ' ' && c != '\t') || c == 0x7f; };
+  const auto is_of_name = [](char c) {
+    return c > ' ' && c < 0x7f && !std::string_view("\"(),/:;<=>?@[\\]{}").contains(c);
+  };
+  return !name.empty() && std::ranges::all_of(name, is_of_name) &&
+         std::ranges::none_of(value, is_control);
+}
+
+OrRefused<void> add_user_metadata(const Request& request, Metadata& metadata) {
+  Bytes size = 0;
+  for (const auto& [header, value] : request.headers.fields()) {
+    if (!header.starts_with(s3::kUserPrefix)) continue;
+    const std::string name = header.substr(s3::kUserPrefix.size());
+    if (name.starts_with("godwit-")) {
+      return refuse(kInvalidArgument, "metadata that begin with 'godwit-' are godwit's own");
+    }
+    if (!is_fit_for_headers(name, value)) {
+      return refuse(kInvalidArgument, "'" + header + "' cannot be sent as a header");
+    }
+    const auto [field, is_new] = metadata.user.try_emplace(name);
+    field->second.append(is_new ? "" : ",").append(value);
+    size += name.size() + value.size();
+  }
+  if (size > kMostMetadata) return refuse(kMetadataTooLarge, "the metadata are over 2 KiB");
+  return {};
+}
+
+}  // namespace
+
+OrRefused<Metadata> metadata_of(const Request& request) {
+  Metadata metadata;
+  for (const auto& [name, field] : s3::kFields) {
+    metadata.*field = request.headers.find(name).value_or("");
+  }
+  metadata.storage_class.clear();  // each store has its own
+  metadata.content_encoding = without_frames(metadata.content_encoding);
+  GODWIT_CHECK(add_user_metadata(request, metadata));
+  GODWIT_TRY(const Query tags, parse_query(request.headers.find("x-amz-tagging").value_or("")));
+  const auto is_legal = [](const auto& tag) {
+    return !tag.first.empty() && tag.first.size() <= 128 && tag.second.size() <= 256 &&
+           is_utf8(tag.first) && is_utf8(tag.second);
+  };
+  if (tags.size() > kMostTags || !std::ranges::all_of(tags, is_legal)) {
+    return refuse(kInvalidArgument, "at most 10 tags, names of 128 bytes, values of 256");
+  }
+  metadata.tags.insert(tags.begin(), tags.end());
+  return metadata;
+}
+
+void describe(const ObjectInfo& object, const Request& request, http::Headers& answer) {
+  const Metadata& metadata = object.metadata;
+  answer.add("ETag", quoted(object.etag));
+  answer.add("Last-Modified", http::http_date(object.modified));
+  answer.add("Accept-Ranges", "bytes");
+  for (const auto& [name, field] : s3::kFields) {
+    if (field == &Metadata::storage_class) continue;
+    std::string_view value = metadata.*field;
+    if (field == &Metadata::content_type && value.empty()) value = "binary/octet-stream";
+    if (!request.query.empty()) {
+      value = request.parameter("response-" + std::string(name)).value_or(value);
+    }
+    if (!value.empty()) answer.add(name, std::string(value));
+  }
+  for (const auto& [name, value] : metadata.user) {
+    answer.add(std::string(s3::kUserPrefix) + name, value);
+  }
+  if (!metadata.tags.empty()) {
+    answer.add("x-amz-tagging-count", std::to_string(metadata.tags.size()));
+  }
+}
+
+std::optional<ByteRange> WantedRange::within(Bytes object) const {
+  const Bytes offset = first.value_or(object - std::min(size, object));
+  if (offset >= object) return std::nullopt;
+  return ByteRange{offset, std::min(size, object - offset)};
+}
+
+std::optional<WantedRange> parse_range(std::string_view text) {
+  constexpr std::string_view kUnit = "bytes=";
+  const std::size_t dash = text.find('-');
+  if (!text.starts_with(kUnit) || dash == std::string_view::npos) return std::nullopt;
+  const auto first = s3::to_size(text.substr(kUnit.size(), dash - kUnit.size()));
+  const auto last = s3::to_size(text.substr(dash + 1));
+  if (dash == kUnit.size() && last) return WantedRange{std::nullopt, *last};
+  if (!first || (last ? *last < *first : !text.ends_with('-'))) return std::nullopt;
+  const Bytes begin = std::min(*first, kToTheEnd);
+  return WantedRange{begin, std::min(last.value_or(kToTheEnd), kToTheEnd) - begin + 1};
+}
+
+bool names_etag(std::string_view list, std::string_view etag) {
+  while (!list.empty()) {
+    const std::string_view item = take_item(list);
+    if (item == "*" || s3::unquote(item.substr(item.starts_with("W/") ? 2 : 0)) == etag) return true;
+  }
+  return false;
+}
+
+Verdict judge_conditions(const http::Headers& request, std::string_view before,
+                         const ObjectInfo& object) {
+  const auto said = [&](std::string_view name) {
+    return before.empty() ? request.find(name) : request.find(std::string(before).append(name));
+  };
+  const auto time = [&](std::string_view name) {
+    return s3::parse_http_date(said(name).value_or(""));
+  };
+  const WallTime modified = std::chrono::floor<std::chrono::seconds>(object.modified);
+  if (const auto etags = said("if-match")) {
+    if (!names_etag(*etags, object.etag)) return Verdict::failed;
+  } else if (modified > time("if-unmodified-since").value_or(modified)) {
+    return Verdict::failed;
+  }
+  if (const auto etags = said("if-none-match")) {
+    return names_etag(*etags, object.etag) ? Verdict::not_modified : Verdict::holds;
+  }
+  const auto since = time("if-modified-since");
+  return since && modified <= *since ? Verdict::not_modified : Verdict::holds;
+}
+
+}  // namespace godwit::gateway

@@ -1,0 +1,89 @@
+#pragma once
+
+#include <expected>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "world/task.h"
+
+namespace godwit::gateway {
+
+/// An error of S3: its status, and the code by which clients know it.
+/// Source: docs.aws.amazon.com, Amazon S3 API Reference, "Error responses".
+struct S3Code {
+  unsigned status = 0;
+  std::string_view name;
+  bool operator==(const S3Code&) const = default;
+};
+
+inline constexpr S3Code kAccessDenied{403, "AccessDenied"};
+inline constexpr S3Code kAuthorizationMalformed{400, "AuthorizationHeaderMalformed"};
+inline constexpr S3Code kBadDigest{400, "BadDigest"};
+inline constexpr S3Code kBucketNotEmpty{409, "BucketNotEmpty"};
+inline constexpr S3Code kEntityTooLarge{400, "EntityTooLarge"};
+inline constexpr S3Code kEntityTooSmall{400, "EntityTooSmall"};
+inline constexpr S3Code kIncompleteBody{400, "IncompleteBody"};
+inline constexpr S3Code kInternalError{500, "InternalError"};
+inline constexpr S3Code kInvalidAccessKey{403, "InvalidAccessKeyId"};
+inline constexpr S3Code kInvalidArgument{400, "InvalidArgument"};
+inline constexpr S3Code kInvalidBucketName{400, "InvalidBucketName"};
+inline constexpr S3Code kInvalidDigest{400, "InvalidDigest"};
+inline constexpr S3Code kInvalidPart{400, "InvalidPart"};
+inline constexpr S3Code kInvalidPartOrder{400, "InvalidPartOrder"};
+inline constexpr S3Code kInvalidRange{416, "InvalidRange"};
+inline constexpr S3Code kInvalidRequest{400, "InvalidRequest"};
+inline constexpr S3Code kInvalidUri{400, "InvalidURI"};
+inline constexpr S3Code kKeyTooLong{400, "KeyTooLongError"};
+inline constexpr S3Code kLinkMalformed{400, "AuthorizationQueryParametersError"};
+inline constexpr S3Code kMalformedXml{400, "MalformedXML"};
+inline constexpr S3Code kMetadataTooLarge{400, "MetadataTooLarge"};
+inline constexpr S3Code kMissingLength{411, "MissingContentLength"};
+inline constexpr S3Code kNoSuchBucket{404, "NoSuchBucket"};
+inline constexpr S3Code kNoSuchKey{404, "NoSuchKey"};
+inline constexpr S3Code kNoSuchUpload{404, "NoSuchUpload"};
+inline constexpr S3Code kNotImplemented{501, "NotImplemented"};
+inline constexpr S3Code kPreconditionFailed{412, "PreconditionFailed"};
+inline constexpr S3Code kRequestTimeout{400, "RequestTimeout"};
+inline constexpr S3Code kSha256Mismatch{400, "XAmzContentSHA256Mismatch"};
+inline constexpr S3Code kSignatureMismatch{403, "SignatureDoesNotMatch"};
+inline constexpr S3Code kSlowDown{503, "SlowDown"};
+inline constexpr S3Code kTimeSkewed{403, "RequestTimeTooSkewed"};
+inline constexpr S3Code kUnavailable{503, "ServiceUnavailable"};
+/// S3 has it for the signature of a chunk too, with 403; this is a fault of the body.
+inline constexpr S3Code kChunkSignatureMismatch{400, "SignatureDoesNotMatch"};
+
+/// Why a request is refused.
+struct S3Error {
+  S3Error(S3Code what, std::string why) : code(what), message(std::move(why)) {}
+  /// What a failure of a group is to a client, where the operation has nothing of its own to say:
+  /// all that is no fault of the request asks for a later try.
+  S3Error(const Error& error);  // NOLINT(google-explicit-constructor): GODWIT_TRY converts
+
+  S3Code code;
+  std::string message;
+};
+
+/// What a step of a request yields, or why the request is refused.
+template <class T>
+using OrRefused = std::expected<T, S3Error>;
+template <class T>
+using Step = asio::awaitable<OrRefused<T>>;
+
+[[nodiscard]] inline std::unexpected<S3Error> refuse(S3Code code, std::string why) {
+  return std::unexpected<S3Error>(std::in_place, code, std::move(why));
+}
+
+/// `result`, where a failure with `code` means `meaning`.
+template <class T>
+[[nodiscard]] OrRefused<T> where(Result<T> result, Code code, S3Code meaning) {
+  if (!result && result.error().code() == code) return refuse(meaning, result.error().message());
+  if (!result) return std::unexpected<S3Error>(result.error());
+  if constexpr (std::is_void_v<T>) {
+    return {};
+  } else {
+    return *std::move(result);
+  }
+}
+
+}  // namespace godwit::gateway

@@ -1,0 +1,257 @@
+// Uploads in parts. They are those of the store that takes the writes, and the gateway keeps
+// nothing of them: the id that a client has names that store, and the upload there.
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "base/timestamp.h"
+#include "gateway/call.h"
+#include "gateway/object_headers.h"
+#include "store/objects.h"
+#include "store/s3/s3_headers.h"
+
+namespace godwit::gateway {
+namespace {
+
+/// Of all parts but the last. Also where the first store takes smaller ones: copies are cut alike.
+constexpr Bytes kLeastPart = 5 * kMiB;
+constexpr Bytes kLargestPart = 5 * kGiB;
+
+struct OpenUpload {
+  Object object;
+  topology::Uploads at;
+  UploadId id;
+};
+
+std::string clients_id(const std::string& store, const UploadId& upload) {
+  return to_hex(as_bytes(store + "/" + upload.id));
+}
+
+template <class T>
+OrRefused<T> of_upload(Result<T> result) {
+  return where(std::move(result), Code::not_found, kNoSuchUpload);
+}
+
+Step<OpenUpload> upload_of(const Call& call) {
+  GODWIT_CO_TRY(Object object, co_await object_of(call));
+  const std::string id = from_hex(call.request.parameter("uploadId").value_or("")).value_or("");
+  const std::size_t slash = id.find('/');
+  if (slash == std::string::npos || slash == 0 || id.ends_with('/')) {
+    co_return refuse(kNoSuchUpload, "there is no such upload");
+  }
+  const Context context = object.bucket.patient();
+  const std::string store = id.substr(0, slash);
+  GODWIT_CO_TRY(topology::Uploads at,
+                of_upload(co_await object.bucket.group->uploads(context, store)));
+  UploadId upload{object.key, id.substr(slash + 1)};
+  co_return OpenUpload{std::move(object), std::move(at), std::move(upload)};
+}
+
+Step<std::vector<PartInfo>> parts_of(const OpenUpload& upload) {
+  const Context context = upload.object.bucket.patient();
+  co_return of_upload(co_await upload.at.multipart->parts(context, upload.id));
+}
+
+Step<PartInfo> send_part(const OpenUpload& upload, std::uint32_t number, Upload part) {
+  const Context context = upload.object.bucket.patient(part.size);
+  const PartPlace place{number, PartPlace::kAnyOffset};
+  co_return of_upload(co_await upload.at.multipart->put_part(context, upload.id, place, part));
+}
+
+Step<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
+  std::optional<ByteRange> range;
+  if (const auto text = call.request.headers.find("x-amz-copy-source-range")) {
+    const auto wanted = parse_range(*text);
+    if (!wanted || !wanted->first || text->ends_with('-')) {
+      co_return refuse(kInvalidArgument, "x-amz-copy-source-range is not bytes=FIRST-LAST");
+    }
+    range = ByteRange{*wanted->first, wanted->size};
+  }
+  GODWIT_CO_TRY(const GetResult source, co_await open_copy_source(call, range));
+  const ByteRange copied = range.value_or(ByteRange{0, source.info.size});
+  if (copied.offset + copied.size > source.info.size) {
+    co_return refuse(kInvalidRange, "the source has " + std::to_string(source.info.size) + " bytes");
+  }
+  if (copied.size > kLargestPart) co_return refuse(kEntityTooLarge, "a part is over 5 GiB");
+  const Upload body{source.body.get(), copied.size};
+  GODWIT_CO_TRY(const PartInfo part, co_await send_part(upload, number, body));
+  XmlWriter xml("CopyPartResult");
+  xml.add("LastModified", timestamp(call.world.wall_now())).add("ETag", quoted(part.etag));
+  co_return xml.finish();
+}
+
+/// Gives each part that is wanted the size that it has arrived with.
+OrRefused<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<PartInfo>& arrived) {
+  for (PartInfo& part : wanted) {
+    const std::string name = "part " + std::to_string(part.number);
+    const auto there = std::ranges::lower_bound(arrived, part.number, {}, &PartInfo::number);
+    if (there == arrived.end() || there->number != part.number || there->etag != part.etag) {
+      return refuse(kInvalidPart, name + " has not arrived, or has another ETag");
+    }
+    part.size = there->size;
+    if (part.size < kLeastPart && &part != &wanted.back()) {
+      return refuse(kEntityTooSmall, name + " is under 5 MiB, and not the last one");
+    }
+  }
+  return {};
+}
+
+Step<std::string> complete(const Call& call, const OpenUpload& upload, std::vector<PartInfo> parts) {
+  GODWIT_CO_TRY(const std::vector<PartInfo> arrived, co_await parts_of(upload));
+  GODWIT_CO_CHECK(match_parts(parts, arrived));
+  const transfer::Uploaded uploaded{upload.at.store, upload.id, std::move(parts)};
+  const transfer::Incoming body{.size = uploaded.size(), .uploaded = &uploaded};
+  const auto told = call.request.headers.find("x-amz-mp-object-size");
+  if (told && s3::to_size(*told) != body.size) {
+    co_return refuse(kInvalidRequest, "the parts have another size than x-amz-mp-object-size says");
+  }
+  WriteOptions options;
+  GODWIT_CO_TRY(options.expected, co_await expected_of(call, upload.object));
+  GODWIT_CO_TRY(const Receipt receipt, co_await put_into(upload.object, body, options));
+  XmlWriter xml("CompleteMultipartUploadResult");
+  xml.add("Location", call.request.raw_path).add("Bucket", call.request.bucket);
+  xml.add("Key", call.request.key).add("ETag", quoted(receipt.etag));
+  co_return xml.finish();
+}
+
+/// The uploads behind the markers of a request, in its order, with the keys and ids of clients.
+std::vector<UploadId> uploads_behind(const Request& request, const Bucket& bucket,
+                                     const std::string& store, std::vector<UploadId> uploads) {
+  const std::string_view key_marker = request.parameter("key-marker").value_or("");
+  const std::string_view id_marker = request.parameter("upload-id-marker").value_or("");
+  std::erase_if(uploads, [](const UploadId& each) { return each.key.starts_with(kOwnKeys); });
+  for (UploadId& each : uploads) {
+    each.id = clients_id(store, each);
+    each.key.erase(0, bucket.prefix.size());
+  }
+  std::erase_if(uploads, [&](const UploadId& each) {
+    return each.key < key_marker ||
+           (each.key == key_marker && (id_marker.empty() || each.id <= id_marker));
+  });
+  std::ranges::sort(uploads, {}, [](const UploadId& each) { return std::tie(each.key, each.id); });
+  return uploads;
+}
+
+void add_uploads(XmlWriter& xml, const Request& request, const PageQuery& query,
+                 const std::vector<UploadId>& uploads) {
+  std::string_view last_prefix = query.after;
+  std::size_t count = 0;
+  UploadId last;
+  bool is_truncated = false;
+  for (const UploadId& each : uploads) {
+    const std::string_view common = query.common_prefix(each.key);
+    if (!common.empty() && common <= last_prefix) continue;
+    is_truncated = count++ == query.most;
+    if (is_truncated) break;
+    if (common.empty()) {
+      xml.open("Upload").add("Key", listed_name(request, each.key)).add("UploadId", each.id);
+      xml.add("StorageClass", "STANDARD").add("Initiated", timestamp(each.started)).close();
+      last = each;
+    } else {
+      xml.open("CommonPrefixes").add("Prefix", listed_name(request, common)).close();
+      last = {std::string(common)};
+      last_prefix = common;
+    }
+  }
+  xml.add("NextKeyMarker", listed_name(request, last.key)).add("NextUploadIdMarker", last.id);
+  xml.flag("IsTruncated", is_truncated);
+}
+
+}  // namespace
+
+Reply create_upload(const Call& call) {
+  GODWIT_CO_TRY(const Object object, co_await object_of(call));
+  PutOptions options{.s3_etag = true};
+  GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
+  const Context context = object.bucket.patient();
+  const std::string any;
+  GODWIT_CO_TRY(const topology::Uploads at, co_await object.bucket.group->uploads(context, any));
+  GODWIT_CO_TRY(const UploadId upload, co_await at.multipart->create(context, object.key, options));
+  XmlWriter xml("InitiateMultipartUploadResult");
+  xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
+  xml.add("UploadId", clients_id(at.store, upload));
+  co_return with_document(answer_of(call.world, call.id), xml.finish());
+}
+
+Reply put_part(const Call& call) {
+  GODWIT_CO_TRY(const Bytes told, count_of(call.request, "partNumber", 0));
+  if (told < 1 || told > kMostParts) co_return refuse(kInvalidArgument, "partNumber is 1 to 10,000");
+  const auto number = static_cast<std::uint32_t>(told);
+  GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
+  if (call.request.headers.find("x-amz-copy-source")) {
+    co_return co_await reply_when_done(call, copy_part(call, upload, number));
+  }
+  GODWIT_CO_TRY(const Bytes size, call.payload.size());
+  const Upload body{&call.payload, size};
+  GODWIT_CO_TRY(const PartInfo part, co_await send_part(upload, number, body));
+  http::Answer answer = answer_of(call.world, call.id);
+  answer.headers.add("ETag", quoted(part.etag));
+  call.payload.tell_checksum(answer.headers);
+  co_return answer;
+}
+
+Reply list_parts(const Call& call) {
+  GODWIT_CO_TRY(const Bytes after, count_of(call.request, "part-number-marker", 0));
+  GODWIT_CO_TRY(Bytes most, count_of(call.request, "max-parts", kFullPage));
+  most = std::min<Bytes>(most, kFullPage);
+  GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
+  GODWIT_CO_TRY(std::vector<PartInfo> parts, co_await parts_of(upload));
+  std::erase_if(parts, [after](const PartInfo& each) { return each.number <= after; });
+  XmlWriter xml("ListPartsResult");
+  xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
+  xml.add("UploadId", call.request.parameter("uploadId").value_or(""));
+  xml.add("StorageClass", "STANDARD").add("PartNumberMarker", after).add("MaxParts", most);
+  xml.flag("IsTruncated", parts.size() > most);
+  if (parts.size() > most) parts.resize(most);
+  xml.add("NextPartNumberMarker", parts.empty() ? after : parts.back().number);
+  // Stores do not tell when a part has come, and clients want a time.
+  const std::string now = timestamp(call.world.wall_now());
+  for (const PartInfo& part : parts) {
+    xml.open("Part").add("PartNumber", part.number).add("LastModified", now);
+    xml.add("ETag", quoted(part.etag)).add("Size", part.size).close();
+  }
+  co_return with_document(answer_of(call.world, call.id), xml.finish());
+}
+
+Reply complete_upload(const Call& call) {
+  if (call.payload.has_checksum()) {
+    co_return refuse(kNotImplemented, "godwit checks the checksums of parts, and none of the whole");
+  }
+  GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
+  GODWIT_CO_TRY(const std::string text, co_await call.payload.read_text());
+  GODWIT_CO_TRY(std::vector<PartInfo> parts, parse_completion(text));
+  auto work = complete(call, upload, std::move(parts));
+  co_return co_await reply_when_done(call, std::move(work));
+}
+
+Reply abort_upload(const Call& call) {
+  GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
+  // To a store an upload that is gone, or of another key, is as good as aborted.
+  GODWIT_CO_CHECK(co_await parts_of(upload));
+  const Context context = upload.object.bucket.patient();
+  GODWIT_CO_CHECK(co_await upload.at.multipart->abort(context, upload.id));
+  co_return answer_of(call.world, call.id, 204);
+}
+
+Reply list_uploads(const Call& call) {
+  const Request& request = call.request;
+  GODWIT_CO_TRY(const Bucket bucket, co_await call.buckets.find(request.bucket, call.id));
+  GODWIT_CO_TRY(const Bytes most, count_of(request, "max-uploads", kFullPage));
+  const PageQuery query{.prefix = std::string(request.parameter("prefix").value_or("")),
+                        .delimiter = std::string(request.parameter("delimiter").value_or("")),
+                        .after = std::string(request.parameter("key-marker").value_or("")),
+                        .most = std::min<std::size_t>(most, kFullPage)};
+  const Context context = bucket.patient();
+  const std::string any;
+  GODWIT_CO_TRY(const topology::Uploads at, co_await bucket.group->uploads(context, any));
+  GODWIT_CO_TRY(auto all, co_await at.multipart->list(context, bucket.prefix + query.prefix));
+  XmlWriter xml("ListMultipartUploadsResult");
+  xml.add("Bucket", request.bucket).add("Prefix", listed_name(request, query.prefix));
+  xml.add("KeyMarker", listed_name(request, query.after)).add("MaxUploads", query.most);
+  if (request.query.contains("encoding-type")) xml.add("EncodingType", "url");
+  add_uploads(xml, request, query, uploads_behind(request, bucket, at.store, std::move(all)));
+  co_return with_document(answer_of(call.world, call.id), xml.finish());
+}
+
+}  // namespace godwit::gateway

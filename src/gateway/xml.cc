@@ -1,0 +1,151 @@
+#include "gateway/xml.h"
+
+#include <functional>
+#include <utility>
+
+#include "base/utf8.h"
+#include "store/s3/s3_headers.h"
+#include "store/s3/s3_xml.h"
+#include "store/s3/s3_xml_reader.h"
+
+namespace godwit::gateway {
+namespace {
+
+constexpr std::size_t kMostDeletions = 1000;
+
+/// An element that has ended: a child of the root, or a child of that.
+struct Element {
+  std::string_view name;
+  bool is_inner = false;
+  std::string text;
+};
+
+std::unexpected<S3Error> malformed(const std::string& why) { return refuse(kMalformedXml, why); }
+
+OrRefused<void> read_elements(std::string_view xml, const std::string& root,
+                              const std::function<OrRefused<void>(Element)>& take) {
+  using Event = s3::XmlReader::Event;
+  s3::XmlReader reader(xml);
+  if (reader.next() != Event::start || reader.name() != root) {
+    return malformed("the body is no <" + root + ">");
+  }
+  for (Event event = reader.next(); event != Event::finished; event = reader.next()) {
+    auto text = s3::resolve_references(reader.raw_text());
+    if (event == Event::broken || !text || reader.depth() > 3) {
+      return malformed("the <" + root + "> is not well-formed");
+    }
+    if (event != Event::end || reader.depth() == 1) continue;
+    GODWIT_CHECK(take({reader.name(), reader.depth() == 3, *std::move(text)}));
+  }
+  return {};
+}
+
+}  // namespace
+
+XmlWriter::XmlWriter(std::string_view root) : open_{root} {
+  text_.append("<").append(root);
+  // Clients know an error by the bare name of its root.
+  text_ += root == "Error" ? ">" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
+}
+
+XmlWriter& XmlWriter::open(std::string_view name) {
+  text_.append("<").append(name).append(">");
+  open_.push_back(name);
+  return *this;
+}
+
+XmlWriter& XmlWriter::close() {
+  text_.append("</").append(open_.back()).append(">");
+  open_.pop_back();
+  return *this;
+}
+
+XmlWriter& XmlWriter::text(std::string_view text) {
+  for (const char c : text) {
+    if (c == '&') {
+      text_ += "&amp;";
+    } else if (c == '<') {
+      text_ += "&lt;";
+    } else if (c == '>') {
+      text_ += "&gt;";
+    } else if (static_cast<unsigned char>(c) < ' ') {
+      text_.append("&#").append(std::to_string(static_cast<int>(c))).append(";");
+    } else {
+      text_ += c;
+    }
+  }
+  return *this;
+}
+
+XmlWriter& XmlWriter::add(std::string_view name, std::string_view text) {
+  return open(name).text(text).close();
+}
+
+std::string XmlWriter::finish() {
+  while (!open_.empty()) close();
+  return std::move(text_);
+}
+
+std::string error_document(const S3Error& error, std::string_view request_id) {
+  // It may quote what the client has sent, and must stay readable.
+  std::string message = error.message;
+  const bool is_text = is_utf8(message);
+  for (char& c : message) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (byte < ' ' || (byte >= 0x80 && !is_text)) c = '?';
+  }
+  XmlWriter xml("Error");
+  xml.add("Code", error.code.name).add("Message", message).add("RequestId", request_id);
+  return xml.finish();
+}
+
+OrRefused<Deletions> parse_deletions(std::string_view xml) {
+  Deletions all;
+  std::string key;
+  const auto take = [&](Element element) -> OrRefused<void> {
+    if (element.is_inner && element.name == "Key") {
+      key = std::move(element.text);
+    } else if (element.is_inner) {
+      return refuse(kNotImplemented, "godwit deletes by <Key> alone");
+    } else if (element.name == "Quiet") {
+      all.is_quiet = element.text == "true";
+    } else if (element.name == "Object" && !key.empty()) {
+      all.keys.push_back(std::exchange(key, {}));
+    } else {
+      return malformed("an <Object> has no <Key>, or an element is not known");
+    }
+    return {};
+  };
+  GODWIT_CHECK(read_elements(xml, "Delete", take));
+  if (all.keys.empty() || all.keys.size() > kMostDeletions) {
+    return malformed("a <Delete> has 1 to 1,000 objects");
+  }
+  return all;
+}
+
+OrRefused<std::vector<PartInfo>> parse_completion(std::string_view xml) {
+  std::vector<PartInfo> parts;
+  PartInfo part;
+  // Checksums were checked when their parts came, and an ETag names those very bytes.
+  const auto take = [&](const Element& element) -> OrRefused<void> {
+    if (element.name == "ETag") part.etag = s3::unquote(element.text);
+    if (element.name == "PartNumber") {
+      const Bytes number = s3::to_size(element.text).value_or(0);
+      part.number = number <= kMostParts ? static_cast<std::uint32_t>(number) : 0;
+    }
+    if (element.is_inner) return {};
+    if (element.name != "Part" || part.number == 0 || part.etag.empty()) {
+      return malformed("a <Part> has an <ETag>, and a <PartNumber> from 1 to 10,000");
+    }
+    if (!parts.empty() && part.number <= parts.back().number) {
+      return refuse(kInvalidPartOrder, "the parts are not in the order of their numbers");
+    }
+    parts.push_back(std::exchange(part, {}));
+    return {};
+  };
+  GODWIT_CHECK(read_elements(xml, "CompleteMultipartUpload", take));
+  if (parts.empty()) return malformed("an upload of no parts is no object");
+  return parts;
+}
+
+}  // namespace godwit::gateway

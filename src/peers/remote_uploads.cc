@@ -1,0 +1,84 @@
+#include "peers/remote_uploads.h"
+
+#include <utility>
+
+#include "peers/wire.h"
+
+namespace godwit::peers {
+namespace {
+
+class RemoteUploads final : public Multipart {
+ public:
+  RemoteUploads(const http::Caller& caller, std::string store)
+      : caller_(caller), store_(std::move(store)) {}
+
+  Task<UploadId> create(const Context& context, const std::string& key,
+                        const PutOptions& options) override {
+    return send<UploadId>(context, "create", pack(UploadCall{store_, {key}, options.metadata}));
+  }
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+                          Upload part) override {
+    const UploadCall call{.store = store_, .upload = upload, .part = place.number};
+    return send<PartInfo>(context, "put_part", pack(call), part);
+  }
+  Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override {
+    return send<std::vector<PartInfo>>(context, "parts", pack(UploadCall{store_, upload}));
+  }
+  Task<void> abort(const Context& context, const UploadId& upload) override {
+    return send<void>(context, "abort", pack(UploadCall{store_, upload}));
+  }
+  Task<std::vector<UploadId>> list(const Context& context, const std::string& prefix) override {
+    return send<std::vector<UploadId>>(context, "list", pack(UploadCall{store_, {prefix}}));
+  }
+
+  Task<PartInfo> copy_part(const Context& /*context*/, const UploadId& /*upload*/,
+                           PartPlace /*place*/, const CopySource& /*source*/) override {
+    co_return fail(Code::unsupported, "another node copies no parts");
+  }
+  Task<PutResult> complete(const Context& /*context*/, const UploadId& /*upload*/,
+                           std::span<const PartInfo> /*parts*/,
+                           const PutOptions& /*options*/) override {
+    co_return fail(Code::unsupported, "an upload is completed by a write of the group");
+  }
+
+ private:
+  template <class T>
+  Task<T> send(const Context& context, std::string name, std::string arguments, Upload part = {}) {
+    const std::string call = "uploads/" + name;
+    ViewBody nothing({});
+    Body& body = part.body == nullptr ? nothing : *part.body;
+    GODWIT_CO_TRY(const std::string answer,
+                  co_await caller_.send(context, call, arguments, body, part.size));
+    co_return decode<T>(answer);
+  }
+
+  const http::Caller& caller_;
+  std::string store_;
+};
+
+}  // namespace
+
+std::unique_ptr<Multipart> make_remote_uploads(const http::Caller& caller, std::string store) {
+  return std::make_unique<RemoteUploads>(caller, std::move(store));
+}
+
+Task<std::string> answer_upload_call(const Context& context, topology::ReplicaGroup& group,
+                                     std::string name, std::string arguments, Upload part) {
+  GODWIT_CO_TRY(const UploadCall call, decode<UploadCall>(arguments));
+  GODWIT_CO_TRY(const topology::Uploads at, co_await group.uploads(context, call.store));
+  Multipart& uploads = *at.multipart;
+  if (name == "create") {
+    const PutOptions options{.metadata = call.metadata, .s3_etag = true};
+    co_return packed(co_await uploads.create(context, call.upload.key, options));
+  }
+  if (name == "put_part") {
+    const PartPlace place{call.part, PartPlace::kAnyOffset};
+    co_return packed(co_await uploads.put_part(context, call.upload, place, part));
+  }
+  if (name == "parts") co_return packed(co_await uploads.parts(context, call.upload));
+  if (name == "abort") co_return packed(co_await uploads.abort(context, call.upload));
+  if (name == "list") co_return packed(co_await uploads.list(context, call.upload.key));
+  co_return fail(Code::unsupported, "there is no call 'uploads/" + name + "'");
+}
+
+}  // namespace godwit::peers

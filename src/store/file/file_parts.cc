@@ -1,0 +1,79 @@
+#include "store/file/file_parts.h"
+
+#include <algorithm>
+#include <charconv>
+#include <vector>
+
+namespace godwit::file {
+namespace {
+
+constexpr std::string_view kLineEnd = " .";
+
+std::vector<std::string_view> words_of(std::string_view text) {
+  std::vector<std::string_view> words;
+  while (!text.empty()) {
+    words.push_back(text.substr(0, text.find(' ')));
+    text.remove_prefix(std::min(text.size(), words.back().size() + 1));
+  }
+  return words;
+}
+
+bool read_word(std::string_view word, auto& number) {
+  const char* const last = word.data() + word.size();
+  const auto [end, error] = std::from_chars(word.data(), last, number);
+  return error == std::errc() && end == last;
+}
+
+/// `at`: where the line begins.
+void take_line(std::string_view line, Bytes at, PartList& list) {
+  if (!line.ends_with(kLineEnd)) return;
+  const auto words = words_of(line.substr(0, line.size() - kLineEnd.size()));
+  PartFile part{.line = at};
+  if (words.empty() || !read_word(words[0], part.number)) return;
+  list.begun.insert(part.number);
+  if (words.size() == 1) list.arrived.erase(part.number);
+  if (words.size() < 3 || !read_word(words[1], part.offset) || !read_word(words[2], part.size)) {
+    return;
+  }
+  if (words.size() > 3) part.md5 = words[3];
+  if (words.size() > 4 && !read_word(words[4], part.own_file)) return;
+  if (part.number == 0) {
+    list.stride = part.size;
+  } else {
+    list.arrived[part.number] = part;
+  }
+}
+
+}  // namespace
+
+PartInfo PartFile::info() const {
+  if (!md5.empty()) return {number, size, md5};
+  return {number, size,
+          "p-" + std::to_string(number) + "-" + std::to_string(size) + "-" + std::to_string(line)};
+}
+
+PartList PartList::parse(std::string_view text) {
+  PartList list;
+  std::size_t at = 0;
+  for (std::size_t end = text.find('\n'); end != std::string::npos; end = text.find('\n', at)) {
+    take_line(text.substr(at, end - at), at, list);
+    at = end + 1;
+  }
+  return list;
+}
+
+std::string PartList::line_of(const PartFile& part) {
+  std::string line = std::to_string(part.number) + " " + std::to_string(part.offset) + " " +
+                     std::to_string(part.size);
+  if (!part.md5.empty() || part.own_file != 0) line += " " + part.md5;
+  if (part.own_file != 0) line += " " + std::to_string(part.own_file);
+  return line.append(kLineEnd);
+}
+
+std::string PartList::line_of_begun(std::uint32_t number) {
+  return std::to_string(number).append(kLineEnd);
+}
+
+std::string PartList::line_of_stride(Bytes size) { return line_of({.size = size}); }
+
+}  // namespace godwit::file
