@@ -7,11 +7,15 @@
 // number of writers each time. lag: RATE (150) puts of KIB (64) a second, and a tenth as many
 // removals; from the acknowledgement of each to its arrival at TARGET. large: an object of 512 MiB
 // is on its way there meanwhile.
+//
+// `group_bench turns PRIMARY DIR` is for gateway.py: a group without targets. For each number on
+// the standard input it makes so many puts of 4 KiB, and prints a line as s3_load does.
 #include <array>
 #include <atomic>
 #include <condition_variable>
 #include <cstdio>
 #include <filesystem>
+#include <iostream>
 #include <mutex>
 #include <semaphore>
 #include <thread>
@@ -41,7 +45,7 @@ using test::seconds_since;
 constexpr int kWriters = 16;
 constexpr std::size_t kSmall = 4096;
 
-int all_puts = 4000;  // of one run; set once, by main
+int all_puts = 4000;  // of one run; set before it begins
 
 std::string key_of(int number) {
   std::array<char, 32> text{};
@@ -214,6 +218,25 @@ void measure_puts(const std::array<std::string, 3>& places) {
   (void)put_bare_into(places[0], "again/", &bare);
 }
 
+void put_in_turns(const std::string& primary, const std::string& directory) {
+  ReplicationConfig config;
+  config.name = "bench";
+  config.data_dir = directory + "/data";
+  config.primary = {.name = "primary", .url = primary, .region = "here"};
+  const auto store = must(ReplicatedStore::open(config));
+  for (int turn = 0; std::cin >> all_puts; ++turn) {
+    Chains chains(*store, std::to_string(turn) + "/");
+    const auto begin = Clock::now();
+    chains.run();
+    std::printf("%d %.6f %.6f %.6f %zu\n", all_puts, seconds_since(begin),
+                chains.latencies().milliseconds(0.5) / 1e3,
+                chains.latencies().milliseconds(0.99) / 1e3,
+                static_cast<std::size_t>(all_puts) * kSmall);
+    std::fflush(stdout);
+  }
+  must(store->close(std::chrono::seconds(0)));
+}
+
 /// When writes were acknowledged, and how long each took from then.
 class Arrivals {
  public:
@@ -290,9 +313,14 @@ void measure_lag(const std::array<std::string, 3>& places, double rate, Bytes si
 
 int main(int count, char** words) {
   const std::vector<std::string> arguments(words + 1, words + count);
+  if (arguments.size() == 3 && arguments[0] == "turns") {
+    godwit::put_in_turns(arguments[1], arguments[2]);
+    return 0;
+  }
   if (arguments.size() < 4) {
     std::fprintf(stderr,
-                 "usage: group_bench put|lag PRIMARY TARGET DIR [PUTS | RATE [KIB [large]]]\n");
+                 "usage: group_bench put|lag PRIMARY TARGET DIR [PUTS | RATE [KIB [large]]]\n"
+                 "       group_bench turns PRIMARY DIR\n");
     return 2;
   }
   const std::array<std::string, 3> places{arguments[1], arguments[2], arguments[3]};

@@ -50,6 +50,10 @@ wait_until() { # wait_until SECONDS COMMAND...
   done
 }
 
-port=7070
-while (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do port=$((port + 1)); done
+free_port() { # free_port FIRST
+  local port=$1
+  while (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do port=$((port + 1)); done
+  echo "$port"
+}
+port=$(free_port 7070)
 export GODWIT_API=http://127.0.0.1:$port

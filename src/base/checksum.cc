@@ -144,8 +144,13 @@ Sha256Digest sha256(ByteSpan bytes) {
 
 Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message) {
   Sha256Digest digest{};
-  HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()), raw(message), message.size(),
-       raw(digest), nullptr);
+  // `HMAC()` looks up its algorithms at each call, which costs more than a short hash.
+  const std::unique_ptr<HMAC_CTX, decltype(&HMAC_CTX_free)> context(HMAC_CTX_new(), HMAC_CTX_free);
+  if (!context) throw std::bad_alloc();
+  HMAC_Init_ex(context.get(), key.empty() ? "" : as_text(key).data(), static_cast<int>(key.size()),
+               algorithm_of(Sha::Kind::sha256), nullptr);
+  HMAC_Update(context.get(), raw(message), message.size());
+  HMAC_Final(context.get(), raw(digest), nullptr);
   return digest;
 }
 

@@ -116,14 +116,21 @@ Task<Known> Catalog::find(const std::string& key) const {
   if (pending != pending_.end()) {
     known.pending = pending->second.shows;
     known.change = pending->second.change;
+    known.foreseen = pending->second.foreseen;
   }
   auto work = [&database = *database_, &key]() -> Result<Entry> {
     GODWIT_TRY(const auto row, database.get(record_key(key)));
     return row ? decode_entry(*row) : Entry{};
   };
-  GODWIT_CO_TRY(Entry entry, co_await run_blocking(world_, std::move(work)));
-  known.record = std::move(entry.record);
-  known.stored = std::move(entry.stored);
+  Result<Entry> entry;
+  if (const auto cached = database_->get_cached(record_key(key))) {
+    entry = decode_entry(*cached);
+  } else {
+    entry = co_await run_blocking(world_, std::move(work));
+  }
+  GODWIT_CO_CHECK(entry);
+  known.record = std::move(entry->record);
+  known.stored = std::move(entry->stored);
   co_return known;
 }
 

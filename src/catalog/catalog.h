@@ -25,6 +25,7 @@ struct Known {
   StoredObject stored;
   std::optional<Dot> pending;  ///< a write of this version was sent, and has not ended yet
   Record change = {};          ///< see PendingWrite
+  StoredObject foreseen = {};  ///< the same
 };
 /// A key and what is known of it.
 struct Row {

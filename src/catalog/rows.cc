@@ -93,7 +93,10 @@ std::string encode(const Intent& intent) {
   pack_into(packer, intent.key, intent.number, intent.own.value_or(Dot{}));
   add_versions(packer, intent.change.versions);
   pack_into(packer, intent.change.context, intent.shows);
-  if (has_epochs(intent.change.versions)) add_epochs(packer, intent.change.versions);
+  const StoredObject& foreseen = intent.foreseen;
+  const bool is_foreseen = foreseen != StoredObject();
+  if (is_foreseen || has_epochs(intent.change.versions)) add_epochs(packer, intent.change.versions);
+  if (is_foreseen) pack_into(packer, foreseen.etag, foreseen.cuts);
   return packer.take();
 }
 
@@ -141,7 +144,9 @@ Result<Intent> decode_intent(std::string_view text) {
                        unpack_from(row, intent.change.context, intent.shows);
   if (own.counter > 0) intent.own = own;
   read_epochs(row, intent.change.versions);
-  return if_whole(is_read && row.whole(), std::move(intent));
+  const bool has_rest =
+      !goes_on(row) || unpack_from(row, intent.foreseen.etag, intent.foreseen.cuts);
+  return if_whole(is_read && has_rest && row.whole(), std::move(intent));
 }
 
 Result<LastComparison> decode_comparison(std::string_view row) {

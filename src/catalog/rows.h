@@ -99,6 +99,8 @@ struct Intent {
   /// Own: the version that is put, if it is no removal, and what it replaces. Else: the offer.
   Record change;
   Dot shows;  ///< what the store shows then; of counter 0: no object
+  /// What is known before of the object of an S3 client. An ETag: it may land without a stamp.
+  StoredObject foreseen = {};
   /// What is known of the key, which stays as it is until then. Not in the row: absent after a
   /// restart.
   std::optional<Entry> entry = {};

@@ -33,7 +33,10 @@ Result<void> count_gaps(kv::Database& database, Gap gap, std::uint64_t& count) {
 }
 
 PendingWrite pending_of(const Intent& intent) {
-  PendingWrite pending{.key = intent.key, .shows = intent.shows, .change = intent.change};
+  PendingWrite pending{.key = intent.key,
+                       .shows = intent.shows,
+                       .change = intent.change,
+                       .foreseen = intent.foreseen};
   if (intent.own) pending.change.context.raise(*intent.own);
   return pending;
 }
@@ -66,12 +69,15 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
 
 Result<Intent> CatalogTables::begin(Changes& changes, const std::string& key,
                                     std::optional<HybridTime> time, std::optional<Clock> context,
-                                    std::uint32_t epoch) {
+                                    std::uint32_t epoch, StoredObject foreseen) {
   GODWIT_TRY(Entry old, find(changes, key));
   for (const Version& each : old.record.versions) epoch = std::max(epoch, each.epoch);
   if (!context) context = seen(old.record, self_.clock);
   const Dot dot{.replica = self_.id, .counter = ++self_.counter};
-  Intent intent{.own = dot, .change = {.context = *std::move(context)}, .entry = std::move(old)};
+  Intent intent{.own = dot,
+                .change = {.context = *std::move(context)},
+                .foreseen = std::move(foreseen),
+                .entry = std::move(old)};
   if (time) {
     intent.change.versions.push_back({.dot = dot, .time = *time, .epoch = epoch});
     intent.shows = dot;

@@ -32,6 +32,7 @@ struct PendingWrite {
   std::string key;
   std::optional<Dot> shows;
   Record change = {};  ///< what else is known of the key where it has landed, as a peer's offer
+  StoredObject foreseen = {};  ///< see Intent
 };
 
 /// What a replica knows, and how it changes: the class `Node` of tests/model/catalog.py over rows
@@ -49,7 +50,7 @@ class CatalogTables {
   /// that is known here. `epoch`: see Version; it is raised to that of the versions that it finds.
   [[nodiscard]] Result<Intent> begin(Changes& changes, const std::string& key,
                                      std::optional<HybridTime> time, std::optional<Clock> context,
-                                     std::uint32_t epoch = 1);
+                                     std::uint32_t epoch = 1, StoredObject foreseen = {});
   /// The same of bringing the store what a peer has offered; it will show `shows`.
   void begin_copy(Changes& changes, const std::string& key, Record offer, const Dot& shows);
   /// The intent of the key has ended: the store shows `stored` since; absent: it certainly never

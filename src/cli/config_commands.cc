@@ -11,7 +11,9 @@ namespace {
 
 void describe_s3(Session& session, const service::S3Config& s3) {
   const gateway::Config& config = s3.gateway;
-  session.output().line("s3 on " + s3.listen + ": " + counted(config.keys.size(), "access key"));
+  const std::string scheme = s3.certificate_file.empty() ? "http://" : "https://";
+  session.output().line("s3 on " + scheme + s3.listen + ": " +
+                        counted(config.keys.size(), "access key"));
   for (const auto& [name, place] : config.buckets) {
     session.output().line("  " + name + " = group " + place.group +
                           (place.prefix.empty() ? "" : ", below " + place.prefix));

@@ -2,4 +2,11 @@ godwit_add_library(gateway
   SOURCES auth.cc bucket_calls.cc buckets.cc call.cc chunk_decoder.cc config.cc gateway.cc listing.cc object_calls.cc
           object_headers.cc payload.cc request.cc s3_error.cc upload_calls.cc xml.cc
   DEPS base world http store store_s3 transfer topology
-  LINK PkgConfig::ZLIB)
+  LINK PkgConfig::ZLIB
+  TESTS auth_test.cc chunk_decoder_test.cc listing_test.cc xml_test.cc
+  TEST_DEPS store_memory)
+if(GODWIT_TESTS)
+  godwit_add_fuzz(gateway_chunks_fuzz DEPS gateway)
+  godwit_add_fuzz(gateway_request_fuzz DEPS gateway)
+  godwit_add_fuzz(gateway_xml_fuzz DEPS gateway)
+endif()

@@ -216,8 +216,8 @@ OrRefused<Signed> Authenticator::check_v4(const Request& request, const Claim& c
   std::string expected = sign(request.raw_path);
   // A browser or a proxy may have escaped the path otherwise than who signed it.
   if (!holds(expected)) {
-    expected = sign(http::uri_encode(http::uri_decode(request.raw_path).value_or(""),
-                                     http::Slash::keep));
+    expected =
+        sign(http::uri_encode(http::uri_decode(request.raw_path).value_or(""), http::Slash::keep));
   }
   if (!holds(expected)) return other_signature();
   Signed by{known->key, std::string(claim.payload)};

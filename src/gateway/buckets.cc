@@ -24,8 +24,8 @@ std::unexpected<S3Error> no_bucket(const std::string& name) {
 OrRefused<std::string> Bucket::key_of(const std::string& key) const {
   std::string whole = prefix + key;
   if (whole.size() > kLongestKey) {
-    return refuse(kKeyTooLong,
-                  "a key has at most " + std::to_string(kLongestKey - prefix.size()) + " bytes here");
+    return refuse(kKeyTooLong, "a key has at most " + std::to_string(kLongestKey - prefix.size()) +
+                                   " bytes here");
   }
   GODWIT_CHECK(check_key(whole));
   GODWIT_CHECK(check_user_key(whole));
@@ -42,10 +42,7 @@ Task<Page> Bucket::list(PageQuery query) const {
   if (!query.after.empty()) query.after.insert(0, prefix);
   const OpenListing open = [this](const ListOptions& range) { return group->list(range, reads); };
   const Context limited = patient();
-  Result<Page> listed = co_await list_page(limited, open, query);
-  // The store can hold no key that begins so.
-  if (!listed && listed.error().code() == Code::invalid_argument) co_return Page();
-  GODWIT_CO_TRY(Page page, std::move(listed));
+  GODWIT_CO_TRY(Page page, co_await list_page(limited, open, query));
   for (ListEntry& entry : page.entries) entry.key.erase(0, prefix.size());
   // Others may have put an object there that is named like the prefix itself.
   std::erase_if(page.entries, [](const ListEntry& each) { return each.key.empty(); });
@@ -104,7 +101,8 @@ Step<std::vector<ListEntry>> Buckets::all(const std::string& request_id) const {
   for (bool has_more = true; has_more;) {
     GODWIT_CO_TRY(const Page page, co_await made.list(query));
     for (const ListEntry& each : page.entries) {
-      if (check_bucket_name(each.key) && !config_.buckets.contains(each.key)) buckets.push_back(each);
+      if (check_bucket_name(each.key) && !config_.buckets.contains(each.key))
+        buckets.push_back(each);
       query.after = each.key;
     }
     has_more = page.is_truncated;

@@ -40,8 +40,8 @@ struct Bucket {
 /// Which buckets there are: those of the config, and those that clients have made.
 ///
 /// One that a client has made is the prefix NAME/ of the group `new_buckets_in`, and the empty
-/// object `_buckets/NAME` says that it is there: so it is replicated like its objects. That is looked
-/// at every few seconds, so another node may serve a deleted bucket that much longer.
+/// object `_buckets/NAME` says that it is there: so it is replicated like its objects. That is
+/// looked at every few seconds, so another node may serve a deleted bucket that much longer.
 /// Concurrency: the groups' executor.
 class Buckets {
  public:

@@ -10,7 +10,6 @@ namespace {
 
 /// Clients wait a minute for a byte.
 constexpr Duration kSignOfLife = std::chrono::seconds(10);
-constexpr Bytes kMostHeld = 256 * kMiB;
 
 asio::awaitable<void> show_life(const Call& call, Context context) {
   for (Result<void> goes_on = co_await context.sleep(kSignOfLife); goes_on;) {
@@ -27,10 +26,6 @@ asio::awaitable<void> show_life(const Call& call, Context context) {
 }
 
 }  // namespace
-
-Task<std::unique_ptr<Budget::Share>> hold(const Call& call, Bytes size) {
-  return call.held.take(call.world, size < transfer::kHeldBody ? size : 0, kMostHeld);
-}
 
 http::Answer answer_of(World& world, const std::string& id, unsigned status) {
   http::Answer answer{.status = status};
@@ -78,8 +73,8 @@ Step<std::optional<Expected>> expected_of(const Call& call, const Object& object
   if (none_match) co_return Expected();
   const Bucket& bucket = object.bucket;
   const Context context = bucket.patient();
-  GODWIT_CO_TRY(const Head there, where(co_await bucket.group->head(context, object.key, bucket.reads),
-                                        Code::not_found, kNoSuchKey));
+  auto head = co_await bucket.group->head(context, object.key, bucket.reads);
+  GODWIT_CO_TRY(const Head there, where(std::move(head), Code::not_found, kNoSuchKey));
   if (!names_etag(*match, there.info.etag)) {
     co_return refuse(kPreconditionFailed, "the object has another ETag");
   }
@@ -96,7 +91,7 @@ Step<Receipt> put_into(const Object& object, const transfer::Incoming& body,
                   options.expected ? kPreconditionFailed : kUnavailable);
 }
 
-Step<GetResult> open_copy_source(const Call& call, std::optional<ByteRange> range) {
+Step<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range) {
   const http::Headers& headers = call.request.headers;
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
@@ -106,12 +101,13 @@ Step<GetResult> open_copy_source(const Call& call, std::optional<ByteRange> rang
   GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(name.bucket, call.id));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   bucket.reads.range = range;
-  GODWIT_CO_TRY(topology::Answer got, where(co_await bucket.group->get(bucket.context, key, bucket.reads),
-                                            Code::not_found, kNoSuchKey));
+  GODWIT_CO_TRY(Room::Share stream, call.room.for_download());
+  auto read = co_await bucket.group->get(bucket.context, key, bucket.reads);
+  GODWIT_CO_TRY(topology::Answer got, where(std::move(read), Code::not_found, kNoSuchKey));
   if (judge_conditions(headers, "x-amz-copy-source-", got.object.info) != Verdict::holds) {
     co_return refuse(kPreconditionFailed, "a condition on the source does not hold");
   }
-  co_return std::move(got.object);
+  co_return OpenSource{std::move(got.object), std::move(stream)};
 }
 
 }  // namespace godwit::gateway

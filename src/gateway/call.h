@@ -5,8 +5,8 @@
 
 #include "gateway/buckets.h"
 #include "gateway/payload.h"
+#include "gateway/room.h"
 #include "gateway/xml.h"
-#include "world/budget.h"
 
 /// The operations of S3. Source: docs.aws.amazon.com, Amazon S3 API Reference, "Actions".
 namespace godwit::gateway {
@@ -16,7 +16,7 @@ struct Call {
   World& world;
   const Config& config;
   Buckets& buckets;
-  Budget& held;  ///< see `hold`
+  Room& room;
   http::Exchange& exchange;
   const std::string& id;
   const Request& request;
@@ -42,16 +42,18 @@ struct Object {
 };
 [[nodiscard]] Step<Object> object_of(const Call& call);
 
-/// Waits for room for a body that the group holds whole, so that it can put it at another store.
-/// Larger ones stream. Refused: SlowDown.
-[[nodiscard]] Task<std::unique_ptr<Budget::Share>> hold(const Call& call, Bytes size);
 /// What `If-Match` or `If-None-Match` of a write expects. Cost: the former a HEAD.
 [[nodiscard]] Step<std::optional<Expected>> expected_of(const Call& call, const Object& object);
 /// Puts an object; refused with PreconditionFailed where `options.expected` does not hold.
 [[nodiscard]] Step<Receipt> put_into(const Object& object, const transfer::Incoming& body,
                                      const WriteOptions& options);
-/// Opens what `x-amz-copy-source` names, if the signer may read it and its conditions hold.
-[[nodiscard]] Step<GetResult> open_copy_source(const Call& call, std::optional<ByteRange> range);
+/// What `x-amz-copy-source` names.
+struct OpenSource {
+  GetResult object;
+  Room::Share stream;
+};
+/// Opens it, if the signer may read it and its conditions hold.
+[[nodiscard]] Step<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range);
 
 // bucket_calls.cc
 [[nodiscard]] Reply list_buckets(const Call& call);

@@ -34,10 +34,11 @@ struct BucketPlace {
 
 struct Config {
   std::string region = "us-east-1";  ///< what clients are told; they may sign for any
-  std::string domain = {};           ///< of `BUCKET.DOMAIN`; "": buckets are named in the path alone
+  std::string domain = {};  ///< of `BUCKET.DOMAIN`; "": buckets are named in the path alone
   std::vector<AccessKey> keys = {};
   std::map<std::string, BucketPlace, std::less<>> buckets = {};
-  std::string new_buckets_in = {};  ///< the group of the buckets that clients make; "": they may not
+  std::string new_buckets_in =
+      {};  ///< the group of the buckets that clients make; "": they may not
 
   [[nodiscard]] bool uses(const std::string& group) const;
 };

@@ -63,7 +63,8 @@ Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
       log_(log),
       config_(std::move(config)),
       authenticator_(config_.keys),
-      buckets_(config_, std::move(groups), stopped_.token()) {}
+      buckets_(config_, std::move(groups), stopped_.token()),
+      room_(world) {}
 
 Result<void> Gateway::listen(http::ServerOptions options) {
   options.refuse = [this](unsigned status, const std::string& why) {
@@ -115,7 +116,7 @@ Reply Gateway::serve(http::Exchange& exchange, const std::string& id) {
                                         word_for(asked.right) + " in '" + request.bucket + "'");
   }
   GODWIT_CO_TRY(const auto payload, Payload::open(exchange, request, admitted.by));
-  const Call call{world_, config_, buckets_, held_, exchange, id, request, key, *payload};
+  const Call call{world_, config_, buckets_, room_, exchange, id, request, key, *payload};
   OrRefused<http::Answer> reply = co_await carry_out(asked.operation, call);
   // A store knows only that the body has failed.
   if (const auto& why = payload->refusal()) co_return std::unexpected(*why);

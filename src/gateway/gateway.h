@@ -37,7 +37,8 @@ class Gateway {
   [[nodiscard]] Reply serve(http::Exchange& exchange, const std::string& id);
   [[nodiscard]] http::Answer refusal_of(const S3Error& error, const std::string& id);
   [[nodiscard]] std::string new_request_id();
-  void note(const http::RequestHead& head, const std::string& id, const OrRefused<http::Answer>& reply);
+  void note(const http::RequestHead& head, const std::string& id,
+            const OrRefused<http::Answer>& reply);
 
   World& world_;
   LogSink& log_;
@@ -45,7 +46,7 @@ class Gateway {
   CancelSource stopped_;
   Authenticator authenticator_;
   Buckets buckets_;
-  Budget held_;
+  Room room_;
   std::unique_ptr<http::Server> server_;
 };
 

@@ -15,14 +15,15 @@ constexpr std::size_t kPiece = 256 * kKiB;
 constexpr std::size_t kDeletionsAtOnce = 32;
 constexpr Bytes kLargestCopy = 5 * kGiB;
 
-/// A key that the store cannot hold names no object there.
 template <class T>
 OrRefused<T> found(Result<T> result) {
-  const bool is_none = !result && (result.error().code() == Code::not_found ||
-                                   result.error().code() == Code::invalid_argument);
-  if (is_none) return refuse(kNoSuchKey, "there is no such key");
-  GODWIT_TRY(T value, std::move(result));
-  return value;
+  return where(std::move(result), Code::not_found, kNoSuchKey);
+}
+
+/// That a client has gone is no failure of ours.
+OrRefused<void> sent(const Result<void>& result) {
+  if (result) return {};
+  return refuse(kRequestTimeout, result.error().message());
 }
 
 Step<GetResult> head_of(const Context& context, const Object& object) {
@@ -63,8 +64,9 @@ Reply send_body(const Call& call, http::Answer answer, Body& body, Bytes size) {
     answer.body.resize(size);
     co_return answer;
   }
+  GODWIT_CO_TRY(const Room::Share stream, call.room.for_download());
   const http::AnswerSize announced{size};
-  GODWIT_CO_CHECK(co_await call.exchange.begin(answer, announced));
+  GODWIT_CO_CHECK(sent(co_await call.exchange.begin(answer, announced)));
   const auto piece = std::make_unique_for_overwrite<std::byte[]>(kPiece);
   for (Bytes left = size; left > 0;) {
     const MutableByteSpan room(piece.get(), std::min<Bytes>(kPiece, left));
@@ -72,16 +74,16 @@ Reply send_body(const Call& call, http::Answer answer, Body& body, Bytes size) {
     left -= count;
     if (left == 0) GODWIT_CO_CHECK(co_await read_all(body, 0));
     if (count == 0) co_return refuse(kInternalError, "the store has sent another length");
-    GODWIT_CO_CHECK(co_await call.exchange.send(room.first(count)));
+    GODWIT_CO_CHECK(sent(co_await call.exchange.send(room.first(count))));
   }
-  GODWIT_CO_CHECK(co_await call.exchange.end());
+  GODWIT_CO_CHECK(sent(co_await call.exchange.end()));
   co_return answer;
 }
 
 Reply send_head(const Call& call, http::Answer answer, Bytes size) {
   const http::AnswerSize announced{size};
-  GODWIT_CO_CHECK(co_await call.exchange.begin(answer, announced));
-  GODWIT_CO_CHECK(co_await call.exchange.end());
+  GODWIT_CO_CHECK(sent(co_await call.exchange.begin(answer, announced)));
+  GODWIT_CO_CHECK(sent(co_await call.exchange.end()));
   co_return answer;
 }
 
@@ -102,7 +104,8 @@ OrRefused<bool> replaces(const Request& request, const std::string& directive) {
 Step<std::string> copy_object(const Call& call, const Object& object, WriteOptions options) {
   GODWIT_CO_TRY(const bool has_metadata, replaces(call.request, "x-amz-metadata-directive"));
   GODWIT_CO_TRY(const bool has_tags, replaces(call.request, "x-amz-tagging-directive"));
-  GODWIT_CO_TRY(const GetResult source, co_await open_copy_source(call, std::nullopt));
+  GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, std::nullopt));
+  const GetResult& source = open.object;
   if (source.info.size > kLargestCopy) {
     co_return refuse(kInvalidRequest, "the source is over 5 GiB: copy it in parts");
   }
@@ -110,8 +113,8 @@ Step<std::string> copy_object(const Call& call, const Object& object, WriteOptio
   if (!has_metadata) options.metadata = source.info.metadata;
   options.metadata.tags = std::move(tags);
   options.metadata.storage_class.clear();
-  GODWIT_CO_TRY(const auto memory, co_await hold(call, source.info.size));
-  const transfer::Incoming body{source.body.get(), source.info.size, true};
+  transfer::Incoming body{.body = source.body.get(), .size = source.info.size, .s3_etag = true};
+  GODWIT_CO_TRY(const Room::Share room, co_await call.room.for_put(body));
   GODWIT_CO_TRY(const Receipt receipt, co_await put_into(object, body, options));
   XmlWriter xml("CopyObjectResult");
   xml.add("LastModified", timestamp(receipt.version.time.wall())).add("ETag", quoted(receipt.etag));
@@ -155,7 +158,8 @@ Step<std::string> remove_all(const Call& call, const Bucket& bucket, const Delet
     const OrRefused<void>& outcome = removals.outcomes[i];
     if (outcome && wanted.is_quiet) continue;
     xml.open(outcome ? "Deleted" : "Error").add("Key", wanted.keys[i]);
-    if (!outcome) xml.add("Code", outcome.error().code.name).add("Message", outcome.error().message);
+    if (!outcome)
+      xml.add("Code", outcome.error().code.name).add("Message", outcome.error().message);
     xml.close();
   }
   co_return xml.finish();
@@ -181,14 +185,16 @@ Reply get_object(const Call& call) {
     GODWIT_CO_TRY(got, co_await std::move(again));
   }
   const Verdict verdict = judge_conditions(request.headers, "", got.info);
-  if (verdict == Verdict::failed) co_return refuse(kPreconditionFailed, "a condition does not hold");
+  if (verdict == Verdict::failed)
+    co_return refuse(kPreconditionFailed, "a condition does not hold");
   http::Answer answer = answer_of(call.world, call.id, verdict == Verdict::holds ? 200 : 304);
   describe(got.info, request, answer.headers);
   if (verdict == Verdict::not_modified) co_return answer;
   Bytes size = got.info.size;
   if (wanted) {
     const auto range = wanted->within(size);
-    if (!range) co_return refuse(kInvalidRange, "the object has " + std::to_string(size) + " bytes");
+    if (!range)
+      co_return refuse(kInvalidRange, "the object has " + std::to_string(size) + " bytes");
     answer.status = 206;
     answer.headers.add("Content-Range", "bytes " + std::to_string(range->offset) + "-" +
                                             std::to_string(range->offset + range->size - 1) + "/" +
@@ -222,8 +228,9 @@ Reply put_object(const Call& call) {
     co_return co_await reply_when_done(call, std::move(work));
   }
   GODWIT_CO_TRY(const Bytes size, call.payload.size());
-  GODWIT_CO_TRY(const auto memory, co_await hold(call, size));
-  const transfer::Incoming body{&call.payload, size, true, call.payload.md5()};
+  transfer::Incoming body{
+      .body = &call.payload, .size = size, .s3_etag = true, .md5 = call.payload.md5()};
+  GODWIT_CO_TRY(const Room::Share room, co_await call.room.for_put(body));
   GODWIT_CO_TRY(const Receipt receipt, co_await put_into(object, body, options));
   http::Answer answer = answer_of(call.world, call.id);
   answer.headers.add("ETag", quoted(receipt.etag));

@@ -130,7 +130,8 @@ std::optional<WantedRange> parse_range(std::string_view text) {
 bool names_etag(std::string_view list, std::string_view etag) {
   while (!list.empty()) {
     const std::string_view item = take_item(list);
-    if (item == "*" || s3::unquote(item.substr(item.starts_with("W/") ? 2 : 0)) == etag) return true;
+    if (item == "*" || s3::unquote(item.substr(item.starts_with("W/") ? 2 : 0)) == etag)
+      return true;
   }
   return false;
 }

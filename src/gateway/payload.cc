@@ -183,7 +183,8 @@ OrRefused<void> Payload::finish() {
     }
     if (has_trailer_) told_checksum_ = trailer;
   }
-  if (size_ && so_far_ != *size_) return refuse(kIncompleteBody, "the body is shorter than it says");
+  if (size_ && so_far_ != *size_)
+    return refuse(kIncompleteBody, "the body is shorter than it says");
   if (sha256_ && sha256_->finish() != told_sha256_) {
     return refuse(kSha256Mismatch, "the body has another SHA-256 than x-amz-content-sha256 says");
   }

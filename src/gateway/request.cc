@@ -113,7 +113,12 @@ OrRefused<void> check_built(const Request& request, const Route& route) {
   for (const auto& [name, value] : request.query) {
     const bool is_known = name == route.selector || is_among(name, route.parameters) ||
                           is_among(name, kOfAll) || is_amz(name);
-    if (!is_known) return refuse(kNotImplemented, "godwit does not know '?" + name + "' here");
+    if (is_known) continue;
+    const char* const instead =
+        name.starts_with("version")
+            ? "; keep_versions of a group keeps older versions, `godwit restore` brings them back"
+            : "";
+    return refuse(kNotImplemented, "godwit does not know '?" + name + "' here" + instead);
   }
   for (const auto& [name, value] : request.headers.fields()) {
     const auto refuses = [&](const Unbuilt& each) {

@@ -53,7 +53,9 @@ Step<std::vector<PartInfo>> parts_of(const OpenUpload& upload) {
   co_return of_upload(co_await upload.at.multipart->parts(context, upload.id));
 }
 
-Step<PartInfo> send_part(const OpenUpload& upload, std::uint32_t number, Upload part) {
+Step<PartInfo> send_part(const Call& call, const OpenUpload& upload, std::uint32_t number,
+                         Upload part) {
+  GODWIT_CO_TRY(const Room::Share stream, co_await call.room.for_upload());
   const Context context = upload.object.bucket.patient(part.size);
   const PartPlace place{number, PartPlace::kAnyOffset};
   co_return of_upload(co_await upload.at.multipart->put_part(context, upload.id, place, part));
@@ -68,14 +70,16 @@ Step<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uin
     }
     range = ByteRange{*wanted->first, wanted->size};
   }
-  GODWIT_CO_TRY(const GetResult source, co_await open_copy_source(call, range));
+  GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, range));
+  const GetResult& source = open.object;
   const ByteRange copied = range.value_or(ByteRange{0, source.info.size});
   if (copied.offset + copied.size > source.info.size) {
-    co_return refuse(kInvalidRange, "the source has " + std::to_string(source.info.size) + " bytes");
+    co_return refuse(kInvalidRange,
+                     "the source has " + std::to_string(source.info.size) + " bytes");
   }
   if (copied.size > kLargestPart) co_return refuse(kEntityTooLarge, "a part is over 5 GiB");
   const Upload body{source.body.get(), copied.size};
-  GODWIT_CO_TRY(const PartInfo part, co_await send_part(upload, number, body));
+  GODWIT_CO_TRY(const PartInfo part, co_await send_part(call, upload, number, body));
   XmlWriter xml("CopyPartResult");
   xml.add("LastModified", timestamp(call.world.wall_now())).add("ETag", quoted(part.etag));
   co_return xml.finish();
@@ -97,7 +101,8 @@ OrRefused<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<Par
   return {};
 }
 
-Step<std::string> complete(const Call& call, const OpenUpload& upload, std::vector<PartInfo> parts) {
+Step<std::string> complete(const Call& call, const OpenUpload& upload,
+                           std::vector<PartInfo> parts) {
   GODWIT_CO_TRY(const std::vector<PartInfo> arrived, co_await parts_of(upload));
   GODWIT_CO_CHECK(match_parts(parts, arrived));
   const transfer::Uploaded uploaded{upload.at.store, upload.id, std::move(parts)};
@@ -176,7 +181,8 @@ Reply create_upload(const Call& call) {
 
 Reply put_part(const Call& call) {
   GODWIT_CO_TRY(const Bytes told, count_of(call.request, "partNumber", 0));
-  if (told < 1 || told > kMostParts) co_return refuse(kInvalidArgument, "partNumber is 1 to 10,000");
+  if (told < 1 || told > kMostParts)
+    co_return refuse(kInvalidArgument, "partNumber is 1 to 10,000");
   const auto number = static_cast<std::uint32_t>(told);
   GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
   if (call.request.headers.find("x-amz-copy-source")) {
@@ -184,7 +190,7 @@ Reply put_part(const Call& call) {
   }
   GODWIT_CO_TRY(const Bytes size, call.payload.size());
   const Upload body{&call.payload, size};
-  GODWIT_CO_TRY(const PartInfo part, co_await send_part(upload, number, body));
+  GODWIT_CO_TRY(const PartInfo part, co_await send_part(call, upload, number, body));
   http::Answer answer = answer_of(call.world, call.id);
   answer.headers.add("ETag", quoted(part.etag));
   call.payload.tell_checksum(answer.headers);
@@ -216,7 +222,8 @@ Reply list_parts(const Call& call) {
 
 Reply complete_upload(const Call& call) {
   if (call.payload.has_checksum()) {
-    co_return refuse(kNotImplemented, "godwit checks the checksums of parts, and none of the whole");
+    co_return refuse(kNotImplemented,
+                     "godwit checks the checksums of parts, and none of the whole");
   }
   GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
   GODWIT_CO_TRY(const std::string text, co_await call.payload.read_text());

@@ -80,6 +80,10 @@ class Database {
   virtual ~Database() = default;  ///< closes; what was written stays
 
   [[nodiscard]] virtual Result<std::optional<std::string>> get(std::string_view key) = 0;
+  /// The value, if the row is in memory and not empty; nothing says nothing. It alone never blocks.
+  [[nodiscard]] virtual std::optional<std::string> get_cached(std::string_view /*key*/) {
+    return std::nullopt;
+  }
   /// One answer for each key, in order.
   [[nodiscard]] virtual Result<std::vector<std::optional<std::string>>> get_many(
       const std::vector<std::string>& keys) = 0;

@@ -108,6 +108,18 @@ TEST_P(DatabaseContract, rows_are_there_after_a_restart) {
   EXPECT_EQ(database_->get("a").value(), "1");
 }
 
+TEST_P(DatabaseContract, what_is_cached_is_the_row_as_it_is_now) {
+  ASSERT_TRUE(database_->write(rows({{"b", "old"}}), Durability::now));
+  reopen();
+  EXPECT_EQ(database_->get_cached("b").value_or("old"), "old");
+  ASSERT_TRUE(database_->write(rows({{"b", "new"}}), Durability::now));
+  EXPECT_EQ(database_->get_cached("b"), "new");
+  Batch gone;
+  gone.erase("b");
+  ASSERT_TRUE(database_->write(gone, Durability::now));
+  EXPECT_FALSE(database_->get_cached("b"));
+}
+
 TEST_P(DatabaseContract, one_directory_is_open_once) {
   const auto second = engine_->open(directory(), {});
   ASSERT_FALSE(second);

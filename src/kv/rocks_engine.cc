@@ -97,6 +97,18 @@ class RocksDatabase final : public Database {
     return value;
   }
 
+  /// Not `Get` from the cache tier: RocksDB 7 answers that with an empty value where a table is not
+  /// open. Nor is a "no" believed, which failures yield too.
+  [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
+    const std::shared_lock lock(use_, std::try_to_lock);
+    if (!lock.owns_lock() || !check_open()) return std::nullopt;
+    std::string value;
+    bool is_found = false;
+    const bool may_exist = db_->KeyMayExist({}, slice(key), &value, &is_found);
+    if (!may_exist || !is_found || value.empty()) return std::nullopt;
+    return value;
+  }
+
   [[nodiscard]] Result<std::vector<std::optional<std::string>>> get_many(
       const std::vector<std::string>& keys) override {
     const std::shared_lock lock(use_);

@@ -49,6 +49,13 @@ class SimDatabase final : public Database {
     return find(key);
   }
 
+  /// Of every second key, so that callers go both ways.
+  [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
+    if (life_ != engine_.life_ || key.empty() || key.back() % 2 != 0) return std::nullopt;
+    auto value = find(key);
+    return value == "" ? std::nullopt : value;
+  }
+
   [[nodiscard]] Result<std::vector<std::optional<std::string>>> get_many(
       const std::vector<std::string>& keys) override {
     GODWIT_CHECK(engine_.begin(life_, &EngineFaults::read_error));

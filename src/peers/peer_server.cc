@@ -22,7 +22,7 @@ Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& s
   GetOptions options;
   GODWIT_CO_CHECK(decode_into(arguments, key, options));
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
-  const std::string head = pack(got.info);
+  const std::string head = pack(Shown{got.info, store.capabilities().etag_is_md5});
   co_return co_await send_object(exchange, head, got, options);
 }
 
@@ -128,7 +128,7 @@ Task<void> PeerServer::recognize(const Context& context, const http::RequestHead
   co_return Result<void>();
 }
 
-Known PeerServer::known_of(replica::Replica& replica) const {
+Known PeerServer::known_of(const replica::Replica& replica) const {
   const catalog::ReplicaState& self = replica.self();
   Known known{.id = self.id,
               .last = self.last,
@@ -136,7 +136,6 @@ Known PeerServer::known_of(replica::Replica& replica) const {
               .is_complete = self.is_complete,
               .may_vote = self.may_vote,
               .unrecorded = replica.unrecorded(),
-              .etag_is_md5 = replica.store().capabilities().etag_is_md5,
               .clock = self.clock,
               .node = options_.known.own,
               .report = served_.stores.report_of(replica.name())};
@@ -176,7 +175,10 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
   GODWIT_CO_TRY(const auto key, decode<std::string>(arguments));
   if (call == "key") co_return packed(co_await replica.read_key(context, key));
   if (call == "state") co_return packed(co_await replica.state_of(context, key));
-  if (call == "head") co_return packed(co_await replica.store().head(context, key));
+  if (call == "head") {
+    GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, key));
+    co_return pack(Shown{info, replica.store().capabilities().etag_is_md5});
+  }
   if (call != "recheck") co_return fail(Code::unsupported, "there is no call '" + call + "'");
   replica.recheck(key);
   co_return "";

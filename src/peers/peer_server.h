@@ -56,7 +56,7 @@ class PeerServer {
  private:
   [[nodiscard]] Task<void> recognize(const Context& context, const http::RequestHead& head,
                                      const std::string& call) const;
-  [[nodiscard]] Known known_of(replica::Replica& replica) const;
+  [[nodiscard]] Known known_of(const replica::Replica& replica) const;
   [[nodiscard]] Task<std::string> carry_out(const Context& context, replica::Replica& replica,
                                             const std::string& call,
                                             const std::string& arguments) const;

@@ -19,7 +19,7 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
     : own_(own),
       options_(std::move(options)),
       caller_(transport, options_.node, options_.calls()),
-      store_(make_remote_store(caller_, is_silent_, capabilities_)),
+      store_(make_remote_store(caller_, is_silent_)),
       world_(world),
       changed_(world.executor()),
       tasks_(world.executor()) {}
@@ -110,7 +110,6 @@ void RemotePeer::hear(Known known) {
   self_.is_complete = known.is_complete;
   self_.may_vote = known.may_vote;
   self_.clock = known.clock;
-  capabilities_.etag_is_md5 = known.etag_is_md5;
   known_ = std::move(known);
   changed_.notify_all();
 }

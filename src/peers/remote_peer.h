@@ -82,7 +82,6 @@ class RemotePeer final : public replica::RemoteReplica {
   const RemoteOptions options_;
   http::Caller caller_;
   bool is_silent_ = false;  ///< its last answer has timed out, and it has not called since
-  Capabilities capabilities_{.user_metadata = true};  ///< of its store, for those who read it
   std::unique_ptr<Store> store_;
   World& world_;
   Known known_;

@@ -44,21 +44,22 @@ class RemoteListing final : public Listing {
 
 class RemoteStore final : public Store {
  public:
-  RemoteStore(const http::Caller& caller, const bool& is_silent, const Capabilities& capabilities)
+  RemoteStore(const http::Caller& caller, const bool& is_silent)
       : caller_(caller),
         is_silent_(is_silent),
         identity_{
-            .scheme = "node", .url = caller.url(), .service = caller.url(), .place = caller.url()},
-        capabilities_(capabilities) {}
+            .scheme = "node", .url = caller.url(), .service = caller.url(), .place = caller.url()} {
+    capabilities_.user_metadata = true;
+  }
 
   [[nodiscard]] const StoreIdentity& identity() const override { return identity_; }
   [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
     if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
-    auto info = co_await ask<ObjectInfo>(context, caller_, "head", pack(key));
-    if (!info) co_return failed(std::move(info).error(), "head", key);
-    co_return info;
+    auto shown = co_await ask<Shown>(context, caller_, "head", pack(key));
+    if (!shown) co_return failed(std::move(shown).error(), "head", key);
+    co_return learn(*std::move(shown));
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
@@ -66,8 +67,8 @@ class RemoteStore final : public Store {
     const std::string arguments = pack(key, options);
     auto answer = co_await caller_.begin(context, "get", arguments);
     if (!answer) co_return failed(std::move(answer).error(), "get", key);
-    GODWIT_CO_TRY(ObjectInfo info, decode<ObjectInfo>(object_head(*answer)));
-    co_return GetResult{.info = std::move(info),
+    GODWIT_CO_TRY(Shown shown, decode<Shown>(object_head(*answer)));
+    co_return GetResult{.info = learn(std::move(shown)),
                         .body = std::make_unique<RemoteBody>(std::move(answer->body))};
   }
   Task<PutResult> put(const Context& /*context*/, const std::string& /*key*/, Upload /*upload*/,
@@ -91,6 +92,11 @@ class RemoteStore final : public Store {
   Task<void> close() override { co_return Result<void>(); }
 
  private:
+  /// Whoever copies an object knows then what its token proves.
+  [[nodiscard]] ObjectInfo learn(Shown shown) {
+    capabilities_.etag_is_md5 = shown.etag_is_md5;
+    return std::move(shown.info);
+  }
   [[nodiscard]] std::unexpected<Error> failed(Error error, const char* operation,
                                               const std::string& key) const {
     return fail(std::move(error).with(Outcome::not_applied).at(location_of(*this, operation, key)));
@@ -99,14 +105,13 @@ class RemoteStore final : public Store {
   const http::Caller& caller_;
   const bool& is_silent_;
   StoreIdentity identity_;
-  const Capabilities& capabilities_;
+  Capabilities capabilities_;
 };
 
 }  // namespace
 
-std::unique_ptr<Store> make_remote_store(const http::Caller& caller, const bool& is_silent,
-                                         const Capabilities& capabilities) {
-  return std::make_unique<RemoteStore>(caller, is_silent, capabilities);
+std::unique_ptr<Store> make_remote_store(const http::Caller& caller, const bool& is_silent) {
+  return std::make_unique<RemoteStore>(caller, is_silent);
 }
 
 std::string object_head(const http::Response& answer) {

@@ -11,10 +11,9 @@ namespace godwit::peers {
 
 /// The objects of a replica on another node, to be read: all else is unsupported.
 /// While `is_silent` its calls fail at once: a copy holds the lock of its key through all its
-/// tries. All arguments outlive it.
+/// tries.
 [[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::Caller& caller,
-                                                       const bool& is_silent,
-                                                       const Capabilities& capabilities);
+                                                       const bool& is_silent);
 
 /// The `head` that `send_object` has sent; "" where there is none.
 [[nodiscard]] std::string object_head(const http::Response& answer);

@@ -26,8 +26,8 @@
 ///   read     the reader, and a position         -> nothing: `Peer::note_read`
 ///   recheck  a key                              -> nothing: `Peer::recheck`
 ///   list     ListOptions                        -> a page of ListEntry
-///   head     a key                              -> ObjectInfo
-///   get      a key, and GetOptions              -> the bytes; the ObjectInfo is in kInfoHeader
+///   head     a key                              -> Shown
+///   get      a key, and GetOptions              -> the bytes; the Shown is in kInfoHeader
 ///
 /// In a group with a primary also those of topology::OtherNode. All but the first are `Forwarded`:
 ///
@@ -58,7 +58,7 @@ inline constexpr std::uint64_t kProtocol = 5;
 inline constexpr Bytes kLongestArguments = 64 * kKiB;
 /// Of a feed, in one answer.
 inline constexpr std::uint64_t kMostRows = 1000;
-/// The packed ObjectInfo of an answer whose body are its bytes, in base64.
+/// The packed head of an answer whose body are its bytes, in base64.
 inline constexpr const char* kInfoHeader = "X-Godwit-Object";
 
 /// What all nodes of a group must have alike, by its names in the config.
@@ -84,13 +84,18 @@ struct Known {
   bool is_complete = false;
   bool may_vote = false;
   std::size_t unrecorded = 0;
-  bool etag_is_md5 = false;  ///< of its store
   catalog::Clock clock = {};
   NodeInfo node = {};
   /// By a store of each: nodes of which that one has met two processes lately.
   std::set<std::string> duplicates = {};
   replica::SelfReport report = {};
   bool operator==(const Known&) const = default;
+};
+
+/// An object of a replica's store.
+struct Shown {
+  ObjectInfo info;
+  bool etag_is_md5 = false;  ///< see Capabilities
 };
 
 /// A client's call on its way to the primary. Each call looks at its own options alone.
@@ -157,10 +162,11 @@ template <class T>
 
 BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
 BOOST_DESCRIBE_STRUCT(Known, (),
-                      (protocol, id, last, is_paused, is_complete, may_vote, unrecorded,
-                       etag_is_md5, clock, node, duplicates, report))
+                      (protocol, id, last, is_paused, is_complete, may_vote, unrecorded, clock,
+                       node, duplicates, report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),
                       (state, timeout, key, write, replaced, read, list, move, s3_etag, md5))
+BOOST_DESCRIBE_STRUCT(Shown, (), (info, etag_is_md5))
 BOOST_DESCRIBE_STRUCT(UploadCall, (), (store, upload, metadata, part))
 BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt))
 

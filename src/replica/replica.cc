@@ -30,6 +30,12 @@ HybridTime exact_time(WallTime time) {
   return {whole.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
+StoredObject foreseen_of(const transfer::BegunBody& body) {
+  const transfer::Uploaded* const uploaded = body.rest.uploaded;
+  return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or(""),
+          .cuts = transfer::cuts_of(body)};
+}
+
 }  // namespace
 
 Replica::Replica(World& world, const Shared& shared, std::unique_ptr<Store> store,
@@ -109,7 +115,9 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
     if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
   }
   if (keeps_versions_of(key)) GODWIT_CO_CHECK(co_await keep_current(context, key, time));
-  GODWIT_CO_TRY(const Intent intent, co_await begin(context, key, time, request.replaced, joined));
+  const StoredObject foreseen = foreseen_of(request.body);
+  GODWIT_CO_TRY(const Intent intent,
+                co_await begin(context, key, time, request.replaced, joined, &foreseen));
   Written written{.stamp = stamp_of_own(intent, intent.change.versions.front().time)};
   put_stamp(options.metadata, options_.owner_of(key), written.stamp);
   transfer::BegunBody& body = request.body;
@@ -121,9 +129,8 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
   }
   written.etag = std::move(put->etag);
   // Without a size nobody can tell how to copy it: then the store is asked.
-  StoredObject stored = size ? StoredObject{*size, written.etag} : StoredObject();
-  stored.cuts = transfer::cuts_of(body, written.etag);
-  end(key, stored);
+  end(key, size ? StoredObject{.size = *size, .etag = written.etag, .cuts = foreseen.cuts}
+                : StoredObject());
   if (body.rest.uploaded == nullptr) co_return written;
   // S3 took its metadata before this write had a stamp: the catalog alone knows it, by its ETag.
   auto recorded = co_await catalog_->read_key(key);
@@ -147,7 +154,8 @@ Task<Written> Replica::remove(const Context& context, const std::string& key,
 Task<Intent> Replica::remove_locked(const Context& context, const std::string& key,
                                     const catalog::Clock& replaced) {
   GODWIT_CO_TRY(Intent intent, co_await begin(context, key, std::nullopt, replaced));
-  const auto removed = co_await remove_one(context, *store_, key);
+  Result<void> removed;
+  if (can_hold(*store_, key)) removed = co_await remove_one(context, *store_, key);
   end_removal(key, removed);
   if (!removed) co_return std::unexpected(removed.error());
   co_return intent;
@@ -209,7 +217,8 @@ Task<bool> Replica::has_later(const Context& context, const std::string& key, Hy
 /// Once it has returned the store may be told. With the key's lock.
 Task<Intent> Replica::begin(const Context& context, const std::string& key,
                             std::optional<HybridTime> time, const catalog::Clock& replaced,
-                            const std::optional<catalog::Clock>& joined) {
+                            const std::optional<catalog::Clock>& joined,
+                            const StoredObject* foreseen) {
   const std::uint32_t epoch = epoch_of_writes();
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::optional<Intent>> {
     if (tables.intents().contains(key)) return std::nullopt;
@@ -222,7 +231,8 @@ Task<Intent> Replica::begin(const Context& context, const std::string& key,
       all = seen(old.record, tables.self().clock);
       all->join(replaced);
     }
-    return tables.begin(changes, key, time, std::move(all), epoch);
+    return tables.begin(changes, key, time, std::move(all), epoch,
+                        foreseen == nullptr ? StoredObject() : *foreseen);
   };
   while (true) {
     GODWIT_CO_CHECK(co_await until_resolved(context, key));
@@ -295,14 +305,18 @@ Task<bool> Replica::resolve_doubt(const Context& context, const std::string& key
   if (known.pending) {
     GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
     const auto stamp = there ? stamp_of(there->metadata, options_.owner_of(key)) : std::nullopt;
-    const Dot shown = stamp ? stamp->dot : kNothing;
     const Dot& wanted = *known.pending;
+    // An upload that S3 has completed has no stamp. The object before may have had its ETag too.
+    const bool is_foreseen = there && !stamp && there->etag == known.foreseen.etag &&
+                             !there->etag.empty() && (is_over || there->etag != known.stored.etag);
+    const Dot shown = stamp ? stamp->dot : is_foreseen ? wanted : kNothing;
     // That there is nothing proves no removal: there may have been nothing before.
     const bool has_landed = shown == wanted && (wanted != kNothing || (is_over && !there));
     if (!has_landed && !is_over) co_return false;
     if (!has_landed) given_up_[key] = world_.mono_now();
     std::optional<StoredObject> ended;
     if (has_landed) ended = there ? StoredObject{there->size, there->etag} : StoredObject();
+    if (ended) ended->cuts = known.foreseen.cuts;
     auto step = [&](CatalogTables& tables, Changes& changes) {
       return tables.finish(changes, key, ended);
     };
@@ -365,6 +379,7 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
   const GetOptions whole{.range = {}, .if_match = options.if_match};
   for (int tries = 0; tries < kMostTries; ++tries) {
     auto got = co_await store_->get(context, key, is_joined ? whole : options);
+    if (!got && !can_hold(*store_, key)) got = no_such_object();
     if (!got && got.error().code() != Code::not_found) co_return std::unexpected(got.error());
     const ObjectInfo* const there = got ? &got->info : nullptr;
     GODWIT_CO_TRY(auto version, co_await matches_catalog(key, there));
@@ -409,6 +424,7 @@ Task<bool> Replica::has_several(const std::string& key) {
 Task<Head> Replica::head_now(const Context& context, const std::string& key) {
   for (int tries = 0; tries < kMostTries; ++tries) {
     auto info = co_await store_->head(context, key);
+    if (!info && !can_hold(*store_, key)) info = no_such_object();
     if (!info && info.error().code() != Code::not_found) co_return std::unexpected(info.error());
     const ObjectInfo* const there = info ? &*info : nullptr;
     GODWIT_CO_TRY(auto version, co_await matches_catalog(key, there));

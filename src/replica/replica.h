@@ -199,7 +199,8 @@ class Replica final : public Peer {
   [[nodiscard]] Task<catalog::Intent> begin(const Context& context, const std::string& key,
                                             std::optional<HybridTime> time,
                                             const catalog::Clock& replaced = {},
-                                            const std::optional<catalog::Clock>& joined = {});
+                                            const std::optional<catalog::Clock>& joined = {},
+                                            const catalog::StoredObject* foreseen = nullptr);
   [[nodiscard]] Task<bool> has_later(const Context& context, const std::string& key,
                                      HybridTime time);
   [[nodiscard]] Stamp stamp_of_own(const catalog::Intent& intent, HybridTime time) const;

@@ -449,7 +449,7 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
   // Whoever may make a bucket could give it the keys of this one.
   if (place.group == s3.new_buckets_in) {
     return at(node, "the group '" + place.group + "' is for the buckets that clients make",
-              "let a client make this one, or give it another group");
+              "use [s3.buckets] or new_buckets_in for one group, not both");
   }
   if (place.prefix.empty()) return {};
   if (!place.prefix.ends_with('/') || place.prefix.starts_with('/')) {
@@ -473,6 +473,11 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
     named.insert(named.end(), right->begin(), right->end());
   }
   if (named.empty()) return at(node, section + " may do nothing", "add read = [\"BUCKET\"], say");
+  const auto has_path = [](const std::string& pattern) { return pattern.contains('/'); };
+  if (std::ranges::any_of(named, has_path)) {
+    return at(node, section + ": rights name whole buckets, and no keys",
+              "leave out the '/' and what follows");
+  }
   if (!s3.new_buckets_in.empty()) return {};
   std::vector<std::string> known;
   for (const auto& [bucket, place] : s3.buckets) known.push_back(bucket);

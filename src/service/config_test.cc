@@ -46,6 +46,30 @@ TEST(ServiceConfig, errors_name_file_line_and_nearest_key) {
   EXPECT_TRUE(says(message("groups = 1\n"), "f.toml:1: 'groups' must be a table"));
 }
 
+TEST(ServiceConfig, an_s3_endpoint_needs_a_bucket_of_a_group_and_a_key_that_may_use_it) {
+  FakeWorld world;
+  const auto message = [&world](const std::string& s3) {
+    const char* const group =
+        "[groups.docs]\nprimary = \"sgp1\"\ntargets = [{ store = \"nyc3\" }]\n";
+    return message_of(world, std::string(kTwoStores) + group + "[s3]\n" + s3);
+  };
+  const std::string bucket = "[s3.buckets.photos]\ngroup = \"docs\"\n";
+  const std::string key = "[s3.keys.me]\nsecret_key = \"s\"\n";
+  EXPECT_EQ(message(bucket + "prefix = \"p/\"\n" + key + "read = [\"ph*\"]\n"), "fine");
+  EXPECT_TRUE(says(message(""), "[s3] has no bucket"));
+  EXPECT_TRUE(says(message(bucket), "[s3] has no access key"));
+  EXPECT_TRUE(says(message(bucket + key), "may do nothing"));
+  EXPECT_TRUE(says(message(bucket + "[s3.keys.me]\nread = \"*\"\n"), "has no secret"));
+  EXPECT_TRUE(says(message(bucket + key + "list = \"fotos\"\n"), "did you mean 'photos'?"));
+  EXPECT_TRUE(says(message("new_buckets_in = \"dosc\"\n"), "f.toml:14: there is no [groups.dosc]"));
+  EXPECT_TRUE(says(message("new_buckets_in = \"docs\"\n" + bucket), "buckets that clients make"));
+  EXPECT_TRUE(says(message(bucket + "prefix = \"p\"\n"), "ends in '/'"));
+  EXPECT_TRUE(says(message(bucket + "prefix = \".godwit/\"\n"), ".godwit/"));
+  EXPECT_TRUE(says(message(bucket + key + "read = \"photos/*\"\n"), "whole buckets"));
+  EXPECT_TRUE(says(message("[s3.buckets.Photos]\n"), "no name of a bucket"));
+  EXPECT_TRUE(says(message("keys = 1\n" + bucket), "'s3.keys' must be a table"));
+}
+
 TEST(ServiceConfig, a_primary_with_nodes_needs_one_store_here_and_a_port) {
   FakeWorld world;
   const auto message = [&world](const std::string& group) {

@@ -24,9 +24,10 @@ struct Capabilities {
   bool list_after_write = false;  ///< a listing that starts after a put's answer shows it
   bool user_metadata = false;
   bool tags = false;
-  bool server_side_copy = false;    ///< between stores of one `service`
-  bool multipart = false;           ///< Store::multipart() is not null
-  bool part_layout = false;         ///< `ObjectInfo::parts` and get by part number work
+  bool server_side_copy = false;  ///< between stores of one `service`
+  bool multipart = false;         ///< Store::multipart() is not null
+  bool s3_uploads = false;   ///< it takes those of PutOptions::s3_etag and PartPlace::kAnyOffset
+  bool part_layout = false;  ///< `ObjectInfo::parts` and get by part number work
   bool list_from_anywhere = false;  ///< `start_after` costs no more than a page
   /// Nothing that a process has sent lands after it has ended.
   bool ends_with_process = false;

@@ -13,6 +13,9 @@ namespace godwit {
 inline constexpr std::string_view kOwnKeys = ".godwit/";
 /// A key that users may have. Failure: invalid_argument.
 [[nodiscard]] Result<void> check_user_key(std::string_view key);
+/// False for a key that other stores can hold, and this one never ("a/" in a directory). So there
+/// is no such object in it.
+[[nodiscard]] bool can_hold(const Store& store, std::string_view key);
 
 /// What a store holds under a key; nothing where there is none. Failure: the store's, but
 /// not_found.

@@ -159,6 +159,8 @@ class MultiPrimary::Walk final : public Listing {
   /// A short list would be taken for the whole one.
   Task<std::vector<ListEntry>> next_of(const Context& context, replica::Replica& replica) {
     GODWIT_CO_CHECK(co_await replica.verifier().until_open(context));
+    const std::string folder = range_.prefix.substr(0, range_.prefix.rfind('/') + 1);
+    if (!can_hold(replica.store(), folder + "a")) co_return std::vector<ListEntry>();
     if (!listing_) listing_ = replica.store().list(range_);
     auto page = co_await listing_->next(context);
     if (!replica.verifier().lacks_objects()) co_return page;

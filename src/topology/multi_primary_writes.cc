@@ -102,9 +102,12 @@ Task<Uploads> MultiPrimary::uploads(const Context& context, const std::string& s
   for (Member* const member : order) {
     is_open = co_await member->replica->verifier().until_open(context);
     if (!is_open) continue;
-    Multipart* const multipart = member->replica->store().multipart();
-    if (multipart != nullptr) co_return Uploads{member->name(), multipart};
-    is_open = fail(Code::unsupported, member->name() + " takes no uploads in parts");
+    Store& there = member->replica->store();
+    if (there.capabilities().s3_uploads) co_return Uploads{member->name(), there.multipart()};
+    is_open =
+        fail(Error(Code::unsupported, member->name() + " takes no multipart uploads of clients: it "
+                                                       "compresses or encrypts, or is a database")
+                 .with_hint("raise the client's multipart threshold: one PUT takes up to 5 GiB"));
   }
   co_return std::unexpected(is_open.error());
 }

@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/timestamp.h"
 #include "replica/version_key.h"
+#include "store/etag.h"
 #include "topology/comparison.h"
 #include "transfer/content_check.h"
 
@@ -265,7 +266,9 @@ class Restore {
     const ReadOptions whole{.preference = ReadPreference::primary};
     GODWIT_CO_TRY(const Answer got, co_await group_.get(context_, kept, whole));
     how.metadata = got.object.info.metadata;
-    const transfer::Incoming body{.body = got.object.body.get(), .size = got.object.info.size};
+    // S3 clients check what they read by an ETag that is an MD5.
+    const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
+    const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};
     GODWIT_CO_CHECK(co_await group_.put(context_, step.key, body, how));
     co_return Result<void>();
   }

@@ -144,7 +144,8 @@ struct Copier::Impl {
     Store& target = stores.target;
     if (target.multipart() == nullptr) return false;
     if (entry.size > target.capabilities().max_put_size) return true;
-    const auto token = token_of(stores.source, entry.etag);
+    const auto token =
+        cuts.empty() ? token_of(stores.source, entry.etag) : ContentEtag::parse(entry.etag);
     const bool cut = token && token->parts > 0;
     if (cut && target.capabilities().put_tells_md5) return true;
     if (cut && !cuts.empty() && !same_service(stores)) return true;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "store/etag.h"
+#include "base/checksum.h"
 #include "transfer/part_layout.h"
 #include "transfer/part_upload.h"
 #include "world/signal.h"
@@ -80,15 +80,13 @@ Bytes Uploaded::size() const {
   return size;
 }
 
-std::vector<Bytes> cuts_of(const BegunBody& body, const std::string& etag) {
+std::vector<Bytes> cuts_of(const BegunBody& body) {
   const Incoming& incoming = body.rest;
   if (incoming.uploaded == nullptr) {
-    const auto token = incoming.s3_etag ? ContentEtag::parse(etag) : std::nullopt;
     // What is held is copied whole anyway.
-    if (body.is_whole || !incoming.size || !token || token->parts > 0) return {};
+    if (body.is_whole || !incoming.size || !incoming.s3_etag) return {};
     return {*incoming.size};
   }
-  if (compose_etag(incoming.uploaded->parts) != etag) return {};
   std::vector<Bytes> sizes;
   for (const PartInfo& part : incoming.uploaded->parts) sizes.push_back(part.size);
   return cuts_of(std::move(sizes));
@@ -96,7 +94,8 @@ std::vector<Bytes> cuts_of(const BegunBody& body, const std::string& etag) {
 
 Task<BegunBody> begin_body(const Incoming& incoming) {
   BegunBody body{.rest = incoming};
-  const bool streams = incoming.s3_etag && incoming.size >= kHeldBody;
+  const bool streams =
+      incoming.s3_etag && incoming.size && (*incoming.size >= kHeldBody || !incoming.may_be_held);
   if (streams || incoming.uploaded != nullptr) co_return body;
   // One byte more shows that there is more than was announced.
   const Bytes most = std::min(incoming.size.value_or(kHeldBody) + 1, kHeldBody);

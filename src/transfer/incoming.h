@@ -25,6 +25,9 @@ struct Incoming {
   bool s3_etag = false;
   /// Where that is known before, in hexadecimal. The body fails at its end if it has another.
   std::string md5 = {};
+  /// False where memory is short: then one put streams it, and no other store can take it after
+  /// that.
+  bool may_be_held = true;
   const Uploaded* uploaded = nullptr;  ///< in place of `body`
 };
 
@@ -53,7 +56,7 @@ class ChainedBody final : public Body {
 /// Bodies up to this size are held in memory.
 inline constexpr Bytes kHeldBody = 8 * kMiB;
 
-/// Reads up to kHeldBody bytes; none of one that goes in one put and is larger. Failure: what the
+/// Reads up to kHeldBody bytes; none of one that goes in one put and is not held. Failure: what the
 /// body failed with; invalid_argument where a whole one is of another size than announced.
 [[nodiscard]] Task<BegunBody> begin_body(const Incoming& incoming);
 
@@ -64,8 +67,7 @@ inline constexpr Bytes kHeldBody = 8 * kMiB;
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                                        BegunBody& body, PutOptions options);
 
-/// How copies of a body that was put with `etag` must be cut to get that too (`cuts_of`). Empty
-/// where no client has asked for that, or the store has not given it S3's ETag.
-[[nodiscard]] std::vector<Bytes> cuts_of(const BegunBody& body, const std::string& etag);
+/// How copies of a body must be cut to get its ETag. Empty where no client has asked for that.
+[[nodiscard]] std::vector<Bytes> cuts_of(const BegunBody& body);
 
 }  // namespace godwit::transfer

@@ -31,20 +31,23 @@ Bytes PartLayout::part(std::uint32_t number) const {
 
 std::vector<Bytes> cuts_of(std::vector<Bytes> sizes) {
   const auto before_last = [&sizes] { return sizes[sizes.size() - 2]; };
+  if (!sizes.empty() && sizes.back() == 0) return sizes;
   if (sizes.size() > 1 && sizes.back() <= before_last()) sizes.pop_back();
   while (sizes.size() > 1 && sizes.back() == before_last()) sizes.pop_back();
   return sizes;
 }
 
 std::optional<PartLayout> layout_of_cuts(Bytes size, const std::vector<Bytes>& cuts) {
-  if (cuts.empty() || cuts.back() == 0) return std::nullopt;
-  PartLayout layout{size, cuts.back()};
+  if (cuts.empty()) return std::nullopt;
+  PartLayout layout{size, std::max<Bytes>(cuts.back(), 1)};
   Bytes end = 0;
   for (std::size_t i = 0; i + 1 < cuts.size(); ++i) {
-    if (cuts[i] >= size - end) return std::nullopt;
+    if (cuts[i] > size - end) return std::nullopt;
     end += cuts[i];
     layout.uneven_ends.push_back(end);
   }
+  // Only a last part that is empty repeats never.
+  if ((cuts.back() == 0) != (end == size)) return std::nullopt;
   return layout;
 }
 

@@ -245,8 +245,18 @@ class PartsCopy {
   }
 
   Task<PartInfo> send_once(std::uint32_t number) {
+    if (plan_.layout.part(number) == 0) co_return co_await send_empty(number);
     if (in_service_) co_return co_await copy_part(number);
     co_return co_await send(number);
+  }
+
+  /// No store has a range of no bytes.
+  Task<PartInfo> send_empty(std::uint32_t number) {
+    ViewBody nothing({});
+    const Upload part{&nothing, 0};
+    const PartPlace place{number, plan_.layout.offset(number)};
+    state_.part_md5s[number] = to_hex(md5({}));
+    co_return co_await multipart_.put_part(context_, upload_, place, part);
   }
 
   Task<PartInfo> copy_part(std::uint32_t number) {

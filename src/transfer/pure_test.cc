@@ -176,6 +176,26 @@ TEST(PartLayout, cuts_all_but_the_last_part_alike) {
   EXPECT_EQ((PartLayout{.size = 0, .part_size = 5}).count(), 1);
 }
 
+TEST(PartLayout, of_cuts_has_the_very_parts_that_those_were_made_of) {
+  using Sizes = std::vector<Bytes>;
+  EXPECT_EQ(cuts_of({5, 5, 5, 2}), Sizes{5});
+  for (const Sizes& sizes : {Sizes{7}, Sizes{0}, Sizes{5, 5, 0}, Sizes{5, 5}, Sizes{5, 9},
+                             Sizes{6, 5, 5, 5, 1}, Sizes{5, 5, 7, 7, 6}, Sizes{9, 7, 5}}) {
+    Bytes size = 0;
+    for (const Bytes each : sizes) size += each;
+    const PartLayout layout = layout_of_cuts(size, cuts_of(sizes)).value();
+    ASSERT_EQ(layout.count(), sizes.size());
+    Bytes offset = 0;
+    for (std::uint32_t number = 1; number <= layout.count(); ++number) {
+      EXPECT_EQ(layout.offset(number), offset);
+      EXPECT_EQ(layout.part(number), sizes[number - 1]);
+      offset += sizes[number - 1];
+    }
+  }
+  EXPECT_FALSE(layout_of_cuts(5, {5, 1}));
+  EXPECT_FALSE(layout_of_cuts(5, {0}));
+}
+
 TEST(PartLayout, guesses_the_sizes_that_clients_use) {
   EXPECT_EQ(guess_part_sizes(256 * kMiB, 52), std::vector<Bytes>{5 * kMiB});
   EXPECT_EQ(guess_part_sizes(256 * kMiB, 32).front(), 8 * kMiB);

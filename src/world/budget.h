@@ -20,7 +20,7 @@ inline constexpr Duration kLookForTurn = std::chrono::milliseconds(10);
                   .with_retry_after(std::chrono::seconds(1)));
 }
 
-/// Memory that bodies share.
+/// What bodies share: memory, or connections.
 /// Concurrency: the World's executor.
 class Budget {
  public:
@@ -36,16 +36,21 @@ class Budget {
     Bytes size_;
   };
 
-  /// Waits until there is so much left of `most`; who wants less may come first. The first always
-  /// gets its share. Failure: throttled when there is none within kLongestTurn.
+  /// Null unless there is so much left of `most`. The first always gets its share.
+  [[nodiscard]] std::unique_ptr<Share> take_now(Bytes size, Bytes most) {
+    if (used_ > 0 && used_ + size > most) return nullptr;
+    used_ += size;
+    return std::make_unique<Share>(*this, size);
+  }
+  /// Waits until there is so much left; who wants less may come first.
+  /// Failure: throttled when there is none within kLongestTurn.
   [[nodiscard]] Task<std::unique_ptr<Share>> take(World& world, Bytes size, Bytes most) {
     const Context patient = Context(world).with_timeout(kLongestTurn);
-    while (used_ > 0 && used_ + size > most) {
+    while (true) {
+      if (auto share = take_now(size, most)) co_return share;
       const Result<void> slept = co_await patient.sleep(kLookForTurn);
       if (!slept) co_return too_busy("too many bodies are on their way");
     }
-    used_ += size;
-    co_return std::make_unique<Share>(*this, size);
   }
 
  private:

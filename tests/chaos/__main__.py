@@ -19,6 +19,7 @@ examples:
   python3 tests/chaos build/release/godwit --topology multi_primary --nodes
                                                   the same, and each has a daemon of its own
   python3 tests/chaos build/release/godwit --nodes                a primary, three daemons and etcd
+  python3 tests/chaos build/release/godwit --gateway              the clients use the S3 endpoint
   python3 tests/chaos build/release/godwit --plan 3:kill:1,5:target_gone:4
                                                   at 3 s kill -9; at 5 s a target is away for 4 s
   python3 tests/chaos build/release/godwit --suite                the fixed plans of scripts/test
@@ -37,6 +38,7 @@ import traceback
 
 from cluster import KINDS, Cluster
 from faults import FAULTS
+from gateway_clients import gateway_round
 from primaries import LeaderlessRound, PrimariesRound
 from rounds import PrimaryRound
 
@@ -50,7 +52,7 @@ SUITE = [
     "--plan 1:data_restored:3,2:pause:5",
     "--plan 2:primary_gone:0.7,4:primary_gone:0.4 --reads 0",
     "--plan 2:primary_unmounted:2 --reads 0",
-    "--plan 0.5:primary_s3_late:7.5 --load 9 --rounds 2 --stores s3",
+    "--plan 0.5:primary_s3_late:7.5 --load 9 --rounds 2 --stores s3 --gateway",
     "--topology multi_primary --plan 1:part:3,2:kill:1",
     "--topology multi_primary --plan 1:store_set_back:2",
     "--topology multi_primary --plan 1:large_object:6,3:kill:1",
@@ -90,13 +92,14 @@ def run_cluster(options, seeds):
     options.home = tempfile.mkdtemp(prefix="godwit-chaos.", dir=options.dir)
     cluster, values, keep = Cluster(options), {}, True
     kind = {"primary_replica": PrimaryRound, "multi_primary": PrimariesRound, "leaderless": LeaderlessRound}
+    round_class = gateway_round(options) if options.gateway else kind[options.topology]
     try:
         if not cluster.start(patience=90):
             raise RuntimeError("the daemon does not start")
         while seeds and not cluster.violations:
             seed, begin = seeds.pop(0), cluster.now()
             plan = options.plan or random_plan(options, random.Random(f"{seed} plan"))
-            this = kind[options.topology](cluster, seed, plan, values)
+            this = round_class(cluster, seed, plan, values)
             values = this.run()
             if not seeds and not cluster.violations:
                 this.outwait_versions(values)
@@ -128,6 +131,7 @@ def report(this, seconds):
     again += ["--group", options.group] if options.group else []
     again += ["--small-disks"] if options.small_disks else []
     again += ["--nodes"] if options.nodes else []
+    again += ["--gateway"] if options.gateway else []
     print("Once more:", shlex.join(map(str, again)), "\n", flush=True)
 
 
@@ -162,6 +166,7 @@ def parse_options(arguments):
     add("--seed", type=int, default=1, metavar="N", help="of the first round; the next has the next one")
     add("--topology", choices=["primary_replica", "multi_primary", "leaderless"], default="primary_replica")
     add("--nodes", action="store_true", help="a daemon for each store; with a primary also etcd")
+    add("--gateway", action="store_true", help="the clients speak S3, and upload in parts too")
     add("--keep-versions", type=int, default=40, metavar="SECONDS", help="keep_versions of the group; 0: none")
     add("--stores", choices=KINDS, help="else file; without a primary one of each")
     add("--plan", type=parse_plan, default=[], metavar="START:FAULT:SECONDS,...",

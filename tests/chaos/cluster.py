@@ -4,6 +4,7 @@ import glob
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -11,6 +12,7 @@ import subprocess
 import tempfile
 import threading
 import time
+import tomllib
 from concurrent.futures import ThreadPoolExecutor
 
 from etcd_server import Etcd
@@ -26,6 +28,7 @@ SMALL_DISK = 200 << 20  # bytes
 
 CONFIG = """[node]
 data_dir = "{data}"
+{region}
 [api]
 listen = "127.0.0.1:{port}"
 {stores}
@@ -53,6 +56,25 @@ url = "{url}"
 KEYS = """access_key = "key"
 secret_key = "secret"
 """
+GATEWAY = """[s3]
+listen = "127.0.0.1:{port}"
+[s3.buckets.bucket]
+group = "g"
+[s3.keys.key]
+secret_key = "secret"
+read = ["bucket"]
+write = ["bucket"]
+delete = ["bucket"]
+list = ["bucket"]
+"""
+
+
+def gateway_mode(options):
+    """The group's mode under --gateway, where no receipt says which stores have a write."""
+    if options.topology == "primary_replica":
+        return "semi_sync"  # with async any write may be lost with its primary
+    # One daemon chooses among several primaries, and does not say which: so all must have the write.
+    return "sync" if options.topology == "multi_primary" and not options.nodes else "async"
 
 
 class Cluster:
@@ -65,6 +87,7 @@ class Cluster:
         self.stores = {name: self.make_store(name, kind)
                        for name, kind in zip(NAMES, KINDS[options.stores])}
         self.primary = "a"
+        self.etags = {}  # of all values that were sent to the S3 endpoint: their names, by ETag
         self.versions = OlderVersions(options.keep_versions)
         self.etcd = Etcd(self.home) if options.nodes and options.topology == "primary_replica" else None
         self.links = {}  # by who asks, and the port that answers
@@ -145,6 +168,15 @@ class Cluster:
     def violation(self, what, history=()):
         self.violations.append((what, history))
 
+    def value_of(self, etag):
+        return self.etags.get(etag.strip('"'), f"of the ETag {etag}")
+
+    def check_etag(self, where, value, etag):
+        """It must be the one that S3 makes of the bytes and parts which were sent."""
+        if self.value_of(etag or "") != value:
+            right = [each for each, name in list(self.etags.items()) if name == value]
+            self.violation(f"{where}: {value} has the ETag {etag}, and was written with {right}")
+
     # What is there.
 
     def status(self, patience=10):
@@ -189,7 +221,8 @@ class Daemon:
         self.cluster, self.stores, self.names = cluster, stores, [store.name for store in stores]
         self.home, self.data_dir = home, data_dir
         os.makedirs(home)
-        self.port, self.link = free_port(), free_port()
+        self.port, self.link, self.s3_port = free_port(), free_port(), free_port()
+        self.mode = tomllib.loads(cluster.options.group).get("mode", gateway_mode(cluster.options))
         self.clock = Clock(self.home) if cluster.may_happen("clock") else None
         self.process, self.lock = None, threading.Lock()
         self.ended = []  # when, on purpose
@@ -215,11 +248,16 @@ class Daemon:
             members = PRIMARIES.format(topology=options.topology, replicas=replicas)
         members += f'\nkeep_versions = "{options.keep_versions}s"' if options.keep_versions else ""
         members += NODES.format(link=self.link) if options.nodes else ""
+        group, region = options.group, ""
+        if options.gateway:
+            group = re.sub(r"(?m)^\s*mode\s*=.*", "", group) + f'\nmode = "{self.mode}"\n'
+            group += GATEWAY.format(port=self.s3_port)
+            region = f'region = "{self.names[-1]}"'  # Of one store of each kind, the bucket takes the uploads.
         stores = "".join(STORE.format(name=store.name, url=store.url)
                          + (KEYS if store.kind == "s3" else "") for store in self.stores)
         with open(os.path.join(self.home, "godwit.toml"), "w", encoding="utf-8") as file:
             file.write(CONFIG.format(data=self.data_dir, port=self.port, stores=stores, members=members,
-                                     window=options.window, group=options.group))
+                                     window=options.window, group=group, region=region))
 
     def replica(self, name):
         if name in self.names:
@@ -228,19 +266,19 @@ class Daemon:
 
     # What it says.
 
-    def ask(self, method, path, body=None, patience=40, connection=None):
+    def ask(self, method, path, body=None, patience=40, connection=None, headers=()):
         """Status, headers in lower case, and body; OSError or HTTPException without an answer."""
         used = connection or self.connect(patience)
         try:
-            used.request(method, path, json.dumps(body) if isinstance(body, dict) else body)
+            used.request(method, path, json.dumps(body) if isinstance(body, dict) else body, dict(headers))
             answer = used.getresponse()
             return answer.status, {name.lower(): value for name, value in answer.getheaders()}, answer.read()
         finally:
             if connection is None:
                 used.close()
 
-    def connect(self, patience=40):
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=patience)
+    def connect(self, patience=40, port=None):
+        connection = http.client.HTTPConnection("127.0.0.1", port or self.port, timeout=patience)
         try:
             connection.connect()
         except ConnectionResetError as error:  # It was killed in the handshake: nothing was sent either.

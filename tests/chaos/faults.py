@@ -21,7 +21,7 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
-from cluster import GROUP, KINDS, NAMES, SMALL_DISK, Clock, Daemon
+from cluster import GROUP, KINDS, NAMES, SMALL_DISK, Clock, Daemon, gateway_mode
 from load import COLD, make_body
 from stores import DirectoryStore
 
@@ -47,6 +47,11 @@ def with_primary(options):
 
 def without_primary(options):
     return not with_primary(options)
+
+
+def may_part(options):
+    """Not where S3 clients count on all stores having a write: see cluster.gateway_mode."""
+    return without_primary(options) and not (options.gateway and gateway_mode(options) == "sync")
 
 
 def with_etcd(options):
@@ -304,6 +309,8 @@ def cloned(round_, seconds, chance):
         home = tempfile.mkdtemp(prefix=f"clone-{name}.", dir=cluster.home)
         copy = DirectoryStore(store.kind, name, home)
         clone = Daemon(cluster, [copy], os.path.join(home, "daemon"), os.path.join(home, "data"))
+        if cluster.options.topology == "multi_primary":
+            clone.mode = "sync"  # for S3 clients, which cannot ask for that
         clone.write_config()
         with daemon.lock, daemon.stopped():
             subprocess.run(["cp", "-aT", store.path, copy.path], check=True)
@@ -371,7 +378,7 @@ def pause(round_, seconds, chance):
         resume(daemon, name)
 
 
-@fault(without_primary)
+@fault(may_part)
 def part(round_, seconds, chance):
     """A store takes writes, and exchanges nothing with the others, until it may again or a restart."""
     cluster, name = round_.cluster, chance.choice(NAMES)

@@ -9,7 +9,8 @@ from faults import FAULTS, filled
 
 
 def possible(**options):
-    options = SimpleNamespace(**{"small_disks": False, "nodes": False, "stores": "each", "topology": "multi_primary", **options})
+    options = SimpleNamespace(**{"small_disks": False, "nodes": False, "gateway": False, "stores": "each",
+                                 "topology": "multi_primary", **options})
     return {name for name, fault in FAULTS.items() if fault.fits(options)}
 
 

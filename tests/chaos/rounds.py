@@ -67,6 +67,8 @@ class Round:
         self.wait_for_recovery()
         values = self.check_stores()
         self.check_history()
+        if self.options.gateway:
+            self.check_etags(values)
         if self.options.keep_versions:
             self.check_versions(values)
         return values
@@ -184,6 +186,15 @@ class Round:
             if strange:
                 self.cluster.violation(f"{store.name} has files that are no objects: {strange[:5]}")
         return values
+
+    def check_etags(self, values):
+        """In each store, also in those that no S3 client has been led to."""
+        for name in NAMES:
+            _, _, page = self.cluster.daemon_of(name).ask("GET", f"{GROUP}/objects?from={name}")
+            listed = {each["key"]: each["etag"] for each in json.loads(page)["objects"]}
+            for key, value in values.items():
+                if value:
+                    self.cluster.check_etag(f"{key} in {name}", value, listed.get(key))
 
     def check_history(self):
         lost = self.lost | ({"catalog"} if self.restored > -math.inf else set())

@@ -128,6 +128,8 @@ class S3Service:
         upload = self.uploads.get(request.query["uploadId"])
         if upload is None:
             return error(404, "NoSuchUpload")
+        if request.method == "PUT" and "x-amz-copy-source" in request.headers:
+            return self.copy_part(request, upload)
         if request.method == "PUT":
             part = upload.parts[int(request.query["partNumber"])] = Object(request.body, {}, time.time())
             return 200, {"ETag": f'"{part.etag}"'}, b""
@@ -140,6 +142,25 @@ class S3Service:
             return error(412, "PreconditionFailed")
         del self.uploads[request.query["uploadId"]]
         return self.complete(request, upload) if request.method == "POST" else (204, {}, b"")
+
+    def copy_part(self, request, upload):
+        original, refusal = self.source_of(request)
+        if refusal:
+            return refusal
+        first, last = re.findall("[0-9]+", request.headers.get("x-amz-copy-source-range", f"0-{len(original.body)}"))
+        part = Object(original.body[int(first):int(last) + 1], {}, time.time())
+        upload.parts[int(request.query["partNumber"])] = part
+        return xml(f"<CopyPartResult><ETag>&quot;{part.etag}&quot;</ETag></CopyPartResult>")
+
+    def source_of(self, request):
+        """Of a copy: the object, and the answer that refuses it, if any."""
+        source = request.headers["x-amz-copy-source"]
+        original = self.objects.get(urllib.parse.unquote(source).lstrip("/").split("/", 1)[1])
+        if original is None:
+            return None, error(404, "NoSuchKey")
+        if request.headers.get("x-amz-copy-source-if-match", original.etag).strip('"') != original.etag:
+            return None, error(412, "PreconditionFailed")
+        return original, None
 
     def complete(self, request, upload):
         numbers = re.findall("<PartNumber>([0-9]+)</PartNumber>", request.body.decode())
@@ -155,15 +176,12 @@ class S3Service:
         if not self.may_put(request):
             return error(412, "PreconditionFailed")
         kept = kept_of(request)
-        source = request.headers.get("x-amz-copy-source")
-        if source is None:
+        if "x-amz-copy-source" not in request.headers:
             made = self.objects[request.key] = Object(request.body, kept, time.time())
             return 200, {"ETag": f'"{made.etag}"'}, b""
-        original = self.objects.get(urllib.parse.unquote(source).lstrip("/").split("/", 1)[1])
-        if original is None:
-            return error(404, "NoSuchKey")
-        if request.headers.get("x-amz-copy-source-if-match", original.etag).strip('"') != original.etag:
-            return error(412, "PreconditionFailed")
+        original, refusal = self.source_of(request)
+        if refusal:
+            return refusal
         if request.headers.get("x-amz-metadata-directive") != "REPLACE":
             kept = original.headers
         made = self.objects[request.key] = Object(original.body, kept, time.time())

@@ -63,6 +63,26 @@ class Parts : public Conformance {
 };
 GODWIT_CONFORMANCE(Parts);
 
+TEST_P(Parts, of_a_client_need_no_offsets_and_keep_the_metadata_of_their_upload) {
+  if (!can().s3_uploads) GTEST_SKIP() << "it takes none of clients";
+  PutOptions options{.s3_etag = true};
+  options.metadata.user["of"] = "create";
+  const UploadId upload = create("big", options);
+  const std::vector<std::string> bytes{random_bytes(part_size() + 1, 1),
+                                       random_bytes(part_size(), 2),
+                                       random_bytes(part_size() + 7, 3), random_bytes(9, 4)};
+  PartList done(bytes.size());
+  for (const std::uint32_t number : {1U, 3U, 2U, 4U, 4U}) {
+    done[number - 1] = part(upload, number, PartPlace::kAnyOffset, bytes[number - 1]).value();
+  }
+  const auto stored = complete(upload, done);
+  ASSERT_TRUE(stored) << stored.error().to_string();
+  EXPECT_TRUE(get("big").value() == bytes[0] + bytes[1] + bytes[2] + bytes[3]);
+  EXPECT_EQ(head("big")->metadata.user.at("of"), "create");
+  EXPECT_EQ(head("big")->etag, stored->etag);
+  EXPECT_EQ(open_uploads(), 0U);
+}
+
 TEST_P(Parts, that_come_in_any_order_and_again_become_one_object) {
   const Bytes size = part_size();
   const std::string one = random_bytes(size, 1);

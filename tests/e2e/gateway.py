@@ -4,6 +4,7 @@
 gateway.py PATH/TO/godwit [unittest arguments], beside tests/rgw/with_rgw.sh.
 """
 import base64
+import collections
 import datetime
 import glob
 import hashlib
@@ -11,6 +12,7 @@ import hmac
 import os
 import signal
 import socket
+import time
 import unittest
 import unittest.mock
 import zlib
@@ -65,7 +67,7 @@ class AnyPrimary:
             headers = self.signed("PUT", f"/bucket/put-{size}")  # without Content-MD5, which boto3 adds
             self.assertEqual(self.send("PUT", f"/bucket/put-{size}", body, headers)[0], 200)
             self.check_everywhere(f"put-{size}", body, etag_of(body))
-        cases = {"one": ([77], None), "even": ([5 * MIB, 5 * MIB, 1], None), "backwards": ([5 * MIB, 5 * MIB, 9], [3, 2, 1]),
+        cases = {"one": ([77], None), "empty-end": ([5 * MIB, 0], None), "even": ([5 * MIB, 5 * MIB, 1], None), "backwards": ([5 * MIB, 5 * MIB, 9], [3, 2, 1]),
                  "uneven": ([6 * MIB, 5 * MIB + 1, 7 * MIB, 3], [2, 1, 3, 4, 2])}
         for key, (sizes, order) in cases.items():
             parts = [noise(size, seed) for seed, size in enumerate(sizes)]
@@ -172,11 +174,58 @@ class AnyPrimary:
 class OnRgw(AnyPrimary, Lab):
     primary = "rgw"
 
-    def test_a_request_of_a_client_is_one_at_the_store(self):
+    def begin_behind_proxy(self, group=""):
         proxy = FaultProxy(os.environ["GODWIT_TEST_S3_A"])
         self.addCleanup(proxy.close)
         self.urls = {"rgw": f"s3://{self.rgw_bucket}?endpoint={proxy.endpoint}", "dir": self.urls["dir"]}
+        self.begin(group=group)
+        return proxy
+
+    def test_a_store_that_refuses_is_not_taken_for_empty(self):
+        proxy = self.begin_behind_proxy()
+        self.put("k/1")
+        proxy.rules.append(lambda method, path, _: ("status", 400, "Odd") if "/k/" in path or "prefix=k" in path else None)
+        for call in (lambda: self.get("k/1"), lambda: self.s3.list_objects_v2(Bucket="bucket", Prefix="k/")):
+            with self.refused(400, "InvalidRequest", "Odd"):
+                call()
+
+    def test_a_completion_whose_answer_is_lost_is_found_by_its_etag(self):
+        proxy = self.begin_behind_proxy()
+        lost = []
+
+        def lose(method, path, _):
+            """The look of the driver too."""
+            if method == "POST" and "uploadId" in path:
+                lost.append(path)
+            return ("drop_after",) if lost and "/parts" in path else None
+        proxy.rules.append(lose)
+        parts = [noise(6 * MIB), noise(5 * MIB), b"rest"]
+        with self.refused(503, "ServiceUnavailable"):
+            self.upload("parts", parts)
+        proxy.rules.clear()
+        self.wait_for(lambda: os.path.exists(self.path("dir", "parts")), 30)  # well within late_write_window
+        self.check_everywhere("parts", b"".join(parts), etag_of(*parts, whole=False))
+
+    def test_clients_that_stall_hold_up_no_small_request_and_move_no_primary(self):
         self.begin(group="")
+        self.put("large", noise(12 * MIB))
+        answers = collections.Counter()
+        for number in range(270):
+            reader, writer = self.connect(), self.connect()
+            self.addCleanup(reader.close)
+            self.addCleanup(writer.close)
+            reader.request("GET", "/bucket/large", None, self.signed("GET", "/bucket/large"))
+            reader.answer = reader.getresponse()
+            answers[reader.answer.status] += 1
+            target = f"/bucket/stalled-{number}"
+            writer.request("PUT", target, b"1", {**self.signed("PUT", target), "Content-Length": str(7 * MIB)})
+        self.assertEqual(answers, {200: 160, 503: 110})
+        self.put("small")
+        self.assertEqual(self.get("small"), b"1")
+        self.assertEqual(self.daemon.get(GROUP)["primary"], "rgw")
+
+    def test_a_request_of_a_client_is_one_at_the_store(self):
+        proxy = self.begin_behind_proxy()
         self.assertEqual(self.daemon.ask("POST", GROUP + "/targets/dir/pause")[0] // 100, 2)
         for size in (1, 20 * MIB):
             self.put(f"k/{size}", noise(size))
@@ -205,6 +254,19 @@ class OnDirectory(AnyPrimary, Lab):
         self.s3.complete_multipart_upload(**at, MultipartUpload={"Parts": sorted(done, key=lambda each: each["PartNumber"])})
         self.assertEqual(os.stat(self.path("dir", "k")).st_ino, inode)
 
+    def test_a_part_that_still_comes_in_does_not_reach_the_object(self):
+        self.begin("dir")
+        at = {"Bucket": "bucket", "Key": "k"}
+        at["UploadId"] = self.s3.create_multipart_upload(**at)["UploadId"]
+        target, slow = f"/bucket/k?partNumber=1&uploadId={at['UploadId']}", self.connect()
+        slow.request("PUT", target, bytes(MIB), {**self.signed("PUT", target), "Content-Length": str(2 * MIB)})
+        self.wait_for(lambda: os.path.getsize(*glob.glob(self.path("dir", ".godwit", "uploads", "*", "data"))))
+        etag = self.s3.upload_part(**at, PartNumber=1, Body=noise(2 * MIB))["ETag"]
+        done = self.s3.complete_multipart_upload(**at, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+        slow.send(bytes(MIB))
+        self.assertEqual(slow.getresponse().status, 404)
+        self.check_everywhere("k", noise(2 * MIB), done["ETag"])
+
     def test_a_key_that_it_cannot_hold_is_refused_with_the_store_and_the_reason(self):
         self.begin("dir")
         self.put("a/b")
@@ -215,6 +277,28 @@ class OnDirectory(AnyPrimary, Lab):
                 self.put(key)
         with self.refused(404, "NoSuchKey"):
             self.get("folder/")
+        self.s3.delete_object(Bucket="bucket", Key="folder/")
+
+    def test_a_restored_object_has_its_md5(self):
+        self.begin("dir", 'keep_versions = "1d"\n')
+        self.put("k", b"first")
+        before = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="milliseconds")
+        time.sleep(0.01)
+        self.put("k", b"oops")
+        self.godwit("restore", "k", "--at", before)
+        self.check_everywhere("k", b"first", etag_of(b"first"))
+
+    def test_a_store_that_compresses_takes_one_put_and_as_a_target_parts_too(self):
+        self.urls["rocks"] += "?compression=zstd"
+        self.begin("dir")
+        parts = [noise(5 * MIB), b"rest"]
+        self.upload("parts", parts)
+        self.godwit("switchover", "rocks", "--yes")
+        self.assertTrue(self.get("parts") == b"".join(parts))
+        with self.refused(501, "NotImplemented", "multipart threshold"):
+            self.upload("parts", parts)
+        self.put("large", noise(20 * MIB))
+        self.check_everywhere("large", noise(20 * MIB), etag_of(noise(20 * MIB)))
 
 
 class Objects(Lab):

@@ -28,6 +28,8 @@ class CodedStore final : public ForwardingStore {
     capabilities_.server_side_copy = capabilities_.part_layout = false;
     capabilities_.put_tells_md5 = capabilities_.remove_if_match = false;
     capabilities_.list_has_etag = true;
+    // Parts that come before their turn are held in memory, and a client may never send the others.
+    capabilities_.s3_uploads = false;
     if (!capabilities_.multipart) capabilities_.max_put_size = kInHand;
     if (!capabilities_.multipart || !spec.changes()) return;
     capabilities_.max_put_size = std::numeric_limits<Bytes>::max();

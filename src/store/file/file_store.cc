@@ -155,7 +155,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.list_after_write = true;
     capabilities_.user_metadata = capabilities_.tags = true;
     capabilities_.server_side_copy = true;
-    capabilities_.multipart = true;
+    capabilities_.multipart = capabilities_.s3_uploads = true;
     capabilities_.keeps_modified = true;
     capabilities_.ends_with_process = true;
     capabilities_.check_path = &file::check_key;

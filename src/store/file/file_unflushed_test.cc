@@ -93,10 +93,10 @@ TEST_F(UnflushedTest, an_object_of_parts_is_synced_by_itself_and_not_in_doubt) {
   Uploads uploads(tree);
   PutOptions put_options;
   put_options.modified = WallTime(1h);
-  const UploadId upload = uploads.create("large", ++random).value();
-  const std::shared_ptr<File> data = uploads.begin_part(upload, {1, 0}).value();
-  ASSERT_TRUE(data->write_at(0, as_bytes(std::string_view("bytes"))));
-  const PartInfo part = uploads.end_part(upload, {1, 0}, 5, *data).value();
+  const UploadId upload = uploads.create("large", put_options, ++random).value();
+  const Uploads::OpenPart open = uploads.begin_part(upload, {1, 0}, 5).value();
+  ASSERT_TRUE(open.file->write_at(0, as_bytes(std::string_view("bytes"))));
+  const PartInfo part = uploads.end_part(upload, open).value();
   ASSERT_TRUE(uploads.complete(upload, std::span(&part, 1), put_options));
   ASSERT_TRUE(put(*tree, "small"));
   ASSERT_TRUE(world.disk().sync_all("/root"));

@@ -132,7 +132,7 @@ class MemoryStore final : public Store, public Multipart {
     capabilities_.list_has_etag = capabilities_.etag_is_md5 = capabilities_.put_tells_md5 = true;
     capabilities_.list_after_write = capabilities_.list_from_anywhere = true;
     capabilities_.user_metadata = capabilities_.tags = true;
-    capabilities_.server_side_copy = capabilities_.multipart = true;
+    capabilities_.server_side_copy = capabilities_.multipart = capabilities_.s3_uploads = true;
     capabilities_.max_parts = 10'000;
     capabilities_.max_removes = kRemovesAtOnce;
   }

@@ -6,6 +6,9 @@
 namespace godwit::rocks {
 namespace {
 
+/// A smaller body is read with its header: that saves a visit to the blocking pool.
+constexpr Bytes kReadAtOnce = 64 * kKiB;
+
 class Pin {
  public:
   Pin(std::shared_ptr<Tables> tables, std::vector<Run> runs)
@@ -20,8 +23,8 @@ class Pin {
 
 class RocksBody final : public Body {
  public:
-  RocksBody(const Calls& calls, const Reading& reading, ByteRange range, Where place)
-      : calls_(calls), reading_(reading), range_(range), place_(std::move(place)) {
+  RocksBody(const Calls& calls, Reading reading, ByteRange range, Where place)
+      : calls_(calls), reading_(std::move(reading)), range_(range), place_(std::move(place)) {
     seek();
   }
 
@@ -63,7 +66,8 @@ class RocksBody final : public Body {
                     const std::shared_ptr<Tables>& tables) {
       return tables->bodies.chunk(run, index);
     };
-    Result<std::string> chunk = co_await calls_.run(std::move(work));
+    Result<std::string> chunk = std::exchange(reading_.small, {});
+    if (chunk->empty()) chunk = co_await calls_.run(std::move(work));
     if (!chunk) co_return fail(std::move(chunk).error().at(place_));
     chunk_ = *std::move(chunk);
     in_chunk_ = static_cast<std::size_t>(in_run_ % kChunk);
@@ -91,12 +95,17 @@ class RocksBody final : public Body {
 Result<Reading> begin_reading(const std::shared_ptr<Tables>& tables, const std::string& key) {
   GODWIT_TRY(Header header, tables->objects.find_and_pin(key));
   auto pin = std::make_shared<Pin>(tables, header.runs);
-  return Reading{std::move(header), std::move(pin)};
+  Reading reading{std::move(header), std::move(pin)};
+  const std::vector<Run>& runs = reading.header.runs;
+  // If that fails, the body does.
+  if (runs.size() == 1 && runs.front().size <= kReadAtOnce) {
+    reading.small = tables->bodies.chunk(runs.front(), 0).value_or("");
+  }
+  return reading;
 }
 
-std::unique_ptr<Body> make_body(const Calls& calls, const Reading& reading, ByteRange range,
-                                Where place) {
-  return std::make_unique<RocksBody>(calls, reading, range, std::move(place));
+std::unique_ptr<Body> make_body(const Calls& calls, Reading reading, ByteRange range, Where place) {
+  return std::make_unique<RocksBody>(calls, std::move(reading), range, std::move(place));
 }
 
 }  // namespace godwit::rocks

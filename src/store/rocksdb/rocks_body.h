@@ -10,6 +10,7 @@ namespace godwit::rocks {
 struct Reading {
   Header header;
   std::shared_ptr<void> pin;
+  std::string small = {};  ///< all of a small body
 };
 
 /// not_found. Blocks.
@@ -17,7 +18,7 @@ struct Reading {
                                             const std::string& key);
 
 /// The bytes of `range`. Holds one chunk in memory.
-[[nodiscard]] std::unique_ptr<Body> make_body(const Calls& calls, const Reading& reading,
-                                              ByteRange range, Where place);
+[[nodiscard]] std::unique_ptr<Body> make_body(const Calls& calls, Reading reading, ByteRange range,
+                                              Where place);
 
 }  // namespace godwit::rocks

@@ -45,7 +45,7 @@ class RocksStore final : public Driver, public MountPoint {
     capabilities_.etag_is_md5 = true;
     capabilities_.list_after_write = capabilities_.list_from_anywhere = true;
     capabilities_.user_metadata = capabilities_.tags = true;
-    capabilities_.server_side_copy = capabilities_.multipart = true;
+    capabilities_.server_side_copy = capabilities_.multipart = capabilities_.s3_uploads = true;
     capabilities_.keeps_modified = true;
     capabilities_.max_removes = kRemovesAtOnce;
   }
@@ -77,7 +77,7 @@ class RocksStore final : public Driver, public MountPoint {
     auto work = [key = root_ + key](const std::shared_ptr<Tables>& tables) {
       return begin_reading(tables, key);
     };
-    GODWIT_CO_TRY(const Reading reading, placed(co_await calls_.run(std::move(work)), "get", key));
+    GODWIT_CO_TRY(Reading reading, placed(co_await calls_.run(std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != reading.header.etag) {
       co_return fail(Error(Code::precondition_failed, "the object is another version")
                          .at(location_of(*this, "get", key)));
@@ -86,7 +86,7 @@ class RocksStore final : public Driver, public MountPoint {
                   placed(resolve_range(options, reading.header.size), "get", key));
     GetResult result;
     result.info = info_of(key, reading.header);
-    result.body = make_body(calls_, reading, range, location_of(*this, "get", key));
+    result.body = make_body(calls_, std::move(reading), range, location_of(*this, "get", key));
     co_return result;
   }
 

@@ -83,7 +83,7 @@ Capabilities capabilities_of(const Config& config) {
   can.list_after_write = true;
   can.user_metadata = can.tags = true;
   can.server_side_copy = true;
-  can.multipart = true;
+  can.multipart = can.s3_uploads = true;
   can.list_from_anywhere = true;
   can.max_put_size = 5 * kGiB;
   can.min_part_size = 5 * kMiB;

@@ -1,0 +1,570 @@
+#!/usr/bin/env python3
+"""Measures the S3 endpoint beside nginx, SeaweedFS and Ceph RGW, in one run, and prints Markdown:
+tests/rgw/with_rgw.sh bench/gateway.py PATH/TO/godwit [CASE...]. The cases are proxy, server and memory.
+
+It needs bench/s3_load and bench/group_bench of the same build, nginx (apt install nginx-light), and `weed` in PATH
+(micromamba create -p DIR -c conda-forge seaweedfs). A goal whose peer is missing is "not measured".
+
+The contenders take turns, GODWIT_BENCH_ROUNDS (7) times for GODWIT_BENCH_SECONDS (0.5), so that what else the machine
+does hits all alike. Rates and times are medians of the rounds. CPU and requests at the store are sums of all rounds
+for each request, so that work which comes now and then counts. A wrong answer ends the run; a missed goal does not.
+"""
+import collections
+import contextlib
+import functools
+import glob
+import hashlib
+import hmac
+import http.client
+import itertools
+import json
+import os
+import random
+import resource
+import shutil
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.parse
+import uuid
+
+if len(sys.argv) < 2 or "GODWIT_RGW_DIR" not in os.environ:
+    sys.exit(__doc__)
+GODWIT = os.path.abspath(sys.argv[1])
+PROGRAMS = os.path.join(os.path.dirname(GODWIT), "bench")
+ROUNDS = int(os.environ.get("GODWIT_BENCH_ROUNDS", "7"))
+SECONDS = float(os.environ.get("GODWIT_BENCH_SECONDS", "0.5"))
+RGW = os.environ["GODWIT_TEST_S3_A"]
+KEY, SECRET = os.environ["AWS_ACCESS_KEY_ID"], os.environ["AWS_SECRET_ACCESS_KEY"]
+LAB = tempfile.mkdtemp(prefix="godwit-bench.", dir=os.environ.get("GODWIT_BENCH_DIR"))
+MIB, GIB = 1 << 20, 1 << 30
+SMALL, LARGE = 4096, 64 * MIB
+CLIENTS, KEYS, IDLE = 16, 1000, 1000
+NOISE = random.Random(1).randbytes(4 * MIB)  # bodies are cut from it, so that no server can compress them
+TICK = 1 / os.sysconf("SC_CLK_TCK")
+REST = 0.1  # after a turn, and counted with it: a server goes on working behind its last answer
+
+NGINX = """
+daemon off;
+master_process off;
+pid {home}/pid;
+events {{}}
+http {{
+  access_log off;
+  client_body_temp_path {home}/body; proxy_temp_path {home}/proxy; fastcgi_temp_path {home}/fastcgi;
+  uwsgi_temp_path {home}/uwsgi; scgi_temp_path {home}/scgi;
+  upstream rgw {{ server 127.0.0.1:{rgw}; keepalive 32; keepalive_requests 1000000; }}
+  server {{
+    listen 127.0.0.1:{port};
+    keepalive_requests 1000000;
+    client_max_body_size 0;
+    proxy_http_version 1.1;
+    proxy_set_header Connection "";
+    proxy_set_header Host $http_host;
+    proxy_buffering off;
+    proxy_request_buffering off;
+    # Its default of 4 KiB at a time would make nginx easy to beat.
+    location / {{ proxy_pass http://rgw; proxy_buffer_size 8k; }}
+    location ~ /large {{
+      proxy_pass http://rgw; proxy_buffer_size 256k; proxy_buffers 4 256k; client_body_buffer_size 256k;
+    }}
+  }}
+}}
+"""
+
+Work = collections.namedtuple("Work", "method size clients")
+Turn = collections.namedtuple("Turn", "count seconds p50 p99 sent cpu at_store probes")
+goals = []
+
+
+# Processes.
+
+def free_ports(count):
+    with contextlib.ExitStack() as held:
+        return [held.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(count)]
+
+
+@contextlib.contextmanager
+def running(command, home, **more):
+    with open(f"{home}/log", "w") as log:
+        process = subprocess.Popen(command, cwd=home, **{"stdout": log, "stderr": log, **more})
+    try:
+        yield process
+    except BaseException:
+        with open(f"{home}/log") as log:
+            print(f"{command[0]} said:\n{log.read()[-1500:]}", file=sys.stderr)
+        raise
+    finally:
+        process.terminate()
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(2)
+        process.kill()
+        process.wait()
+
+
+def wait_for(what, holds):
+    deadline = time.monotonic() + 60
+    while time.monotonic() < deadline:
+        with contextlib.suppress(OSError):
+            if holds():
+                return
+        time.sleep(0.1)
+    sys.exit(f"waited in vain until {what}")
+
+
+def field_of(pid, file, name):
+    with open(f"/proc/{pid}/{file}") as lines:
+        return next(int(line.split()[1]) for line in lines if line.startswith(name))
+
+
+class Cpu:
+    """What all threads of some processes have run, in user space and in the kernel."""
+
+    def __init__(self, pids):
+        self.pids, self.threads, self.ticks = pids, {}, 0
+        for pid in pids:
+            for path in glob.glob(f"/proc/{pid}/task/*/schedstat"):
+                with contextlib.suppress(OSError), open(path) as file:
+                    self.threads[path] = int(file.read().split()[0])
+            with open(f"/proc/{pid}/stat") as file:
+                self.ticks += sum(map(int, file.read().rsplit(")", 1)[1].split()[11:13]))
+
+    def seconds_since(self):
+        """schedstat counts nanoseconds, but forgets threads that end; stat keeps those, but is off by up to 2 ticks."""
+        now = Cpu(self.pids)
+        exact = sum(ran - self.threads.get(path, 0) for path, ran in now.threads.items()) / 1e9
+        return max(exact, (now.ticks - self.ticks - 2 * len(self.pids)) * TICK)
+
+
+def rgw_pids():
+    pids = []
+    for name in "rgw", "osd", "mon":
+        with open(f"{os.environ['GODWIT_RGW_DIR']}/a/run/{name}.pid") as file:
+            pids.append(int(file.read()))
+    return pids
+
+
+def rgw_counters():
+    """RGW's own: `put_b` and `get_b` count bytes."""
+    with socket.socket(socket.AF_UNIX) as admin:
+        admin.connect(f"{os.environ['GODWIT_RGW_DIR']}/a/run/client.rgw.a.asok")
+        admin.sendall(b'{"prefix": "perf dump", "logger": "rgw"}\0')
+        with admin.makefile("rb") as answer:
+            return json.loads(answer.read(int.from_bytes(answer.read(4), "big")))["rgw"]
+
+
+def open_rgw_log():
+    """At its end. It has a line for each request."""
+    log = open(f"{os.environ['GODWIT_RGW_DIR']}/a/log/client.rgw.a.log", errors="replace")
+    log.seek(0, os.SEEK_END)
+    return log
+
+
+# Requests.
+
+@functools.cache
+def sha256_of(offset, size):
+    """Of the body that s3_load sends."""
+    digest = hashlib.sha256()
+    while size > 0:
+        piece = memoryview(NOISE)[offset:offset + size]
+        digest.update(piece)
+        offset, size = 0, size - len(piece)
+    return digest.hexdigest()
+
+
+def signed_heads(port, method, paths, size=0):
+    """Signature version 4 with the body's SHA-256, as SDKs send over http. botocore would sign 30 times as long."""
+    now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    scope, key = f"{now[:8]}/us-east-1/s3/aws4_request", f"AWS4{SECRET}".encode()
+    for word in scope.split("/"):
+        key = hmac.digest(key, word.encode(), "sha256")
+    names = "host;x-amz-content-sha256;x-amz-date"
+    length = f"Content-Length: {size}\r\n" if method == "PUT" else ""
+    for number, path in enumerate(paths):
+        body = sha256_of(number * size % len(NOISE), size)
+        request = (f"{method}\n{path}\n\nhost:127.0.0.1:{port}\nx-amz-content-sha256:{body}\nx-amz-date:{now}\n\n"
+                   f"{names}\n{body}")
+        text = f"AWS4-HMAC-SHA256\n{now}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"
+        yield (f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nx-amz-content-sha256: {body}\r\n"
+               f"x-amz-date: {now}\r\n{length}Authorization: AWS4-HMAC-SHA256 Credential={KEY}/{scope}, "
+               f"SignedHeaders={names}, Signature={hmac.digest(key, text.encode(), 'sha256').hex()}\r\n\r\n").encode()
+
+
+class WrongAnswer(Exception):
+    pass
+
+
+class Server:
+    """A contender: where its bucket answers, and the processes whose CPU counts."""
+
+    def __init__(self, name, port, bucket, pids):
+        self.name, self.port, self.bucket, self.pids = name, port, bucket, pids
+        self.rgw_bucket = bucket  # where its objects are, if they are in RGW
+
+    def connect(self):
+        return socket.create_connection(("127.0.0.1", self.port), 60)
+
+    def ask_on(self, connection, method, path=""):
+        """The status and the length of the answer to one request without a body."""
+        connection.sendall(next(signed_heads(self.port, method, [f"/{self.bucket}{path}"])))
+        with http.client.HTTPResponse(connection, method=method) as answer:
+            answer.begin()
+            return answer.status, len(answer.read())
+
+    def ask(self, method, path=""):
+        with self.connect() as connection:
+            return self.ask_on(connection, method, path)[0]
+
+    def prepare(self, work, keys, seconds=600):
+        """Signs now; what it returns sends the load."""
+        sent, received = (work.size, 0) if work.method == "PUT" else (0, work.size)
+        heads = b"".join(signed_heads(self.port, work.method, (f"/{self.bucket}/{key}" for key in keys), sent))
+        command = [f"{PROGRAMS}/s3_load", *map(str, (self.port, work.clients, seconds, f"{LAB}/noise", sent, received))]
+
+        def load():
+            done = subprocess.run(command, input=heads, capture_output=True, check=False)
+            if done.returncode:
+                raise WrongAnswer(f"{self.name}: {done.stderr.decode(errors='replace')}")
+            return done.stdout
+        return load
+
+    def prepare_turn(self, work, count):
+        if work.size == LARGE:
+            # RGW keeps all in memory, and frees what was overwritten late.
+            keys = ["large"] * count if work.method == "GET" else ["large-put"]
+        elif work.method == "GET":
+            keys = (f"small/{number % KEYS}" for number in range(count))
+        else:
+            turn = uuid.uuid4().hex[:8]
+            keys = (f"{turn}/{number % 64:02}/{number:08}" for number in range(count))
+        return self.prepare(work, keys, 2 * SECONDS)
+
+    def fill(self, count=KEYS):
+        self.prepare(Work("PUT", SMALL, CLIENTS), (f"small/{number}" for number in range(count)))()
+
+
+class Library:
+    """A contender that puts into a group of its own process, by 16 writers."""
+    name = "the library"
+
+    def __init__(self, process, rgw_bucket):
+        self.process, self.pids, self.rgw_bucket = process, [process.pid], rgw_bucket
+
+    def prepare_turn(self, _work, count):
+        def put():
+            print(count, file=self.process.stdin, flush=True)
+            return self.process.stdout.readline()
+        return put
+
+
+def new_rgw_bucket():
+    rgw = Server("RGW", int(RGW.rsplit(":", 1)[1]), f"bench-{uuid.uuid4().hex[:12]}", rgw_pids())
+    if rgw.ask("PUT") != 200:
+        sys.exit("RGW makes no bucket")
+    rgw.url = f"s3://{rgw.bucket}?endpoint={RGW}"
+    return rgw
+
+
+@contextlib.contextmanager
+def godwit(urls, mode="async"):
+    """A daemon with one group: the first URL is its primary, the others are its targets."""
+    home, (api, port) = tempfile.mkdtemp(dir=LAB), free_ports(2)
+    config = f'[node]\ndata_dir = "{home}/data"\n[api]\nlisten = "127.0.0.1:{api}"\n'
+    config += "".join(f'[stores.s{i}]\nurl = "{url.format(home=home)}"\n' for i, url in enumerate(urls))
+    targets = ", ".join(f'{{ store = "s{i}", sync_timeout_seconds = 240 }}' for i in range(1, len(urls)))
+    config += (f'[groups.g]\nprimary = "s0"\ntargets = [{targets}]\nmode = "{mode}"\n'
+               # An RGW that shares its cores with all else may be late for seconds, which is no reason to fail over.
+               'failover_check_timeout = "20s"\nfailover_detection_window = "30s"\n'
+               f'[s3]\nlisten = "127.0.0.1:{port}"\n[s3.buckets.bench]\ngroup = "g"\n'
+               f'[s3.keys.{KEY}]\nsecret_key = "{SECRET}"\n')
+    config += "".join(f'{right} = ["bench"]\n' for right in ("read", "write", "delete", "list"))
+    with open(os.open(f"{home}/godwit.toml", os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+        file.write(config)
+    with running([GODWIT, "run", "-c", f"{home}/godwit.toml"], home) as process:
+        server = Server("godwit", port, "bench", [process.pid])
+        server.rgw_bucket = urllib.parse.urlsplit(urls[0]).netloc
+        wait_for("godwit takes writes", lambda: server.ask("PUT", "/first") == 200)
+        yield server
+    shutil.rmtree(home)
+
+
+@contextlib.contextmanager
+def library(rgw):
+    home = tempfile.mkdtemp(dir=LAB)
+    with running([f"{PROGRAMS}/group_bench", "turns", rgw.url, home], home, stdin=subprocess.PIPE,
+                 stdout=subprocess.PIPE, text=True) as process:
+        yield Library(process, rgw.bucket)
+
+
+@contextlib.contextmanager
+def nginx(program, rgw):
+    home, (port,) = tempfile.mkdtemp(dir=LAB), free_ports(1)
+    with open(f"{home}/nginx.conf", "w") as file:
+        file.write(NGINX.format(home=home, port=port, rgw=rgw.port))
+    with running([program, "-e", "stderr", "-p", home, "-c", f"{home}/nginx.conf"], home) as process:
+        server = Server("nginx", port, rgw.bucket, [process.pid])
+        wait_for("nginx answers", lambda: server.ask("HEAD") == 200)
+        yield server
+
+
+@contextlib.contextmanager
+def seaweedfs(program):
+    """Master, volume server, filer and S3 in one process, with their defaults."""
+    home = tempfile.mkdtemp(dir=LAB)
+    with open(f"{home}/s3.json", "w") as file:
+        json.dump({"identities": [{"name": "bench", "credentials": [{"accessKey": KEY, "secretKey": SECRET}],
+                                   "actions": ["Admin", "Read", "Write", "List"]}]}, file)
+    names = [f"{part}.port{kind}" for part in ("s3", "master", "volume", "filer") for kind in ("", ".grpc")]
+    ports = free_ports(len(names))
+    command = [program, "-logtostderr", "server", f"-dir={home}", "-ip=127.0.0.1", "-master.telemetry=false",
+               "-master.volumeSizeLimitMB=1024", "-volume.max=32", "-filer", "-s3", f"-s3.config={home}/s3.json",
+               "-s3.port.iceberg=0", f"-s3.localSocket={home}/s3.sock", f"-filer.localSocket={home}/filer.sock",
+               *(f"-{name}={port}" for name, port in zip(names, ports))]
+    try:
+        with running(command, home) as process:
+            server = Server("SeaweedFS", ports[0], "bench", [process.pid])
+            wait_for("SeaweedFS makes a bucket", lambda: server.ask("PUT") == 200)
+            # It answers some PUTs with 500 while it makes its first volumes.
+            wait_for("SeaweedFS takes writes", lambda: takes_writes(server))
+            yield server
+    finally:
+        # It leaves these behind, and no option moves them.
+        for port in ports:
+            for left in glob.glob(f"/tmp/seaweedfs-*-grpc-{port}.sock"):
+                os.remove(left)
+
+
+def takes_writes(server):
+    with contextlib.suppress(WrongAnswer):
+        server.fill()
+        return True
+    return False
+
+
+def peer(program):
+    found = shutil.which(program, path=os.environ["PATH"] + ":/usr/sbin")
+    if not found:
+        print(f"`{program}` is not installed, and left out.\n")
+    return found
+
+
+# Figures.
+
+def measure(contender, load):
+    with open_rgw_log() as log:
+        before = Cpu(contender.pids)
+        figures = load().split()
+        time.sleep(REST)
+        cpu = before.seconds_since()
+        asked = [line for line in log if " beast: " in line and f" /{contender.rgw_bucket}" in line]
+    # A group reads and renews its markers by the clock, whatever clients ask. Their rate is printed apart.
+    probes = sum("/.godwit/" in line for line in asked)
+    return Turn(*map(float, figures), cpu, len(asked) - probes, probes)
+
+
+class Figures:
+    """Of one contender at one work."""
+
+    def __init__(self, turns):
+        self.turns, self.count = turns, sum(turn.count for turn in turns)
+        self.rate = statistics.median(turn.count / turn.seconds for turn in turns)
+        self.p50 = statistics.median(turn.p50 for turn in turns)
+        self.p99 = statistics.median(turn.p99 for turn in turns)
+        self.cpu = sum(turn.cpu for turn in turns) / self.count
+        self.at_store = sum(turn.at_store for turn in turns) / self.count
+
+    def cells(self):
+        each = [1e6 * turn.cpu / turn.count for turn in self.turns]
+        return [f"{self.rate:,.{0 if self.rate > 100 else 1}f}", f"{1e3 * self.p50:.2f}", f"{1e3 * self.p99:.2f}",
+                f"{1e6 * self.cpu:,.0f} ({min(each):,.0f} to {max(each):,.0f})"]
+
+
+def compare(work, contenders):
+    """Figures by name. Round 0 warms up, and is not counted. Each round begins with another contender."""
+    turns = {each.name: [] for each in contenders}
+    for number in range(ROUNDS + 1):
+        first = number % len(contenders)
+        for each in contenders[first:] + contenders[:first]:
+            own = turns[each.name]
+            count = round(SECONDS * own[-1].count / own[-1].seconds) if own else 500 if work.size == SMALL else 1
+            own.append(measure(each, each.prepare_turn(work, max(count, work.clients))))
+    return {name: Figures(own[1:]) for name, own in turns.items()}
+
+
+def words_for(work):
+    size = "4 KiB" if work.size == SMALL else f"{work.size // MIB} MiB"
+    return f"{work.method} {size}, {work.clients} client{'s' * (work.clients > 1)}"
+
+
+def table(head, rows):
+    for row in head, ["---"] * len(head), *rows:
+        print("| " + " | ".join(row) + " |")
+    print(flush=True)
+
+
+def goal(what, measured=None, reach="", is_met=False):
+    verdict = "not measured" if measured is None else f"{reach}: {'reached' if is_met else '**missed**'}"
+    goals.append([what, measured or "", verdict])
+
+
+def judge_requests(what, own, needed):
+    probes = sum(turn.probes for turn in own.turns) / sum(turn.seconds + REST for turn in own.turns)
+    goal(f"{what}: requests at RGW", f"{own.at_store:.3f} each, and {probes:.1f} probes a second", f"≤ {needed}",
+         0 < own.at_store <= needed)
+
+
+# Cases.
+
+def judge_proxy(work, found):
+    what, own, other = words_for(work), found["godwit"], found.get("nginx")
+    if work.method == "GET" and not other:
+        goal(f"{what}: beside nginx")
+    elif work.method == "GET":
+        goal(f"{what}: CPU", f"{own.cpu / other.cpu:.2f} × nginx's", "≤ 1.5", own.cpu <= 1.5 * other.cpu)
+        # With many clients the time is that of the queue before RGW.
+        if work.clients == 1:
+            more = [1e3 * (ours.p50 - theirs.p50) for ours, theirs in zip(own.turns, other.turns)]
+            within = sum(each <= 0.2 for each in more)
+            goal(f"{what}: p50 above nginx's", f"{statistics.median(more):+.2f} ms ({min(more):+.2f} to "
+                 f"{max(more):+.2f}; {within} of {ROUNDS} rounds within)", "≤ 0.2", statistics.median(more) <= 0.2)
+    if Library.name in found:
+        more = 1e6 * (own.cpu - found[Library.name].cpu)
+        goal(f"{what}: CPU above the library's", f"{more:+.0f} µs", "≤ 60", more <= 60)
+    judge_requests(what, own, 1)
+
+
+def proxy_case():
+    print("## Before one RGW\n\nThe groups of godwit and of the library have a bucket of RGW as their primary, and no "
+          "target. CPU is that of the proxy alone; in the rows of RGW, that of radosgw, OSD and monitor.\n")
+    rgw, behind, rows = new_rgw_bucket(), new_rgw_bucket(), []
+    with contextlib.ExitStack() as stack:
+        proxies = [stack.enter_context(nginx(program, rgw))] if (program := peer("nginx")) else []
+        gateway = stack.enter_context(godwit([behind.url]))
+        own_process = stack.enter_context(library(new_rgw_bucket()))
+        for server in rgw, gateway:
+            server.fill()
+            server.prepare(Work("PUT", LARGE, 1), ["large"])()
+        small_put = Work("PUT", SMALL, CLIENTS)
+        for work in (Work("GET", SMALL, 1), Work("GET", SMALL, CLIENTS), Work("GET", LARGE, 1), small_put,
+                     Work("PUT", LARGE, 1)):
+            found = compare(work, [rgw, *proxies, gateway] + [own_process] * (work == small_put))
+            rows += [[words_for(work), name, *each.cells(), f"{each.at_store:.3f}"] for name, each in found.items()]
+            judge_proxy(work, found)
+        for server, key in itertools.product((rgw, gateway), ("/large", "/large-put")):
+            server.ask("DELETE", key)
+    table(["work", "through", "requests/s", "p50 ms", "p99 ms", "CPU µs each (rounds)", "requests at RGW"], rows)
+
+
+def server_case():
+    print(f"## As the server\n\nEach PUT has a new key; GETs go over {KEYS:,} objects, which all have in memory.\n")
+    table(["server", "what it is", "a PUT that was answered"], [
+        ["godwit", "one daemon; a group of one `rocksdb:` store and no target",
+         "is on the disk: store and catalog fsync"],
+        ["SeaweedFS", "`weed server -filer -s3`: one process, one copy", "is in the page cache: no fsync, its default"],
+        ["RGW", "radosgw, one OSD on memstore, a monitor", "is in the OSD's memory only"]])
+    rows = []
+    with contextlib.ExitStack() as stack:
+        servers = [stack.enter_context(godwit(["rocksdb://{home}/objects"])), new_rgw_bucket()]
+        if program := peer("weed"):
+            servers.append(stack.enter_context(seaweedfs(program)))
+        for server in servers:
+            server.fill()
+        for work in Work("GET", SMALL, CLIENTS), Work("PUT", SMALL, CLIENTS):
+            found, what = compare(work, servers), f"`rocksdb:`, {words_for(work)}"
+            rows += [[words_for(work), name, *each.cells()] for name, each in found.items()]
+            own = found.pop("godwit")
+            if not program:
+                goal(f"{what}: beside SeaweedFS")
+            name = min(found, key=lambda name: found[name].cpu)
+            share = own.cpu / found[name].cpu
+            goal(f"{what}: CPU", f"{share:.3f} × {name}'s", "≤ 0.2", share <= 0.2)
+            name = max(found, key=lambda name: found[name].rate)
+            goal(f"{what}: rate", f"{own.rate / found[name].rate:.2f} × {name}'s", "> 1", own.rate > found[name].rate)
+    table(["work", "server", "requests/s", "p50 ms", "p99 ms", "CPU µs each (rounds)"], rows)
+
+
+def huge_put(regions, daemon):
+    """A row of its table. Bytes at RGW and in files would show a body that is sent twice, or kept on a disk first."""
+    pid, load = daemon.pids[0], daemon.prepare(Work("PUT", GIB, 1), ["huge"])
+    resident, written, before = field_of(pid, "status", "VmRSS"), field_of(pid, "io", "wchar"), rgw_counters()
+    turn = measure(daemon, load)
+    written, after = field_of(pid, "io", "wchar") - written, rgw_counters()
+    peak = field_of(pid, "status", "VmHWM") / 1024
+    moved = [turn.sent, after["put_b"] - before["put_b"], after["get_b"] - before["get_b"], written]
+    daemon.ask("DELETE", "/huge")
+    what = f"PUT 1 GiB to {regions}"
+    goal(f"{what}: body", f"{moved[0] / GIB:.2f} × from the client, {moved[1] / GIB:.2f} × to the primary", "once",
+         moved[0] == GIB and round(moved[1] / GIB, 2) == 1)
+    goal(f"{what}: resident", f"{peak:.1f} MiB", "≤ 64", peak <= 64)
+    return [regions, f"{turn.seconds:.1f}", f"{turn.cpu:.1f}", f"{resident / 1024:.1f}", f"{peak:.1f}",
+            *(f"{each / GIB:.2f}" for each in moved)]
+
+
+def idle_connections(daemon):
+    daemon.fill(CLIENTS)
+    before = field_of(daemon.pids[0], "status", "VmRSS")
+    with contextlib.ExitStack() as stack:
+        connections = []
+        for _ in range(IDLE):
+            connections.append(stack.enter_context(daemon.connect()))
+            if daemon.ask_on(connections[-1], "GET", "/small/0") != (200, SMALL):
+                sys.exit("a wrong answer to a GET")
+        more = (field_of(daemon.pids[0], "status", "VmRSS") - before) / 1024
+        # A daemon that has closed them would have saved their memory.
+        if any(daemon.ask_on(each, "GET", "/small/0") != (200, SMALL) for each in connections):
+            sys.exit("an idle connection was not kept")
+    goal(f"{IDLE:,} idle connections, each after a GET", f"{more:.1f} MiB more", "≤ 32", more <= 32)
+
+
+def memory_case():
+    print("## One PUT of 1 GiB to three regions, `sync`\n\nThe first is the primary. Each row is of a new daemon.\n")
+    rows = []
+    for regions, third in (("RGW and two directories", "file://{home}/c"),
+                           ("RGW, directory, RocksDB", "rocksdb://{home}/c")):
+        with godwit([new_rgw_bucket().url, "file://{home}/b", third], "sync") as daemon:
+            rows.append(huge_put(regions, daemon))
+    table(["regions", "s", "CPU-s", "MiB before", "MiB at most", "GiB from the client", "to RGW", "from RGW",
+           "to files"], rows)
+    with godwit([new_rgw_bucket().url, "file://{home}/b", "rocksdb://{home}/c"], "sync") as daemon:
+        idle_connections(daemon)
+        work = Work("PUT", SMALL, CLIENTS)
+        # One PUT, and one GET for each target.
+        turn = measure(daemon, daemon.prepare_turn(work, 500))
+        judge_requests(f"{words_for(work)}, three regions, `sync`", Figures([turn]), 3)
+
+
+CASES = {"proxy": proxy_case, "server": server_case, "memory": memory_case}
+
+
+def share_of_busy_cores():
+    def ticks():
+        with open("/proc/stat") as file:
+            fields = list(map(int, file.readline().split()[1:9]))
+        return sum(fields), fields[3] + fields[4]
+    before = ticks()
+    time.sleep(1)
+    whole, idle = (now - then for now, then in zip(ticks(), before))
+    return 1 - idle / whole
+
+
+def main():
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with open(f"{LAB}/noise", "wb") as file:
+        file.write(NOISE)
+    print(f"# The S3 endpoint\n\n{ROUNDS} rounds of {SECONDS:g} s, over http. {os.cpu_count()} cores for clients and "
+          f"servers together; {100 * share_of_busy_cores():.0f} % of them were busy before the run.\n", flush=True)
+    for case in sys.argv[2:] or CASES:
+        CASES[case]()
+    print("## Goals\n")
+    table(["", "measured", "reach"], goals)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    finally:
+        shutil.rmtree(LAB)

@@ -1,0 +1,42 @@
+#include <cstdint>
+#include <cstdlib>
+
+#include "gateway/auth.h"
+#include "gateway/object_headers.h"
+
+namespace {
+
+void must(bool holds) {
+  if (!holds) std::abort();
+}
+
+}  // namespace
+
+/// From the bytes of a request to its operation: nobody gets in without the secret, no operation
+/// lacks its bucket, and no range leaves its object.
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace godwit;
+  using namespace godwit::gateway;
+  http::RequestParser parser(8 * kKiB);
+  if (!parser.put({reinterpret_cast<const std::byte*>(data), size}) || !parser.has_head()) return 0;
+  const http::RequestHead head = parser.head();
+  const auto request = parse_request(head, head.headers.find("Host").value_or(""), "example.com");
+  if (!request) return 0;
+  const WallTime now = std::chrono::sys_days(std::chrono::year(2026) / 1 / 1);
+  must(!Authenticator({AccessKey{"key", "secret"}}).check(*request, now));
+  if (const auto asked = operation_of(*request)) {
+    must(request->bucket.empty() == (asked->operation == Operation::list_buckets));
+    const bool only_reads = head.method == "GET" || head.method == "HEAD";
+    must(only_reads || asked->right == Right::write || asked->right == Right::remove);
+  }
+  const ObjectInfo object{
+      .size = 10, .etag = "e", .metadata = metadata_of(*request).value_or(Metadata())};
+  http::Headers answer;
+  describe(object, *request, answer);
+  (void)judge_conditions(request->headers, "", object);
+  (void)parse_copy_source(request->headers.find("x-amz-copy-source").value_or(""));
+  const auto wanted = parse_range(request->headers.find("range").value_or(""));
+  const auto range = wanted ? wanted->within(object.size) : std::nullopt;
+  must(!range || (range->size > 0 && range->size <= object.size - range->offset));
+  return 0;
+}
