@@ -180,7 +180,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   const bool is_in_service = (!is_small || is_moved) && transfer::same_service(stores);
   // Without a token it goes in parts, also where it was put whole: a failure costs one of them.
   if (row.size > options_.part_size && !is_in_service && source.cuts.empty()) row.etag.clear();
-  copier.cut_as(source.cuts);
+  copier.keep_etag(source.cuts);
   const transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};
   Result<catalog::StoredObject> copied;
   if (is_in_service) {

@@ -144,11 +144,12 @@ struct Copier::Impl {
     Store& target = stores.target;
     if (target.multipart() == nullptr) return false;
     if (entry.size > target.capabilities().max_put_size) return true;
+    // A store on another node tells what its tokens prove only with its first answer.
     const auto token =
-        cuts.empty() ? token_of(stores.source, entry.etag) : ContentEtag::parse(entry.etag);
+        keeps_etag ? ContentEtag::parse(entry.etag) : token_of(stores.source, entry.etag);
     const bool cut = token && token->parts > 0;
     if (cut && target.capabilities().put_tells_md5) return true;
-    if (cut && !cuts.empty() && !same_service(stores)) return true;
+    if (cut && keeps_etag && !same_service(stores)) return true;
     if (same_service(stores) || (token && !cut)) return false;
     return entry.size > options.multipart_threshold;
   }
@@ -157,6 +158,7 @@ struct Copier::Impl {
   const TransferOptions& options;
   CopyResources resources;
   BandwidthLimiter bandwidth;
+  bool keeps_etag = false;
   std::vector<Bytes> cuts;
 };
 
@@ -165,7 +167,10 @@ Copier::Copier(StorePair stores, const TransferOptions& options, CopyResources r
 
 Copier::~Copier() = default;
 
-void Copier::cut_as(std::vector<Bytes> cuts) { impl_->cuts = std::move(cuts); }
+void Copier::keep_etag(std::vector<Bytes> cuts) {
+  impl_->keeps_etag = true;
+  impl_->cuts = std::move(cuts);
+}
 
 Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const Precondition& replaced) {
@@ -206,7 +211,7 @@ bool Copier::goes_in_one_put(const ListEntry& entry) const {
 Task<Copied> Copier::copy_if(const Context& context, const ListEntry& entry,
                              const std::string& target_key, const CopyGuard& guard) {
   const bool is_large = entry.size > impl_->options.multipart_threshold;
-  if ((!is_large && impl_->cuts.empty()) || !impl_->wants_parts(entry)) {
+  if ((!is_large && !impl_->keeps_etag) || !impl_->wants_parts(entry)) {
     co_return co_await impl_->stream(context, entry, target_key, guard);
   }
   Store& source = impl_->stores.source;

@@ -75,9 +75,9 @@ class Copier {
   Copier(Copier&&) = delete;
   ~Copier();
 
-  /// Says how the object that is copied next was cut (`cuts_of`): its copy is cut there too, where
-  /// the target takes such parts, and so gets the same ETag.
-  void cut_as(std::vector<Bytes> cuts);
+  /// From now on an object that was put in parts is copied in parts, however small it is, so that
+  /// its copy gets the same ETag. `cuts`: where it was cut (`cuts_of`); empty: that is guessed.
+  void keep_etag(std::vector<Bytes> cuts);
   /// Copies `entry`, a row of the source's listing, to `target_key`; yields the bytes moved.
   /// Effect: the target holds one version that the source had during the call, or what it held
   /// before. `progress.bytes` grows as bytes move.

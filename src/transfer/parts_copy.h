@@ -23,7 +23,7 @@ struct PartsCopyNeeds {
   const Precondition& replaced;
   /// The source's token: another version is refused. "": whatever it has when the copy begins.
   std::string version = {};
-  std::vector<Bytes> cuts = {};  ///< see Copier::cut_as
+  std::vector<Bytes> cuts = {};  ///< see Copier::keep_etag
 };
 
 /// The metadata, time and content token that a copy of `info` is put with.

@@ -3,10 +3,16 @@
 
 gateway_clients.py PATH/TO/godwit [unittest arguments], beside tests/rgw/with_rgw.sh.
 """
+import contextlib
 import hashlib
 import os
 import re
+import select
+import socket
+import socketserver
+import ssl
 import subprocess
+import threading
 import unittest
 
 from daemon import GODWIT
@@ -38,6 +44,21 @@ def digests_of(root):
             with open(os.path.join(folder, name), "rb") as file:
                 found[os.path.relpath(file.name, root)] = hashlib.md5(file.read()).hexdigest()
     return found
+
+
+def rgw_keys():
+    return {name: os.environ[name] for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")}
+
+
+class ToRgw(socketserver.BaseRequestHandler):
+    """Passes on the bytes of a connection, both ways."""
+
+    def handle(self):
+        port = int(os.environ["GODWIT_TEST_S3_A"].rpartition(":")[2])
+        with socket.create_connection(("127.0.0.1", port)) as rgw, contextlib.suppress(OSError):
+            other = {self.request: rgw, rgw: self.request}
+            while data := (side := select.select(list(other), [], [])[0][0]).recv(MIB):
+                other[side].sendall(data)
 
 
 class WithClients(Lab):
@@ -143,6 +164,26 @@ class Todays(AllClients, WithClients):
             raise unittest.SkipTest("there is no micromamba")
         assert code == 0, "today's clients cannot be installed"
 
+    def test_over_https_they_upload_nothing_to_rgw_itself(self):
+        """So it is the gateway that lets them in `test_over_https`."""
+        self.make_certificate("s3")
+        self.make_tree()
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self.path("s3.pem"), self.path("s3.key"))
+        front = socketserver.ThreadingTCPServer(("127.0.0.1", 0), ToRgw)
+        front.socket, front.daemon_threads = tls.wrap_socket(front.socket, server_side=True), True
+        threading.Thread(target=front.serve_forever, daemon=True).start()
+        self.addCleanup(front.server_close)
+        self.addCleanup(front.shutdown)
+        variables = {**self.environment(), **rgw_keys(), "AWS_CA_BUNDLE": self.path("s3.pem"), "AWS_MAX_ATTEMPTS": "1",
+                     "AWS_ENDPOINT_URL": f"https://127.0.0.1:{front.server_address[1]}"}
+        for command, works in ((f"aws s3 ls {self.rgw_bucket}", True), (f"aws s3 cp tree/deep/er/small s3://{self.rgw_bucket}", False),
+                               (f"""python3 -c 'import boto3; boto3.client("s3").put_object(Bucket="{self.rgw_bucket}", """
+                                """Key="k", Body=b"1")'""", False)):
+            done = subprocess.run(command, shell=True, cwd=self.home, env=variables, capture_output=True, timeout=120, check=False)
+            self.assertEqual(done.returncode == 0, works, done.stderr)
+        self.assertNotIn("Contents", self.rgw.list_objects(Bucket=self.rgw_bucket))
+
     def test_the_page(self):
         """Each block of docs/s3.md, as it stands there but for places and ports."""
         with open(os.path.join(HERE, "..", "..", "docs", "s3.md"), encoding="utf-8") as file:
@@ -169,7 +210,7 @@ class ALostRegion(WithClients):
 
     def test_a_backup_ends_well_and_each_region_alone_restores_it(self):
         endpoint = os.environ["GODWIT_TEST_S3_B"]
-        keys = {name: os.environ[name] for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")}
+        keys = rgw_keys()
         client_of(endpoint, *keys.values()).create_bucket(Bucket=self.rgw_bucket)
         self.urls["rgw"] = f"s3://{self.rgw_bucket}?endpoint={endpoint}"
         self.begin(group='mode = "semi_sync"\nlate_write_window = "2s"\nhealth_check_interval_seconds = 1\n')
