@@ -395,11 +395,16 @@ def part(round_, seconds, chance):
     resume(daemon, name)
 
 
-@fault(lambda options: without_primary(options) and options.stores != "rocksdb")
+def restorable(options):
+    """Kinds of stores. A directory loses the ETags that S3 clients check (docs/known-limits.md)."""
+    return ("s3",) if options.gateway else ("file", "s3")
+
+
+@fault(lambda options: without_primary(options) and any(kind in restorable(options) for kind in KINDS[options.stores]))
 def restored(round_, seconds, chance):
     """A store becomes an old copy that lacks godwit's metadata, as tar, rsync and `aws s3 sync` make it."""
     cluster = round_.cluster
-    name = choose_store(cluster, chance, "store", ("file", "s3"))
+    name = choose_store(cluster, chance, "store", restorable(cluster.options))
     daemon, store = cluster.daemon_of(name), cluster.stores[name]
     with round_.take_store(name) as taken:
         if not taken:
