@@ -36,7 +36,7 @@ class PartsCopy {
         needs_(needs),
         source_(source),
         target_key_(target_key),
-        plan_(plan),
+        plan_(std::move(plan)),
         multipart_(*needs.stores.target.multipart()),
         in_service_(same_service(needs.stores)),
         checkpoint_(needs.resources.world, needs.options.state_directory,
