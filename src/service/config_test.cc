@@ -60,7 +60,7 @@ TEST(ServiceConfig, an_s3_endpoint_needs_a_bucket_of_a_group_and_a_key_that_may_
   EXPECT_TRUE(says(message(bucket), "[s3] has no access key"));
   EXPECT_TRUE(says(message(bucket + key), "may do nothing"));
   EXPECT_TRUE(says(message(bucket + "[s3.keys.me]\nread = \"*\"\n"), "has no secret"));
-  EXPECT_TRUE(says(message(bucket + key + "list = \"fotos\"\n"), "did you mean 'photos'?"));
+  EXPECT_TRUE(says(message(bucket + key + "list = \"phtos\"\n"), "did you mean 'photos'?"));
   EXPECT_TRUE(says(message("new_buckets_in = \"dosc\"\n"), "f.toml:14: there is no [groups.dosc]"));
   EXPECT_TRUE(says(message("new_buckets_in = \"docs\"\n" + bucket), "buckets that clients make"));
   EXPECT_TRUE(says(message(bucket + "prefix = \"p\"\n"), "ends in '/'"));
@@ -436,6 +436,9 @@ TEST(ServiceConfig, what_flags_and_the_environment_say_is_compared_too) {
 
 TEST(ServiceConfig, every_key_of_the_reference_is_read_and_its_default_is_what_it_says) {
   FakeWorld world;
+  const std::string rest_of_s3 =
+      "[s3.buckets.all]\ngroup = \"g\"\n[s3.keys.k]\nsecret_key = \"s\"\nread = \"all\"\n"
+      "[stores.a]\nurl = \"file:///a\"\n[groups.g]\nprimary = \"a\"\n";
   for (const SectionInfo& section : config_sections()) {
     for (const KeyInfo& key : section.keys) {
       EXPECT_FALSE(key.help.empty()) << section.name << " " << key.name;
@@ -450,7 +453,7 @@ TEST(ServiceConfig, every_key_of_the_reference_is_read_and_its_default_is_what_i
       const std::string quote = number ? "" : "\"";
       const std::string text =
           "[" + section.name + "]\n" + key.name + " = " + quote + key.fallback + quote + "\n";
-      EXPECT_EQ(message_of(world, text), "fine") << text;
+      EXPECT_EQ(message_of(world, section.name == "s3" ? text + rest_of_s3 : text), "fine") << text;
     }
   }
 }

@@ -339,7 +339,8 @@ class Callers(EndToEnd):
         self.refused(daemon.ask("POST", GROUP + "/jobs", b"{}"), 400, "invalid_argument")
         self.refused(daemon.ask("GET", "/api/v1/groups/nobody"), 404, "not_found")
         self.refused(daemon.ask("GET", GROUP + "/review?store=x"), 404, "not_found")
-        self.refused(daemon.ask("GET", GROUP + "/objects/../../etc/passwd"), 400, "invalid_argument")
+        self.refused(daemon.ask("GET", GROUP + "/objects/../../etc/passwd"), 404, "not_found")
+        self.refused(daemon.ask("PUT", GROUP + "/objects/../outside", b"1"), 400, "invalid_argument")
         self.refused(daemon.ask("GET", "/../../etc/passwd"), 404, "not_found")
         self.refused(daemon.ask("PATCH", GROUP), 405, "invalid_argument")
         log = daemon.log()
@@ -605,7 +606,7 @@ class Commands(EndToEnd):
             self.assertEqual(self.read(store, "other"), b"spoilt")
         self.assertIn("restored 0 objects", self.command(*restore, "--yes").stdout, "it is as it was already")
         self.assertIn("check the prefix and the time", self.command("restore", "--prefix", "report/", "--at", then).stdout)
-        self.assertIn("with --prefix", self.command("restore", "reports/", "--at", then, expect=2).stderr)
+        self.assertIn("with --prefix", self.command("restore", "reports/", "--at", then, expect=4).stderr)
         self.assertIn("'g' is a group", self.godwit("ls", "g:reports/", expect=2).stderr)
         self.assertIn("all well", self.command("jobs", "verify").stdout)
 
