@@ -75,8 +75,8 @@ struct StoredObject {
   std::string etag;  ///< "": not known, or there is none
   Gap gap = Gap::none;
   std::string refusal = {};  ///< of Gap::refused: what the store has said
-  /// How an S3 client has cut it (transfer::cuts_of), so that copies get the same ETag. Empty: they
-  /// are cut at will.
+  /// The part sizes that an S3 client used (transfer::cuts_of). Copies use them too, and so get the
+  /// same ETag. Empty: not known.
   std::vector<Bytes> cuts = {};
   [[nodiscard]] bool is_removed() const { return gap == Gap::kept || gap == Gap::held; }
   bool operator==(const StoredObject&) const = default;
@@ -99,7 +99,7 @@ struct Intent {
   /// Own: the version that is put, if it is no removal, and what it replaces. Else: the offer.
   Record change;
   Dot shows;  ///< what the store shows then; of counter 0: no object
-  /// What is known before of the object of an S3 client. An ETag: it may land without a stamp.
+  /// The cuts of an S3 client's object; of an upload also its ETag, since S3 stores it unstamped.
   StoredObject foreseen = {};
   /// What is known of the key, which stays as it is until then. Not in the row: absent after a
   /// restart.

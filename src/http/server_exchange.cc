@@ -171,7 +171,7 @@ Task<void> ServerExchange::send_continue() {
   return wire_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
-/// botocore takes a final answer in place of the 100 for that of its next request too.
+/// Without a 100 for an empty body, botocore hangs on its next request.
 asio::awaitable<void> ServerExchange::continue_empty_body() {
   if (parser_.is_done() && parser_.expects_continue()) (void)co_await send_continue();
 }

@@ -80,7 +80,7 @@ class Database {
   virtual ~Database() = default;  ///< closes; what was written stays
 
   [[nodiscard]] virtual Result<std::optional<std::string>> get(std::string_view key) = 0;
-  /// The value, if the row is in memory and not empty; nothing says nothing. It alone never blocks.
+  /// The value if it is cached and not empty; else ask `get`. The only call that never blocks.
   [[nodiscard]] virtual std::optional<std::string> get_cached(std::string_view /*key*/) {
     return std::nullopt;
   }

@@ -97,8 +97,8 @@ class RocksDatabase final : public Database {
     return value;
   }
 
-  /// Not `Get` from the cache tier: RocksDB 7 answers that with an empty value where a table is not
-  /// open. Nor is a "no" believed, which failures yield too.
+  /// Only a value counts. `KeyMayExist` also says "no" after an error, and may say "found" with an
+  /// empty value where a block is not cached.
   [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
     const std::shared_lock lock(use_, std::try_to_lock);
     if (!lock.owns_lock() || !check_open()) return std::nullopt;

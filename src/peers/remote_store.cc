@@ -92,7 +92,7 @@ class RemoteStore final : public Store {
   Task<void> close() override { co_return Result<void>(); }
 
  private:
-  /// Whoever copies an object knows then what its token proves.
+  /// Each answer says whether the ETags of that store are MD5s, which a copy is checked against.
   [[nodiscard]] ObjectInfo learn(Shown shown) {
     capabilities_.etag_is_md5 = shown.etag_is_md5;
     return std::move(shown.info);

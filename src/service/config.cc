@@ -99,7 +99,7 @@ class Reader {
   Result<void> read_bucket(const std::string& name, const toml::node& node);
   Result<void> read_access_key(const std::string& name, const toml::node& node);
   [[nodiscard]] Result<void> check_group(const std::string& name, const toml::node& node) const;
-  /// Calls `take` for each [`path`.NAME], of which `tables` is the first part; null: there is none.
+  /// Calls `take_one` for each table [`path`.NAME]. `tables`: the node of `path`, or null.
   using TakeNamed = Result<void> (Reader::*)(const std::string& name, const toml::node& node);
   Result<void> read_named(const toml::node* tables, const std::string& path, TakeNamed take_one);
   Result<void> read_target(const toml::node& node, const std::string& group,
@@ -453,7 +453,7 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
   }
   if (place.prefix.empty()) return {};
   if (!place.prefix.ends_with('/') || place.prefix.starts_with('/')) {
-    return at(node, "'prefix' ends in '/', and begins with none", "such as photos/");
+    return at(node, "'prefix' must end in '/', and not begin with it", "such as photos/");
   }
   if (const auto legal = check_user_key(place.prefix); !legal) return at(node, legal.error());
   return {};
@@ -472,7 +472,7 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   for (const auto* const right : {&key.read, &key.write, &key.remove, &key.list}) {
     named.insert(named.end(), right->begin(), right->end());
   }
-  if (named.empty()) return at(node, section + " may do nothing", "add read = [\"BUCKET\"], say");
+  if (named.empty()) return at(node, section + " may do nothing", "such as read = [\"BUCKET\"]");
   const auto has_path = [](const std::string& pattern) { return pattern.contains('/'); };
   if (std::ranges::any_of(named, has_path)) {
     return at(node, section + ": rights name whole buckets, and no keys",

@@ -63,7 +63,7 @@ TEST(ServiceConfig, an_s3_endpoint_needs_a_bucket_of_a_group_and_a_key_that_may_
   EXPECT_TRUE(says(message(bucket + key + "list = \"phtos\"\n"), "did you mean 'photos'?"));
   EXPECT_TRUE(says(message("new_buckets_in = \"dosc\"\n"), "f.toml:14: there is no [groups.dosc]"));
   EXPECT_TRUE(says(message("new_buckets_in = \"docs\"\n" + bucket), "buckets that clients make"));
-  EXPECT_TRUE(says(message(bucket + "prefix = \"p\"\n"), "ends in '/'"));
+  EXPECT_TRUE(says(message(bucket + "prefix = \"p\"\n"), "must end in '/'"));
   EXPECT_TRUE(says(message(bucket + "prefix = \".godwit/\"\n"), ".godwit/"));
   EXPECT_TRUE(says(message(bucket + key + "read = \"photos/*\"\n"), "whole buckets"));
   EXPECT_TRUE(says(message("[s3.buckets.Photos]\n"), "no name of a bucket"));

@@ -40,7 +40,7 @@ Result<void> remove_if_there(const Result<void>& removed) {
   return {};
 }
 
-/// A smaller part is the last one of its upload, says S3: it tells nothing of the others.
+/// In S3 only the last part may be smaller, so such a part is no guess at the size of the others.
 constexpr Bytes kLeastStride = 5 * kMiB;
 
 /// The parts that are wanted, as they have arrived.
@@ -127,7 +127,7 @@ Result<Bytes> Uploads::add_line(const UploadId& upload, const std::string& line,
   return stat.size + (torn ? 1 : 0);
 }
 
-/// With the lock. No place in the data is given twice: who had it before may still be writing.
+/// With the lock. A part gets its offset only once: an earlier try may still be writing there.
 Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& list,
                                       PartFile part) const {
   std::optional<Bytes> stride = list.stride;
@@ -141,7 +141,7 @@ Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& li
     part.offset = (part.number - 1) * *stride;
     return part;
   }
-  // An empty line says nothing, and has a place that no other one has.
+  // The offset of a new, empty line in the list is a unique number for the part's own file.
   GODWIT_TRY(const Bytes line, add_line(upload, "", Sync::later));
   part.offset = 0;
   part.own_file = line + 1;
