@@ -269,15 +269,16 @@ Task<void> Replica::take_equal(const Offer& offer) {
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
-/// Copies what the store shows of a key to the conflict archive, before it is replaced.
+/// Copies what the store shows of a key to the conflict archive, before it is replaced. With the
+/// key's lock: else a version that arrives in between would be replaced, and not kept.
 Task<void> Replica::archive_shown(const Context& context, const std::string& key) {
-  const auto shown = co_await head(context, key);
-  if (!shown && shown.error().code() == Code::not_found) co_return Result<void>();
-  if (!shown) co_return std::unexpected(shown.error());
-  GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
+  GODWIT_CO_CHECK(co_await until_resolved(context, key));
+  GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
+  GODWIT_CO_TRY(const auto shown, co_await look(context, *store_, key));
+  GODWIT_CO_TRY(const catalog::Entry known, co_await catalog_->find_latest(key));
   const catalog::Version* const version = chosen(options_.policy, known.record.versions);
-  if (version == nullptr) co_return Result<void>();
-  co_return co_await fetcher_.keep(context, shown->info, resolved_key(version->dot, key));
+  if (!shown || version == nullptr) co_return Result<void>();
+  co_return co_await fetcher_.keep(context, *shown, resolved_key(version->dot, key));
 }
 
 /// Once it has returned the store may be told to show that version; absent: no object. With the

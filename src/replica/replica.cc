@@ -99,9 +99,9 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
                            const PutRequest& request) {
   GODWIT_CO_CHECK(check_user_key(key));
   GODWIT_CO_CHECK(co_await verifier_.until_open(context));
-  if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_shown(context, key));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await prepare_write(context, key, request.expected));
+  if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_shown(context, key));
   PutOptions options{.metadata = request.metadata};
   std::optional<catalog::Clock> joined;
   if (request.is_joined) {

@@ -74,8 +74,10 @@ class Group:
         return self._write(key, to, 0, call)
 
     def restore(self, key: str, id: str, node: str) -> None:
-        """Writes anew what has lost a conflict, at the node that keeps it."""
+        """Writes anew what has lost a conflict. `node` keeps it; so may others by now, and the first of
+        them takes the write."""
         self.engine.resolve(id, "restore")
+        self.meet()
         self._note(key, node)
 
     def get(self, key: str) -> tuple[bytes, ObjectInfo] | None:
