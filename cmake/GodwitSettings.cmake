@@ -5,6 +5,8 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # By hand, not by CMake: libraries and programs must share one precompiled header.
 add_compile_options(-fPIC)
+# Nobody replaces a function of ours at run time, so the compiler may inline those of its file.
+add_compile_options(-fno-semantic-interposition)
 
 option(GODWIT_TESTS "Build tests, simulator and benchmarks" ON)
 option(GODWIT_EXAMPLES "Build the example programs without the tests" OFF)

@@ -229,7 +229,7 @@ Reply put_object(const Call& call) {
   }
   GODWIT_CO_TRY(const Bytes size, call.payload.size());
   transfer::Incoming body{
-      .body = &call.payload, .size = size, .s3_etag = true, .md5 = call.payload.md5()};
+      .body = &call.payload, .size = size, .s3_etag = true, .etag = call.payload.md5()};
   GODWIT_CO_TRY(const Room::Share room, co_await call.room.for_put(body));
   GODWIT_CO_TRY(const Receipt receipt, co_await put_into(object, body, options));
   http::Answer answer = answer_of(call.world, call.id);

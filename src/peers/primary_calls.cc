@@ -40,7 +40,7 @@ Task<Receipt> write_forwarded(const Context& context, PrimaryReplica& group,
   topology::ClientWrite write{
       .key = call.key, .body = nullptr, .options = call.write, .replaced = call.replaced};
   if (name == "remove") co_return co_await group.write(context, write);
-  transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.md5};
+  transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.etag};
   transfer::Uploaded uploaded;
   if (name == "complete") {
     GODWIT_CO_TRY(const std::string text, co_await read_all(bytes, kLongestUploaded));

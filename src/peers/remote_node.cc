@@ -26,7 +26,7 @@ Task<std::string> send_write(const Context& context, const http::Caller& node, F
   std::string_view held;
   if (body != nullptr) {
     call.s3_etag = body->rest.s3_etag;
-    call.md5 = body->rest.md5;
+    call.etag = body->rest.etag;
     held = body->begun;
   }
   const std::string arguments = with_timeout(context, std::move(call));

@@ -109,7 +109,7 @@ struct Forwarded {
   ListOptions list = {};
   MoveOptions move = {};
   bool s3_etag = false;  ///< this and the next: as of transfer::Incoming
-  std::string md5 = {};
+  std::string etag = {};
 };
 
 /// Each call looks at what it needs.
@@ -165,7 +165,7 @@ BOOST_DESCRIBE_STRUCT(Known, (),
                       (protocol, id, last, is_paused, is_complete, may_vote, unrecorded, clock,
                        node, duplicates, report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),
-                      (state, timeout, key, write, replaced, read, list, move, s3_etag, md5))
+                      (state, timeout, key, write, replaced, read, list, move, s3_etag, etag))
 BOOST_DESCRIBE_STRUCT(Shown, (), (info, etag_is_md5))
 BOOST_DESCRIBE_STRUCT(UploadCall, (), (store, upload, metadata, part))
 BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt))

@@ -12,6 +12,7 @@
 #include "replica/merging.h"
 #include "replica/verifier.h"
 #include "store/objects.h"
+#include "transfer/staged_uploads.h"
 #include "world/key_locks.h"
 
 namespace godwit::replica {
@@ -62,6 +63,9 @@ class Replica final : public Peer {
   /// As `read_key`, once it is known what became of the key's last write here.
   [[nodiscard]] Task<catalog::Offer> read_resolved_key(const Context& context,
                                                        const std::string& key);
+
+  /// Where S3 clients put the parts of a body that `put` then completes. Lives as long as this.
+  [[nodiscard]] Multipart& uploads() { return staged_.or_native(); }
 
   // What peers offer.
 
@@ -320,6 +324,7 @@ class Replica final : public Peer {
 
   World& world_;
   std::unique_ptr<Store> store_;
+  transfer::StagedUploads staged_{*store_};
   ReplicaOptions options_;
   std::unique_ptr<catalog::Catalog> catalog_;
   std::vector<Peer*> peers_;

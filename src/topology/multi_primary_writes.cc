@@ -101,13 +101,7 @@ Task<Uploads> MultiPrimary::uploads(const Context& context, const std::string& s
   Result<void> is_open = upload_elsewhere(store);
   for (Member* const member : order) {
     is_open = co_await member->replica->verifier().until_open(context);
-    if (!is_open) continue;
-    Store& there = member->replica->store();
-    if (there.capabilities().s3_uploads) co_return Uploads{member->name(), there.multipart()};
-    is_open =
-        fail(Error(Code::unsupported, member->name() + " takes no multipart uploads of clients: it "
-                                                       "compresses or encrypts, or is a database")
-                 .with_hint("raise the client's multipart threshold: one PUT takes up to 5 GiB"));
+    if (is_open) co_return Uploads{member->name(), &member->replica->uploads()};
   }
   co_return std::unexpected(is_open.error());
 }

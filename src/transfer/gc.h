@@ -12,8 +12,8 @@ struct GcSummary {
   std::uint64_t failed = 0;
 };
 
-/// Frees multipart uploads that were begun more than `older_than` ago and never finished.
-/// Failure: unsupported when the store has no multipart uploads; the store's errors.
+/// Frees multipart uploads that were begun more than `older_than` ago and never finished: the
+/// store's own, and staged ones. Failure: the store's.
 [[nodiscard]] Task<GcSummary> gc(const Context& context, Store& store, const std::string& prefix,
                                  Duration older_than, Run run, Observer& observer);
 

@@ -6,6 +6,7 @@
 #include "base/checksum.h"
 #include "transfer/part_layout.h"
 #include "transfer/part_upload.h"
+#include "transfer/staged_uploads.h"
 #include "world/signal.h"
 
 namespace godwit::transfer {
@@ -110,11 +111,12 @@ Task<BegunBody> begin_body(const Incoming& incoming) {
 Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                          BegunBody& body, PutOptions options) {
   if (const Uploaded* const uploaded = body.rest.uploaded) {
-    co_return co_await store.multipart()->complete(context, uploaded->upload, uploaded->parts,
+    StagedUploads staged(store);
+    co_return co_await staged.or_native().complete(context, uploaded->upload, uploaded->parts,
                                                    options);
   }
   options.s3_etag = body.rest.s3_etag;
-  options.content_etag = body.rest.md5;
+  options.content_etag = body.rest.etag;
   if (body.is_whole) {
     if (options.s3_etag && options.content_etag.empty()) {
       options.content_etag = to_hex(md5(as_bytes(body.begun)));

@@ -23,8 +23,9 @@ struct Incoming {
   std::optional<Bytes> size;  ///< that it must have; absent: as far as it reaches
   /// It goes to the store in one put where that takes its size, and gets its MD5 as its ETag.
   bool s3_etag = false;
-  /// Where that is known before, in hexadecimal. The body fails at its end if it has another.
-  std::string md5 = {};
+  /// Its ETag, where that is known before. If that is an MD5, a body that has another one fails at
+  /// its end.
+  std::string etag = {};
   /// False where memory is short: then one put streams it, and no other store can take it after
   /// that.
   bool may_be_held = true;

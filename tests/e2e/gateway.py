@@ -10,6 +10,7 @@ import glob
 import hashlib
 import hmac
 import os
+import pathlib
 import signal
 import socket
 import time
@@ -288,17 +289,59 @@ class OnDirectory(AnyPrimary, Lab):
         self.godwit("restore", "k", "--at", before)
         self.check_everywhere("k", b"first", etag_of(b"first"))
 
-    def test_a_store_that_compresses_takes_one_put_and_as_a_target_parts_too(self):
-        self.urls["rocks"] += "?compression=zstd"
-        self.begin("dir")
-        parts = [noise(5 * MIB), b"rest"]
-        self.upload("parts", parts)
-        self.godwit("switchover", "rocks", "--yes")
-        self.assertTrue(self.get("parts") == b"".join(parts))
-        with self.refused(501, "NotImplemented", "multipart threshold"):
-            self.upload("parts", parts)
+    def stage_in(self, store, options):
+        """Uploads in parts to a primary that codes bodies, and so has to stage the parts."""
+        self.urls[store] += ("&" if "?" in self.urls[store] else "?") + options
+        self.begin(store)
+        parts = [noise(5 * MIB), b"plain words " * MIB, b"rest"]
+        for key, sent, order in ("parts", parts, [3, 2, 1, 2]), ("one", [b"little"], None), ("empty", [b""], None):
+            etag = self.upload(key, sent, order, Metadata={"a": "b"})["ETag"]
+            self.assertEqual(etag, etag_of(*sent, whole=False) if sent[0] else etag)
+            self.check_everywhere(key, b"".join(sent), etag)
+            self.assertEqual(self.s3.head_object(Bucket="bucket", Key=key)["Metadata"], {"a": "b"})
         self.put("large", noise(20 * MIB))
-        self.check_everywhere("large", noise(20 * MIB), etag_of(noise(20 * MIB)))
+        self.assertTrue(self.get("large") == noise(20 * MIB))
+        self.assertNotIn("Uploads", self.s3.list_multipart_uploads(Bucket="bucket"))
+
+    def sealing(self):
+        with open(os.open(self.path("keys"), os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
+            file.write(f"first {b64(noise(32))}\n")
+        return f"encryption_key_file={self.path('keys')}"
+
+    def test_a_primary_that_compresses_takes_parts(self):
+        self.stage_in("rocks", "compression=zstd")
+
+    def test_a_primary_that_encrypts_takes_parts(self):
+        self.stage_in("rgw", self.sealing())
+        self.assertNotIn("Contents", self.rgw.list_objects(Bucket=self.rgw_bucket, Prefix=".godwit/staged/"))
+
+    def test_staged_parts_are_encrypted_outlive_the_daemon_and_go_with_abort_or_gc(self):
+        self.stage_in("dir", "compression=zstd&" + self.sealing())
+        staged = lambda: [each for each in pathlib.Path(self.path("dir/.godwit/staged")).rglob("*") if each.is_file()]
+        self.assertEqual(staged(), [])
+        body, uploads = noise(MIB), {}
+        for key in "kept", "aborted", "forgotten":
+            uploads[key] = at = {"Bucket": "bucket", "Key": key}
+            at["UploadId"] = self.s3.create_multipart_upload(**at)["UploadId"]
+            self.assertEqual(self.s3.upload_part(**at, PartNumber=7, Body=body)["ETag"], etag_of(body))
+        for each in staged():
+            for secret in body[:32], etag_of(body)[1:-1].encode():
+                self.assertNotIn(secret, str(each).encode() + each.read_bytes())
+        self.daemon.stop(signal.SIGKILL)
+        self.begin("dir")
+        listed = self.s3.list_multipart_uploads(Bucket="bucket")["Uploads"]
+        self.assertEqual({each["Key"]: each["UploadId"] for each in listed},
+                         {key: at["UploadId"] for key, at in uploads.items()})
+        self.s3.abort_multipart_upload(**uploads["aborted"])
+        for at in uploads["aborted"], {**uploads["kept"], "Key": "other"}, {**uploads["kept"], "UploadId": b"dir/../..".hex()}:
+            with self.refused(404, "NoSuchUpload"):
+                self.s3.upload_part(**at, PartNumber=1, Body=b"1")
+        done = {"Parts": [{"PartNumber": 7, "ETag": etag_of(body)}]}
+        self.s3.complete_multipart_upload(**uploads["kept"], MultipartUpload=done)
+        self.check_everywhere("kept", body, etag_of(body, whole=False))
+        self.assertEqual(len(staged()), 3)
+        self.godwit("gc", self.urls["dir"], "--older-than", "0s")
+        self.assertEqual(staged(), [])
 
 
 class Objects(Lab):

@@ -12,12 +12,13 @@ std::unexpected<Error> refused(std::string_view why) {
 }
 
 /// What the layers above keep with the objects of a group: who the store is, who wants to serve
-/// it, probes, older versions, losers of conflicts.
+/// it, probes, older versions, losers of conflicts, parts of staged uploads.
 constexpr std::string_view kMark = "group";
 constexpr std::string_view kCandidate = "candidate";
 constexpr std::string_view kProbes = "probes";
 constexpr std::string_view kVersions = "versions";
 constexpr std::string_view kConflicts = "conflicts";
+constexpr std::string_view kStaged = "staged";
 
 /// Whether the key is of a file that this store keeps for itself.
 bool is_taken(std::string_view key) {
@@ -26,7 +27,7 @@ bool is_taken(std::string_view key) {
   if (!rest.starts_with('/')) return rest.empty();
   const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
   if (rest.substr(1) == kMark || rest.substr(1) == kCandidate) return false;
-  return name != kProbes && name != kVersions && name != kConflicts;
+  return name != kProbes && name != kVersions && name != kConflicts && name != kStaged;
 }
 
 }  // namespace

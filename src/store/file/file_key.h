@@ -11,8 +11,8 @@ namespace godwit::file {
 inline constexpr std::string_view kOwnDirectory = ".godwit";
 
 /// Whether `key` maps 1:1 to a path below the root: UTF-8, 1 to 1024 bytes, elements of 1 to 255
-/// bytes that are not "." or "..", no NUL, not under ".godwit/" but for ".godwit/group"
-/// ".godwit/candidate", and what is under ".godwit/versions/" and ".godwit/conflicts/".
+/// bytes that are not "." or "..", no NUL, not under ".godwit/" but for what the layers
+/// above keep there: "group", "candidate", "probes/", "versions/", "conflicts/", "staged/".
 /// Failure: invalid_argument with the reason.
 [[nodiscard]] Result<void> check_key(std::string_view key);
 

@@ -1,0 +1,278 @@
+// An upload is a folder below `.godwit/staged/`, named by its id:
+//
+//   upload      its key and metadata. It is open as long as this is there
+//   bytes/ID    a part as it came. Never replaced, so that nobody reads a mix of two
+//   parts/N     which of those is part N, its size and its MD5. Put after the bytes
+//
+// Names tell nothing of the content: a store that encrypts hides bodies only.
+#include "transfer/staged_uploads.h"
+
+#include <algorithm>
+#include <charconv>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "store/etag.h"
+#include "store/objects.h"
+#include "store/packed_metadata.h"
+#include "store/receive.h"
+#include "transfer/incoming.h"
+#include "world/signal.h"
+
+namespace godwit::transfer {
+namespace {
+
+constexpr std::string_view kStaged = ".godwit/staged/";
+constexpr std::size_t kReadsAtOnce = 32;
+constexpr Bytes kLargestNote = 64 * kKiB;
+
+/// "SECONDS-RANDOM".
+std::string new_id(World& world) {
+  const auto now = std::chrono::floor<std::chrono::seconds>(world.wall_now());
+  return std::to_string(now.time_since_epoch().count()) + "-" + std::to_string(world.random());
+}
+
+WallTime time_of(std::string_view id) {
+  std::uint32_t seconds = 0;
+  std::from_chars(id.data(), id.data() + id.size(), seconds);
+  return WallTime(std::chrono::seconds(seconds));
+}
+
+/// A client may bring any id: it must not lead to another folder.
+Result<std::string> folder_of(const UploadId& upload) {
+  if (upload.id.empty() || upload.id.size() > 64 ||
+      upload.id.find_first_not_of("0123456789-") != std::string::npos) {
+    return fail(Code::not_found, "there is no such upload");
+  }
+  return std::string(kStaged) + upload.id + "/";
+}
+
+Task<void> put_note(const Context& context, Store& store, std::string key, std::string note) {
+  ViewBody body(as_bytes(note));
+  const Upload upload{&body, note.size()};
+  const PutOptions options;
+  GODWIT_CO_CHECK(co_await store.put(context, key, upload, options));
+  co_return Result<void>();
+}
+
+Task<std::string> read_note(const Context& context, Store& store, std::string key) {
+  const GetOptions whole;
+  GODWIT_CO_TRY(const GetResult got, co_await store.get(context, key, whole));
+  co_return co_await read_all(*got.body, kLargestNote);
+}
+
+Task<std::vector<std::string>> names_below(const Context& context, Store& store, std::string prefix,
+                                           Depth depth) {
+  const std::unique_ptr<Listing> listing =
+      store.list({.prefix = std::move(prefix), .depth = depth});
+  std::vector<std::string> names;
+  while (true) {
+    GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(context));
+    if (page.empty()) co_return names;
+    for (ListEntry& entry : page) names.push_back(std::move(entry.key));
+  }
+}
+
+/// An upload that is open.
+struct Staged {
+  std::string folder;
+  std::string key;
+  Metadata metadata;
+};
+
+Task<Staged> read_upload(const Context& context, Store& store, std::string folder) {
+  auto note = co_await read_note(context, store, folder + "upload");
+  if (!note && note.error().code() != Code::not_found) co_return fail(std::move(note).error());
+  Unpacker packed(note ? std::string_view(*note) : "");
+  Staged staged{std::move(folder), packed.text(), unpack_metadata(packed)};
+  if (!packed.whole()) co_return fail(Code::not_found, "there is no such upload");
+  co_return staged;
+}
+
+Task<Staged> open_upload(const Context& context, Store& store, const UploadId& upload) {
+  GODWIT_CO_TRY(std::string folder, folder_of(upload));
+  GODWIT_CO_TRY(Staged staged, co_await read_upload(context, store, std::move(folder)));
+  if (staged.key != upload.key) co_return fail(Code::not_found, "there is no such upload");
+  co_return staged;
+}
+
+struct StagedPart {
+  PartInfo info;
+  std::string bytes;  ///< their key
+};
+
+Task<StagedPart> read_part(const Context& context, Store& store, std::string key) {
+  GODWIT_CO_TRY(const std::string note, co_await read_note(context, store, key));
+  Unpacker packed(note);
+  StagedPart part{{static_cast<std::uint32_t>(packed.number()), packed.number(), packed.text()},
+                  packed.text()};
+  if (!packed.whole()) co_return fail(Code::corrupted, key + " is no note of a part");
+  co_return part;
+}
+
+/// One of several that read notes until none is left.
+asio::awaitable<void> read_parts(const Context& context, Store& store,
+                                 std::vector<std::string>& keys,
+                                 Result<std::vector<PartInfo>>& parts) {
+  while (parts && !keys.empty()) {
+    std::string key = std::move(keys.back());
+    keys.pop_back();
+    auto part = co_await read_part(context, store, std::move(key));
+    if (!part) parts = fail(std::move(part).error());
+    if (parts) parts->push_back(std::move(part->info));
+  }
+}
+
+/// Parts, one after the other.
+class JoinedParts final : public Body {
+ public:
+  JoinedParts(const Context& context, Store& store, std::string folder,
+              std::span<const PartInfo> parts)
+      : context_(context), store_(store), folder_(std::move(folder)), left_(parts) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    while (part_ || !left_.empty()) {
+      if (!part_) GODWIT_CO_CHECK(co_await open_next());
+      GODWIT_CO_TRY(const std::size_t count, co_await part_->read(into));
+      if (count > 0) co_return count;
+      part_.reset();
+    }
+    co_return 0;
+  }
+
+ private:
+  Task<void> open_next() {
+    const PartInfo& wanted = left_.front();
+    left_ = left_.subspan(1);
+    const std::string number = std::to_string(wanted.number);
+    GODWIT_CO_TRY(const StagedPart part,
+                  co_await read_part(context_, store_, folder_ + "parts/" + number));
+    if (part.info.etag != wanted.etag) {
+      co_return fail(Code::invalid_argument, "part " + number + " is not the one that arrived");
+    }
+    const GetOptions whole;
+    GODWIT_CO_TRY(GetResult got, co_await store_.get(context_, part.bytes, whole));
+    part_ = std::move(got.body);
+    co_return Result<void>();
+  }
+
+  const Context& context_;
+  Store& store_;
+  std::string folder_;
+  std::span<const PartInfo> left_;
+  std::unique_ptr<Body> part_;
+};
+
+}  // namespace
+
+Task<UploadId> StagedUploads::create(const Context& context, const std::string& key,
+                                     const PutOptions& options) {
+  GODWIT_CO_CHECK(check_key(key));
+  if (const auto check_path = store_.capabilities().check_path) {
+    if (auto fits = check_path(key); !fits) {
+      co_return fail(std::move(fits).error().at(location_of(store_, "put", key)));
+    }
+  }
+  UploadId upload{key, new_id(context.world())};
+  GODWIT_CO_TRY(const std::string folder, folder_of(upload));
+  Packer note;
+  note.add(std::string_view(key));
+  pack(note, options.metadata);
+  GODWIT_CO_CHECK(co_await put_note(context, store_, folder + "upload", note.take()));
+  co_return upload;
+}
+
+Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& upload,
+                                       PartPlace place, Upload part) {
+  GODWIT_CO_TRY(const Staged staged, co_await open_upload(context, store_, upload));
+  const std::string bytes = staged.folder + "bytes/" + new_id(context.world());
+  Md5Body hashed(*part.body);
+  const Upload body{&hashed, part.size};
+  const PutOptions options;
+  GODWIT_CO_CHECK(co_await store_.put(context, bytes, body, options));
+  PartInfo info{place.number, part.size, hashed.finish()};
+  Packer note;
+  note.add(std::uint64_t{info.number});
+  note.add(info.size);
+  note.add(std::string_view(info.etag));
+  note.add(std::string_view(bytes));
+  const std::string key = staged.folder + "parts/" + std::to_string(info.number);
+  GODWIT_CO_CHECK(co_await put_note(context, store_, key, note.take()));
+  auto is_open = co_await open_upload(context, store_, upload);
+  if (is_open) co_return info;
+  // Whoever has ended the upload meanwhile has not seen this part.
+  if (is_open.error().code() == Code::not_found) (void)co_await abort(context, upload);
+  co_return fail(std::move(is_open).error());
+}
+
+Task<PartInfo> StagedUploads::copy_part(const Context& /*context*/, const UploadId& /*upload*/,
+                                        PartPlace /*place*/, const CopySource& /*source*/) {
+  co_return fail(Code::unsupported, "the store copies no parts");
+}
+
+Task<std::vector<PartInfo>> StagedUploads::parts(const Context& context, const UploadId& upload) {
+  GODWIT_CO_TRY(const Staged staged, co_await open_upload(context, store_, upload));
+  GODWIT_CO_TRY(std::vector<std::string> keys,
+                co_await names_below(context, store_, staged.folder + "parts/", Depth::all));
+  Result<std::vector<PartInfo>> parts;
+  TaskGroup readers(context.world().executor());
+  for (std::size_t i = 0; i < kReadsAtOnce; ++i) {
+    readers.spawn(read_parts(context, store_, keys, parts));
+  }
+  co_await readers.join();
+  if (parts) std::ranges::sort(*parts, {}, &PartInfo::number);
+  co_return parts;
+}
+
+Task<PutResult> StagedUploads::complete(const Context& context, const UploadId& upload,
+                                        std::span<const PartInfo> parts,
+                                        const PutOptions& options) {
+  GODWIT_CO_CHECK(check_parts(parts));
+  auto staged = co_await open_upload(context, store_, upload);
+  if (!staged) co_return fail(std::move(staged).error().with(Outcome::not_applied));
+  const PutOptions whole = completed_like_s3(options, staged->metadata, parts);
+  Bytes size = 0;
+  for (const PartInfo& part : parts) size += part.size;
+  JoinedParts joined(context, store_, staged->folder, parts);
+  BegunBody body{.rest = {.body = &joined, .size = size, .etag = whole.content_etag},
+                 .is_whole = size == 0};
+  auto put = co_await put_body(context, store_, upload.key, body, whole);
+  // `godwit gc` frees what stays.
+  if (put) (void)co_await abort(context, upload);
+  co_return put;
+}
+
+Task<void> StagedUploads::abort(const Context& context, const UploadId& upload) {
+  GODWIT_CO_TRY(const std::string folder, folder_of(upload));
+  // First: a part that comes after the listing sees that it is late.
+  const std::string note = folder + "upload";
+  GODWIT_CO_CHECK(co_await remove_one(context, store_, note));
+  GODWIT_CO_TRY(const std::vector<std::string> keys,
+                co_await names_below(context, store_, folder, Depth::all));
+  for (std::span<const std::string> left = keys; !left.empty();) {
+    const auto some = left.first(std::min(left.size(), store_.capabilities().max_removes));
+    left = left.subspan(some.size());
+    GODWIT_CO_TRY(auto removed, co_await store_.remove(context, some));
+    for (Result<void>& each : removed) GODWIT_CO_CHECK(std::move(each));
+  }
+  co_return Result<void>();
+}
+
+Task<std::vector<UploadId>> StagedUploads::list(const Context& context, const std::string& prefix) {
+  GODWIT_CO_TRY(const std::vector<std::string> folders,
+                co_await names_below(context, store_, std::string(kStaged), Depth::level));
+  std::vector<UploadId> uploads;
+  for (const std::string& folder : folders) {
+    if (!folder.ends_with('/')) continue;
+    auto staged = co_await read_upload(context, store_, folder);
+    const bool has_failed = !staged && staged.error().code() != Code::not_found;
+    if (has_failed) co_return fail(std::move(staged).error());
+    std::string key = staged ? std::move(staged->key) : "";
+    const std::string id = folder.substr(kStaged.size(), folder.size() - kStaged.size() - 1);
+    if (key.starts_with(prefix)) uploads.push_back({std::move(key), id, time_of(id)});
+  }
+  co_return uploads;
+}
+
+}  // namespace godwit::transfer
