@@ -5,8 +5,9 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 # By hand, not by CMake: libraries and programs must share one precompiled header.
 add_compile_options(-fPIC)
-# Nobody replaces a function of ours at run time, so the compiler may inline those of its file.
-add_compile_options(-fno-semantic-interposition)
+# Nobody replaces a function of ours at run time, so the compiler may inline those of its file. And
+# a call into a library need not go through a stub: that is one more line of the cache.
+add_compile_options(-fno-semantic-interposition -fno-plt)
 
 option(GODWIT_TESTS "Build tests, simulator and benchmarks" ON)
 option(GODWIT_EXAMPLES "Build the example programs without the tests" OFF)
@@ -46,6 +47,8 @@ endif()
 # One translation unit (base/asio.cc) holds Asio and Beast; the others only declare them.
 add_compile_definitions(BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED
                         BOOST_ASIO_DISABLE_BOOST_COROUTINE)
+# It keeps two frames of coroutines, and a request has dozens. Sanitizers see more without it, too.
+add_compile_definitions(BOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING)
 
 find_program(CCACHE ccache)
 if(CCACHE)

@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <ctime>
 
 #include "base/bytes.h"
 #include "base/checksum.h"
@@ -9,6 +10,7 @@
 #include "base/percent.h"
 #include "base/result.h"
 #include "base/suggest.h"
+#include "base/text.h"
 #include "base/timestamp.h"
 
 namespace godwit {
@@ -95,6 +97,24 @@ TEST(Duration, refuses_what_is_not_a_duration) {
   }
 }
 
+TEST(Text, is_taken_apart) {
+  EXPECT_EQ(split("a,,b,", ','), (std::vector<std::string_view>{"a", "", "b"}));
+  EXPECT_EQ(trim(" \ta b "), "a b");
+  EXPECT_EQ(lower("ETag@[Ä"), "etag@[Ä");
+  EXPECT_TRUE(equals_ignoring_case("ETag", "etaG"));
+  EXPECT_FALSE(equals_ignoring_case("ETag", "etags"));
+}
+
+TEST(Time, is_written_as_strftime_writes_it) {
+  const char* const pattern = "%a %b %Y-%m-%d %H:%M:%S %%";
+  for (std::time_t seconds = 0; seconds < 5'000'000'000; seconds += 7'654'321) {
+    std::tm parts{};
+    std::array<char, 64> wanted{};
+    std::strftime(wanted.data(), wanted.size(), pattern, ::gmtime_r(&seconds, &parts));
+    ASSERT_EQ(format_time(pattern, WallTime(std::chrono::seconds(seconds))), wanted.data());
+  }
+}
+
 TEST(Checksum, known_answers) {
   EXPECT_EQ(to_hex(md5(as_bytes("abc"))), "900150983cd24fb0d6963f7d28e17f72");
   EXPECT_EQ(to_hex(sha256(as_bytes("abc"))),
@@ -102,6 +122,10 @@ TEST(Checksum, known_answers) {
   EXPECT_EQ(
       to_hex(hmac_sha256(as_bytes("key"), as_bytes("The quick brown fox jumps over the lazy dog"))),
       "f7bc83f430538424b13298e6aa6fb143ef4d59a14946175997479dbc2d1a3cd8");
+  // RFC 4231, 4.7: a key that is longer than a block.
+  const std::string_view text = "Test Using Larger Than Block-Size Key - Hash Key First";
+  EXPECT_EQ(to_hex(hmac_sha256(as_bytes(std::string(131, '\xaa')), as_bytes(text))),
+            "60e431591ee0b67f0d8a26aacbf5b77f8e0bc6213728c5140546040f0ee37f54");
   EXPECT_EQ(to_base64(as_bytes("hello")), "aGVsbG8=");
   for (const char* bytes : {"", "h", "he", "hel", "hello"}) {
     EXPECT_EQ(from_base64(to_base64(as_bytes(bytes))), bytes);

@@ -8,6 +8,8 @@
 #include <cstdio>
 #include <limits>
 
+#include "base/text.h"
+
 namespace godwit {
 namespace {
 
@@ -45,10 +47,8 @@ Result<Bytes> parse_bytes(std::string_view text) {
   const char* end = text.data() + text.size();
   const auto [rest, error] = std::from_chars(text.data(), end, number, std::chars_format::fixed);
   if (error != std::errc() || number < 0 || !std::isfinite(number)) return not_a_size(text);
-  std::string unit(rest, end);
+  std::string unit = lower(std::string_view(rest, end));
   std::erase(unit, ' ');
-  std::ranges::transform(unit, unit.begin(),
-                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
   const auto found = std::ranges::find(kSizeUnits, unit, &SizeUnit::name);
   if (found == kSizeUnits.end()) return not_a_size(text);
   const double bytes = number * static_cast<double>(found->factor);

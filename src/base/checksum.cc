@@ -1,4 +1,5 @@
-// MD5's own functions are out of favour for those of EVP, which hide the state.
+// The hashes' own functions are out of favour for those of EVP. Those hide MD5's state, and their
+// allocations and look-ups cost more than the short hashes of a signature.
 #define OPENSSL_SUPPRESS_DEPRECATED
 
 #include "base/checksum.h"
@@ -6,10 +7,13 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/md5.h>
+#include <openssl/sha.h>
 #include <xxhash.h>
 
+#include <algorithm>
 #include <cstring>
 #include <new>
+#include <variant>
 
 namespace godwit {
 namespace {
@@ -23,11 +27,14 @@ unsigned char* raw(std::array<std::byte, N>& digest) {
   return reinterpret_cast<unsigned char*>(digest.data());
 }
 
-/// Looked up once: `EVP_sha256()` has that done at each use, which costs more than a short hash.
-const EVP_MD* algorithm_of(Sha::Kind kind) {
-  static const EVP_MD* const kSha1 = EVP_MD_fetch(nullptr, "SHA1", nullptr);
-  static const EVP_MD* const kSha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  return kind == Sha::Kind::sha1 ? kSha1 : kSha256;
+Sha256Digest sha256_of(ByteSpan first, ByteSpan second) {
+  SHA256_CTX context;
+  SHA256_Init(&context);
+  SHA256_Update(&context, first.data(), first.size());
+  SHA256_Update(&context, second.data(), second.size());
+  Sha256Digest digest{};
+  SHA256_Final(raw(digest), &context);
+  return digest;
 }
 
 }  // namespace
@@ -105,28 +112,35 @@ Xxh128Digest Xxh128::finish() {
 }
 
 struct Sha::Impl {
-  std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context{EVP_MD_CTX_new(),
-                                                                  EVP_MD_CTX_free};
+  std::variant<SHA_CTX, SHA256_CTX> context;
 };
 
 Sha::Sha(Kind kind) : impl_(std::make_unique<Impl>()) {
-  if (!impl_->context) throw std::bad_alloc();
-  EVP_DigestInit_ex(impl_->context.get(), algorithm_of(kind), nullptr);
+  if (kind == Kind::sha1) SHA1_Init(&impl_->context.emplace<SHA_CTX>());
+  if (kind == Kind::sha256) SHA256_Init(&impl_->context.emplace<SHA256_CTX>());
 }
 Sha::Sha(Sha&&) noexcept = default;
 Sha& Sha::operator=(Sha&&) noexcept = default;
 Sha::~Sha() = default;
 
 void Sha::update(ByteSpan bytes) {
-  EVP_DigestUpdate(impl_->context.get(), bytes.data(), bytes.size());
+  if (auto* const sha1 = std::get_if<SHA_CTX>(&impl_->context)) {
+    SHA1_Update(sha1, bytes.data(), bytes.size());
+  } else {
+    SHA256_Update(&std::get<SHA256_CTX>(impl_->context), bytes.data(), bytes.size());
+  }
 }
 
 std::string Sha::finish() {
-  std::array<std::byte, EVP_MAX_MD_SIZE> digest{};
-  unsigned size = 0;
-  EVP_DigestFinal_ex(impl_->context.get(), raw(digest), &size);
-  EVP_DigestInit_ex(impl_->context.get(), nullptr, nullptr);
-  return std::string(as_text(ByteSpan(digest).first(size)));
+  Sha256Digest digest{};
+  if (auto* const sha1 = std::get_if<SHA_CTX>(&impl_->context)) {
+    SHA1_Final(raw(digest), sha1);
+    SHA1_Init(sha1);
+    return std::string(as_text(ByteSpan(digest).first(SHA_DIGEST_LENGTH)));
+  }
+  SHA256_Final(raw(digest), &std::get<SHA256_CTX>(impl_->context));
+  SHA256_Init(&std::get<SHA256_CTX>(impl_->context));
+  return std::string(as_text(digest));
 }
 
 Md5Digest md5(ByteSpan bytes) {
@@ -135,23 +149,21 @@ Md5Digest md5(ByteSpan bytes) {
   return hash.finish();
 }
 
-Sha256Digest sha256(ByteSpan bytes) {
-  Sha256Digest digest{};
-  EVP_Digest(bytes.data(), bytes.size(), raw(digest), nullptr, algorithm_of(Sha::Kind::sha256),
-             nullptr);
-  return digest;
-}
+Sha256Digest sha256(ByteSpan bytes) { return sha256_of(bytes, {}); }
 
 Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message) {
-  Sha256Digest digest{};
-  // `HMAC()` looks up its algorithms at each call, which costs more than a short hash.
-  const std::unique_ptr<HMAC_CTX, decltype(&HMAC_CTX_free)> context(HMAC_CTX_new(), HMAC_CTX_free);
-  if (!context) throw std::bad_alloc();
-  HMAC_Init_ex(context.get(), key.empty() ? "" : as_text(key).data(), static_cast<int>(key.size()),
-               algorithm_of(Sha::Kind::sha256), nullptr);
-  HMAC_Update(context.get(), raw(message), message.size());
-  HMAC_Final(context.get(), raw(digest), nullptr);
-  return digest;
+  constexpr std::byte kInner{0x36};
+  constexpr std::byte kOuter{0x5c};
+  std::array<std::byte, SHA256_CBLOCK> pad{};
+  if (key.size() > pad.size()) {
+    std::ranges::copy(sha256(key), pad.begin());
+  } else {
+    std::ranges::copy(key, pad.begin());
+  }
+  for (std::byte& b : pad) b ^= kInner;
+  const Sha256Digest inner = sha256_of(pad, message);
+  for (std::byte& b : pad) b ^= kInner ^ kOuter;
+  return sha256_of(pad, inner);
 }
 
 std::array<std::byte, 20> hmac_sha1(ByteSpan key, ByteSpan message) {
@@ -163,11 +175,11 @@ std::array<std::byte, 20> hmac_sha1(ByteSpan key, ByteSpan message) {
 
 std::string to_hex(ByteSpan bytes) {
   static constexpr char kDigits[] = "0123456789abcdef";
-  std::string text;
-  text.reserve(bytes.size() * 2);
+  std::string text(bytes.size() * 2, '\0');
+  auto digit = text.begin();
   for (const std::byte b : bytes) {
-    text += kDigits[std::to_integer<unsigned>(b) >> 4];
-    text += kDigits[std::to_integer<unsigned>(b) & 15];
+    *digit++ = kDigits[std::to_integer<unsigned>(b) >> 4];
+    *digit++ = kDigits[std::to_integer<unsigned>(b) & 15];
   }
   return text;
 }
@@ -200,12 +212,12 @@ std::optional<std::string> from_base64(std::string_view text) {
 }
 
 bool is_same_secret(std::string_view given, std::string_view secret) {
+  if (secret.empty()) return false;
   unsigned different = given.size() == secret.size() ? 0U : 1U;
   for (std::size_t i = 0; i < given.size(); ++i) {
-    const char other = secret.empty() ? '\0' : secret[i % secret.size()];
-    different |= static_cast<unsigned>(given[i] ^ other);
+    different |= static_cast<unsigned>(given[i] ^ secret[std::min(i, secret.size() - 1)]);
   }
-  return different == 0 && !secret.empty();
+  return different == 0;
 }
 
 }  // namespace godwit

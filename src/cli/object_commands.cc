@@ -2,6 +2,7 @@
 #include <array>
 #include <memory>
 
+#include "base/text.h"
 #include "cli/app.h"
 #include "cli/group_objects.h"
 #include "cli/standard_streams.h"
@@ -188,10 +189,7 @@ Result<PutOptions> parse_put(const ObjectArguments& a) {
       return fail(Error(Code::invalid_argument, "'" + item + "' is no metadata")
                       .with_hint("write --metadata NAME=VALUE"));
     }
-    std::string name = item.substr(0, equals);
-    std::ranges::transform(name, name.begin(),
-                           [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    options.metadata.user[name] = item.substr(equals + 1);
+    options.metadata.user[lower(item.substr(0, equals))] = item.substr(equals + 1);
   }
   return options;
 }

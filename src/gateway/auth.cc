@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "base/text.h"
 #include "http/url.h"
 #include "store/s3/s3_headers.h"
 #include "store/s3/s3_xml.h"
@@ -13,7 +14,6 @@ namespace {
 
 constexpr std::string_view kAlgorithm = "AWS4-HMAC-SHA256";
 constexpr std::string_view kLinkSignature = "X-Amz-Signature";
-constexpr std::size_t kSignatureSize = 64;
 constexpr Duration kMostSkew = std::chrono::minutes(15);
 constexpr std::chrono::seconds kLongestLink = std::chrono::days(7);
 
@@ -21,15 +21,6 @@ constexpr std::chrono::seconds kLongestLink = std::chrono::days(7);
 /// Others that it would cover are refused as not built.
 constexpr std::array<std::string_view, 7> kSubresources = {
     "delete", "location", "partNumber", "tagging", "uploadId", "uploads", "versioning"};
-
-std::vector<std::string_view> split(std::string_view text, char between) {
-  std::vector<std::string_view> pieces;
-  while (!text.empty()) {
-    pieces.push_back(text.substr(0, text.find(between)));
-    text.remove_prefix(std::min(text.size(), pieces.back().size() + 1));
-  }
-  return pieces;
-}
 
 /// "20130524T000000Z".
 std::optional<WallTime> parse_amz_date(std::string_view text) {
@@ -43,8 +34,9 @@ std::optional<WallTime> parse_amz_date(std::string_view text) {
 std::string_view field_of(std::string_view header, std::string_view name) {
   const std::size_t at = header.find(name);
   if (at == std::string_view::npos) return {};
-  const std::string_view rest = header.substr(at + name.size());
-  return rest.substr(0, rest.find_first_of(", "));
+  std::string_view rest = header.substr(at + name.size());
+  rest = take_until(rest, ',');
+  return take_until(rest, ' ');
 }
 
 std::string canonical_query(const Query& query) {
@@ -60,7 +52,7 @@ std::string canonical_query(const Query& query) {
 /// Whether a header is one of the query, all of which is signed.
 bool is_of_query(const Request& request, const http::Headers::Field& header) {
   return std::ranges::any_of(request.query, [&](const auto& each) {
-    return each.second == header.second && s3::lower(each.first) == header.first;
+    return each.second == header.second && lower(each.first) == header.first;
   });
 }
 
@@ -70,7 +62,9 @@ using SignedHeaders = std::vector<std::pair<std::string_view, std::string_view>>
 OrRefused<SignedHeaders> signed_headers(const Request& request, std::string_view list) {
   const std::vector<std::string_view> names = split(list, ';');
   if (!std::ranges::count(names, "host")) return refuse(kAccessDenied, "Host is not signed");
-  SignedHeaders headers{{"host", request.host}};
+  SignedHeaders headers;
+  headers.reserve(names.size());
+  headers.emplace_back("host", request.host);
   for (const auto& header : request.headers.fields()) {
     const std::string& name = header.first;
     const bool is_signed = std::ranges::count(names, name) > 0;
@@ -207,19 +201,16 @@ OrRefused<Signed> Authenticator::check_v4(const Request& request, const Claim& c
   const http::Credentials credentials{known->key->id, known->key->secret, {}};
   const std::string query = canonical_query(request.query);
   const auto sign = [&](std::string_view path) {
-    return known->signer->authorization(
+    return known->signer->signature(
         credentials, {request.method, path, query, headers, claim.payload, claim.time});
-  };
-  const auto holds = [&claim](std::string_view expected) {
-    return is_same_secret(claim.signature, expected.substr(expected.size() - kSignatureSize));
   };
   std::string expected = sign(request.raw_path);
   // A browser or a proxy may have escaped the path otherwise than who signed it.
-  if (!holds(expected)) {
+  if (!is_same_secret(claim.signature, expected)) {
     expected =
         sign(http::uri_encode(http::uri_decode(request.raw_path).value_or(""), http::Slash::keep));
+    if (!is_same_secret(claim.signature, expected)) return other_signature();
   }
-  if (!holds(expected)) return other_signature();
   Signed by{known->key, std::string(claim.payload)};
   if (claim.payload.starts_with(http::kSignedChunks)) {
     by.chunks = known->signer->chunks(credentials, claim.time, expected);

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/text.h"
 #include "store/s3/s3_headers.h"
 
 namespace godwit::gateway {
@@ -79,9 +80,8 @@ OrRefused<void> ChunkDecoder::take_trailer(std::string_view line) {
   if (line.empty()) return {};
   const std::size_t colon = line.find(':');
   if (colon == std::string_view::npos || colon == 0) return no_frames("a trailer is no header");
-  std::string name = s3::lower(line.substr(0, colon));
-  std::string_view value = line.substr(colon + 1);
-  value.remove_prefix(std::min(value.find_first_not_of(' '), value.size()));
+  std::string name = lower(line.substr(0, colon));
+  const std::string_view value = trim(line.substr(colon + 1));
   if (trailer_.first.empty()) {
     trailer_ = {std::move(name), std::string(value)};
     return {};

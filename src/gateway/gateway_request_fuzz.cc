@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace godwit::gateway;
   http::RequestParser parser(8 * kKiB);
   if (!parser.put({reinterpret_cast<const std::byte*>(data), size}) || !parser.has_head()) return 0;
-  const http::RequestHead head = parser.head();
+  const http::RequestHead head = parser.take_head();
   const auto request = parse_request(head, head.headers.find("Host").value_or(""), "example.com");
   if (!request) return 0;
   const WallTime now = std::chrono::sys_days(std::chrono::year(2026) / 1 / 1);

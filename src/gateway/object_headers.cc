@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
 #include "base/utf8.h"
 #include "gateway/xml.h"
 #include "http/server.h"
@@ -17,33 +18,15 @@ constexpr std::size_t kMostTags = 10;
 /// No object is larger.
 constexpr Bytes kToTheEnd = Bytes{1} << 62;
 
-/// Takes the first item off a list with commas.
-std::string_view take_item(std::string_view& list) {
-  std::string_view item = list.substr(0, list.find(','));
-  list.remove_prefix(std::min(list.size(), item.size() + 1));
-  item.remove_prefix(std::min(item.find_first_not_of(' '), item.size()));
-  return item.substr(0, item.find_last_not_of(' ') + 1);
-}
-
 /// The frames are gone when the body is stored.
 std::string without_frames(std::string_view codings) {
   if (!codings.contains("aws-chunked")) return std::string(codings);
   std::string left;
   while (!codings.empty()) {
-    const std::string_view coding = take_item(codings);
+    const std::string_view coding = trim(take_until(codings, ','));
     if (coding != "aws-chunked") left.append(left.empty() ? "" : ",").append(coding);
   }
   return left;
-}
-
-/// What a link has in its query need not be fit for the headers of the next store.
-bool is_fit_for_headers(std::string_view name, std::string_view value) {
-  const auto is_control = [](unsigned char c) { return (c < ' ' && c != '\t') || c == 0x7f; };
-  const auto is_of_name = [](char c) {
-    return c > ' ' && c < 0x7f && !std::string_view("\"(),/:;<=>?@[\\]{}").contains(c);
-  };
-  return !name.empty() && std::ranges::all_of(name, is_of_name) &&
-         std::ranges::none_of(value, is_control);
 }
 
 OrRefused<void> add_user_metadata(const Request& request, Metadata& metadata) {
@@ -54,7 +37,8 @@ OrRefused<void> add_user_metadata(const Request& request, Metadata& metadata) {
     if (name.starts_with("godwit-")) {
       return refuse(kInvalidArgument, "metadata that begin with 'godwit-' are godwit's own");
     }
-    if (!is_fit_for_headers(name, value)) {
+    // What a link has in its query need not be fit for the headers of the next store.
+    if (!http::is_field_name(name) || !http::is_field_value(value)) {
       return refuse(kInvalidArgument, "'" + header + "' cannot be sent as a header");
     }
     const auto [field, is_new] = metadata.user.try_emplace(name);
@@ -129,7 +113,7 @@ std::optional<WantedRange> parse_range(std::string_view text) {
 
 bool names_etag(std::string_view list, std::string_view etag) {
   while (!list.empty()) {
-    const std::string_view item = take_item(list);
+    const std::string_view item = trim(take_until(list, ','));
     if (item == "*" || s3::unquote(item.substr(item.starts_with("W/") ? 2 : 0)) == etag)
       return true;
   }

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "base/crc.h"
+#include "base/text.h"
 #include "store/s3/s3_headers.h"
 
 namespace godwit::gateway {
@@ -119,7 +120,7 @@ OrRefused<void> Payload::take_checksums(const Request& request) {
     if (checksum_) return refuse(kInvalidRequest, "the request has several checksums");
     if (is_trailer && !frames_) return refuse(kInvalidRequest, "only aws-chunked has trailers");
     has_trailer_ = is_trailer;
-    told_checksum_ = {is_trailer ? s3::lower(value) : name, value};
+    told_checksum_ = {is_trailer ? lower(value) : name, value};
     checksum_ = Checksum::of(told_checksum_.first);
     if (!checksum_) return refuse(kNotImplemented, "godwit has no " + told_checksum_.first);
   }

@@ -6,6 +6,7 @@
 
 #include "base/checksum.h"
 #include "base/percent.h"
+#include "base/text.h"
 #include "store/s3/s3_headers.h"
 
 namespace godwit::gateway {
@@ -86,7 +87,7 @@ bool is_among(std::string_view word, std::string_view words) {
   return false;
 }
 
-bool is_amz(std::string_view name) { return s3::lower(name.substr(0, 6)) == "x-amz-"; }
+bool is_amz(std::string_view name) { return equals_ignoring_case(name.substr(0, 6), "x-amz-"); }
 
 OrRefused<std::string> decoded(std::string_view text, Plus plus) {
   std::string plain(text);
@@ -97,8 +98,8 @@ OrRefused<std::string> decoded(std::string_view text, Plus plus) {
 /// "" where the host is none below the domain.
 std::string bucket_of_host(std::string_view host, std::string_view domain) {
   if (domain.empty()) return {};
-  const std::string name = s3::lower(host.substr(0, host.rfind(':')));
-  const std::string rest = "." + s3::lower(domain);
+  const std::string name = lower(host.substr(0, host.rfind(':')));
+  const std::string rest = "." + lower(domain);
   return name.ends_with(rest) ? name.substr(0, name.size() - rest.size()) : "";
 }
 
@@ -142,8 +143,7 @@ std::optional<std::string_view> Request::parameter(std::string_view name) const 
 OrRefused<Query> parse_query(std::string_view text) {
   Query query;
   while (!text.empty()) {
-    const std::string_view item = text.substr(0, text.find('&'));
-    text.remove_prefix(std::min(text.size(), item.size() + 1));
+    const std::string_view item = take_until(text, '&');
     if (item.empty()) continue;
     const std::size_t equals = std::min(item.find('='), item.size());
     GODWIT_TRY(const std::string name, decoded(item.substr(0, equals), Plus::space));
@@ -173,10 +173,10 @@ OrRefused<Request> parse_request(const http::RequestHead& head, std::string_view
   request.bucket = std::move(name.bucket);
   request.key = std::move(name.key);
   for (const auto& [field, value] : head.headers.fields()) {
-    request.headers.add(s3::lower(field), value);
+    request.headers.add(lower(field), value);
   }
   for (const auto& [field, value] : request.query) {
-    if (is_amz(field) && !request.headers.find(field)) request.headers.add(s3::lower(field), value);
+    if (is_amz(field) && !request.headers.find(field)) request.headers.add(lower(field), value);
   }
   return request;
 }
@@ -212,12 +212,12 @@ OrRefused<Bytes> count_of(const Request& request, std::string_view name, Bytes o
 
 std::optional<std::string> from_hex(std::string_view text) {
   if (text.size() % 2 != 0) return std::nullopt;
-  std::string bytes;
+  std::string bytes(text.size() / 2, '\0');
   for (std::size_t i = 0; i < text.size(); i += 2) {
     const int high = hex_value(text[i]);
     const int low = hex_value(text[i + 1]);
     if (high < 0 || low < 0) return std::nullopt;
-    bytes += static_cast<char>(high * 16 + low);
+    bytes[i / 2] = static_cast<char>(high * 16 + low);
   }
   return bytes;
 }

@@ -13,7 +13,7 @@ namespace {
 
 /// A line end in a name, a value or a target would be the start of something that nobody meant.
 bool is_one_line(std::string_view text) {
-  return text.find_first_of(std::string_view("\r\n\0", 3)) == std::string_view::npos;
+  return !text.contains('\r') && !text.contains('\n') && !text.contains('\0');
 }
 
 Result<void> check(const Request& request) {

@@ -1,25 +1,35 @@
 #include <algorithm>
+#include <array>
 
+#include "base/text.h"
 #include "http/transport.h"
 
 namespace godwit::http {
 namespace {
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
+constexpr std::size_t kUsualFields = 12;
 
-bool same_name(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  for (std::size_t i = 0; i < a.size(); ++i) {
-    if (lower(a[i]) != lower(b[i])) return false;
-  }
-  return true;
-}
+constexpr auto kIsOfName = [] {
+  std::array<bool, 256> is_of_name{};
+  for (unsigned char c = '!'; c <= '~'; ++c) is_of_name[c] = true;
+  for (const char c : "\"(),/:;<=>?@[\\]{}") is_of_name[static_cast<unsigned char>(c)] = false;
+  return is_of_name;
+}();
 
 }  // namespace
 
+bool is_field_name(std::string_view name) {
+  return !name.empty() && std::ranges::all_of(name, [](unsigned char c) { return kIsOfName[c]; });
+}
+
+bool is_field_value(std::string_view value) {
+  return std::ranges::all_of(value,
+                             [](unsigned char c) { return c >= ' ' ? c != 0x7f : c == '\t'; });
+}
+
 std::optional<std::string_view> Headers::find(std::string_view name) const {
   for (const Field& field : fields_) {
-    if (same_name(field.first, name)) return field.second;
+    if (equals_ignoring_case(field.first, name)) return field.second;
   }
   return std::nullopt;
 }
@@ -30,11 +40,13 @@ void Headers::set(std::string_view name, std::string value) {
 }
 
 void Headers::add(std::string_view name, std::string value) {
-  fields_.emplace_back(std::string(name), std::move(value));
+  if (fields_.empty()) fields_.reserve(kUsualFields);
+  fields_.emplace_back(name, std::move(value));
 }
 
 void Headers::remove(std::string_view name) {
-  std::erase_if(fields_, [name](const Field& field) { return same_name(field.first, name); });
+  std::erase_if(fields_,
+                [name](const Field& field) { return equals_ignoring_case(field.first, name); });
 }
 
 }  // namespace godwit::http

@@ -6,6 +6,7 @@
 #include <boost/asio/ip/network_v6.hpp>
 
 #include "base/checksum.h"
+#include "base/text.h"
 #include "http/url.h"
 
 namespace godwit::http {
@@ -54,10 +55,7 @@ bool entry_matches(std::string_view entry, const Endpoint& endpoint) {
 
 bool bypasses_proxy(std::string_view no_proxy, const Endpoint& endpoint) {
   while (!no_proxy.empty()) {
-    std::string_view entry = no_proxy.substr(0, no_proxy.find(','));
-    no_proxy.remove_prefix(std::min(no_proxy.size(), entry.size() + 1));
-    while (entry.starts_with(' ')) entry.remove_prefix(1);
-    while (entry.ends_with(' ')) entry.remove_suffix(1);
+    const std::string_view entry = trim(take_until(no_proxy, ','));
     if (!entry.empty() && entry_matches(entry, endpoint)) return true;
   }
   return false;

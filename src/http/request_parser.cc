@@ -1,33 +1,19 @@
 #include "http/request_parser.h"
 
+#include <algorithm>
 #include <boost/asio/buffer.hpp>
-#include <boost/beast/http/buffer_body.hpp>
+#include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
-#include <boost/beast/http/parser.hpp>
 #include <limits>
+#include <utility>
+
+#include "base/text.h"
 
 namespace godwit::http {
 
 namespace beast = boost::beast::http;
 
 namespace {
-
-/// Where the body ends must be plain to every server on the way: one that reads the head in another
-/// way takes the rest of the body for the next request.
-Result<void> check_framing(const beast::request_parser<beast::buffer_body>& parser) {
-  const auto& message = parser.get();
-  if (message.count(beast::field::content_length) > 1) {
-    return fail(Code::corrupted, "not HTTP: the length of the body is told twice");
-  }
-  const auto codings = message.count(beast::field::transfer_encoding);
-  if (codings == 0) return {};
-  if (message.count(beast::field::content_length) > 0 || message.version() < 11) {
-    return fail(Code::corrupted, "not HTTP: two things tell the length of the body");
-  }
-  const auto coding = message[beast::field::transfer_encoding];
-  if (codings == 1 && boost::beast::iequals(coding, "chunked")) return {};
-  return fail(Error(Code::unsupported, "the only Transfer-Encoding that is known is 'chunked'"));
-}
 
 /// Beast joins the lines of a folded field (RFC 9112, 5.2); a proxy before us may have seen two.
 Result<void> check_unfolded(std::string_view fields) {
@@ -37,31 +23,83 @@ Result<void> check_unfolded(std::string_view fields) {
 
 }  // namespace
 
-struct RequestParser::Impl {
-  beast::request_parser<beast::buffer_body> parser;
-  std::size_t room = 0;
+/// Beast's own `parser` would keep each field in a tree, from which we would copy it.
+struct RequestParser::Impl final : beast::basic_parser<true> {
+  using Text = boost::beast::string_view;
+  using Failure = boost::system::error_code;
+
+  void on_request_impl(beast::verb /*verb*/, Text method, Text target, int version,
+                       Failure& /*error*/) override {
+    head.method = std::string_view(method);
+    head.target = std::string_view(target);
+    is_1_1 = version >= 11;
+  }
+  void on_field_impl(beast::field field, Text name, Text value, Failure& /*error*/) override {
+    if (is_header_done()) return;  // a trailer
+    head.headers.add(std::string_view(name), std::string(value));
+    lengths += field == beast::field::content_length ? 1 : 0;
+    codings += field == beast::field::transfer_encoding ? 1 : 0;
+    if (field == beast::field::expect) expects = equals_ignoring_case(value, "100-continue");
+  }
+  std::size_t on_body_impl(Text body, Failure& error) override {
+    const std::size_t taken = std::min(body.size(), room.size() - count);
+    std::copy_n(as_bytes(std::string_view(body)).begin(), taken, room.subspan(count).begin());
+    count += taken;
+    if (taken < body.size()) error = beast::error::need_buffer;
+    return taken;
+  }
+  std::size_t on_chunk_body_impl(std::uint64_t /*left*/, Text body, Failure& error) override {
+    return on_body_impl(body, error);
+  }
+  void on_response_impl(int /*status*/, Text /*reason*/, int /*version*/,
+                        Failure& /*error*/) override {}
+  void on_header_impl(Failure& /*error*/) override {}
+  void on_body_init_impl(const boost::optional<std::uint64_t>& /*size*/,
+                         Failure& /*error*/) override {}
+  void on_chunk_header_impl(std::uint64_t /*size*/, Text /*extensions*/,
+                            Failure& /*error*/) override {}
+  void on_finish_impl(Failure& /*error*/) override {}
+
+  /// Where the body ends must be plain to every server on the way: one that reads the head in
+  /// another way takes the rest of the body for the next request.
+  [[nodiscard]] Result<void> check_framing() const {
+    if (lengths > 1) return fail(Code::corrupted, "not HTTP: the length of the body is told twice");
+    if (codings == 0) return {};
+    if (lengths > 0 || !is_1_1) {
+      return fail(Code::corrupted, "not HTTP: two things tell the length of the body");
+    }
+    const std::string_view coding = head.headers.find("Transfer-Encoding").value_or("");
+    if (codings == 1 && equals_ignoring_case(coding, "chunked")) return {};
+    return fail(Error(Code::unsupported, "the only Transfer-Encoding that is known is 'chunked'"));
+  }
+
+  RequestHead head;
+  bool is_1_1 = false;
+  bool expects = false;
+  int lengths = 0;  // fields of that kind
+  int codings = 0;
+  MutableByteSpan room;
+  std::size_t count = 0;  // of bytes in it
 };
 
 RequestParser::RequestParser(Bytes max_head) : impl_(std::make_unique<Impl>()) {
-  impl_->parser.header_limit(static_cast<std::uint32_t>(
+  impl_->header_limit(static_cast<std::uint32_t>(
       std::min<Bytes>(max_head, std::numeric_limits<std::uint32_t>::max())));
   // The reader of a body knows how much it wants.
-  impl_->parser.body_limit(boost::none);
-  impl_->parser.eager(false);
-  impl_->parser.get().body().more = true;
+  impl_->body_limit(boost::none);
 }
 
 RequestParser::~RequestParser() = default;
 
 Result<std::size_t> RequestParser::put(ByteSpan bytes) {
   const bool had_head = has_head();
-  if (is_done() || (had_head && impl_->parser.get().body().size == 0)) return 0;
-  impl_->parser.eager(had_head);
+  if (is_done() || (had_head && impl_->count == impl_->room.size())) return 0;
+  impl_->eager(had_head);
   boost::system::error_code error;
-  const std::size_t used = impl_->parser.put(asio::buffer(bytes.data(), bytes.size()), error);
+  const std::size_t used = impl_->put(asio::const_buffer(bytes.data(), bytes.size()), error);
   if (!error || error == beast::error::need_more || error == beast::error::need_buffer) {
     if (!had_head) GODWIT_CHECK(check_unfolded(as_text(bytes.first(used))));
-    if (!had_head && has_head()) GODWIT_CHECK(check_framing(impl_->parser));
+    if (!had_head && has_head()) GODWIT_CHECK(impl_->check_framing());
     return used;
   }
   if (error == beast::error::header_limit) {
@@ -70,42 +108,23 @@ Result<std::size_t> RequestParser::put(ByteSpan bytes) {
   return fail(Code::corrupted, "not HTTP: " + error.message());
 }
 
-bool RequestParser::has_head() const { return impl_->parser.is_header_done(); }
-bool RequestParser::is_done() const { return impl_->parser.is_done(); }
-
-RequestHead RequestParser::head() const {
-  const auto& message = impl_->parser.get();
-  RequestHead head{.method = std::string(message.method_string()),
-                   .target = std::string(message.target())};
-  for (const auto& field : message) {
-    head.headers.add(std::string_view(field.name_string()), std::string(field.value()));
-  }
-  return head;
-}
-
-bool RequestParser::keep_alive() const { return impl_->parser.keep_alive(); }
-bool RequestParser::knows_chunks() const { return impl_->parser.get().version() >= 11; }
-
-bool RequestParser::expects_continue() const {
-  const auto& message = impl_->parser.get();
-  return knows_chunks() &&
-         boost::beast::iequals(message[boost::beast::http::field::expect], "100-continue");
-}
+bool RequestParser::has_head() const { return impl_->is_header_done(); }
+bool RequestParser::is_done() const { return impl_->is_done(); }
+RequestHead RequestParser::take_head() { return std::move(impl_->head); }
+bool RequestParser::keep_alive() const { return impl_->keep_alive(); }
+bool RequestParser::knows_chunks() const { return impl_->is_1_1; }
+bool RequestParser::expects_continue() const { return impl_->is_1_1 && impl_->expects; }
 
 std::optional<Bytes> RequestParser::length() const {
-  const auto length = impl_->parser.content_length();
+  const auto length = impl_->content_length();
   return length ? std::optional<Bytes>(*length) : std::nullopt;
 }
 
 void RequestParser::body_into(MutableByteSpan room) {
-  auto& body = impl_->parser.get().body();
-  body.data = room.data();
-  body.size = room.size();
-  impl_->room = room.size();
+  impl_->room = room;
+  impl_->count = 0;
 }
 
-std::size_t RequestParser::body_count() const {
-  return impl_->room - impl_->parser.get().body().size;
-}
+std::size_t RequestParser::body_count() const { return impl_->count; }
 
 }  // namespace godwit::http

@@ -34,8 +34,8 @@ class RequestParser {
   [[nodiscard]] bool has_head() const;
   /// All of the body has been taken.
   [[nodiscard]] bool is_done() const;
-  /// Once there is a head. `peer` is empty.
-  [[nodiscard]] RequestHead head() const;
+  /// Once, when there is a head. `peer` is empty.
+  [[nodiscard]] RequestHead take_head();
   /// Whether the client wants to go on with this connection.
   [[nodiscard]] bool keep_alive() const;
   /// Whether it waits for "100 Continue".

@@ -21,14 +21,15 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::string room(64, '\0');
   while (!parser.is_done()) {
     parser.body_into(std::as_writable_bytes(std::span(room)));
+    const bool had_head = parser.has_head();
     const auto used = parser.put(rest);
     if (!used) return 0;
     must(*used <= rest.size());
-    if (parser.has_head()) {
-      must(parser.body_count() <= room.size());
-      must(!parser.head().method.empty());
+    must(parser.body_count() <= room.size());
+    if (!had_head && parser.has_head()) {
+      const http::RequestHead head = parser.take_head();
+      must(!head.method.empty());
       // Whoever stands between reads such a body in another way.
-      const http::RequestHead head = parser.head();
       const auto coding = head.headers.find("Transfer-Encoding");
       must(!coding || coding->size() == std::string_view("chunked").size());
       must(!coding || !head.headers.find("Content-Length"));

@@ -37,7 +37,7 @@ TEST(RequestParser, reads_the_same_whatever_the_pieces) {
       const auto body = parse(parser, text, step);
       ASSERT_TRUE(body) << body.error().to_string();
       EXPECT_EQ(*body, "hello world");
-      const RequestHead head = parser.head();
+      const RequestHead head = parser.take_head();
       EXPECT_EQ(head.method, "PUT");
       EXPECT_EQ(head.target, "/a%20b?x=1");
       EXPECT_EQ(head.headers.find("x-two"), "a");

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/text.h"
+
 namespace godwit::http {
 namespace {
 
@@ -12,26 +14,10 @@ std::unexpected<Error> not_http(std::string_view why) {
   return fail(Code::corrupted, "the server's answer is not HTTP/1.1: " + std::string(why));
 }
 
-std::string_view trim(std::string_view text) {
-  while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
-  while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.remove_suffix(1);
-  return text;
-}
-
-bool has_control(std::string_view value) {
-  return std::ranges::any_of(value,
-                             [](unsigned char c) { return (c < ' ' && c != '\t') || c == 0x7f; });
-}
-
-bool equals_ignoring_case(std::string_view a, std::string_view b) {
-  return std::ranges::equal(
-      a, b, [](unsigned char x, unsigned char y) { return std::tolower(x) == std::tolower(y); });
-}
-
 Result<void> parse_status_line(std::string_view line, ResponseHead& head) {
   // "HTTP/1.1 200 OK"
   const bool known = line.starts_with("HTTP/1.1 ") || line.starts_with("HTTP/1.0 ");
-  if (!known || line.size() < 12 || has_control(line)) {
+  if (!known || line.size() < 12 || !is_field_value(line)) {
     return not_http("its first line is not a status line");
   }
   const auto [end, error] = std::from_chars(line.data() + 9, line.data() + 12, head.status);
@@ -52,8 +38,7 @@ struct FramingFields {
 /// A list of options; "close" outweighs all others.
 void note_connection(std::string_view value, ResponseHead& head) {
   while (!value.empty()) {
-    const std::string_view option = value.substr(0, value.find(','));
-    value.remove_prefix(std::min(value.size(), option.size() + 1));
+    const std::string_view option = take_until(value, ',');
     if (equals_ignoring_case(trim(option), "keep-alive")) head.keep_alive = true;
     if (equals_ignoring_case(trim(option), "close")) {
       head.keep_alive = false;
@@ -101,14 +86,6 @@ Result<void> decide_framing(const FramingFields& fields, HeadRequest request, Re
 
 }  // namespace
 
-bool is_field_name(std::string_view name) {
-  return !name.empty() && std::ranges::all_of(name, [](unsigned char c) {
-    return c > ' ' && c < 0x7f &&
-           std::string_view("\"(),/:;<=>?@[\\]{}").find(static_cast<char>(c)) ==
-               std::string_view::npos;
-  });
-}
-
 Result<ResponseHead> parse_response_head(std::string_view text, HeadRequest request) {
   ResponseHead head;
   FramingFields framing;
@@ -126,7 +103,7 @@ Result<ResponseHead> parse_response_head(std::string_view text, HeadRequest requ
     }
     const std::string_view name = line.substr(0, colon);
     const std::string_view value = trim(line.substr(colon + 1));
-    if (has_control(value)) return not_http("a field has a control character");
+    if (!is_field_value(value)) return not_http("a field has a control character");
     if (head.headers.fields().size() == kMostFields) return not_http("it has too many fields");
     GODWIT_CHECK(note_framing(name, value, head, framing));
     head.headers.add(name, std::string(value));

@@ -1,7 +1,5 @@
 #include "http/server.h"
 
-#include <ctime>
-
 #include <boost/asio/ip/address.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/redirect_error.hpp>
@@ -10,6 +8,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/timestamp.h"
 #include "http/server_exchange.h"
 
 namespace godwit::http {
@@ -223,7 +222,7 @@ asio::awaitable<bool> AsioServer::answer_one(Wire& wire) {
   const Result<bool> asked = co_await wire.read_head(parser);
   if (!asked) co_await refuse(wire, asked.error());
   if (!asked || !*asked) co_return false;
-  RequestHead head = parser.head();
+  RequestHead head = parser.take_head();
   head.peer = wire.peer;
   ServerExchange exchange(wire, parser, std::move(head), stopping_.token());
   co_await exchange.continue_empty_body();
@@ -267,15 +266,7 @@ asio::awaitable<void> AsioServer::stop(Duration grace) {
 
 }  // namespace
 
-std::string http_date(WallTime time) {
-  const std::time_t seconds =
-      std::chrono::duration_cast<std::chrono::seconds>(time.time_since_epoch()).count();
-  std::tm parts{};
-  ::gmtime_r(&seconds, &parts);
-  char text[64];
-  const std::size_t size = std::strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", &parts);
-  return {text, size};
-}
+std::string http_date(WallTime time) { return format_time("%a, %d %b %Y %H:%M:%S GMT", time); }
 
 Result<std::unique_ptr<Server>> listen(World& world, ServerOptions options, Handler handler) {
   auto server = std::make_unique<AsioServer>(world, std::move(options), std::move(handler));

@@ -21,12 +21,13 @@ constexpr std::size_t kOnePiece = 64 * kKiB;
 constexpr Bytes kMostDrained = 16 * kMiB;
 constexpr Duration kLongestDrain = std::chrono::seconds(2);
 
+constexpr std::size_t kUsualAnswerHead = 512;
+
 /// No answer may hold a line end where none belongs, whoever made its value.
-std::string clean(std::string text) {
-  for (char& c : text) {
-    if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) c = ' ';
-  }
-  return text;
+void append_clean(std::string& to, std::string_view text) {
+  const auto is_control = [](unsigned char c) { return c < 0x20 || c == 0x7f; };
+  const std::size_t at = to.size();
+  std::ranges::replace_if(std::span(to.append(text)).subspan(at), is_control, ' ');
 }
 
 }  // namespace
@@ -124,17 +125,23 @@ asio::awaitable<void> Wire::drain() {
 std::string write_head(const Answer& answer, AnswerSize size, Next next) {
   const auto reason =
       boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
-  std::string text = "HTTP/1.1 " + std::to_string(answer.status) + " ";
-  text += std::string_view(reason);
-  text += "\r\n";
+  std::string text;
+  text.reserve(kUsualAnswerHead + std::min(answer.body.size(), kOnePiece));
+  text.append("HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
+  text.append(std::string_view(reason)).append("\r\n");
   for (const auto& [name, value] : answer.headers.fields()) {
-    text += clean(name) + ": " + clean(value) + "\r\n";
+    append_clean(text, name);
+    append_clean(text.append(": "), value);
+    text += "\r\n";
   }
   const bool sized = answer.status != 204 && answer.status != 304;
-  if (sized && size.bytes) text += "Content-Length: " + std::to_string(*size.bytes) + "\r\n";
+  if (sized && size.bytes) {
+    text.append("Content-Length: ").append(std::to_string(*size.bytes)).append("\r\n");
+  }
   if (sized && !size.bytes && next == Next::keep) text += "Transfer-Encoding: chunked\r\n";
   if (next == Next::close) text += "Connection: close\r\n";
-  return text + "\r\n";
+  text += "\r\n";
+  return text;
 }
 
 /// Little of a body that nobody has read is read away behind the answer; else the connection ends.

@@ -1,9 +1,9 @@
 #include "http/sigv4.h"
 
 #include <algorithm>
-#include <array>
-#include <cstdio>
 
+#include "base/text.h"
+#include "base/timestamp.h"
 #include "http/url.h"
 
 namespace godwit::http {
@@ -13,24 +13,22 @@ using Pair = std::pair<std::string_view, std::string_view>;
 
 /// Of the day, in what `amz_date` writes.
 constexpr std::size_t kDateSize = 8;
+constexpr std::size_t kUsualText = 512;
 
 /// Spaces around a value go, runs of spaces inside become one.
 void append_trimmed(std::string& to, std::string_view value) {
-  const std::size_t first = value.find_first_not_of(' ');
-  if (first == std::string_view::npos) return;
-  value = value.substr(first, value.find_last_not_of(' ') - first + 1);
-  char previous = 0;
-  for (const char c : value) {
-    if (c != ' ' || previous != ' ') to += c;
-    previous = c;
+  value.remove_prefix(std::min(value.find_first_not_of(' '), value.size()));
+  while (!value.empty()) {
+    to += take_until(value, ' ');
+    value.remove_prefix(std::min(value.find_first_not_of(' '), value.size()));
+    if (!value.empty()) to += ' ';
   }
 }
 
 void append_query(std::string& to, std::string_view query) {
   std::vector<Pair> items;
   while (!query.empty()) {
-    const std::string_view item = query.substr(0, query.find('&'));
-    query.remove_prefix(std::min(query.size(), item.size() + 1));
+    const std::string_view item = take_until(query, '&');
     if (item.empty()) continue;
     const std::size_t equals = item.find('=');
     items.emplace_back(item.substr(0, equals),
@@ -46,27 +44,19 @@ void append_query(std::string& to, std::string_view query) {
 
 }  // namespace
 
-std::string amz_date(WallTime time) {
-  const auto day = std::chrono::floor<std::chrono::days>(time);
-  const std::chrono::year_month_day date(day);
-  const std::chrono::hh_mm_ss clock(std::chrono::floor<std::chrono::seconds>(time - day));
-  std::array<char, 40> text{};
-  std::snprintf(text.data(), text.size(), "%04d%02u%02uT%02d%02d%02dZ",
-                static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-                static_cast<unsigned>(date.day()), static_cast<int>(clock.hours().count()),
-                static_cast<int>(clock.minutes().count()),
-                static_cast<int>(clock.seconds().count()));
-  return text.data();
-}
+std::string amz_date(WallTime time) { return format_time("%Y%m%dT%H%M%SZ", time); }
 
 std::string canonical_request(const SigningInput& input, std::string& signed_headers) {
   std::string text;
-  text.reserve(512);
+  text.reserve(kUsualText);
   text.append(input.method).append("\n").append(input.path).append("\n");
   append_query(text, input.query);
   text += '\n';
   std::vector<Pair> headers = input.headers;
-  std::ranges::stable_sort(headers, {}, &Pair::first);
+  if (!std::ranges::is_sorted(headers, {}, &Pair::first)) {
+    std::ranges::stable_sort(headers, {}, &Pair::first);
+  }
+  signed_headers.reserve(kUsualText);
   for (std::size_t i = 0; i < headers.size(); ++i) {
     // Fields of one name are one line, in their order.
     const bool again = i > 0 && headers[i].first == headers[i - 1].first;
@@ -95,28 +85,34 @@ const Sha256Digest& Signer::key_for(const Credentials& credentials, std::string_
   return key_;
 }
 
-std::string Signer::scope_of(std::string_view date) const {
-  std::string scope(date);
-  return scope.append("/").append(region_).append("/").append(service_).append("/aws4_request");
+std::string& Signer::append_scope(std::string& to, std::string_view time) const {
+  to.append(time.substr(0, kDateSize)).append("/").append(region_);
+  return to.append("/").append(service_).append("/aws4_request");
 }
 
 /// Of a canonical request, at a time as `amz_date` writes it.
 std::string Signer::signature(const Credentials& credentials, std::string_view request,
                               std::string_view time) {
-  const std::string_view date = time.substr(0, kDateSize);
-  std::string to_sign = "AWS4-HMAC-SHA256\n";
-  to_sign.append(time).append("\n").append(scope_of(date)).append("\n");
-  to_sign += to_hex(sha256(as_bytes(request)));
-  return to_hex(hmac_sha256(key_for(credentials, date), as_bytes(to_sign)));
+  std::string to_sign;
+  to_sign.reserve(kUsualText);
+  to_sign.append("AWS4-HMAC-SHA256\n").append(time).append("\n");
+  append_scope(to_sign, time).append("\n").append(to_hex(sha256(as_bytes(request))));
+  return to_hex(hmac_sha256(key_for(credentials, time.substr(0, kDateSize)), as_bytes(to_sign)));
+}
+
+std::string Signer::signature(const Credentials& credentials, const SigningInput& input) {
+  std::string signed_headers;
+  return signature(credentials, canonical_request(input, signed_headers), amz_date(input.time));
 }
 
 std::string Signer::authorization(const Credentials& credentials, const SigningInput& input) {
   std::string signed_headers;
   const std::string request = canonical_request(input, signed_headers);
   const std::string time = amz_date(input.time);
-  std::string header = "AWS4-HMAC-SHA256 Credential=";
-  header.append(credentials.access_key).append("/").append(scope_of(time.substr(0, kDateSize)));
-  header.append(", SignedHeaders=").append(signed_headers);
+  std::string header;
+  header.reserve(kUsualText);
+  header.append("AWS4-HMAC-SHA256 Credential=").append(credentials.access_key).append("/");
+  append_scope(header, time).append(", SignedHeaders=").append(signed_headers);
   header.append(", Signature=").append(signature(credentials, request, time));
   return header;
 }
@@ -124,7 +120,8 @@ std::string Signer::authorization(const Credentials& credentials, const SigningI
 std::string Signer::presigned_query(const Credentials& credentials, SigningInput input,
                                     std::chrono::seconds lifetime) {
   const std::string time = amz_date(input.time);
-  const std::string signer = credentials.access_key + "/" + scope_of(time.substr(0, kDateSize));
+  std::string signer = credentials.access_key + "/";
+  append_scope(signer, time);
   std::string query(input.query);
   if (!query.empty()) query += '&';
   query += "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + uri_encode(signer, Slash::encode);
@@ -145,7 +142,9 @@ ChunkSigner Signer::chunks(const Credentials& credentials, WallTime time,
   std::string written = amz_date(time);
   const std::string date = written.substr(0, kDateSize);
   std::string seed(authorization.substr(authorization.size() - kSignatureSize));
-  return {key_for(credentials, date), std::move(written), scope_of(date), std::move(seed)};
+  std::string scope;
+  append_scope(scope, written);
+  return {key_for(credentials, date), std::move(written), std::move(scope), std::move(seed)};
 }
 
 std::string ChunkSigner::sign(ByteSpan chunk) { return sign_digest(sha256(chunk)); }

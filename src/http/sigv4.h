@@ -73,20 +73,22 @@ class Signer {
   Signer(std::string region, std::string service)
       : region_(std::move(region)), service_(std::move(service)) {}
 
-  /// The value of the Authorization header.
+  /// In hexadecimal.
+  [[nodiscard]] std::string signature(const Credentials& credentials, const SigningInput& input);
+  /// The value of the Authorization header, which ends with that.
   [[nodiscard]] std::string authorization(const Credentials& credentials,
                                           const SigningInput& input);
   /// The query with which anybody can make the request, for `lifetime` from `input.time` on; it
   /// holds the access key and the session token. Of headers Host alone is covered.
   [[nodiscard]] std::string presigned_query(const Credentials& credentials, SigningInput input,
                                             std::chrono::seconds lifetime);
-  /// For the body of the request whose Authorization header this is.
+  /// For the body of the request that has this signature, or Authorization header.
   [[nodiscard]] ChunkSigner chunks(const Credentials& credentials, WallTime time,
                                    std::string_view authorization);
   [[nodiscard]] const std::string& region() const { return region_; }
 
  private:
-  [[nodiscard]] std::string scope_of(std::string_view date) const;
+  std::string& append_scope(std::string& to, std::string_view time) const;
   [[nodiscard]] std::string signature(const Credentials& credentials, std::string_view request,
                                       std::string_view time);
   [[nodiscard]] const Sha256Digest& key_for(const Credentials& credentials, std::string_view date);

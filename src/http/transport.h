@@ -31,6 +31,11 @@ class Headers {
   std::vector<Field> fields_;
 };
 
+/// What RFC 9110 §5.1 allows as the name of a field.
+[[nodiscard]] bool is_field_name(std::string_view name);
+/// Whether it has no control character but tabs (§5.5).
+[[nodiscard]] bool is_field_value(std::string_view value);
+
 enum class Scheme : std::uint8_t { http, https };
 
 /// Where a server listens.

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.h"
 #include "patroni/json.h"
 
 namespace godwit::patroni {
@@ -71,9 +72,8 @@ void read_config(const json& told, State& state) {
 std::vector<std::string> read_names(std::string_view list) {
   std::vector<std::string> names;
   while (!list.empty()) {
-    const std::string_view name = list.substr(0, list.find(','));
+    const std::string_view name = take_until(list, ',');
     if (!name.empty()) names.emplace_back(name);
-    list.remove_prefix(std::min(list.size(), name.size() + 1));
   }
   return names;
 }

@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "base/text.h"
 #include "postgres/number.h"
 #include "world/real/real_clock.h"
 
@@ -46,8 +47,7 @@ std::optional<Duration> seconds(const Rows& rows, std::size_t column) {
 std::map<std::uint32_t, std::uint64_t> parse_timeline_history(std::string_view text) {
   std::map<std::uint32_t, std::uint64_t> ends;
   while (!text.empty()) {
-    const std::string line(text.substr(0, text.find('\n')));
-    text.remove_prefix(std::min(text.size(), line.size() + 1));
+    const std::string line(take_until(text, '\n'));
     unsigned timeline = 0;
     unsigned high = 0;
     unsigned low = 0;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "api/object_calls.h"
+#include "base/text.h"
 #include "service/api.h"
 #include "service/service.h"
 #include "service/shapes.h"
@@ -79,10 +80,8 @@ Metadata metadata_of(const http::Headers& headers) {
   metadata.content_language = text("Content-Language");
   metadata.expires = text("Expires");
   for (const auto& [name, value] : headers.fields()) {
-    std::string lower = name;
-    std::ranges::transform(lower, lower.begin(),
-                           [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    if (lower.starts_with(kMetaPrefix)) metadata.user[lower.substr(kMetaPrefix.size())] = value;
+    const std::string field = lower(name);
+    if (field.starts_with(kMetaPrefix)) metadata.user[field.substr(kMetaPrefix.size())] = value;
   }
   return metadata;
 }

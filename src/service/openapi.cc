@@ -1,3 +1,4 @@
+#include "base/text.h"
 #include "base/version.h"
 #include "service/answers.h"
 #include "service/api.h"
@@ -109,10 +110,7 @@ Json components() {
 std::string openapi() {
   Json paths = Json::object();
   for (const Route& route : routes()) {
-    std::string method = route.method;
-    std::ranges::transform(method, method.begin(),
-                           [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    paths[plain_path(route.path)][method] = operation_of(route);
+    paths[plain_path(route.path)][lower(route.method)] = operation_of(route);
   }
   const Json document{{"openapi", "3.0.3"},
                       {"info", {{"title", "godwit"}, {"version", kVersion}}},

@@ -6,6 +6,7 @@
 #include "base/checksum.h"
 #include "base/duration.h"
 #include "base/suggest.h"
+#include "base/text.h"
 #include "base/timestamp.h"
 #include "http/calls.h"
 #include "http/url.h"
@@ -56,8 +57,7 @@ Result<Asked> parse_target(std::string_view target) {
   asked.path = std::string(target.substr(0, mark));
   std::string_view query = target.substr(std::min(mark + 1, target.size()));
   while (!query.empty()) {
-    const std::string_view item = query.substr(0, query.find('&'));
-    query.remove_prefix(std::min(query.size(), item.size() + 1));
+    const std::string_view item = take_until(query, '&');
     if (item.empty()) continue;
     const std::size_t equals = std::min(item.find('='), item.size());
     GODWIT_TRY(std::string name, decode_query(item.substr(0, equals)));

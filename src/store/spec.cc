@@ -7,6 +7,7 @@
 
 #include "base/percent.h"
 #include "base/suggest.h"
+#include "base/text.h"
 #include "store/plain_name.h"
 
 namespace godwit {
@@ -53,8 +54,7 @@ bool is_secret(std::string_view name) {
 /// become a key: that would write to another place than was meant.
 bool names_options(std::string_view query) {
   while (!query.empty()) {
-    const std::string_view item = query.substr(0, query.find('&'));
-    query.remove_prefix(std::min(query.size(), item.size() + 1));
+    const std::string_view item = take_until(query, '&');
     const std::string_view name = item.substr(0, item.find('='));
     const bool has_value = name.size() < item.size();
     if (has_value && (is_secret(name) || nearest(name, kOptionNames))) return true;
@@ -97,8 +97,7 @@ std::unexpected<Error> bad_url(std::string_view text, std::string_view why) {
 
 Result<void> parse_options(std::string_view whole, std::string_view query, StoreSpec& spec) {
   while (!query.empty()) {
-    const std::string_view item = query.substr(0, query.find('&'));
-    query.remove_prefix(std::min(query.size(), item.size() + 1));
+    const std::string_view item = take_until(query, '&');
     const std::size_t equals = item.find('=');
     if (equals == std::string_view::npos || equals == 0) {
       return bad_url(whole, "'" + std::string(item) + "' is not OPTION=VALUE");

@@ -4,6 +4,8 @@
 #include <charconv>
 #include <string>
 
+#include "base/text.h"
+
 namespace godwit::transfer {
 namespace {
 
@@ -50,8 +52,7 @@ Result<BandwidthTimetable> BandwidthTimetable::parse(std::string_view text) {
   }
   std::string_view rest = text;
   while (!rest.empty()) {
-    const std::string_view item = rest.substr(0, rest.find(' '));
-    rest.remove_prefix(std::min(rest.size(), item.size() + 1));
+    const std::string_view item = take_until(rest, ' ');
     if (item.empty()) continue;
     const std::size_t comma = item.find(',');
     if (comma == std::string_view::npos) return bad_timetable(text);

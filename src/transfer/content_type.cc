@@ -5,6 +5,8 @@
 #include <cctype>
 #include <utility>
 
+#include "base/text.h"
+
 namespace godwit::transfer {
 namespace {
 
@@ -104,9 +106,7 @@ std::string_view content_type_of(std::string_view name) {
   name.remove_prefix(name.find_last_of('/') + 1);
   const std::size_t dot = name.find_last_of('.');
   if (dot == std::string_view::npos) return {};
-  std::string extension(name.substr(dot + 1));
-  std::ranges::transform(extension, extension.begin(),
-                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  const std::string extension = lower(name.substr(dot + 1));
   const auto row = std::ranges::lower_bound(kTypes, extension, {}, &Row::first);
   return row != kTypes.end() && row->first == extension ? row->second : std::string_view();
 }

@@ -4,19 +4,12 @@
 #include <charconv>
 #include <vector>
 
+#include "base/text.h"
+
 namespace godwit::file {
 namespace {
 
 constexpr std::string_view kLineEnd = " .";
-
-std::vector<std::string_view> words_of(std::string_view text) {
-  std::vector<std::string_view> words;
-  while (!text.empty()) {
-    words.push_back(text.substr(0, text.find(' ')));
-    text.remove_prefix(std::min(text.size(), words.back().size() + 1));
-  }
-  return words;
-}
 
 bool read_word(std::string_view word, auto& number) {
   const char* const last = word.data() + word.size();
@@ -27,7 +20,7 @@ bool read_word(std::string_view word, auto& number) {
 /// `at`: where the line begins.
 void take_line(std::string_view line, Bytes at, PartList& list) {
   if (!line.ends_with(kLineEnd)) return;
-  const auto words = words_of(line.substr(0, line.size() - kLineEnd.size()));
+  const auto words = split(line.substr(0, line.size() - kLineEnd.size()), ' ');
   PartFile part{.line = at};
   if (words.empty() || !read_word(words[0], part.number)) return;
   list.begun.insert(part.number);

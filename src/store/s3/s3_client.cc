@@ -178,6 +178,7 @@ std::optional<http::ChunkSigner> Client::authorize(const Attempt& attempt, const
     request.headers.add("x-amz-security-token", attempt.keys.session_token);
   }
   std::vector<std::pair<std::string_view, std::string_view>> headers;
+  headers.reserve(request.headers.fields().size() + 1);
   headers.emplace_back("host", attempt.route.authority());
   for (const auto& [name, value] : request.headers.fields()) headers.emplace_back(name, value);
   const http::SigningInput input{

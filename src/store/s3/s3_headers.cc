@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cstdio>
 
+#include "base/text.h"
 #include "http/url.h"
 #include "store/s3/s3_xml.h"
 
@@ -67,13 +68,6 @@ std::string mtime_text(WallTime time) {
 
 }  // namespace
 
-std::string lower(std::string_view text) {
-  std::string result(text);
-  std::ranges::transform(result, result.begin(),
-                         [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-  return result;
-}
-
 std::optional<Bytes> to_size(std::string_view text) {
   Bytes number = 0;
   const char* const last = text.data() + text.size();
@@ -129,8 +123,10 @@ Result<ObjectInfo> read_info(const std::string& key, const http::Headers& header
   info.key = key;
   std::optional<Bytes> size;
   std::optional<WallTime> modified;
+  std::string name;
   for (const auto& [raw_name, value] : headers.fields()) {
-    const std::string name = lower(raw_name);
+    name = raw_name;
+    for (char& c : name) c = lower(c);
     const auto field =
         std::ranges::find(kFields, name, &std::pair<std::string_view, TextField>::first);
     if (field != kFields.end()) {

@@ -23,9 +23,6 @@ inline constexpr std::array<std::pair<std::string_view, std::string Metadata::*>
 }};
 inline constexpr std::string_view kUserPrefix = "x-amz-meta-";
 
-/// Of ASCII letters.
-[[nodiscard]] std::string lower(std::string_view text);
-
 /// Adds what a new object is to be: metadata, tags, storage class, encryption.
 void add_metadata(http::Headers& headers, const PutOptions& options, const Config& config);
 /// Adds If-None-Match or If-Match.
