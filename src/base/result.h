@@ -1,19 +1,27 @@
 #pragma once
 
 #include <expected>
+#include <type_traits>
 #include <utility>
 
 #include "godwit/error.h"
 
 namespace godwit {
 
-/// `return fail(Code::invalid_argument, "part size is 0");`
+/// `return fail(Code::invalid_argument, "part size is 0");` Cold, so that the compiler moves what
+/// leads to it out of the way of the code that succeeds.
 template <class... Args>
-[[nodiscard]] std::unexpected<Error> fail(Args&&... args) {
+[[nodiscard, gnu::cold]] std::unexpected<Error> fail(Args&&... args) {
   return std::unexpected<Error>(std::in_place, std::forward<Args>(args)...);
 }
-[[nodiscard]] inline std::unexpected<Error> fail(Error&& error) {
+[[nodiscard, gnu::cold]] inline std::unexpected<Error> fail(Error&& error) {
   return std::unexpected<Error>(std::move(error));
+}
+
+/// The same of an error of any type, for the macros below.
+template <class E>
+[[nodiscard, gnu::cold]] std::unexpected<std::remove_cvref_t<E>> unexpected_of(E&& error) {
+  return std::unexpected<std::remove_cvref_t<E>>(std::forward<E>(error));
 }
 
 }  // namespace godwit
@@ -23,9 +31,9 @@ template <class... Args>
 
 /// `GODWIT_TRY(auto page, parse(text));` declares `page`, or returns the error of `parse`.
 /// The CO_ forms are the same inside a coroutine; `expression` then begins with co_await.
-#define GODWIT_TRY_WITH(keyword, temporary, declaration, expression)     \
-  auto temporary = (expression);                                         \
-  if (!temporary) keyword std::unexpected(std::move(temporary).error()); \
+#define GODWIT_TRY_WITH(keyword, temporary, declaration, expression)             \
+  auto temporary = (expression);                                                 \
+  if (!temporary) keyword ::godwit::unexpected_of(std::move(temporary).error()); \
   declaration = *std::move(temporary)
 #define GODWIT_TRY(declaration, expression) \
   GODWIT_TRY_WITH(return, GODWIT_CONCAT(try_, __LINE__), declaration, expression)
@@ -35,7 +43,7 @@ template <class... Args>
 /// The same for a `Result<void>`, or when the value is not wanted.
 #define GODWIT_CHECK_WITH(keyword, temporary, expression) \
   if (auto temporary = (expression); !temporary)          \
-  keyword std::unexpected(std::move(temporary).error())
+  keyword ::godwit::unexpected_of(std::move(temporary).error())
 #define GODWIT_CHECK(expression) \
   GODWIT_CHECK_WITH(return, GODWIT_CONCAT(try_, __LINE__), expression)
 #define GODWIT_CO_CHECK(expression) \

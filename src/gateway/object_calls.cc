@@ -46,11 +46,13 @@ Step<GetResult> open_object(const Context& context, const Object& object,
     if (!options.range) co_return head;
   }
   auto got = co_await object.bucket.group->get(context, object.key, options);
-  const bool may_be_outside = wanted && !got && got.error().code() == Code::invalid_argument;
+  if (got) {
+    if (size && got->object.info.size != *size) got->object.body.reset();
+    co_return std::move(got->object);
+  }
+  const bool may_be_outside = wanted && got.error().code() == Code::invalid_argument;
   if (may_be_outside) co_return co_await head_of(context, object);
-  GODWIT_CO_TRY(topology::Answer answer, found(std::move(got)));
-  if (size && answer.object.info.size != *size) answer.object.body.reset();
-  co_return std::move(answer.object);
+  co_return found<GetResult>(fail(std::move(got).error()));
 }
 
 /// The last bytes leave only when the store has said that all were right: a client that has as many

@@ -83,7 +83,10 @@ Task<void> ClientExchange::send() {
   const bool with_body = request_.body_size <= kInlineBody;
   out_.reserve(kUsualHead + (with_body ? request_.body_size : 0));
   format_head(request_, *lease_, out_);
-  if (with_body) co_return co_await send_inline();
+  return with_body ? send_inline() : send_in_steps();
+}
+
+Task<void> ClientExchange::send_in_steps() {
   GODWIT_CO_CHECK(co_await write(as_bytes(out_)));
   if (request_.expect == Expect::continue_100) {
     GODWIT_CO_TRY(const bool go_on, co_await await_continue());
@@ -207,21 +210,17 @@ Task<bool> ClientExchange::await_continue() {
 
 Task<ResponseHead> ClientExchange::receive() {
   if (early_) co_return *std::exchange(early_, std::nullopt);
-  for (int interim = 0; interim <= kMostInterimAnswers; ++interim) {
-    GODWIT_CO_TRY(ResponseHead head, co_await receive_head());
-    // Interim answers precede the real one.
-    if (head.status >= 200) co_return head;
-  }
-  co_return fail(Code::corrupted, "the server sends interim answers without end");
-}
-
-Task<ResponseHead> ClientExchange::receive_head() {
-  for (;;) {
+  for (int interim = 0; interim <= kMostInterimAnswers;) {
     GODWIT_CO_TRY(std::optional<ResponseHead> head, take_head());
-    if (head) co_return *std::move(head);
+    if (head && head->status >= 200) co_return *std::move(head);
+    if (head) {
+      ++interim;  // such answers precede the real one
+      continue;
+    }
     GODWIT_CO_TRY(const std::size_t count, co_await read_more(context_, lease_));
     if (count == 0) co_return cut_off(lease_);
   }
+  co_return fail(Code::corrupted, "the server sends interim answers without end");
 }
 
 /// The head that begins the connection's buffer, once it is whole.

@@ -32,13 +32,13 @@ class ClientExchange {
   Error outcome(Error&& error) const;
   [[nodiscard]] Task<void> send();
   [[nodiscard]] Task<void> send_inline();
+  [[nodiscard]] Task<void> send_in_steps();
   [[nodiscard]] Task<void> send_body();
   [[nodiscard]] Task<void> send_chunks();
   [[nodiscard]] Task<void> check_end();
   [[nodiscard]] Task<void> write(ByteSpan bytes);
   [[nodiscard]] Task<bool> await_continue();
   [[nodiscard]] Task<ResponseHead> receive();
-  [[nodiscard]] Task<ResponseHead> receive_head();
   [[nodiscard]] Result<std::optional<ResponseHead>> take_head();
   std::unexpected<Error> source_failed(const Error& error);
   std::unexpected<Error> ended_early(Bytes got);

@@ -42,12 +42,19 @@ Task<std::vector<Member*>> those_that_know(const std::vector<Member*>& stores,
   co_return fresh;
 }
 
+template <class T, class Read>
+Task<T> after_fetch(const Context& context, Takeover& takeover, Member& primary,
+                    const std::string& key, const Read& read) {
+  GODWIT_CO_CHECK(co_await takeover.fetch(context, primary, key));
+  co_return co_await read(primary);
+}
+
 /// What `read` yields once the primary has all that others have acknowledged of the key.
 template <class T, class Read>
 Task<T> when_fresh(const Context& context, Takeover& takeover, Member& primary,
                    const std::string& key, const Read& read) {
-  if (!takeover.is_done()) GODWIT_CO_CHECK(co_await takeover.fetch(context, primary, key));
-  co_return co_await read(primary);
+  if (!takeover.is_done()) return after_fetch<T>(context, takeover, primary, key, read);
+  return read(primary);
 }
 
 }  // namespace
@@ -55,7 +62,12 @@ Task<T> when_fresh(const Context& context, Takeover& takeover, Member& primary,
 /// Calls `here` with the primary, or `there` with its node; where that is lost, with the next one.
 template <class T, class Here, class There>
 Task<T> PrimaryReplica::at_primary(const Context& context, const Here& here, const There& there) {
-  if (!lease_) co_return co_await here(*locate().here);
+  return lease_ ? at_leaseholder<T>(context, here, there) : here(*locate().here);
+}
+
+template <class T, class Here, class There>
+Task<T> PrimaryReplica::at_leaseholder(const Context& context, const Here& here,
+                                       const There& there) {
   while (true) {
     GODWIT_CO_TRY(const Primary primary, co_await until_serving(context));
     if (primary.here != nullptr) co_return co_await here(*primary.here);

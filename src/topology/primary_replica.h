@@ -110,6 +110,9 @@ class PrimaryReplica final : public ReplicaGroup {
   // primary_reads.cc
   template <class T, class Here, class There>
   [[nodiscard]] Task<T> at_primary(const Context& context, const Here& here, const There& there);
+  template <class T, class Here, class There>
+  [[nodiscard]] Task<T> at_leaseholder(const Context& context, const Here& here,
+                                       const There& there);
   template <class T, class From, class There>
   [[nodiscard]] Task<T> read(const Context& context, const std::string& key,
                              const ReadOptions& options, const From& from, const There& there);

@@ -11,7 +11,8 @@ constexpr std::size_t kReadAllStep = 64 * kKiB;
 
 std::size_t take(ByteSpan from, std::size_t& position, MutableByteSpan into) {
   const std::size_t count = std::min(into.size(), from.size() - position);
-  std::ranges::copy(from.subspan(position, count), into.begin());
+  // Not ranges::copy: in libstdc++ 12 that goes byte by byte.
+  std::copy_n(from.subspan(position).begin(), count, into.begin());
   position += count;
   return count;
 }

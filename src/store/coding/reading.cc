@@ -27,7 +27,7 @@ class DecodedBody final : public Body {
       GODWIT_CO_CHECK(co_await go_on());
     }
     const std::size_t count = std::min(into.size(), plain_.size() - at_);
-    std::ranges::copy(as_bytes(plain_).subspan(at_, count), into.begin());
+    std::copy_n(as_bytes(plain_).subspan(at_).begin(), count, into.begin());
     at_ += count;
     co_return count;
   }

@@ -20,7 +20,7 @@ class ResumedBody final : public Body {
   Task<std::size_t> read(MutableByteSpan into) override {
     if (at_ == begun_.size()) co_return co_await rest_.read(into);
     const std::size_t count = std::min(into.size(), begun_.size() - at_);
-    std::ranges::copy(as_bytes(begun_).subspan(at_, count), into.begin());
+    std::copy_n(as_bytes(begun_).subspan(at_).begin(), count, into.begin());
     at_ += count;
     co_return count;
   }
