@@ -1,15 +1,7 @@
 #include <cstdint>
-#include <cstdlib>
 
 #include "cli/config.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
+#include "must.h"
 
 /// Remotes of rclone are read, or refused with the file's name.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

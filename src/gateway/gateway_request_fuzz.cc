@@ -1,16 +1,8 @@
 #include <cstdint>
-#include <cstdlib>
 
 #include "gateway/auth.h"
 #include "gateway/object_headers.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
+#include "must.h"
 
 /// From the bytes of a request to its operation: nobody gets in without the secret, no operation
 /// lacks its bucket, and no range leaves its object.

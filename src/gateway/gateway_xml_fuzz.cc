@@ -1,17 +1,9 @@
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 
 #include "gateway/xml.h"
+#include "must.h"
 #include "store/s3/s3_xml.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
 
 /// What is taken is within its limits, and any key comes back as it was written.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -1,16 +1,8 @@
 #include <cstdint>
-#include <cstdlib>
 
 #include "base/bytes.h"
 #include "http/request_parser.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
+#include "must.h"
 
 /// A request is read to its end or refused; no step takes more than it was given, and steps without
 /// progress end.

@@ -1,15 +1,7 @@
 #include <cstdint>
-#include <cstdlib>
 
 #include "http/response_head.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
+#include "must.h"
 
 /// Whatever a server sends is refused, or understood in one way only.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

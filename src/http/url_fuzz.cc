@@ -1,17 +1,9 @@
 #include "http/url.h"
+#include "must.h"
 
 #include <cstdint>
-#include <cstdlib>
 
 #include "http/proxy.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
 
 /// What is accepted reads back as the same; what is encoded decodes to the same.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -429,6 +429,10 @@ Result<void> Reader::read_s3(const toml::table& root) {
   }
   GODWIT_CHECK(read_named(table.get(kAccessKeys), "s3.keys", &Reader::read_access_key));
   if (s3.keys.empty()) return at(*node, "[s3] has no access key", "add [s3.keys.ID]");
+  const std::string& listen = config_.s3->listen;
+  if (listen == config_.api.listen && !listen.ends_with(":0")) {
+    return at(*node, "[s3] and [api] both listen on " + listen, "give each a port of its own");
+  }
   return {};
 }
 

@@ -1,16 +1,8 @@
 #include <cstdint>
-#include <cstdlib>
 
+#include "must.h"
 #include "service/config.h"
 #include "world/sim/sim_world.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
 
 /// A configuration is read, or refused with the file's name; every store has a scheme, every group
 /// holds together.

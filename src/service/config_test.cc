@@ -59,6 +59,8 @@ TEST(ServiceConfig, an_s3_endpoint_needs_a_bucket_of_a_group_and_a_key_that_may_
   EXPECT_TRUE(says(message(""), "[s3] has no bucket"));
   EXPECT_TRUE(says(message(bucket), "[s3] has no access key"));
   EXPECT_TRUE(says(message(bucket + key), "may do nothing"));
+  EXPECT_TRUE(says(message("listen = \"127.0.0.1:7070\"\n" + bucket + key + "read = \"*\"\n"),
+                   "[s3] and [api] both listen"));
   EXPECT_TRUE(says(message(bucket + "[s3.keys.me]\nread = \"*\"\n"), "has no secret"));
   EXPECT_TRUE(says(message(bucket + key + "list = \"phtos\"\n"), "did you mean 'photos'?"));
   EXPECT_TRUE(says(message("new_buckets_in = \"dosc\"\n"), "f.toml:14: there is no [groups.dosc]"));

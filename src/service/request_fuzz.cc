@@ -1,15 +1,7 @@
 #include <cstdint>
-#include <cstdlib>
 
+#include "must.h"
 #include "service/request.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
 
 /// A target is matched with every route or refused; a body has the fields of the route, or is
 /// refused. The first line is the target, the rest the body.

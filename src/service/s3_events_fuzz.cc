@@ -1,15 +1,7 @@
 #include <cstdint>
-#include <cstdlib>
 
+#include "must.h"
 #include "service/s3_events.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
 
 /// A message is read or refused; what is read names a bucket and keys that may be looked at.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

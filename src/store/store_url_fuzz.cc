@@ -1,16 +1,8 @@
 #include <cstdint>
-#include <cstdlib>
 
+#include "must.h"
 #include "store/etag.h"
 #include "store/spec.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
 
 /// What is accepted is printed as a URL that means the same.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

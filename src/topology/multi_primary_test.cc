@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <cstring>
+
 #include "kv/sim_engine.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
@@ -13,7 +15,8 @@ namespace {
 
 const std::vector<std::string> kRegions = {"sgp1", "nyc3", "fra1"};
 
-/// Takes no object "locked" while it is `locked`. Its marker and "hot" are slow to read.
+/// Takes no object "locked" while it is `locked`. Its marker and "hot" are slow to read, "late"
+/// is slow to write.
 class LockedStore final : public ForwardingStore {
  public:
   LockedStore(std::unique_ptr<Store> inner, const bool& locked)
@@ -21,6 +24,7 @@ class LockedStore final : public ForwardingStore {
   Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                       const PutOptions& options) override {
     if (locked_ && key == "locked") co_return fail(Code::permission_denied, "it is locked");
+    if (key == "late") GODWIT_CO_CHECK(co_await context.sleep(std::chrono::seconds(2)));
     co_return co_await inner().put(context, key, upload, options);
   }
   Task<GetResult> get(const Context& context, const std::string& key,
@@ -299,6 +303,23 @@ TEST_F(MultiPrimaryTest, what_has_lost_a_conflict_is_kept_for_a_while) {
   EXPECT_EQ(kept(), 1U);
   wait(std::chrono::hours(2));
   EXPECT_EQ(kept(), 0U);
+  EXPECT_TRUE(test::run_task(world_, group_->close()));
+}
+
+TEST_F(MultiPrimaryTest, a_loser_that_is_restored_before_its_winner_has_arrived_keeps_that) {
+  open({"fra1", "sgp1", "nyc3"});
+  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
+  (void)put("fra1", "late", "loser");
+  (void)put("sgp1", "late", "winner");
+  EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", false)));
+  wait(std::chrono::seconds(1));
+  const ReviewQuery there{.store = "fra1"};
+  const std::string id = test::run_task(world_, group_->review(context_, there))->items.at(0).id;
+  EXPECT_TRUE(test::run_task(world_, group_->resolve(context_, id, ReviewAction::restore)));
+  wait(std::chrono::seconds(5));
+  EXPECT_EQ(shown("late"), "loser|loser|loser");
+  const auto kept = group_->members().front()->replica->store().list({".godwit/conflicts/"});
+  EXPECT_EQ(test::run_task(world_, kept->next(context_))->at(0).size, std::strlen("winner"));
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 

@@ -1,16 +1,12 @@
 #include <cstdint>
-#include <cstdlib>
 
+#include "must.h"
 #include "store/coding/frames.h"
 
 namespace {
 
 using namespace godwit;
 using namespace godwit::coding;
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
 
 /// What is read as an index says what is written as it.
 void read_index(const FrameFormat& format, ByteSpan bytes) {

@@ -1,17 +1,9 @@
 #include <array>
 #include <cstdint>
-#include <cstdlib>
 
+#include "must.h"
 #include "store/s3/s3_metadata_service.h"
 #include "store/s3/s3_profile.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
 
 /// Keys come whole or not at all, from files and from services.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

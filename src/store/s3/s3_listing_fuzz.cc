@@ -1,15 +1,7 @@
 #include <cstdint>
-#include <cstdlib>
 
+#include "must.h"
 #include "store/s3/s3_xml.h"
-
-namespace {
-
-void must(bool holds) {
-  if (!holds) std::abort();
-}
-
-}  // namespace
 
 /// What is taken for a page is whole: its rows have names, and there is a way on when there is
 /// more.
