@@ -255,8 +255,10 @@ void Output::summary(const transfer::GcSummary& summary, transfer::Run run) {
     say(dump(json));
     return;
   }
+  const std::uint64_t young = summary.found - summary.removed - summary.failed;
   say(count(summary.found, "unfinished uploads, ") + done(summary.removed, "removed, ", run) +
-      count(summary.failed, "failed"));
+      count(summary.failed, "failed") +
+      (young > 0 ? ", " + count(young, "younger than --older-than") : ""));
 }
 
 void Output::entry(const ListEntry& entry, Detail detail) {

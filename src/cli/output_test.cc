@@ -172,10 +172,12 @@ TEST(Output, a_dry_gc_says_would) {
   const transfer::GcSummary summary{.found = 3, .removed = 2, .failed = 0};
   Screen dry(Format::text);
   dry.output.summary(summary, transfer::Run::dry);
-  EXPECT_EQ(dry.out.str(), "3 unfinished uploads, 2 would be removed, 0 failed\n");
+  EXPECT_EQ(dry.out.str(),
+            "3 unfinished uploads, 2 would be removed, 0 failed, 1 younger than --older-than\n");
   Screen real(Format::text);
   real.output.summary(summary, transfer::Run::real);
-  EXPECT_EQ(real.out.str(), "3 unfinished uploads, 2 removed, 0 failed\n");
+  EXPECT_EQ(real.out.str(),
+            "3 unfinished uploads, 2 removed, 0 failed, 1 younger than --older-than\n");
   Screen json(Format::json);
   json.output.summary(summary, transfer::Run::real);
   EXPECT_EQ(json.json()["removed"], 2);

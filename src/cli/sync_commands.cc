@@ -427,7 +427,9 @@ void add_verify(CLI::App& app, Chosen& chosen, const char* name, const char* hel
 void add_gc(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<SyncArguments>();
   CLI::App& command = *app.add_subcommand("gc", "free multipart uploads that nobody finished");
-  command.footer("\nExamples:\n  godwit gc --older-than 7d -n s3://b");
+  command.footer(
+      "\nExamples:\n  godwit gc --older-than 7d -n s3://b\n"
+      "  godwit gc sgp1:      the store of that name in the config file");
   command.add_option("STORE", a->source, "where to look")->required();
   command.add_option("--older-than", a->older_than, "only uploads begun this long ago")
       ->capture_default_str();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "replica/archive.h"
+#include "replica/details.h"
 #include "replica/version_key.h"
 #include "store/etag.h"
 #include "transfer/comparison.h"
@@ -125,7 +126,8 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const Wanted&
       continue;
     }
     last = std::move(copied).error();
-    const bool is_over = last.code() == Code::precondition_failed;
+    // Our store would say the same of the next source, whose own failure must not hide that.
+    const bool is_over = last.code() == Code::precondition_failed || is_refused(store_, last);
     if (is_over || last.outcome() != Outcome::not_applied) break;
   }
   co_return fail(std::move(last).at(location_of(store_, "copy", wanted.key)));
@@ -149,8 +151,9 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   Store& from = source.replica->store();
   ListEntry row = source.row;
   if (row.etag.empty()) {
-    GODWIT_CO_TRY(const ObjectInfo there, co_await from.head(context, row.key));
-    row = row_of(there);
+    GODWIT_CO_TRY(const auto there, co_await look(context, from, row.key));
+    if (!there) co_return no_such_object();
+    row = row_of(*there);
   }
   const Owner owner = options_.owner_of(wanted.key);
   const auto is_stamped = [&](const ObjectInfo& info) {

@@ -236,7 +236,7 @@ std::string todo_of(const Attention& attention, const std::string& group) {
            where + " --delete";
   }
   if (kind == "paused") return "godwit targets resume" + where;
-  if (kind == "warning") return "what the message says";
+  if (kind == "warning") return "wait while it is compared or filled; else mend what is named";
   if (kind == "full") return "make room there; removals are still carried out";
   if (kind == "failed") {
     return "what the message says; to fill a new store in its place: godwit targets remove" +

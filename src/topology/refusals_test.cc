@@ -114,6 +114,18 @@ TEST_F(RefusalsTest, an_older_version_that_no_file_can_be_holds_up_nothing) {
   EXPECT_EQ(files.tasks, 0U);
 }
 
+TEST_F(RefusalsTest, what_two_directories_cannot_hold_holds_up_neither) {
+  keep_versions_ = 1h;
+  open({{"a", "memory"}, {"b", "file"}, {"c", "file"}});
+  put("a", "folder/");
+  put("a", "folder/");
+  wait(5s);
+  for (const TargetStatus& store : group_->status().targets) {
+    EXPECT_EQ(store.tasks, 0U) << store.name;
+    EXPECT_EQ(store.lag, 0s) << store.name;
+  }
+}
+
 TEST_F(RefusalsTest, without_a_primary_a_repair_removes_nothing) {
   open({{"a", "memory"}, {"b", "memory"}});
   const FindingSink nobody;

@@ -280,6 +280,25 @@ class OnDirectory(AnyPrimary, Lab):
             self.get("folder/")
         self.s3.delete_object(Bucket="bucket", Key="folder/")
 
+    def test_a_key_that_no_target_can_hold_is_taken_and_holds_up_no_switchover(self):
+        self.urls["rgw"] = f"file://{self.path('second')}"
+        self.begin("rocks", 'mode = "semi_sync"\nkeep_versions = "1d"\n')
+        for _ in range(2):
+            self.put("folder/", b"")
+        self.s3.delete_object(Bucket="bucket", Key="folder/")
+        self.godwit("switchover", "dir", "--yes")
+
+    def test_targets_answer_reads_while_the_primary_is_lost_and_not_replaced(self):
+        self.urls.pop("rgw")
+        self.begin("dir", 'mode = "sync"\nread_preference = "nearest"\n')
+        self.put("k", b"there")
+        self.godwit("failover", "--pause")
+        os.rename(self.path("dir"), self.path("gone"))
+        self.wait_for(lambda: self.daemon.get(GROUP)["primary_health"] == "unhealthy")
+        self.assertEqual(self.get("k"), b"there")
+        self.assertEqual(self.s3.list_objects_v2(Bucket="bucket")["KeyCount"], 1)
+        os.rename(self.path("gone"), self.path("dir"))
+
     def test_a_restored_object_has_its_md5(self):
         self.begin("dir", 'keep_versions = "1d"\n')
         self.put("k", b"first")
