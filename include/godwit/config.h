@@ -137,7 +137,7 @@ struct ReplicationConfig {
 /// would be another's; nor with the places where catalogs are kept. Looks where links lead, and
 /// does no other I/O. `data_dir`: a directory that holds those of all groups; empty: there is none.
 /// Failure: invalid_argument for two places that are one, or of which one lies inside the other;
-/// and as `validate`.
+/// for a prefix that does not end in '/'; and as `validate`.
 [[nodiscard]] Result<void> check_places(std::span<const ReplicationConfig> groups,
                                         const std::string& data_dir = {});
 

@@ -36,6 +36,15 @@ Result<void> check_apart(const PlacedStore& one, const PlacedStore& other) {
   return fail(std::move(apart).error().because_of(name(one) + " and " + name(other)));
 }
 
+/// Commands take "s3://b/photos" for a folder. A group would put "photoscat.jpg" beside it.
+Result<void> check_prefix(const api::Member& member) {
+  const std::string& prefix = member.spec.prefix;
+  if (member.spec.scheme == "file" || prefix.empty() || prefix.ends_with('/')) return {};
+  return fail(Error(Code::invalid_argument,
+                    "the prefix '" + prefix + "' of the store '" + member.name + "' is no folder")
+                  .with_hint("end it with '/' in its url"));
+}
+
 /// With a slash at its end, and no link on its way.
 std::string place_of(Disk& disk, const std::string& directory) {
   std::error_code ignored;
@@ -79,6 +88,7 @@ Result<void> check_places(std::span<const ReplicationConfig> groups, const std::
     for (api::Member& member : plan.members) {
       // Each group has a memory of its own, and what a program brings along only that knows.
       if (member.spec.scheme == "memory" || member.items) continue;
+      GODWIT_CHECK(check_prefix(member));
       for (const std::string& each : kept) {
         GODWIT_CHECK(api::check_data_dir(world.disk(), member, each));
       }

@@ -36,7 +36,7 @@ class RequestParser {
   [[nodiscard]] bool is_done() const;
   /// Once, when there is a head. `peer` is empty.
   [[nodiscard]] RequestHead take_head();
-  /// Whether the client wants to go on with this connection.
+  /// Whether the client wants to go on with this connection. Never in HTTP/1.0.
   [[nodiscard]] bool keep_alive() const;
   /// Whether it waits for "100 Continue".
   [[nodiscard]] bool expects_continue() const;

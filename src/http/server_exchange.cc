@@ -165,6 +165,10 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
     if (!used) co_return fail(Code::invalid_argument, used.error().message());
     wire_.begin += *used;
     if (*used > 0) continue;
+    // The parser takes those only as a whole.
+    if (wire_.unread().size() > wire_.options.max_head) {
+      co_return fail(Code::invalid_argument, "the line of a chunk, or the trailer, is too long");
+    }
     const auto room = static_cast<std::size_t>(
         std::clamp<Bytes>(parser_.length().value_or(kReadSize), kHeadRoom, kReadSize));
     GODWIT_CO_TRY(const std::size_t more, co_await wire_.read_more(deadline, room));

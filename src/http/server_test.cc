@@ -280,6 +280,16 @@ TEST_F(ServerTest, a_body_of_bad_chunks_is_an_error_of_its_client_and_ends_the_c
                   .starts_with("HTTP/1.1 200 "));
 }
 
+TEST_F(ServerTest, what_lies_between_chunks_is_no_longer_than_a_head) {
+  std::string stored;
+  start({.idle_timeout = 100ms}, [&stored](Exchange& exchange) { return store(exchange, stored); });
+  const std::string head = "PUT /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
+  const std::string much(kMiB, 'x');
+  for (const std::string& chunks : {"5;" + much, "5\r\nhello\r\n0\r\nTrailer: " + much}) {
+    EXPECT_TRUE(ask(head + chunks).starts_with("HTTP/1.1 400 "));
+  }
+}
+
 TEST_F(ServerTest, who_asks_for_nothing_is_sent_away) {
   start({.keep_alive = 100ms});
   EXPECT_TRUE(ask("GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a "));

@@ -117,6 +117,7 @@ struct Copier::Impl {
     GODWIT_CO_TRY(GetResult got, co_await stores.source.get(context, entry.key, get));
     if (guard.fits && !guard.fits(got.info)) co_return fail(not_wanted(stores.source, entry.key));
     if (got.info.etag == layout.etag && layout.part_size) got.info.part_size = layout.part_size;
+    if (got.info.etag == entry.etag && cuts.size() == 1) got.info.part_size = cuts.front();
     const Proof proof = proof_for(stores, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
     // A token that nothing will prove must not be recorded as if it were.

@@ -21,6 +21,15 @@ TEST_P(List, keys_come_in_the_order_of_their_bytes) {
   }
 }
 
+TEST_P(List, what_godwit_keeps_for_itself_is_listed_only_to_who_asks_for_it) {
+  if (store().identity().scheme == "memory") GTEST_SKIP() << "no command reaches it";
+  const Keys all = {"!", ".godwit/staged/1", ".godwit/staged/2", "a"};
+  for (const std::string& key : all) ASSERT_TRUE(put(key, "x"));
+  EXPECT_EQ(keys({.page_size = 1}), (Keys{"!", "a"}));
+  EXPECT_EQ(keys({.depth = Depth::level}), (Keys{"!", "a"}));
+  EXPECT_EQ(keys({.prefix = ".godwit/staged/"}), (Keys{all[1], all[2]}));
+}
+
 TEST_P(List, an_empty_store_has_an_empty_listing_and_it_stays_at_its_end) {
   EXPECT_TRUE(keys().empty());
   ASSERT_TRUE(put("k", "x"));

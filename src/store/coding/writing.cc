@@ -45,6 +45,8 @@ Coding unsealed(const Coding& coding) {
 
 std::string coded_as_a_whole(const std::string& body, const Coding& coding) {
   std::string coded;
+  // Sealed bytes are a little more than those that came: else their room would double at the end.
+  if (coding.seal) coded.reserve(kSealHeader + chunks_of(body.size()) * kAroundChunk + body.size());
   Encoder encoder(coding);
   encoder.add(as_bytes(body), coded);
   encoder.finish(coded);
@@ -154,16 +156,16 @@ Task<PutResult> Writing::put(const Context& context, const std::string& key, Upl
   co_return co_await put_small(context, key, std::move(body), here);
 }
 
-Writing::Coded Writing::code(const std::string& body, const PutOptions& options,
-                             Coding coding) const {
-  Coded coded{.bytes = body, .options = options, .etag = options.content_etag};
-  const Md5Digest digest = md5(as_bytes(body));
+Writing::Coded Writing::code(std::string body, const PutOptions& options, Coding coding) const {
+  const Bytes size = body.size();
+  Coded coded{.bytes = std::move(body), .options = options, .etag = options.content_etag};
+  const Md5Digest digest = md5(as_bytes(coded.bytes));
   coded.checked = check_token(options.content_etag, digest);
   if (coded.etag.empty()) coded.etag = to_hex(digest);
   if (!coded.checked) return coded;
-  if (coding.compression != Compression::none && body.size() >= spec_.min_size) {
-    std::string compressed = coded_as_a_whole(body, unsealed(coding));
-    coded.changed = is_gain(body.size(), compressed.size());
+  if (coding.compression != Compression::none && size >= spec_.min_size) {
+    std::string compressed = coded_as_a_whole(coded.bytes, unsealed(coding));
+    coded.changed = is_gain(size, compressed.size());
     if (coded.changed) coded.bytes = std::move(compressed);
   }
   if (!coded.changed) coding.compression = Compression::none;
@@ -174,14 +176,14 @@ Writing::Coded Writing::code(const std::string& body, const PutOptions& options,
     coded.changed = true;
   }
   if (!coded.changed) return coded;
-  coded.options = marked(options, coding, body.size(), coded.etag);
+  coded.options = marked(options, coding, size, coded.etag);
   return coded;
 }
 
 Task<PutResult> Writing::put_small(const Context& context, const std::string& key, std::string body,
                                    const PutOptions& options) {
-  auto work = [this, body = std::move(body), &options, coding = new_coding()] {
-    return code(body, options, coding);
+  auto work = [this, body = std::move(body), &options, coding = new_coding()]() mutable {
+    return code(std::move(body), options, coding);
   };
   const Coded coded = co_await run_blocking(world_, std::move(work));
   if (!coded.checked) co_return fail(Error(coded.checked.error()));

@@ -57,7 +57,7 @@ class Writing {
   [[nodiscard]] Task<PutResult> put_coded(const Context& context, const std::string& key,
                                           Upload upload, const PutOptions& options,
                                           const Coding& coding);
-  [[nodiscard]] Coded code(const std::string& body, const PutOptions& options, Coding coding) const;
+  [[nodiscard]] Coded code(std::string body, const PutOptions& options, Coding coding) const;
 
   World& world_;
   Store& inner_;

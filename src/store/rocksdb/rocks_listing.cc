@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/objects.h"
+
 namespace godwit::rocks {
 namespace {
 
@@ -19,6 +21,7 @@ class Walk {
         page_size_(options.page_size),
         prefix_(root + options.prefix),
         after_(root + options.start_after),
+        hidden_(options.prefix.empty() ? root + std::string(kOwnKeys) : ""),
         root_size_(root.size()) {
     range_.first = object_row(std::max(prefix_, after_));
     range_.end = behind(kObjects);
@@ -57,7 +60,7 @@ class Walk {
       }
       range_.first = object_row(entry.key) + (entry.is_prefix ? kBehindAll : '\0');
       if (entry.is_prefix) rows_ = kFewRows;
-      if (entry.key <= after_) continue;
+      if (entry.key <= after_ || entry.key == hidden_) continue;
       entry.key.erase(0, root_size_);
       page.push_back(std::move(entry));
     }
@@ -67,6 +70,8 @@ class Walk {
   /// What a listing of this depth says of an object: itself, or the prefix that it is below.
   [[nodiscard]] Result<ListEntry> entry_of(const kv::Row& row) const {
     const std::string key = row.key.substr(1);
+    if (!hidden_.empty() && key.starts_with(hidden_))
+      return ListEntry{.key = hidden_, .is_prefix = true};
     const std::size_t slash = depth_ == Depth::level && key.starts_with(prefix_)
                                   ? key.find('/', prefix_.size())
                                   : std::string::npos;
@@ -85,6 +90,7 @@ class Walk {
   std::string prefix_;
   std::string after_;   // exclusive
   std::string before_;  // exclusive; empty: none
+  std::string hidden_;  ///< a prefix that is jumped over; empty: none
   std::size_t root_size_;
   kv::Range range_;  // what is still to come
   std::size_t rows_ = kFewRows;

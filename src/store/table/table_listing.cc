@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "store/objects.h"
 #include "store/table/table.h"
 
 namespace godwit::table {
@@ -26,6 +27,7 @@ class Walk {
       : depth_(options.depth),
         prefix_(root + options.prefix),
         after_(root + options.start_after),
+        hidden_(options.prefix.empty() ? root + std::string(kOwnKeys) : ""),
         root_size_(root.size()),
         first_(std::max(prefix_, after_)),
         end_(behind(prefix_)) {
@@ -50,7 +52,7 @@ class Walk {
       }
       first_ = entry.is_prefix ? behind(entry.key) : entry.key + kNext;
       if (entry.is_prefix) rows_ = kFewRows;
-      if (entry.key <= after_) continue;
+      if (entry.key <= after_ || entry.key == hidden_) continue;
       entry.key.erase(0, root_size_);
       page.push_back(std::move(entry));
     }
@@ -59,6 +61,8 @@ class Walk {
  private:
   /// What a listing of this depth says of an object: itself, or the prefix that it is below.
   [[nodiscard]] ListEntry entry_of(const ListEntry& row) const {
+    if (!hidden_.empty() && row.key.starts_with(hidden_))
+      return {.key = hidden_, .is_prefix = true};
     const std::size_t slash =
         depth_ == Depth::level ? row.key.find('/', prefix_.size()) : std::string::npos;
     if (slash == std::string::npos) return row;
@@ -72,6 +76,7 @@ class Walk {
   std::string prefix_;
   std::string after_;   ///< exclusive
   std::string before_;  ///< exclusive; empty: none
+  std::string hidden_;  ///< a prefix that is jumped over; empty: none
   std::size_t root_size_;
   std::string first_;
   std::string end_;
