@@ -1,7 +1,7 @@
 #include <cstdint>
 
 #include "cli/config.h"
-#include "must.h"
+#include "support/must.h"
 
 /// Remotes of rclone are read, or refused with the file's name.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

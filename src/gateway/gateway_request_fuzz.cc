@@ -2,7 +2,7 @@
 
 #include "gateway/auth.h"
 #include "gateway/object_headers.h"
-#include "must.h"
+#include "support/must.h"
 
 /// From the bytes of a request to its operation: nobody gets in without the secret, no operation
 /// lacks its bucket, and no range leaves its object.

@@ -2,8 +2,8 @@
 #include <cstdint>
 
 #include "gateway/xml.h"
-#include "must.h"
 #include "store/s3/s3_xml.h"
+#include "support/must.h"
 
 /// What is taken is within its limits, and any key comes back as it was written.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -2,7 +2,7 @@
 
 #include "base/bytes.h"
 #include "http/request_parser.h"
-#include "must.h"
+#include "support/must.h"
 
 /// A request is read to its end or refused; no step takes more than it was given, and steps without
 /// progress end.

@@ -1,7 +1,7 @@
 #include <cstdint>
 
 #include "http/response_head.h"
-#include "must.h"
+#include "support/must.h"
 
 /// Whatever a server sends is refused, or understood in one way only.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

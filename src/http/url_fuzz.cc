@@ -1,5 +1,5 @@
 #include "http/url.h"
-#include "must.h"
+#include "support/must.h"
 
 #include <cstdint>
 

@@ -1,7 +1,7 @@
 #include <cstdint>
 
-#include "must.h"
 #include "service/config.h"
+#include "support/must.h"
 #include "world/sim/sim_world.h"
 
 /// A configuration is read, or refused with the file's name; every store has a scheme, every group

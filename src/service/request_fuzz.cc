@@ -1,7 +1,7 @@
 #include <cstdint>
 
-#include "must.h"
 #include "service/request.h"
+#include "support/must.h"
 
 /// A target is matched with every route or refused; a body has the fields of the route, or is
 /// refused. The first line is the target, the rest the body.

@@ -1,7 +1,7 @@
 #include <cstdint>
 
-#include "must.h"
 #include "service/s3_events.h"
+#include "support/must.h"
 
 /// A message is read or refused; what is read names a bucket and keys that may be looked at.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

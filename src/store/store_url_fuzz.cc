@@ -1,8 +1,8 @@
 #include <cstdint>
 
-#include "must.h"
 #include "store/etag.h"
 #include "store/spec.h"
+#include "support/must.h"
 
 /// What is accepted is printed as a URL that means the same.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -1,7 +1,7 @@
 #include <cstdint>
 
-#include "must.h"
 #include "store/coding/frames.h"
+#include "support/must.h"
 
 namespace {
 

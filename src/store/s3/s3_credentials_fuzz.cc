@@ -1,9 +1,9 @@
 #include <array>
 #include <cstdint>
 
-#include "must.h"
 #include "store/s3/s3_metadata_service.h"
 #include "store/s3/s3_profile.h"
+#include "support/must.h"
 
 /// Keys come whole or not at all, from files and from services.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

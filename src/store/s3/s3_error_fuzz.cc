@@ -1,9 +1,9 @@
 #include <cstdint>
 
-#include "must.h"
 #include "store/s3/s3_errors.h"
 #include "store/s3/s3_xml.h"
 #include "store/s3/s3_xml_reader.h"
+#include "support/must.h"
 
 /// The walk ends, opens as often as it closes, and every refusal becomes an error with words.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

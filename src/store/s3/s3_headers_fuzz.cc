@@ -1,8 +1,8 @@
 #include <cstdint>
 
 #include "http/response_head.h"
-#include "must.h"
 #include "store/s3/s3_headers.h"
+#include "support/must.h"
 
 /// A head that is HTTP tells an object or is refused; names of metadata are in lower case.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

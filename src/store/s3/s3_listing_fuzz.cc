@@ -1,7 +1,7 @@
 #include <cstdint>
 
-#include "must.h"
 #include "store/s3/s3_xml.h"
+#include "support/must.h"
 
 /// What is taken for a page is whole: its rows have names, and there is a way on when there is
 /// more.
