@@ -524,7 +524,8 @@ def memory_case():
     print("## One PUT of 1 GiB to three regions, `sync`\n\nThe first is the primary. Each row is of a new daemon.\n")
     rows = []
     for regions, third in (("RGW and two directories", "file://{home}/c"),
-                           ("RGW, directory, RocksDB", "rocksdb://{home}/c")):
+                           ("RGW, directory, RocksDB", "rocksdb://{home}/c"),
+                           ("RGW, directory, RocksDB with `memory=24MiB`", "rocksdb://{home}/c?memory=24MiB")):
         with godwit([new_rgw_bucket().url, "file://{home}/b", third], "sync") as daemon:
             rows.append(huge_put(regions, daemon))
     table(["regions", "s", "CPU-s", "MiB before", "MiB at most", "GiB from the client", "to RGW", "from RGW",
