@@ -119,8 +119,11 @@ asio::awaitable<void> read_parts(const Context& context, Store& store,
     std::string key = std::move(keys.back());
     keys.pop_back();
     auto part = co_await read_part(context, store, std::move(key));
-    if (!part) parts = fail(std::move(part).error());
-    if (parts) parts->push_back(std::move(part->info));
+    if (!part) {
+      parts = fail(std::move(part).error());
+    } else if (parts) {
+      parts->push_back(std::move(part->info));
+    }
   }
 }
 
