@@ -315,7 +315,7 @@ class OnDirectory(AnyPrimary, Lab):
         parts = [noise(5 * MIB), b"plain words " * MIB, b"rest"]
         for key, sent, order in ("parts", parts, [3, 2, 1, 2]), ("one", [b"little"], None), ("empty", [b""], None):
             etag = self.upload(key, sent, order, Metadata={"a": "b"})["ETag"]
-            self.assertEqual(etag, etag_of(*sent, whole=False) if sent[0] else etag)
+            self.assertEqual(etag, etag_of(*sent, whole=False))
             self.check_everywhere(key, b"".join(sent), etag)
             self.assertEqual(self.s3.head_object(Bucket="bucket", Key=key)["Metadata"], {"a": "b"})
         self.put("large", noise(20 * MIB))
