@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/text.h"
 #include "world/disk.h"
 
 namespace godwit::s3 {
@@ -15,12 +16,6 @@ constexpr std::string_view kBlanks = " \t\r\n";
 constexpr std::array<std::string_view, 7> kOtherWays = {
     "role_arn",      "source_profile", "web_identity_token_file", "sso_session",
     "sso_start_url", "sso_account_id", "credential_process"};
-
-std::string_view take_line(std::string_view& text) {
-  const std::string_view line = text.substr(0, text.find('\n'));
-  text.remove_prefix(std::min(text.size(), line.size() + 1));
-  return line;
-}
 
 /// `profile "my own"` → `profile my own`.
 std::string title_of(std::string_view inside) {
@@ -61,7 +56,7 @@ Result<std::optional<Settings>> parse_section(std::string_view text,
   bool inside = false;
   std::string outer;
   for (std::size_t number = 1; !text.empty(); ++number) {
-    const std::string_view whole = take_line(text);
+    const std::string_view whole = take_until(text, '\n');
     const std::string_view line = trim(whole);
     if (line.empty() || line.front() == '#' || line.front() == ';') continue;
     if (line.front() == '[') {
