@@ -165,7 +165,7 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
     if (!used) co_return fail(Code::invalid_argument, used.error().message());
     wire_.begin += *used;
     if (*used > 0) continue;
-    // The parser takes those only as a whole.
+    // The parser needs a whole chunk line, or trailer, in the buffer: that must not grow for ever.
     if (wire_.unread().size() > wire_.options.max_head) {
       co_return fail(Code::invalid_argument, "the line of a chunk, or the trailer, is too long");
     }

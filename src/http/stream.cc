@@ -48,7 +48,7 @@ class AsioStream : public Base {
 
   asio::awaitable<void> write(ByteSpan bytes, error_code& error) override {
     if constexpr (std::is_same_v<S, tcp::socket>) {
-      // Most fit at once, and then need no turn of the event loop. A failure comes again below.
+      // Most writes fit the socket's buffer, and need not wait. The loop below reports errors.
       const auto count =
           ::send(socket_.native_handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
       if (count > 0) bytes = bytes.subspan(static_cast<std::size_t>(count));

@@ -126,7 +126,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const Wanted&
       continue;
     }
     last = std::move(copied).error();
-    // Our store would say the same of the next source, whose own failure must not hide that.
+    // If our store refuses the key, no source helps, and its error would hide the refusal.
     const bool is_over = last.code() == Code::precondition_failed || is_refused(store_, last);
     if (is_over || last.outcome() != Outcome::not_applied) break;
   }

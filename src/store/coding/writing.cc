@@ -45,7 +45,7 @@ Coding unsealed(const Coding& coding) {
 
 std::string coded_as_a_whole(const std::string& body, const Coding& coding) {
   std::string coded;
-  // Sealed bytes are a little more than those that came: else their room would double at the end.
+  // Sealing adds a little: without this the buffer would double for the last chunk.
   if (coding.seal) coded.reserve(kSealHeader + chunks_of(body.size()) * kAroundChunk + body.size());
   Encoder encoder(coding);
   encoder.add(as_bytes(body), coded);

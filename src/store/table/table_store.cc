@@ -126,7 +126,7 @@ class TableStore final : public Driver {
       co_return fail(Error(Code::corrupted, "the bytes that arrived are not those promised")
                          .with(Retry::later));
     }
-    // One of parts its writer has proven: here nobody knows where they ended.
+    // A multipart ETag cannot be checked here, without the part sizes. The writer has checked it.
     if (promised && promised->parts > 0) row.info.etag = options.content_etag;
     GODWIT_CO_TRY(const bool is_put, co_await table_->put(context, row, options));
     if (!is_put) {
