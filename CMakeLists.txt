@@ -1,8 +1,12 @@
 cmake_minimum_required(VERSION 3.25)
+
+list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
+include(GodwitCompiler)
+godwit_select_compiler()
 project(godwit VERSION 0.1.0 LANGUAGES CXX
         DESCRIPTION "Cross-region replication over the storage you already run")
+godwit_check_compiler()
 
-list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/cmake")
 include(GodwitSettings)
 include(GodwitTargets)
 
@@ -11,9 +15,8 @@ include(GodwitLibrary)
 add_executable(godwit src/cli/main.cc)
 target_link_libraries(godwit PRIVATE godwit_cli godwit_allocator)
 if(GODWIT_TESTS)
-  add_subdirectory(sim)
   add_subdirectory(tests)
-  add_subdirectory(bench)
+  add_subdirectory(bench EXCLUDE_FROM_ALL)
 endif()
 if(GODWIT_TESTS OR GODWIT_PYTHON)
   add_subdirectory(python)

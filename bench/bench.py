@@ -3,7 +3,7 @@
 
 Each case runs godwit and the peer in turn, ROUNDS times, and prints medians: wall time, client CPU
 (user + system of the process, by wait4), peak memory, and the ratios. Cases on S3 need two
-services in GODWIT_TEST_S3_A and _B (tests/rgw/with_rgw.sh starts them). Nothing is asserted.
+services in GODWIT_TEST_S3_A and _B (tests/support/with_rgw.sh starts them). Nothing is asserted.
 """
 import contextlib
 import glob
@@ -114,7 +114,7 @@ def files_case(name, count, size):
 class S3Case:
     def __init__(self):
         if not A:
-            sys.exit("S3 cases: run this by tests/rgw/with_rgw.sh")
+            sys.exit("S3 cases: run this by tests/support/with_rgw.sh")
         import boto3
         self.clients = [boto3.client("s3", endpoint_url=e, region_name="us-east-1") for e in (A, B)]
         with open(os.environ["RCLONE_CONFIG"], "w") as config:
@@ -610,7 +610,7 @@ def multisite_case():
             {"Id": "godwit", "TopicArn": topic, "Events": ["s3:ObjectCreated:*"]}]})
     arrivals("godwit", case.clients, bucket)
     service.close()
-    rgw = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/rgw/rgw.sh")
+    rgw = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/support/rgw.sh")
     subprocess.run([rgw, "join", "a", "b"], check=True)
     case.clients[0].create_bucket(Bucket=bucket)
     seconds_until(lambda: has(case.clients[1], bucket, "", 0), 0.1)

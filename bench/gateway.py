@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Measures the S3 endpoint beside nginx, SeaweedFS and Ceph RGW, in one run, and prints Markdown:
-tests/rgw/with_rgw.sh bench/gateway.py PATH/TO/godwit [CASE...]. The cases are proxy, server and memory.
+tests/support/with_rgw.sh bench/gateway.py PATH/TO/godwit [CASE...]. The cases are proxy, server and memory.
 
 It needs bench/s3_load and bench/group_bench of the same build, nginx (apt install nginx-light), and `weed` in PATH
 (micromamba create -p DIR -c conda-forge seaweedfs). A goal whose peer is missing is "not measured".

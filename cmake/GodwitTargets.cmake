@@ -1,10 +1,15 @@
-# Who may include whom: a folder's target and the targets below it (docs/internals/layers.md).
-# A dependency that is not named here does not configure, so a wrong include does not build long.
-set(GODWIT_LAYERS base world kv http store store_memory store_file store_rocksdb store_s3 store_table store_redis store_postgres
-                  store_schemes store_layers store_coding version catalog coordination transfer replica quorum topology peers gateway api postgres patroni service cli)
+# Functions that define libraries, programs and tests.
 
-# godwit_add_library(NAME SOURCES a.cc ... DEPS base world ... [LINK lib ...] [TESTS a_test.cc ...])
-# makes godwit_NAME, and one test binary of the folder's tests.
+# The layers of src/, lowest first. A layer may depend only on earlier layers
+# (docs/internals/layers.md).
+set(GODWIT_LAYERS
+  base world kv http store store_memory store_file store_rocksdb store_s3 store_table store_redis
+  store_postgres store_schemes store_layers store_coding version catalog coordination transfer
+  replica quorum topology peers gateway api postgres patroni service cli)
+
+# godwit_add_library(NAME SOURCES file... DEPS layer... [LINK library...]
+#                    [TESTS file... [TEST_DEPS layer...]])
+# Defines the library godwit_NAME and, with TESTS, the unit test NAME_test.
 function(godwit_add_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LINK;TESTS;TEST_DEPS" ${ARGN})
   list(FIND GODWIT_LAYERS ${name} own)
@@ -31,39 +36,27 @@ function(godwit_add_library name)
   endif()
 endfunction()
 
-# godwit_add_test(NAME SOURCES ... DEPS layer ... [LINK lib ...] [LABELS ...]): one binary, one entry.
-function(godwit_add_test name)
-  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LINK;LABELS" ${ARGN})
+# godwit_add_program(NAME SOURCES file... [DEPS layer...] [LINK library...])
+# Defines a program for tests or benchmarks. The program can include "support/..." headers.
+function(godwit_add_program name)
+  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LINK" ${ARGN})
+  list(TRANSFORM ARG_DEPS PREPEND godwit_)
   add_executable(${name} ${ARG_SOURCES})
-  foreach(dep ${ARG_DEPS})
-    target_link_libraries(${name} PRIVATE godwit_${dep})
-  endforeach()
-  target_link_libraries(${name} PRIVATE ${ARG_LINK} GTest::gmock GTest::gtest_main)
+  target_link_libraries(${name} PRIVATE godwit_base ${ARG_DEPS} ${ARG_LINK})
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
   target_precompile_headers(${name} REUSE_FROM godwit_base)
-  add_test(NAME ${name} COMMAND ${name})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 600 LABELS "${ARG_LABELS}")
 endfunction()
 
-# godwit_add_fuzz(NAME DEPS layer ...): x_fuzz.cc as NAME, with the corpus fuzz/corpus/<x>. Without
-# GODWIT_FUZZ it is a test that runs the corpus once.
-function(godwit_add_fuzz name)
-  cmake_parse_arguments(ARG "" "" "DEPS" ${ARGN})
-  add_executable(${name} ${name}.cc)
-  target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)
-  foreach(dep ${ARG_DEPS})
-    target_link_libraries(${name} PRIVATE godwit_${dep})
-  endforeach()
-  target_precompile_headers(${name} REUSE_FROM godwit_base)
-  if(NOT TARGET fuzz_targets)
-    add_custom_target(fuzz_targets)
-  endif()
-  add_dependencies(fuzz_targets ${name})
-  if(GODWIT_FUZZ)
-    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-  else()
-    target_sources(${name} PRIVATE ${CMAKE_SOURCE_DIR}/fuzz/run_corpus.cc)
-    string(REGEX REPLACE "_fuzz$" "" corpus ${name})
-    add_test(NAME ${name} COMMAND ${name} ${CMAKE_SOURCE_DIR}/fuzz/corpus/${corpus})
-  endif()
+# godwit_add_gtest(NAME SOURCES file... [DEPS layer...] [LINK library...])
+# Defines a GoogleTest program, but does not register the program with CTest.
+function(godwit_add_gtest name)
+  godwit_add_program(${name} ${ARGN})
+  target_link_libraries(${name} PRIVATE GTest::gmock GTest::gtest_main)
+endfunction()
+
+# godwit_add_test(NAME SOURCES file... [DEPS layer...] [LINK library...])
+# Defines a GoogleTest program that needs no server, and registers the program with CTest.
+function(godwit_add_test name)
+  godwit_add_gtest(${name} ${ARGN})
+  add_test(NAME ${name} COMMAND ${name})
 endfunction()

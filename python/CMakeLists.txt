@@ -33,19 +33,3 @@ target_link_options(godwit_python_postgres PRIVATE -Wl,--exclude-libs,ALL)
 set_target_properties(godwit_python_postgres PROPERTIES
   OUTPUT_NAME _postgres LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/python/godwit)
 add_dependencies(godwit_python_postgres godwit_python_files)
-
-if(GODWIT_TESTS)
-  # Without S3 regions: those that need them are skipped. tests/CMakeLists.txt runs them beside some.
-  set(environment PYTHONPATH=${CMAKE_BINARY_DIR}/python PYTHONDONTWRITEBYTECODE=1)
-  if(GODWIT_SANITIZE MATCHES "address")
-    # Python is not sanitized, so the runtime must be there before it. What Python leaks is its own.
-    execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libasan.so
-                    OUTPUT_VARIABLE asan OUTPUT_STRIP_TRAILING_WHITESPACE)
-    execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so
-                    OUTPUT_VARIABLE stdcxx OUTPUT_STRIP_TRAILING_WHITESPACE)
-    list(APPEND environment "LD_PRELOAD=${asan} ${stdcxx}" ASAN_OPTIONS=detect_leaks=0)
-  endif()
-  add_test(NAME python_module COMMAND /usr/bin/python3 -m unittest test_native test_stores test_review test_versions test_surprises test_multi_primary test_quorum test_crdt
-           WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}/tests)
-  set_tests_properties(python_module PROPERTIES ENVIRONMENT "${environment}" TIMEOUT 300)
-endif()

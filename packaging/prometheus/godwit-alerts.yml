@@ -1,5 +1,5 @@
 # Alert rules for godwit; `promtool check rules` and `promtool test rules` hold them to
-# tests/prometheus/alerts_test.yml. Severities: page (somebody must act now), ticket (this week).
+# tests/e2e/prometheus/alerts_test.yml. Severities: page (somebody must act now), ticket (this week).
 groups:
   - name: godwit
     rules:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # run.sh BUILD: the tests of the Python package, with the module that BUILD has. Beside S3 regions
-# (tests/rgw/with_rgw.sh) also those that need them.
+# (tests/support/with_rgw.sh) also those that need them.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 PYTHONPATH=$(realpath "$1")/python

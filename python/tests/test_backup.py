@@ -1,4 +1,4 @@
-"""`godwit.backup` on two real regions: tests/rgw/with_rgw.sh COMMAND gives them."""
+"""`godwit.backup` on two real regions: tests/support/with_rgw.sh COMMAND gives them."""
 
 import asyncio
 import contextlib
@@ -81,7 +81,7 @@ class TwoRegions(unittest.IsolatedAsyncioTestCase):
 
     def setUp(self):
         if REGIONS["sgp1"] not in os.environ:
-            self.skipTest("there are no regions: run it by tests/rgw/with_rgw.sh")
+            self.skipTest("there are no regions: run it by tests/support/with_rgw.sh")
         import boto3
 
         home = tempfile.TemporaryDirectory()

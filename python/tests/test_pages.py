@@ -68,9 +68,9 @@ class Pages(unittest.TestCase):
         self.follow("docs/python-backups.md")
 
     def with_buckets(self, buckets: dict[str, str]) -> None:
-        """Each in a region of its own, which tests/rgw/with_rgw.sh gives."""
+        """Each in a region of its own, which tests/support/with_rgw.sh gives."""
         if "GODWIT_TEST_S3_A" not in os.environ:
-            self.skipTest("there are no regions: run it by tests/rgw/with_rgw.sh")
+            self.skipTest("there are no regions: run it by tests/support/with_rgw.sh")
         import boto3
 
         for (region, bucket), server in zip(buckets.items(), "ABA"):

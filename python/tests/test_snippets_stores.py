@@ -352,7 +352,7 @@ class Page(PageTest):
             self.assertEqual(config.targets[0].health, self.names["ReplicaHealth"].DEGRADED)
 
 
-@unittest.skipUnless(all(REGIONS), "no regions: run it by tests/rgw/with_rgw.sh")
+@unittest.skipUnless(all(REGIONS), "no regions: run it by tests/support/with_rgw.sh")
 class PageInTwoRegions(PageTest):
     """Of the three regions of the page, two are one service."""
 

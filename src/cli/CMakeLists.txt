@@ -8,6 +8,3 @@ godwit_add_library(cli
        postgres patroni service
   LINK CLI11::CLI11 nlohmann_json::nlohmann_json
   TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc patroni_view_test.cc postgres_view_test.cc review_view_test.cc service_view_test.cc)
-if(GODWIT_TESTS)
-  godwit_add_fuzz(rclone_fuzz DEPS cli)
-endif()

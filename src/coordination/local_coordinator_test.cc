@@ -8,7 +8,7 @@
 namespace godwit {
 namespace {
 
-/// On the machine's disk. What it shares with etcd is tested in tests/coordination.
+/// On the machine's disk. What it shares with etcd is tested in tests/integration/coordinators_test.cc.
 class LocalCoordination : public testing::Test {
  protected:
   LocalCoordination() { restart(); }

@@ -5,8 +5,3 @@ godwit_add_library(gateway
   LINK PkgConfig::ZLIB
   TESTS auth_test.cc chunk_decoder_test.cc listing_test.cc xml_test.cc
   TEST_DEPS store_memory)
-if(GODWIT_TESTS)
-  godwit_add_fuzz(gateway_chunks_fuzz DEPS gateway)
-  godwit_add_fuzz(gateway_request_fuzz DEPS gateway)
-  godwit_add_fuzz(gateway_xml_fuzz DEPS gateway)
-endif()

@@ -32,7 +32,4 @@ set_source_files_properties(${assets_dir}/assets.cc history.cc jobs.cc metrics_t
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(GODWIT_TESTS)
   target_compile_definitions(service_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
-  godwit_add_fuzz(config_fuzz DEPS service)
-  godwit_add_fuzz(request_fuzz DEPS service)
-  godwit_add_fuzz(s3_events_fuzz DEPS service)
 endif()

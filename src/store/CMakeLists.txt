@@ -2,9 +2,6 @@ godwit_add_library(store
   SOURCES apart.cc driver.cc etag.cc objects.cc packed_metadata.cc permissions.cc receive.cc registry.cc spec.cc store.cc
   DEPS base world
   TESTS store_test.cc)
-if(GODWIT_TESTS)
-  godwit_add_fuzz(store_url_fuzz DEPS store)
-endif()
 add_subdirectory(layers)
 add_subdirectory(memory)
 add_subdirectory(file)

@@ -10,7 +10,7 @@ import urllib.request
 
 from links import free_port
 
-GET = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "patroni", "get_patroni.sh")
+GET = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "e2e", "patroni", "get_patroni.sh")
 
 
 def program():

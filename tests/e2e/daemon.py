@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The real daemon over directories and, where there are, two real S3 regions: writes, kill -9, stops.
 
-daemon.py PATH/TO/godwit [unittest arguments]. Those on S3 run where tests/rgw/with_rgw.sh has set
+daemon.py PATH/TO/godwit [unittest arguments]. Those on S3 run where tests/support/with_rgw.sh has set
 GODWIT_TEST_S3_A and _B.
 """
 import datetime

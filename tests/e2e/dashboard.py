@@ -34,7 +34,7 @@ if "--shots" in sys.argv:
 
 from daemon import GODWIT, GROUP, EndToEnd, free_port  # noqa: E402  (it takes the binary's path from sys.argv)
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../postgres"))
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "postgres"))
 from servers import Servers  # noqa: E402
 
 MOST_BYTES = 300 * 1024

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A daemon whose group has its objects in PostgreSQL, in Redis and in a directory.
 
-tests/databases/with_databases.sh databases.py PATH/TO/godwit [unittest arguments]
+tests/support/with_databases.sh databases.py PATH/TO/godwit [unittest arguments]
 """
 import json
 import os

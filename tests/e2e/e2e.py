@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The real binary against two real S3 regions, other people's clients, and faults.
 
-Run by ctest through tests/rgw/with_rgw.sh: e2e.py PATH/TO/godwit [unittest arguments].
+Run by ctest through tests/support/with_rgw.sh: e2e.py PATH/TO/godwit [unittest arguments].
 """
 import glob
 import hashlib

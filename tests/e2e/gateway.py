@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The S3 endpoint of the real daemon, request by request: what docs/s3.md says is answered, and bad input.
 
-gateway.py PATH/TO/godwit [unittest arguments], beside tests/rgw/with_rgw.sh.
+gateway.py PATH/TO/godwit [unittest arguments], beside tests/support/with_rgw.sh.
 """
 import base64
 import collections

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Real S3 clients, Debian's and today's, on a group of an RGW bucket, a directory and a RocksDB.
 
-gateway_clients.py PATH/TO/godwit [unittest arguments], beside tests/rgw/with_rgw.sh.
+gateway_clients.py PATH/TO/godwit [unittest arguments], beside tests/support/with_rgw.sh.
 """
 import contextlib
 import hashlib

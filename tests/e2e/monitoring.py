@@ -27,7 +27,7 @@ def run(*command, cwd=None, stdin=None):
 class Rules(unittest.TestCase):
     def test_alerts_ring_when_they_should_and_only_then(self):
         for command in (("check", "rules", RULES), ("test", "rules", "alerts_test.yml")):
-            status, output = run("promtool", *command, cwd=os.path.join(ROOT, "tests/prometheus"))
+            status, output = run("promtool", *command, cwd=os.path.join(ROOT, "tests/e2e/prometheus"))
             self.assertEqual(status, 0, output)
 
     def test_alerts_name_commands_that_there_are(self):

@@ -1,16 +1,24 @@
-"""Ports on loopback for the servers of tests."""
-import contextlib
-import itertools
-import random
+"""Loopback ports for servers whose address must be known before they start."""
 import socket
 
-# Below those of outgoing connections, which could take the port of a program that is away.
-PORTS = itertools.cycle(random.sample(range(10000, 32000), 22000))
+_reservations = []
 
 
-def free_port():
-    """Another one at each call, also before anybody listens at the last."""
-    for port in PORTS:
-        with socket.socket() as probe, contextlib.suppress(OSError):
-            probe.bind(("127.0.0.1", port))
-            return port
+def reserve_port():
+    """Returns a port that stays reserved until this process exits or calls release_ports().
+
+    The kernel chooses the port (port 0), and a bound socket that never listens keeps the kernel from
+    giving the port to another process. A server that sets SO_REUSEADDR can still listen on the port,
+    also after a restart. While no server listens, connections are refused.
+    """
+    holder = socket.socket()
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind(("127.0.0.1", 0))
+    _reservations.append(holder)
+    return holder.getsockname()[1]
+
+
+def release_ports():
+    """Releases all ports that reserve_port() has returned."""
+    while _reservations:
+        _reservations.pop().close()

@@ -6,6 +6,3 @@ godwit_add_library(store_coding
   TESTS coding_test.cc frames_test.cc sealing_test.cc
   TEST_DEPS store_memory)
 set_source_files_properties(coded_upload.cc writing.cc zstd_frames.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-if(GODWIT_TESTS)
-  godwit_add_fuzz(frame_index_fuzz DEPS store_coding)
-endif()

@@ -1,4 +1,4 @@
-// What a coded store promises beyond the contract of all stores (tests/conformance).
+// What a coded store promises beyond the contract of all stores (tests/integration/conformance).
 #include <gtest/gtest.h>
 
 #include <fstream>

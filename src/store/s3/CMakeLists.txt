@@ -11,13 +11,3 @@ godwit_add_library(store_s3
   TEST_DEPS store_memory)
 set_source_files_properties(s3_multipart_test.cc s3_random_input_test.cc s3_settle_test.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-if(GODWIT_TESTS)
-  add_executable(s3_xml_bench s3_xml_bench.cc)
-  target_link_libraries(s3_xml_bench PRIVATE godwit_store_s3 benchmark::benchmark)
-  target_precompile_headers(s3_xml_bench REUSE_FROM godwit_base)
-  godwit_add_fuzz(s3_credentials_fuzz DEPS store_s3)
-  godwit_add_fuzz(s3_error_fuzz DEPS store_s3)
-  godwit_add_fuzz(s3_headers_fuzz DEPS store_s3)
-  godwit_add_fuzz(s3_listing_fuzz DEPS store_s3)
-  godwit_add_fuzz(s3_time_fuzz DEPS store_s3)
-endif()

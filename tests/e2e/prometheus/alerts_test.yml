@@ -1,0 +1,267 @@
+# What each alert rings on, and what it does not: `promtool test rules`.
+rule_files: [../../../packaging/prometheus/godwit-alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a daemon that is gone, or not ready
+    interval: 1m
+    input_series:
+      - {series: 'godwit_build_info{version="1"}', values: '1x10 _x20'}
+      - {series: 'godwit_ready', values: '1x10 _x20'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: GodwitGone, exp_alerts: []}
+      - eval_time: 25m
+        alertname: GodwitGone
+        exp_alerts:
+          - exp_labels: {severity: page}
+            exp_annotations:
+              summary: godwit does not serve
+              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
+  - name: one daemon of two that is gone
+    interval: 1m
+    input_series:
+      - {series: 'up{job="godwit",instance="one"}', values: '1x30'}
+      - {series: 'up{job="godwit",instance="two"}', values: '1x10 0x20'}
+      - {series: 'godwit_build_info{instance="one"}', values: '1x30'}
+      - {series: 'godwit_build_info{instance="two"}', values: '1x10 _x20'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: GodwitGone, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GodwitGone
+        exp_alerts:
+          - exp_labels: {severity: page, job: godwit, instance: two}
+            exp_annotations:
+              summary: "two: godwit does not serve"
+              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
+  - name: the only daemon is gone, which rings once
+    interval: 1m
+    input_series:
+      - {series: 'up{job="godwit",instance="one"}', values: '1x10 0x20'}
+      - {series: 'godwit_build_info{instance="one"}', values: '1x10 _x20'}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: GodwitGone
+        exp_alerts:
+          - exp_labels: {severity: page, job: godwit, instance: one}
+            exp_annotations:
+              summary: "one: godwit does not serve"
+              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
+  - name: a lag above five minutes, not one below
+    interval: 1m
+    input_series:
+      - {series: 'godwit_build_info', values: '1x60'}
+      - {series: 'godwit_lag_seconds{group="g",target="b",region="b"}', values: '0+30x20'}
+      - {series: 'godwit_lag_seconds{group="g",target="c",region="c"}', values: '299x20'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: GodwitLag, exp_alerts: []}
+      - eval_time: 13m
+        alertname: GodwitLag
+        exp_alerts:
+          - exp_labels: {severity: page, group: g, target: b, region: b}
+            exp_annotations:
+              summary: "g: b lags by 6m 30s"
+              action: "`godwit lag`, `godwit queue g`: is the target unhealthy, paused, or too slow?"
+      - {eval_time: 13m, alertname: GodwitGone, exp_alerts: []}
+  - name: a queue that grows, not one that is long and shrinks
+    interval: 1m
+    input_series:
+      - {series: 'godwit_queue_tasks{group="g",target="b",region="b"}', values: '0+100x60'}
+      - {series: 'godwit_queue_tasks{group="g",target="c",region="c"}', values: '9000-100x60'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: GodwitQueueGrows, exp_alerts: []}
+      - eval_time: 40m
+        alertname: GodwitQueueGrows
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: b, region: b}
+            exp_annotations:
+              summary: "g: more is written than b gets (4000 tasks wait)"
+              action: "More `workers` of the target (godwit.toml, then reload), or a faster way there."
+  - name: dead letters, and the success rate that they spoil
+    interval: 1m
+    input_series:
+      - {series: 'godwit_dead_letters{group="g",target="b",region="b"}', values: '0x10 5x30'}
+      - {series: 'godwit_failed_total{group="g",target="b",region="b"}', values: '0x10 0+1x30'}
+      - {series: 'godwit_replicated_total{group="g",target="b",region="b"}', values: '0+99x40'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: GodwitDeadLetters, exp_alerts: []}
+      - {eval_time: 10m, alertname: GodwitSuccessRate, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GodwitDeadLetters
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: b, region: b}
+            exp_annotations:
+              summary: "g: b will not get 5 writes unless somebody acts"
+              action: "`godwit review --group g --kind dead_letter --store b` says why; once that is mended, `godwit review retry --all --group g`."
+      - eval_time: 40m
+        alertname: GodwitSuccessRate
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: b, region: b}
+            exp_annotations:
+              summary: "g: of the writes to b 1% fail"
+              action: "`godwit review --group g --kind dead_letter --store b` says why."
+  - name: what a comparison has found, until it is mended
+    interval: 1m
+    input_series:
+      - {series: 'godwit_differing_objects{group="g",target="b",region="b"}', values: '0x10 202x20 0x20'}
+      - {series: 'godwit_extra_objects{group="g",target="b",region="b"}', values: '0x40'}
+      - {series: 'godwit_differing_objects{group="g",target="c",region="c"}', values: '0x40'}
+      - {series: 'godwit_extra_objects{group="g",target="c",region="c"}', values: '0x10 7x30'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: GodwitDiffers, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GodwitDiffers
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: b, region: b}
+            exp_annotations:
+              summary: "g: b differs from the primary in 202 objects"
+              action: "They did not go through godwit, or the store has lost them; if the primary is lost now, so are they. `godwit jobs repair --group g b` delivers them."
+      - {eval_time: 40m, alertname: GodwitDiffers, exp_alerts: []}
+      - eval_time: 40m
+        alertname: GodwitExtraObjects
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: c, region: c}
+            exp_annotations:
+              summary: "g: c has 7 objects that the group does not have"
+              action: "Others have put them there; nobody reads them, and they go nowhere. `godwit status` says what helps."
+  - name: conflicts, which are no dead letters
+    interval: 1m
+    input_series:
+      - {series: 'godwit_dead_letters{group="g",target="b",region="b"}', values: '0x40'}
+      - {series: 'godwit_conflicts{group="g"}', values: '0x10 2x30'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: GodwitDeadLetters, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GodwitConflicts
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g}
+            exp_annotations:
+              summary: "g: 2 conflicts wait for a person"
+              action: "`godwit review --group g --kind conflict` lists the versions that have lost; `restore` or `drop` each."
+  - name: removals that are held back, until somebody has decided
+    interval: 1m
+    input_series:
+      - {series: 'godwit_removals_held{group="g"}', values: '0x10 4000x10 0x10'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: GodwitRemovalsHeld, exp_alerts: []}
+      - eval_time: 13m
+        alertname: GodwitRemovalsHeld
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: others have removed more than `most_removals`; 4000 removals wait for a person"
+              action: "The other stores still have these objects. `godwit review --group g --kind removal` lists them; `restore` puts them back, `drop` removes them everywhere."
+      - {eval_time: 25m, alertname: GodwitRemovalsHeld, exp_alerts: []}
+  - name: a target that belongs to others, and one that does not answer
+    interval: 1m
+    input_series:
+      - {series: 'godwit_target_state{group="g",target="b",region="b",state="failed"}', values: '0x5 1x40'}
+      - {series: 'godwit_target_health{group="g",target="b",region="b",state="healthy"}', values: '1x45'}
+      - {series: 'godwit_target_state{group="g",target="old",region="c",state="failed"}', values: '0x5 1x40'}
+      - {series: 'godwit_target_health{group="g",target="old",region="c",state="healthy"}', values: '1x6 0x40'}
+      - {series: 'godwit_target_health{group="g",target="old",region="c",state="unhealthy"}', values: '0x6 1x40'}
+    alert_rule_test:
+      - {eval_time: 7m, alertname: GodwitTargetFailed, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GodwitTargetFailed
+        exp_alerts:
+          - exp_labels: {severity: page, group: g, target: b, region: b, state: failed}
+            exp_annotations:
+              summary: "g: b answers, but belongs to another group or process, and gets nothing"
+              action: "`godwit status` says what was found there."
+      - eval_time: 20m
+        alertname: GodwitTargetUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: old, region: c, state: unhealthy}
+            exp_annotations:
+              summary: "g: old does not answer"
+              action: "Its writes wait, and are delivered when it is back. A former primary may have writes that nobody else has."
+  - name: writes that are refused
+    interval: 1m
+    input_series:
+      - {series: 'godwit_writes_refused{group="g"}', values: '0x5 1x5 0x5'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: GodwitWritesRefused, exp_alerts: []}
+      - eval_time: 8m
+        alertname: GodwitWritesRefused
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: writes are refused"
+              action: "`godwit status` says where: a disk is full, or may not be written to."
+      - {eval_time: 12m, alertname: GodwitWritesRefused, exp_alerts: []}
+  - name: a failover, which rings for a quarter of an hour
+    interval: 1m
+    input_series:
+      - {series: 'godwit_failovers_total{group="g"}', values: '0x10 1x40'}
+      - {series: 'godwit_primary_health{group="g",store="a",state="unhealthy"}', values: '0x5 1x5 0x40'}
+      - {series: 'godwit_target_health{group="g",target="b",region="b",state="unhealthy"}', values: '0x5 1x40'}
+      - {series: 'godwit_target_state{group="g",target="b",region="b",state="failed"}', values: '0x5 1x40'}
+      - {series: 'godwit_target_health{group="g",target="b",region="b",state="healthy"}', values: '1x5 0x40'}
+      - {series: 'godwit_in_doubt_writes{group="g"}', values: '0x5 2x40'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: GodwitFailover, exp_alerts: []}
+      - eval_time: 12m
+        alertname: GodwitFailover
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: the primary was replaced"
+              action: "`godwit events --group g` names the writes at risk. Once the old primary is back and has caught up, `godwit failback --group g`."
+      - {eval_time: 40m, alertname: GodwitFailover, exp_alerts: []}
+      - eval_time: 8m
+        alertname: GodwitPrimaryUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: page, group: g, store: a, state: unhealthy}
+            exp_annotations:
+              summary: "g: the primary a does not answer"
+              action: "`godwit status`; `godwit failover --group g` shows what a failover would put at risk."
+      - {eval_time: 9m, alertname: GodwitTargetUnhealthy, exp_alerts: []}
+      - eval_time: 12m
+        alertname: GodwitTargetUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g, target: b, region: b, state: unhealthy}
+            exp_annotations:
+              summary: "g: b does not answer"
+              action: "Its writes wait, and are delivered when it is back. A former primary may have writes that nobody else has."
+      - {eval_time: 20m, alertname: GodwitTargetFailed, exp_alerts: []}
+      - eval_time: 20m
+        alertname: GodwitWritesInDoubt
+        exp_alerts:
+          - exp_labels: {severity: ticket, group: g}
+            exp_annotations:
+              summary: "g: nobody knows what became of 2 writes"
+              action: "That is found out when the primary answers; `godwit status` says whether it does."
+  - interval: 10s
+    input_series:
+      - {series: 'godwit_postgres_writable{cluster="orders",instance="a"}', values: '1x12 0x60'}
+      - {series: 'godwit_postgres_writable{cluster="orders",instance="b"}', values: '1x12 0x60'}
+      - {series: 'godwit_postgres_lag_seconds{cluster="orders",server="b:5432"}', values: '0x12 90x60'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: GodwitPostgresWithoutLeader, exp_alerts: []}
+      - eval_time: 4m
+        alertname: GodwitPostgresWithoutLeader
+        exp_alerts:
+          - exp_labels: {severity: page, cluster: orders}
+            exp_annotations:
+              summary: "orders: no PostgreSQL server takes writes"
+              action: "`godwit pg status`; `patronictl list` says what holds Patroni up."
+      - eval_time: 5m
+        alertname: GodwitPostgresLag
+        exp_alerts:
+          - exp_labels: {severity: ticket, cluster: orders, server: "b:5432"}
+            exp_annotations:
+              summary: "orders: b:5432 lags by 1m 30s"
+              action: "`godwit pg doctor`: is a long query in the way, or the network?"
+  - name: etcd fails for longer than it takes to replace its leader
+    interval: 1m
+    input_series:
+      - {series: 'godwit_build_info', values: '1x15'}
+      - {series: 'godwit_etcd_failing{group="g"}', values: '0 1 0 0 1x10'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: GodwitEtcdFailing, exp_alerts: []}
+      - eval_time: 8m
+        alertname: GodwitEtcdFailing
+        exp_alerts:
+          - exp_labels: {severity: page, group: g}
+            exp_annotations:
+              summary: "g: no failover is possible while etcd fails"
+              action: "`godwit status` says why. Writes stop if a daemon is lost too."

@@ -1,0 +1,304 @@
+#!/usr/bin/env python3
+"""Shows that the simulation finds mistakes. All mutants go into one build of a clone, and an environment variable
+chooses one. With each of them the histories of the model are replayed, and the simulation runs, until something breaks.
+
+    tests/sim/mutants.py [NAME]...     only these, e.g. no_intent
+    tests/sim/mutants.py --check       only whether each row still fits the working tree
+    LIMIT=600                    seconds for each
+By hand or at night, not in CI. The last commit is mutated; the clone stays in build/mutants.
+"""
+import os
+import subprocess
+import sys
+import time
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+CLONE = os.path.join(ROOT, "build", "mutants")
+RULES, STATE = "src/catalog/rules.cc", "src/catalog/tables.cc"
+REPLICA, FOLLOWER = "src/replica/replica.cc", "src/topology/follower.cc"
+RECONCILE, CLASSIFY = "src/replica/reconcile.cc", "src/replica/classify.cc"
+OFFERS, DETAILS = "src/replica/offers.cc", "src/replica/details.h"
+IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
+GROUP, WRITES = "src/topology/multi_primary.cc", "src/topology/multi_primary_writes.cc"
+VERSIONS = "src/replica/older_versions.cc"
+QUORUM, VERIFIER = "src/quorum/quorum.cc", "src/replica/verifier.cc"
+LEASE, TAKEOVER, ROLE, PRIMARY, READS, MOVES = OF_PRIMARY = [f"src/topology/{name}.cc" for name in (
+    "primary_lease", "takeover", "primary_role", "primary_replica", "primary_reads", "primary_moves")]
+TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
+    "tree", "uploads", "listing", "records", "unflushed", "store")]
+EXTRAS, GC, PARTS, VERIFY = [f"src/transfer/{name}.cc" for name in ("extras", "gc", "parts_copy", "verify")]
+
+# Name, file, what is there once, what takes its place. BUG is true when this mutant is chosen.
+# Rows of the same name are one mutant.
+MUTANTS = [
+    ("write_replaces_all", RULES, "return context.covers(each.dot);", "return BUG || context.covers(each.dot);"),
+    ("stale_offer_unheard", RULES, "merged.is_stale = true;", "merged.is_stale = !BUG;"),
+    ("held_by_both_is_replaced", RULES, "!holds(offer.versions, each.dot) &&",
+     "(BUG || !holds(offer.versions, each.dot)) &&"),
+    ("removed_comes_back", RULES, "if (known.covers(each.dot)) {", "if (!BUG && known.covers(each.dot)) {"),
+    ("clock_ahead_of_flight", STATE, "under_way_.empty() ?", "BUG || under_way_.empty() ?"),
+    ("failed_write_counts", STATE, "  know(*intent.own);\n  if (!stored) return {};",
+     "  know(*intent.own);\n  if (BUG && !stored) return finish_applied(changes, intent, StoredObject());"
+     "  if (!stored) return {};"),
+    ("known_before_merged", STATE, "Merged merged = merge(",
+     "if (BUG) { for (const Version& each : offer.versions) know(each.dot); } Merged merged = merge("),
+    ("removals_collected_early", STATE, "passed = std::min(passed,", "if (!BUG) passed = std::min(passed,"),
+    ("clock_with_each_page", STATE, "page.is_last = rows.size() < most;", "page.is_last = BUG || rows.size() < most;"),
+    ("no_intent", REPLICA, "auto begun = co_await catalog_->write(step, kv::Durability::now);",
+     "const auto durability = BUG ? kv::Durability::later : kv::Durability::now;"
+     " auto begun = co_await catalog_->write(step, durability);"),
+    ("unknown_is_failed", REPLICA, "if (sent || sent.error()", "if (BUG || sent || sent.error()"),
+    ("no_window", REPLICA, "const bool is_over =", "const bool is_over = BUG ||"),
+    ("absence_proves_removal", REPLICA, "(wanted != kNothing ||", "(BUG || wanted != kNothing ||"),
+    ("answers_unchecked", RECONCILE, "if (!is_as_recorded && (", "if (!BUG && !is_as_recorded && ("),
+    ("losers_dropped", OFFERS, "GODWIT_CO_CHECK(co_await fetcher_.archive(",
+     "if (!BUG) GODWIT_CO_CHECK(co_await fetcher_.archive("),
+    ("late_write_believed", CLASSIFY, "if (!record.seen.covers(object.stamp->dot))",
+     "if (BUG || !record.seen.covers(object.stamp->dot))"),
+    ("lost_is_removed", RECONCILE, "while (!left.empty()) {", "while (!BUG && !left.empty()) {"),
+    ("one_look_suffices", VERIFIER, "if (continuity != Continuity::same || !copy_) co_return !is_set_back;",
+     "if (BUG || continuity != Continuity::same || !copy_) co_return BUG || !is_set_back;"),
+    ("tokens_of_another_disk_trusted", VERIFIER, "copy_ = StoreCopy();", "if (!BUG) copy_ = StoreCopy();"),
+    ("restored_without_stamps_is_new", CLASSIFY, "return object.modified <= copy->made ?",
+     "return !BUG && object.modified <= copy->made ?"),
+    ("unseen_is_replaced", DETAILS, "if (!is_there) return {", "if (BUG) return {}; if (!is_there) return {"),
+    ("any_version_copied", FETCHER, "is_other = !is_stamped(info)", "is_other = !BUG && !is_stamped(info)"),
+    ("positions_over_failures", FOLLOWER, "return oldest ? *oldest - 1 : read_;",
+     "return oldest && !BUG ? *oldest - 1 : read_;"),
+    ("clock_over_failures", FOLLOWER, "is_end = end_ && now.second >= end_->position;",
+     "is_end = end_ && (BUG || now.second >= end_->position);"),
+    ("feed_waits_for_large_objects", FOLLOWER, "return window_.wants_more(",
+     "return !(BUG && !window_.empty()) && window_.wants_more("),
+    ("set_back_trusted", IDENTITY, "judge(known, number);",
+     "BUG ? Continuity::same : judge(known, number);"),
+    ("outdated_id_kept", VERIFIER, "return continuity == Continuity::ahead || is_copy;",
+     "return !BUG && (continuity == Continuity::ahead || is_copy);"),
+    ("others_not_asked_what_is_replaced", WRITES, "if (enough == 1 || ", "if (BUG || enough == 1 || "),
+    ("one_ack_too_few", QUORUM, ": wanted_(wanted), order_", ": wanted_(wanted - (BUG && wanted > 0 ? 1 : 0)), order_"),
+    ("one_answer_too_few", QUORUM, "const std::size_t quorum = question.quorum;",
+     "const std::size_t quorum = question.quorum - (BUG && question.quorum > 1 ? 1 : 0);"),
+    ("last_report_lost", FOLLOWER, "|| now != acknowledged_position_", "|| (!BUG && now != acknowledged_position_)"),
+    ("restored_machine_unnoticed", GROUP, "|| was_restored.value_or(false);",
+     "|| (!BUG && was_restored.value_or(false));"),
+    ("condition_of_one_store", WRITES, "if (!expected) co_return Result<void>();",
+     "if (BUG || !expected) co_return Result<void>();"),
+    ("conditions_side_by_side", WRITES, "if (!expected) co_return co_await turns_",
+     "if (BUG || !expected) co_return co_await turns_"),
+    ("empty_node_votes", VERIFIER, "if (catalog_.self().may_vote) co_return Result<void>();",
+     "if (BUG || catalog_.self().may_vote) co_return Result<void>();"),
+    ("replaced_is_not_kept", VERSIONS, "return options_.keep_versions > Duration::zero() &&",
+     "return !BUG && options_.keep_versions > Duration::zero() &&"),
+    ("versions_expire_early", VERSIONS, "return replaced.wall() +", "return BUG || replaced.wall() +"),
+    ("versions_never_expire", VERSIONS, "if (rows.empty() || is_target())", "if (BUG || rows.empty() || is_target())"),
+    ("serves_without_lease", LEASE, "has_lease() && now < lease_until_",
+     "has_lease() && (BUG || now < lease_until_)"),
+    ("followed_for_ever", LEASE, "now < other.follows_until",
+     "(BUG || now < other.follows_until)"),
+    ("needs_etcd_to_go_on", LEASE, "return std::ranges::all_of(others_",
+     "return !BUG && std::ranges::all_of(others_"),
+    ("lease_not_awaited", LEASE, "if (held && !is_certain)",
+     "if (!BUG && held && !is_certain)"),
+    ("heartbeats_unheard", LEASE, "if (is_from_primary) primary_heard_",
+     "if (!BUG && is_from_primary) primary_heard_"),
+    ("silence_proves_death", LEASE, "other.node->refuses_connections() ?",
+     "(BUG && !answer) || other.node->refuses_connections() ?"),
+    ("death_never_proven", LEASE, "return primary != nullptr &&",
+     "return !BUG && primary != nullptr &&"),
+    ("others_not_asked_at_start", LEASE, "co_await exchange_all(context);",
+     "if (!BUG) co_await exchange_all(context);"),
+    ("new_primary_reads_alone", READS, "if (!takeover.is_done())",
+     "if (!BUG && !takeover.is_done())"),
+    ("feeds_taken_for_read", TAKEOVER, ".end = end.end",
+     ".end = BUG ? 0 : end.end"),
+    ("any_target_is_fresh", READS, "if (!is_news(*wanted, own))",
+     "if (BUG || !is_news(*wanted, own))"),
+    ("older_state_believed", ROLE, "rank_of(heard) <= rank_of(state_)",
+     "(BUG ? heard == state_ : rank_of(heard) <= rank_of(state_))"),
+    ("unknown_called_refused", PRIMARY, "so_far = Outcome::unknown;",
+     "if (!BUG) so_far = Outcome::unknown;"),
+    ("writes_pass_the_gate", PRIMARY, "if (!role_.is_held()) {",
+     "if (BUG || !role_.is_held()) {"),
+    ("new_primary_replaces_too_little", PRIMARY, "write.replaced.join(known);",
+     "if (!BUG) write.replaced.join(known);"),
+    ("at_risk_not_named", MOVES, "report.at_risk.push_back(",
+     "if (!BUG) report.at_risk.push_back("),
+    ("lost_node_called_exact", MOVES, "report.exact = false;",
+     "report.exact = BUG;"),
+    ("stops_without_handing_over", MOVES, "if (is_wanted &&",
+     "if (!BUG && is_wanted &&"),
+
+    # Of the mover and its stores.
+    ("attribute_error_ignored", TREE, "if (!attribute && attribute.error()", "if (!BUG && !attribute && attribute.error()"),
+    ("record_by_name", TREE, "auto attribute = opened.file->attribute(kAttribute);",
+     "auto attribute = opened.file->attribute(kAttribute); if (BUG) { attribute = std::nullopt;"
+     " if (auto again = disk_.open(path_of(key), OpenMode::read)) attribute = (*again)->attribute(kAttribute); }"),
+    ("temporary_file_in_sight", TREE, "staged.spare_path = own_path(name.data());",
+     "staged.spare_path = BUG ? path_of(std::string(name.data()).substr(4)) : own_path(name.data());"),
+    ("temporary_file_left_behind", TREE, "if (!path.empty()) (void)disk->remove_file(path);",
+     "if (!BUG && !path.empty()) (void)disk->remove_file(path);"),
+    ("no_ancestor_sync", TREE, 'if (directory == "/") break;', 'if (BUG || directory == "/") break;'),
+    ("no_directory_sync", TREE, "Result<void> sure = sync_names(", "Result<void> sure = BUG ? Result<void>() : sync_names("),
+    ("no_file_sync", TREE, "if (durable) GODWIT_CHECK(staged.file->sync());",
+     "if (!BUG) if (durable) GODWIT_CHECK(staged.file->sync());"),
+    ("sync_error_ignored", TREE, "if (durable) GODWIT_CHECK(staged.file->sync());",
+     "if (durable) { const auto synced = staged.file->sync(); if (!BUG) GODWIT_CHECK(Result<void>(synced)); }"),
+    ("not_atomic", TREE, "  if (staged.path.empty()) {\n    Result<void> linked",
+     "  if (BUG && on_existing == OnExisting::replace) (void)disk_.remove_file(to);\n"
+     "  if (staged.path.empty()) {\n    Result<void> linked"),
+    ("put_claims_to_be_synced", TREE, "staged.synced};\n  if (worth_keeping", "BUG || staged.synced};\n  if (worth_keeping"),
+    ("put_claims_to_be_synced", TREE, "staged.synced};\n  if (!worth_keeping", "BUG || staged.synced};\n  if (!worth_keeping"),
+    ("sidecar_forgotten_at_once", TREE, "const bool sure = options_.fsync", "const bool sure = BUG || options_.fsync"),
+    ("time_not_kept", TREE, "if (options.modified) GODWIT_CHECK(staged.file->set_modified(",
+     "if (!BUG && options.modified) GODWIT_CHECK(staged.file->set_modified("),
+    ("sidecar_of_any_version", RECORDS, "return of_this_version ?", "return BUG || of_this_version ?"),
+    ("sidecar_of_any_version", RECORDS, "+ suffix.data();", '+ (BUG ? "" : suffix.data());'),
+    ("change_not_seen", FILES, "if (now->size <= reading_->stat.size) co_return changed();",
+     "if (BUG) co_return Result<void>(); if (now->size <= reading_->stat.size) co_return changed();"),
+    ("no_space_ignored", FILES, "GODWIT_CHECK(staged.file->write_at(0, as_bytes(bytes)));",
+     "const auto written = staged.file->write_at(0, as_bytes(bytes)); if (!BUG) GODWIT_CHECK(Result<void>(written));"),
+    ("listing_drops_entries", LISTING, "if (page.empty()) return fail(Error(stepped.error()));",
+     "if (BUG || page.empty()) return fail(Error(stepped.error()));"),
+    ("listing_error_is_the_end", LISTING,
+     "GODWIT_TRY(const std::vector<DirectoryEntry> entries, tree_->disk().list(path));",
+     "auto listed = tree_->disk().list(path); if (BUG && !listed) listed = std::vector<DirectoryEntry>();"
+     " GODWIT_TRY(const std::vector<DirectoryEntry> entries, std::move(listed));"),
+    ("gc_by_the_time_of_the_source", UPLOADS, "std::string(kStagedId) + entry.name, stat->changed",
+     "std::string(kStagedId) + entry.name, BUG ? stat->modified : stat->changed"),
+    ("gc_misses_half_removed", UPLOADS, "if (stat) found.push_back({place,", "if (!BUG && stat) found.push_back({place,"),
+    ("part_noted_too_early", UPLOADS, "GODWIT_CHECK(part.file->sync());", "if (!BUG) GODWIT_CHECK(part.file->sync());"),
+    ("upload_not_durable", UPLOADS, "if (is_durable) GODWIT_CHECK(tree_->sync_names(",
+     "if (is_durable && !BUG) GODWIT_CHECK(tree_->sync_names("),
+    ("unflushed_doubt_forgotten", UNFLUSHED, "GODWIT_CHECK(replace_file(disk_, doubt.path, as_bytes(text)));",
+     "GODWIT_CHECK(replace_file(disk_, doubt.path, as_bytes(text))); if (BUG) (void)disk_.remove_file(doubt.path);"),
+    ("unflushed_failure_is_flushed", UNFLUSHED, "  condemn(notes);\n  return fail(", "  if (!BUG) condemn(notes);\n  return fail("),
+    ("unflushed_note_not_durable", UNFLUSHED, "    GODWIT_CHECK(replace_file(disk_, path, as_bytes(text)));\n    GODWIT_TRY(",
+     "if (BUG) { GODWIT_TRY(const auto file, disk_.open(path, OpenMode::write_new));\n"
+     " GODWIT_CHECK(file->write_at(0, as_bytes(text))); }"
+     " else { GODWIT_CHECK(replace_file(disk_, path, as_bytes(text))); }\n    GODWIT_TRY("),
+    ("unflushed_note_not_durable", UNFLUSHED, "GODWIT_CHECK(sync_names_());\n    notes_.push_back(",
+     "if (!BUG) GODWIT_CHECK(sync_names_());\n    notes_.push_back("),
+    ("unflushed_note_removed_early", UNFLUSHED, "const Result<void> synced = disk_.sync_all(root);",
+     "if (BUG) GODWIT_CHECK(remove(notes));"
+     " const Result<void> synced = disk_.sync_all(root); if (BUG && synced) return {};"),
+    ("bytes_not_proven", "src/store/memory/memory_store.cc", "promised->md5_hex != etag)", "promised->md5_hex != etag && !BUG)"),
+    ("bytes_not_proven", "src/transfer/bodies.cc", "etag_ != expected_)", "etag_ != expected_ && !BUG)"),
+    ("doubt_not_copied", "src/transfer/comparison.cc", "|| is_doubtful(target.etag)) return Decision::copy;",
+     "|| (!BUG && is_doubtful(target.etag))) return Decision::copy;"),
+    ("delete_after_failed_copies", EXTRAS, "if (resources_.progress.failed > 0)", "if (!BUG && resources_.progress.failed > 0)"),
+    ("delete_after_failed_listing", EXTRAS, "saw_all = !run.listing_error &&", "saw_all = (BUG || !run.listing_error) &&"),
+    ("gc_for_real_in_a_dry_run", GC, "if (run == Run::real) aborted", "if (BUG || run == Run::real) aborted"),
+    ("gc_takes_the_young", GC, "if (upload.started > before)", "if (!BUG && upload.started > before)"),
+    ("parts_of_two_versions", PARTS, "GODWIT_CO_CHECK(co_await prove_source(md5s));",
+     "if (!BUG) GODWIT_CO_CHECK(co_await prove_source(md5s));"),
+    ("parts_of_two_versions", PARTS, "if (!may_be_appended_to()) options.if_match",
+     "if (!BUG && !may_be_appended_to()) options.if_match"),
+    ("parts_of_two_versions", PARTS, "&& !appended) co_return replaced();", "&& !appended && !BUG) co_return replaced();"),
+    ("resume_of_another_version", PARTS, "return left.source_etag == source_.etag &&",
+     "if (BUG) return left.part_size == plan_.layout.part_size; return left.source_etag == source_.etag &&"),
+    ("resume_with_nothing", PARTS, "&& !was_proven(part)) continue;", "&& (BUG || !was_proven(part))) continue;"),
+    ("repair_counts_each_try", VERIFY, "if (bad && mends_) push_copy(job.source);",
+     "if (BUG && bad && mends_) co_return co_await mend_one(job); if (bad && mends_) push_copy(job.source);"),
+    ("repair_copies_what_is_same", VERIFY, "if (bad && mends_) push_copy(", "if ((bad || (BUG && read > 0)) && mends_) push_copy("),
+    ("verify_listing_error_is_the_end", VERIFY, "repair_.found.listing_error = std::move(",
+     "if (!BUG) repair_.found.listing_error = std::move("),
+    ("verify_unreadable_is_same", VERIFY, "++repair_.found.unreadable;\n      tell(EventKind::unreadable, job.source",
+     "if (BUG) { ++repair_.found.same; return true; }"
+     " ++repair_.found.unreadable;\n      tell(EventKind::unreadable, job.source"),
+    ("verify_metadata_not_compared", "src/transfer/content_check.cc", "if (!source.user_metadata ||",
+     "if (BUG || !source.user_metadata ||"),
+]
+NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))
+SWITCH = """#pragma once
+#pragma clang diagnostic ignored "-Wmisleading-indentation"
+#include <cstdlib>
+inline bool mutant(int number) {
+  static const char* const chosen = std::getenv("MUTANT");
+  return chosen != nullptr && std::atoi(chosen) == number;
+}
+"""
+
+
+def run(*command, **options):
+    return subprocess.run(command, check=True, cwd=CLONE, **options)
+
+
+def mutate(root):
+    """The new text of each file. Ends the program if a row does not fit."""
+    texts, stale = {}, []
+    for name, file, old, new in MUTANTS:
+        if file not in texts:
+            with open(os.path.join(root, file), encoding="utf-8") as source:
+                texts[file] = '#include "base/mutant.h"\n' + source.read()
+        if texts[file].count(old) != 1:
+            stale.append(f"{name}: {file} has changed; this is not there once: {old}")
+        texts[file] = texts[file].replace(old, new.replace("BUG", f"mutant({NAMES.index(name)})"))
+    if stale:
+        sys.exit("\n".join(stale))
+    return {**texts, "src/base/mutant.h": SWITCH}
+
+
+def build():
+    os.makedirs(CLONE, exist_ok=True)
+    if not os.path.isdir(CLONE + "/.git"):
+        run("git", "clone", "-q", ROOT, ".")
+    run("git", "fetch", "-q", "origin", "HEAD")
+    run("git", "checkout", "-q", "--force", "--detach", "FETCH_HEAD")
+    for file, text in mutate(CLONE).items():
+        with open(os.path.join(CLONE, file), "w", encoding="utf-8") as out:
+            out.write(text)
+    run("cmake", "--preset", "release", "-DGODWIT_TESTS=ON", stdout=subprocess.DEVNULL)
+    run("ninja", "-C", "build/release", "godwit_sim", "catalog_trace", stdout=subprocess.DEVNULL)
+
+
+def kind_of(scenario):
+    kind = scenario.partition("_")[0]
+    return kind if kind in ("failover", "primaries") else "mover"
+
+
+def kind_that_finds(name):
+    file = next(file for each, file, *_ in MUTANTS if each == name)
+    if file.startswith(("src/store/", "src/transfer/")):
+        return "mover"
+    return "failover" if file in OF_PRIMARY else "primaries"
+
+
+def found(name, limit):
+    """How long it took, and what broke. None: nothing did."""
+    kind = kind_that_finds(name)
+    scenarios = sorted(each for each in os.listdir(CLONE + "/tests/sim/scenarios") if kind_of(each) == kind)
+    begun, first, seeds = time.monotonic(), 1, 4 if kind == "failover" else 20
+    options = {"cwd": CLONE, "env": {**os.environ, "MUTANT": str(NAMES.index(name))}, "capture_output": True, "text": True}
+    replay = ["tests/model/run.sh", "build/release/tests/model/catalog_trace", "200"]
+    if kind == "primaries" and subprocess.run(replay, **options).returncode != 0:
+        return f"{time.monotonic() - begun:.0f} s, histories of the model"
+    while time.monotonic() - begun < limit:
+        for scenario in scenarios:
+            done = subprocess.run(
+                ["timeout", str(limit), "build/release/tests/sim/godwit_sim", "--scenario", "tests/sim/scenarios/" + scenario,
+                 "--seeds", str(first), str(first + seeds - 1)], **options)
+            if done.returncode != 0:
+                line = next((each for each in done.stdout.splitlines() if "seed" in each), " it has crashed, or hangs")
+                return f"{time.monotonic() - begun:.0f} s, {scenario},{line}"
+        first += seeds
+    return None
+
+
+def main():
+    if sys.argv[1:] == ["--check"]:
+        mutate(ROOT)
+        print(f"all {len(NAMES)} mutants fit")
+        return
+    wanted = sys.argv[1:] or NAMES
+    for name in set(wanted) - set(NAMES):
+        sys.exit(f"there is no mutant '{name}'")
+    build()
+    missed = 0
+    for name in wanted:
+        where = found(name, int(os.environ.get("LIMIT", "600")))
+        missed += where is None
+        print(f"{name}: {where or 'NOT FOUND'}", flush=True)
+    sys.exit(1 if missed else 0)
+
+
+if __name__ == "__main__":
+    main()
