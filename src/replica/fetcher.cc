@@ -231,7 +231,7 @@ Task<void> Fetcher::archive(const Context& context, const std::string& key,
   const auto stamp = there ? stamp_of(there->metadata, options_.owner_of(key)) : std::nullopt;
   if (stamp && stamp->dot == loser.dot) co_return Result<void>();
   context.world().mark("a version that loses a conflict is kept");
-  const Wanted wanted{key, loser, kept, transfer::kAnything};
+  const Wanted wanted{key, loser, kept, {}};
   const Source anybody;
   const auto fetched = co_await fetch(context, wanted, anybody);
   const bool is_gone = !fetched && fetched.error().code() == Code::not_found;

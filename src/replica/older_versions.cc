@@ -62,7 +62,7 @@ Task<void> Replica::keep_version(const Context& context, const std::string& key,
   const Fetcher::Wanted wanted{.key = key,
                                .version = shown.version,
                                .target_key = kept,
-                               .replaced = transfer::kAnything,
+                               .replaced = {},
                                .as = stamp_of_own(intent, replaced)};
   const auto sent = co_await fetcher_.copy_own(context, wanted, shown.stored.etag);
   end(kept, sent);

@@ -8,15 +8,15 @@ namespace godwit::topology {
 namespace {
 
 /// Keys that are read of a feed at once.
-constexpr std::size_t kPage = 1000;
+constexpr std::size_t kFeedPageSize = 1000;
 /// Keys that are brought at once ahead of the feed.
 constexpr std::size_t kMostUrgent = 1000;
 /// After a failure.
 constexpr Duration kPause = std::chrono::seconds(1);
 /// For one key, beside what its bytes take on the slowest way. A large object that takes longer
 /// goes on in the next try; what moves no byte at all is given up by the transport, much sooner.
-constexpr Duration kPatience = std::chrono::minutes(10);
-constexpr Bytes kSlowest = 16 * kKiB;  // a second
+constexpr Duration kKeyTimeout = std::chrono::minutes(10);
+constexpr Bytes kMinBytesPerSecond = 16 * kKiB;  // a second
 /// While keys are always under way, the position is made durable so often.
 constexpr Duration kSave = std::chrono::seconds(1);
 /// Between two pages that reach the feed's end. Each costs a sync here and one there, however few
@@ -257,7 +257,7 @@ Task<void> Follower::read_on(const Context& context) {
   }
   const catalog::ReplicaId peer = of_;
   const MonoTime begun = world_.mono_now();
-  GODWIT_CO_TRY(catalog::Page page, co_await peer_.read_feed(context, read_, kPage));
+  GODWIT_CO_TRY(catalog::Page page, co_await peer_.read_feed(context, read_, kFeedPageSize));
   if (page.is_last) next_page_ = begun + kBetweenPages;
   for (catalog::Offer& each : page.offers) each.record.context = seen(each.record, page.clock);
   GODWIT_CO_TRY(page.offers,
@@ -316,8 +316,8 @@ Task<void> Follower::apply(const Context& context, const catalog::Offer& offer) 
   if (member_.is_stopping || is_retired_) {
     co_return fail(Code::unavailable, member_.name() + " is stopping");
   }
-  const auto moving = std::chrono::seconds(offer.stored.size / kSlowest);
-  const Context patient = context.with_timeout(kPatience + moving);
+  const auto moving = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
+  const Context patient = context.with_timeout(kKeyTimeout + moving);
   const auto applied = co_await member_.replica->apply(patient, peer_, offer);
   // Older versions are no writes of clients. What another follower has brought was no try.
   const bool is_of_client = !offer.key.starts_with(kOwnKeys);

@@ -200,8 +200,9 @@ Task<Bytes> Copier::copy_in_service(const Context& context, const ListEntry& ent
   if (!impl_->wants_parts(entry)) {
     co_return co_await impl_->in_service(context, entry, target_key, &info);
   }
+  const Precondition unconditional;
   const PartsCopyNeeds needs{impl_->stores, impl_->options, impl_->resources, impl_->bandwidth,
-                             nullptr,       kAnything,      info.etag,        impl_->cuts};
+                             nullptr,       unconditional,  info.etag,        impl_->cuts};
   co_return co_await copy_in_parts(context, needs, entry.key, target_key);
 }
 

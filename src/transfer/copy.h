@@ -31,9 +31,6 @@ struct Precondition {
   std::string etag;  ///< of Condition::matches
 };
 
-/// A name, for a temporary as the default of a coroutine's parameter is destroyed twice (GCC 12).
-inline const Precondition kAnything{};
-
 /// Whether the version of the source that was found is one to copy. Empty: any is.
 using Fits = std::function<bool(const ObjectInfo&)>;
 
@@ -88,8 +85,7 @@ class Copier {
   /// target, where `replaced` does not hold; the stores' errors. A copy inside of a service has no
   /// conditions: there `replaced` is ignored.
   [[nodiscard]] Task<Bytes> copy(const Context& context, const ListEntry& entry,
-                                 const std::string& target_key,
-                                 const Precondition& replaced = kAnything);
+                                 const std::string& target_key, const Precondition& replaced = {});
   /// Between stores of one service: copies the version that a HEAD finds, if that `fits`, and no
   /// other. Failure: as `copy`; precondition_failed, of the source, where it does not fit.
   [[nodiscard]] Task<Bytes> copy_in_service(const Context& context, const ListEntry& entry,

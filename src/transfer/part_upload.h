@@ -51,8 +51,7 @@ class PartUpload {
   /// Returns once `run` has ended well. Failure: the upload's; the context's.
   [[nodiscard]] Task<void> until_sent(const Context& context);
   /// As Multipart::complete, of all that was added; after `until_sent`.
-  [[nodiscard]] Task<PutResult> complete(const Context& context,
-                                         const Precondition& replaced = kAnything);
+  [[nodiscard]] Task<PutResult> complete(const Context& context, const Precondition& replaced = {});
   /// Sends nothing more; returns when `run` has ended.
   [[nodiscard]] asio::awaitable<void> stop();
   /// `stop`, and frees what has arrived, as far as the store answers (`godwit gc` finds the rest).

@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
-constexpr int kFormat = 1;
+constexpr int kNoteFormat = 1;
 constexpr Bytes kLargestNote = 1 * kKiB;
 /// Notes of runs that the power ended; more are merged into one.
 constexpr std::size_t kMostDoubts = 8;
@@ -31,8 +31,9 @@ struct Text {
 };
 
 std::string encode(const Text& note) {
-  nlohmann::json json = {
-      {"format", kFormat}, {"boot", note.boot}, {"since", note.since.time_since_epoch().count()}};
+  nlohmann::json json = {{"format", kNoteFormat},
+                         {"boot", note.boot},
+                         {"since", note.since.time_since_epoch().count()}};
   if (note.until) json["until"] = note.until->time_since_epoch().count();
   return json.dump() + "\n";
 }
@@ -43,7 +44,7 @@ Text parse_note(const std::string& text) {
   const auto json = nlohmann::json::parse(text, nullptr, false);
   if (!json.is_object()) return all;
   try {
-    if (json.value("format", 0) != kFormat) return all;
+    if (json.value("format", 0) != kNoteFormat) return all;
     Text note;
     note.boot = json.value("boot", "");
     note.since = WallTime(Duration(json.at("since").get<Duration::rep>()));

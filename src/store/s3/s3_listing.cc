@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "http/url.h"
 #include "store/s3/s3_xml.h"
 
 namespace godwit::s3 {
@@ -13,8 +12,6 @@ constexpr std::size_t kLargestPage = 1000;
 constexpr int kMostEmptyPages = 1000;
 constexpr int kMostFolderPages = 100'000;
 constexpr std::string_view kReserved = ".godwit/";
-
-std::string encode(std::string_view text) { return http::uri_encode(text, http::Slash::encode); }
 
 /// What of a bucket is asked for. Keys are those of the store.
 struct PageRequest {
@@ -29,11 +26,12 @@ std::string query_of(const Config& config, const PageRequest& request) {
   const bool v1 = config.list_version == ListVersion::v1;
   std::string query = v1 ? "encoding-type=url" : "list-type=2&encoding-type=url";
   query += "&max-keys=" + std::to_string(std::min(request.size, kLargestPage)) +
-           "&prefix=" + encode(config.prefix + request.prefix);
+           "&prefix=" + encode_query_value(config.prefix + request.prefix);
   if (!request.token.empty()) {
-    query += (v1 ? "&marker=" : "&continuation-token=") + encode(request.token);
+    query += (v1 ? "&marker=" : "&continuation-token=") + encode_query_value(request.token);
   } else if (request.start_after) {
-    query += (v1 ? "&marker=" : "&start-after=") + encode(config.prefix + *request.start_after);
+    query += (v1 ? "&marker=" : "&start-after=") +
+             encode_query_value(config.prefix + *request.start_after);
   }
   if (request.depth == Depth::level) query += "&delimiter=%2F";
   return query;

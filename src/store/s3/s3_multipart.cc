@@ -1,6 +1,5 @@
 #include "store/s3/s3_multipart.h"
 
-#include "http/url.h"
 #include "store/etag.h"
 #include "store/s3/s3_errors.h"
 #include "store/s3/s3_headers.h"
@@ -12,10 +11,8 @@ namespace {
 
 constexpr std::size_t kMostParts = 10'000;
 
-std::string encode(std::string_view text) { return http::uri_encode(text, http::Slash::encode); }
-
 std::string part_query(const UploadId& upload, std::uint32_t number) {
-  return "partNumber=" + std::to_string(number) + "&uploadId=" + encode(upload.id);
+  return "partNumber=" + std::to_string(number) + "&uploadId=" + encode_query_value(upload.id);
 }
 
 /// A list that would never end, or shows what nobody asked for.
@@ -95,8 +92,8 @@ Task<std::vector<PartInfo>> S3Multipart::parts(const Context& context, const Upl
     Call call;
     call.operation = "list parts";
     call.key = &upload.key;
-    call.query = "uploadId=" + encode(upload.id);
-    if (!marker.empty()) call.query += "&part-number-marker=" + encode(marker);
+    call.query = "uploadId=" + encode_query_value(upload.id);
+    if (!marker.empty()) call.query += "&part-number-marker=" + encode_query_value(marker);
     GODWIT_CO_TRY(std::string answer, co_await client_.send_for_text(context, call));
     Result<PartsPage> page = parse_parts_page(answer);
     if (!page) co_return fail(std::move(page).error().at(client_.place(call)));
@@ -114,7 +111,7 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   call.operation = "complete upload";
   call.method = "POST";
   call.key = &upload.key;
-  call.query = "uploadId=" + encode(upload.id);
+  call.query = "uploadId=" + encode_query_value(upload.id);
   // Ceph RGW 16 takes parts in any order and sorts them.
   Result<void> checked = check_parts(parts);
   if (!checked) co_return fail(std::move(checked).error().at(client_.place(call)));
@@ -159,7 +156,7 @@ Task<void> S3Multipart::abort(const Context& context, const UploadId& upload) {
   call.operation = "abort upload";
   call.method = "DELETE";
   call.key = &upload.key;
-  call.query = "uploadId=" + encode(upload.id);
+  call.query = "uploadId=" + encode_query_value(upload.id);
   const Result<http::Response> response = co_await client_.send(context, call);
   if (response || response.error().code() == Code::not_found) co_return Result<void>();
   co_return fail(Error(response.error()));
@@ -173,7 +170,7 @@ Task<std::vector<UploadId>> S3Multipart::list(const Context& context, const std:
     Call call;
     call.operation = "list uploads";
     // Not encoding-type=url: Ceph RGW 16 then encodes the keys without saying so.
-    call.query = "uploads=&prefix=" + encode(own + prefix) + markers;
+    call.query = "uploads=&prefix=" + encode_query_value(own + prefix) + markers;
     GODWIT_CO_TRY(std::string answer, co_await client_.send_for_text(context, call));
     Result<UploadsPage> page = parse_uploads_page(answer);
     if (!page) co_return fail(std::move(page).error().at(client_.place(call)));
@@ -184,8 +181,8 @@ Task<std::vector<UploadId>> S3Multipart::list(const Context& context, const std:
       all.push_back(std::move(upload));
     }
     if (!page->truncated) co_return all;
-    std::string next =
-        "&key-marker=" + encode(page->next_key) + "&upload-id-marker=" + encode(page->next_upload);
+    std::string next = "&key-marker=" + encode_query_value(page->next_key) +
+                       "&upload-id-marker=" + encode_query_value(page->next_upload);
     if (page->uploads.empty() || next == markers) co_return stuck(client_.place(call));
     markers = std::move(next);
   }

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "http/transport.h"
+#include "http/url.h"
 #include "store/s3/s3_config.h"
 
 namespace godwit::s3 {
@@ -40,5 +41,10 @@ class Route {
   Addressing addressing_;
   std::string authority_;
 };
+
+/// Percent-encodes the value of a query parameter as Signature Version 4 requires.
+[[nodiscard]] inline std::string encode_query_value(std::string_view text) {
+  return http::uri_encode(text, http::Slash::encode);
+}
 
 }  // namespace godwit::s3
