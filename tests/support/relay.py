@@ -1,0 +1,179 @@
+"""A TCP relay on loopback that simulates network faults for the Python tests.
+
+C++ tests and benchmarks use relay.h, which also models latency and TCP windows.
+"""
+import contextlib
+import math
+import select
+import socket
+import ssl
+import threading
+import time
+import urllib.parse
+
+from support.ports import reserve_port
+
+CHUNK_SIZE = 1 << 16
+
+
+class Relay:
+    """Forwards connections from `port` to a target. All methods are thread-safe.
+
+        with Relay(endpoint) as relay:
+            ...  # connect to relay.endpoint or relay.port
+            relay.cut()   # connections fail immediately
+            relay.hang()  # connections stay open, but no data arrives
+            relay.heal()
+
+    `target` is a loopback port or a URL. `bytes_per_second` limits all connections and both
+    directions together. `tls` is a server-side ssl.SSLContext with which the relay terminates TLS.
+    `delivered_bytes` counts the bytes forwarded in both directions.
+    """
+
+    def __init__(self, target, *, bytes_per_second=None, tls=None):
+        if isinstance(target, int):
+            self._target = ("127.0.0.1", target)
+        else:
+            url = urllib.parse.urlsplit(target)
+            self._target = (url.hostname, url.port)
+        self.bytes_per_second = bytes_per_second
+        self.delivered_bytes = 0
+        self.port = reserve_port()
+        self.endpoint = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}"
+        self._tls = tls
+        self._changed = threading.Condition()
+        self._byte_limit = math.inf  # Forwarding stops when delivered_bytes reaches this value.
+        self._busy_until = 0
+        self._listener = None
+        self._sockets = set()
+        self.listen()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    @property
+    def is_hanging(self):
+        return self.delivered_bytes >= self._byte_limit
+
+    def hang(self, after_bytes=0):
+        """Forwards about `after_bytes` more bytes, then nothing until resume() or heal()."""
+        with self._changed:
+            self._byte_limit = self.delivered_bytes + after_bytes
+            self._changed.notify_all()
+
+    def resume(self):
+        """Ends hang(). Data that was sent in the meantime arrives."""
+        self.hang(after_bytes=math.inf)
+
+    def refuse(self):
+        """Refuses new connections until listen() or heal(). Open connections continue to work."""
+        with self._changed:
+            if self._listener:
+                self._listener.shutdown(socket.SHUT_RDWR)
+                self._listener = None
+
+    def listen(self):
+        """Ends refuse()."""
+        with self._changed:
+            if not self._listener:
+                self._listener = socket.create_server(("127.0.0.1", self.port), backlog=1024)
+                threading.Thread(target=self._accept, args=[self._listener], daemon=True).start()
+
+    def drop_connections(self):
+        """Closes all open connections and discards their undelivered data."""
+        with self._changed:
+            for end in self._sockets:
+                with contextlib.suppress(OSError):
+                    socket.socket.shutdown(end, socket.SHUT_RDWR)  # Bypasses TLS.
+            self._sockets.clear()
+            self._changed.notify_all()
+
+    def cut(self):
+        """Closes all open connections, and refuses new connections until heal()."""
+        self.refuse()
+        self.drop_connections()
+
+    def heal(self):
+        """Ends cut(), refuse() and hang()."""
+        self.listen()
+        self.resume()
+
+    def close(self):
+        self.cut()
+
+    def _accept(self, listener):
+        with listener, contextlib.suppress(OSError):
+            while True:
+                client = listener.accept()[0]
+                if self._tls:
+                    client = self._tls.wrap_socket(client, server_side=True,
+                                                   do_handshake_on_connect=False)
+                with self._changed:
+                    if listener is not self._listener:
+                        client.close()
+                        return
+                    self._sockets.add(client)
+                threading.Thread(target=self._serve, args=[client], daemon=True).start()
+
+    def _serve(self, client):
+        with client, socket.socket() as server:
+            with self._changed:
+                if client in self._sockets:
+                    self._sockets.add(server)
+            with contextlib.suppress(OSError):
+                if self._tls:
+                    client.do_handshake()
+                server.connect(self._target)
+                self._forward(client, server)
+            with self._changed:
+                self._sockets -= {client, server}
+
+    def _forward(self, client, server):
+        """Copies data in both directions until either end closes its connection."""
+        peers = {client: server, server: client}
+        pending = {client: b"", server: b""}  # Data to send, by destination.
+        for end in peers:
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            end.setblocking(False)
+        while client in self._sockets:
+            # Sends never block, so that a full buffer in one direction does not stall the other.
+            poll = select.poll()
+            for end, peer in peers.items():
+                events = (0 if pending[peer] else select.POLLIN) | (
+                    select.POLLOUT if pending[end] else 0)
+                if events:
+                    poll.register(end, events)
+            poll.poll()
+            for source, sink in peers.items():
+                if not pending[sink]:
+                    with _if_ready():
+                        data = source.recv(CHUNK_SIZE)
+                        if not self._admit(source, len(data)) or not data:
+                            return
+                        pending[sink] = data
+                if pending[sink]:
+                    with _if_ready():
+                        pending[sink] = pending[sink][sink.send(pending[sink]):]
+
+    def _admit(self, source, size):
+        """Waits until `size` bytes may pass. Returns False if the connection was dropped."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self.is_hanging or source not in self._sockets)
+            if source not in self._sockets:
+                return False
+            self.delivered_bytes += size
+            if not self.bytes_per_second:
+                return True
+            now = time.monotonic()
+            self._busy_until = max(self._busy_until, now) + size / self.bytes_per_second
+            transmission_time = self._busy_until - now
+        time.sleep(transmission_time)
+        return True
+
+
+def _if_ready():
+    """Ignores the errors with which a non-blocking socket reports that it is not ready."""
+    return contextlib.suppress(BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
