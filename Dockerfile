@@ -3,7 +3,7 @@
 FROM debian:12 AS build
 WORKDIR /src
 COPY scripts/setup scripts/setup
-RUN scripts/setup --build
+RUN scripts/setup --build && apt-get install -y -qq --no-install-recommends dpkg-dev file
 COPY . .
 RUN cmake --preset release -DGODWIT_TESTS=OFF && cmake --build build/release && \
     cd build/release && cpack -G DEB

@@ -1,12 +1,15 @@
-# For scripts/release: conda-forge's compiler and libraries. They are linked in, but for the C library and those
-# that exist shared only: these lie beside the program (cmake/GodwitPackage.cmake).
+# The toolchain of scripts/release: Debian's clang-19 with conda-forge's glibc and libraries. Libraries
+# that exist only in shared form are installed next to the program (cmake/GodwitPackage.cmake).
 list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES GODWIT_CONDA)
-file(GLOB CMAKE_CXX_COMPILER ${GODWIT_CONDA}/compiler/bin/*-linux-gnu-g++)
+find_program(CMAKE_CXX_COMPILER clang++-19 REQUIRED)
+set(CMAKE_SYSROOT ${GODWIT_CONDA}/toolchain/x86_64-conda-linux-gnu/sysroot)
+file(GLOB standard_library ${GODWIT_CONDA}/toolchain/lib/gcc/x86_64-conda-linux-gnu/*)
+set(CMAKE_CXX_COMPILER_ARG1 --gcc-install-dir=${standard_library})
 list(APPEND CMAKE_PREFIX_PATH ${GODWIT_CONDA}/static ${GODWIT_CONDA}/static/pybind11
      ${GODWIT_CONDA}/shared)
 set(CMAKE_FIND_USE_CMAKE_SYSTEM_PATH OFF)
 set(CMAKE_EXE_LINKER_FLAGS_INIT "-static-libstdc++ -static-libgcc -Wl,-rpath-link,${GODWIT_CONDA}/shared/lib")
 set(CMAKE_MODULE_LINKER_FLAGS_INIT "${CMAKE_EXE_LINKER_FLAGS_INIT} -s")
-# What static libraries need in their turn.
+# Dependencies of the static libraries.
 set(CMAKE_CXX_STANDARD_LIBRARIES_INIT
     "-L${GODWIT_CONDA}/static/lib -lsnappy -llz4 -lbz2 -lzstd -lz -lpthread -ldl")

@@ -1,0 +1,65 @@
+"""Summarises a run of scripts/test: summarize_tests.py RESULTS_FOLDER.
+
+Each step leaves its exit code in STEP.exit, and a test runner also leaves a JUnit report in
+STEP.xml. Prints the skipped tests, the end of each failure's output, and the totals. Exits with 1 if
+any step failed.
+"""
+import dataclasses
+import pathlib
+import re
+import sys
+from xml.etree import ElementTree
+
+FAILURE_LINES = 40
+
+
+@dataclasses.dataclass
+class Summary:
+    passed: int = 0
+    failed: list = dataclasses.field(default_factory=list)  # (name, output)
+    skipped: list = dataclasses.field(default_factory=list)  # (name, reason)
+
+    def add_case(self, name, case):
+        """Adds a JUnit <testcase>. A GoogleTest program counts once for each of its tests."""
+        output = case.findtext("system-out") or ""
+        problems = case.findall("failure") + case.findall("error")
+        if problems:
+            details = "\n".join(each.text or each.get("message", "") for each in problems)
+            self.failed.append((name, f"{output}\n{details}"))
+        elif (skipped := case.find("skipped")) is not None:
+            self.skipped.append((name, skipped.get("message", "")))
+        elif totals := re.search(r"^\[  PASSED  \] (\d+) tests?\.(.*)", output, re.M | re.S):
+            self.passed += int(totals[1])
+            self.skipped += [(name, test) for test in re.findall(r"SKIPPED \] (\S+\.\S+)", totals[2])]
+        else:
+            self.passed += 1
+
+    def add_step(self, exit_file):
+        """Adds the tests of a step. A step that failed without a failed test counts as a failure."""
+        step, report = exit_file.stem, exit_file.with_suffix(".xml")
+        code = int(exit_file.read_text())
+        failures_before = len(self.failed)
+        if report.exists():
+            for case in ElementTree.parse(report).iter("testcase"):
+                parts = dict.fromkeys([case.get("classname"), case.get("name")])
+                self.add_case(f"{step}: {'.'.join(filter(None, parts))}", case)
+        elif code == 0 and not step.endswith("-build"):
+            self.passed += 1
+        if code != 0 and len(self.failed) == failures_before:
+            self.failed.append((step, f"The step exited with {code}. Its output is above."))
+
+
+def main():
+    summary = Summary()
+    for exit_file in sorted(pathlib.Path(sys.argv[1]).glob("*.exit")):
+        summary.add_step(exit_file)
+    for name, reason in summary.skipped:
+        print(f"SKIPPED {name}: {reason}")
+    for name, output in summary.failed:
+        print(f"\nFAILED {name}", *output.strip().splitlines()[-FAILURE_LINES:], sep="\n    ")
+    print(f"{summary.passed} passed, {len(summary.failed)} failed, {len(summary.skipped)} skipped")
+    return 1 if summary.failed or not summary.passed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
