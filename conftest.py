@@ -1,11 +1,20 @@
-"""Options and markers for all Python tests. tests/README.md explains how to run the tests."""
+"""Options, markers and shared fixtures for all Python tests. See tests/README.md."""
 import pathlib
+import shutil
 import sys
 
 import pytest
 
+from support.ceph import Ceph
+from support.daemon import Cli, Daemon, has_sanitizer_report
+from support.etcd import Etcd, EtcdUnavailable
+from support.ports import release_ports
+
 sys.dont_write_bytecode = True
 ROOT = pathlib.Path(__file__).resolve().parent
+DAEMONS = pytest.StashKey()  # The daemons that a test has created.
+FAILED = pytest.StashKey()  # Whether a test has failed.
+MAX_LOG_CHARACTERS = 20_000  # Per daemon log in a failure report.
 
 # A test with one of these markers runs only in `scripts/test all`.
 MARKERS = {
@@ -32,8 +41,121 @@ def pytest_configure(config):
         config.addinivalue_line("markers", f"{name}: {meaning}")
 
 
+@pytest.hookimpl(tryfirst=True)  # Add the markers before `-m` selects by them.
 def pytest_collection_modifyitems(config, items):
+    for item in items:
+        for name in {"ceph", "etcd"}.intersection(getattr(item, "fixturenames", ())):
+            item.add_marker(name)
     if config.getoption("quick"):
         extended = [item for item in items if any(map(item.get_closest_marker, MARKERS))]
         config.hook.pytest_deselected(items=extended)
         items[:] = [item for item in items if item not in extended]
+
+
+def skip_without_ceph():
+    if not Ceph.is_available():
+        pytest.skip("needs Ceph: run pytest under tests/support/with_rgw.sh")
+
+
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("ceph"):
+        skip_without_ceph()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    """Adds the daemons' logs to the report of a failed test."""
+    report = (yield).get_result()
+    if report.failed:
+        item.stash[FAILED] = True
+        for daemon in item.stash.get(DAEMONS, []):
+            for name, log in daemon.logs().items():
+                report.sections.append((name, log[-MAX_LOG_CHARACTERS:]))
+
+
+@pytest.fixture(autouse=True)
+def _release_ports():
+    yield
+    release_ports()
+
+
+@pytest.fixture
+def tmp_path(tmp_path, request):
+    """Extends pytest's fixture: deletes the directory unless the test fails, to save disk space."""
+    yield tmp_path
+    if not request.node.stash.get(FAILED, False):
+        shutil.rmtree(tmp_path, ignore_errors=True)
+
+
+@pytest.fixture(scope="session")
+def build(pytestconfig):
+    """The absolute path of the build folder under test."""
+    return pytestconfig.getoption("build").resolve()
+
+
+@pytest.fixture
+def godwit(build, tmp_path):
+    """Runs the command line in tmp_path: `godwit("ls", "a", expect=0).stdout`."""
+    return Cli(build / "godwit", tmp_path)
+
+
+@pytest.fixture
+def make_daemon(build, tmp_path, request):
+    """Creates daemons that are not yet started: `make_daemon("sgp1")`.
+
+    After the test, kills the daemons, and fails the test if a log contains a sanitizer report.
+    """
+    daemons = request.node.stash.setdefault(DAEMONS, [])
+
+    def make(name="godwit", home=tmp_path, port=None):
+        daemons.append(Daemon(build / "godwit", home, name, port))
+        return daemons[-1]
+
+    yield make
+    for each in daemons:
+        each.kill()
+    for each in daemons:
+        for name, log in each.logs().items():
+            if has_sanitizer_report(log):
+                request.node.stash[FAILED] = True
+                pytest.fail(f"sanitizer report in {name}", pytrace=False)
+
+
+@pytest.fixture
+def daemon(make_daemon):
+    """One daemon in tmp_path, not yet started: `daemon.configure().start()`."""
+    return make_daemon()
+
+
+@pytest.fixture
+def gateway(daemon, request):
+    """The S3 gateway of `daemon`, not yet started: `gateway.start().put("key")`.
+
+    The optional parameter selects the stores; see the decorators in support/gateway.py.
+    """
+    from support.gateway import Gateway  # Imported late, because boto3 loads slowly.
+
+    layout = getattr(request, "param", "dir")
+    result = Gateway(daemon)
+    result.primary = layout.removesuffix("-to-ceph")
+    if "ceph" in layout:
+        result.use_ceph(request.getfixturevalue("ceph").a)
+    return result
+
+
+@pytest.fixture(scope="session")
+def ceph():
+    """The shared clusters `ceph.a` and `ceph.b`. Using this fixture adds the marker `ceph`."""
+    skip_without_ceph()
+    return Ceph()
+
+
+@pytest.fixture
+def etcd(tmp_path):
+    """A running etcd server for this test. Using this fixture adds the marker `etcd`."""
+    try:
+        server = Etcd(tmp_path)
+    except EtcdUnavailable as error:
+        pytest.skip(str(error))
+    yield server
+    server.kill()
