@@ -10,8 +10,8 @@ if(GODWIT_CONDA)
 else()
   install(TARGETS godwit RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 endif()
-# An install takes the library too; whoever built the program alone, as scripts/demo does, has it then.
-# It is made of the objects that the program needs anyway.
+# `cmake --install` also installs the library, so building the program must build the library too.
+# The library consists of objects that the program needs anyway.
 add_dependencies(godwit godwit_library godwit_postgres_library)
 # The manual and the completions are what the program says of itself.
 set(GENERATED ${CMAKE_BINARY_DIR}/generated)

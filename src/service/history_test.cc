@@ -8,7 +8,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-TargetStatus target(const std::string& name, std::uint64_t replicated = 0, Bytes bytes = 0) {
+TargetStatus target_status(const std::string& name, std::uint64_t replicated = 0, Bytes bytes = 0) {
   TargetStatus status;
   status.name = name;
   status.counts.replicated = replicated;
@@ -38,11 +38,11 @@ TEST(History, is_empty_before_its_first_moment) {
 
 TEST(History, tells_lag_and_queue_at_once_and_rates_from_the_second_moment_on) {
   History history;
-  TargetStatus b = target("b", 10, 1000);
+  TargetStatus b = target_status("b", 10, 1000);
   b.lag = milliseconds(1500);
   b.tasks = 7;
   history.note(kStart, group({b}));
-  history.note(kStart + seconds(4), group({target("b", 30, 5000)}));
+  history.note(kStart + seconds(4), group({target_status("b", 30, 5000)}));
   const Json json = json_of(history, 0, kStart + seconds(4));
   EXPECT_EQ(json["interval_ms"], 5000);
   EXPECT_EQ(json["at_ms"], Json({1'699'999'996'000, 1'700'000'000'000}));
@@ -56,10 +56,10 @@ TEST(History, tells_lag_and_queue_at_once_and_rates_from_the_second_moment_on) {
 
 TEST(History, never_tells_a_little_as_nothing) {
   History history;
-  TargetStatus b = target("b");
+  TargetStatus b = target_status("b");
   b.lag = std::chrono::microseconds(3);
   history.note(kStart, group({b}));
-  history.note(kStart + seconds(1000), group({target("b", 1, 1)}));
+  history.note(kStart + seconds(1000), group({target_status("b", 1, 1)}));
   const Json series = json_of(history)["targets"][0];
   EXPECT_EQ(series["lag_ms"][0], 1);
   EXPECT_EQ(series["bytes_per_second"][1], 1);
@@ -68,10 +68,10 @@ TEST(History, never_tells_a_little_as_nothing) {
 
 TEST(History, has_gaps_where_a_target_was_none_and_no_rate_where_counts_began_anew) {
   History history;
-  history.note(kStart, group({target("b", 5)}));
-  history.note(kStart + seconds(5), group({target("c", 90)}));
-  history.note(kStart + seconds(10), group({target("b", 6), target("c", 2)}));
-  history.note(kStart + seconds(15), group({target("b", 16), target("c", 3)}));
+  history.note(kStart, group({target_status("b", 5)}));
+  history.note(kStart + seconds(5), group({target_status("c", 90)}));
+  history.note(kStart + seconds(10), group({target_status("b", 6), target("c", 2)}));
+  history.note(kStart + seconds(15), group({target_status("b", 16), target("c", 3)}));
   const Json json = json_of(history);
   const Json& b = json["targets"][0];
   EXPECT_EQ(b["tasks"], Json({0, nullptr, 0, 0}));
@@ -83,7 +83,7 @@ TEST(History, has_gaps_where_a_target_was_none_and_no_rate_where_counts_began_an
 
 TEST(History, tells_what_came_after_a_number_and_everything_for_one_of_another_process) {
   History history;
-  for (int i = 0; i < 10; ++i) history.note(kStart + seconds(i), group({target("b")}));
+  for (int i = 0; i < 10; ++i) history.note(kStart + seconds(i), group({target_status("b")}));
   EXPECT_EQ(json_of(history)["at_ms"].size(), 10U);
   EXPECT_EQ(json_of(history, 7)["at_ms"].size(), 3U);
   EXPECT_EQ(json_of(history, 7)["targets"][0]["tasks"].size(), 3U);
@@ -93,10 +93,10 @@ TEST(History, tells_what_came_after_a_number_and_everything_for_one_of_another_p
 
 TEST(History, keeps_an_hour_and_forgets_targets_with_it) {
   History history;
-  history.note(kStart, group({target("gone")}));
+  history.note(kStart, group({target_status("gone")}));
   const std::size_t more = History::kMostMoments + 5;
   for (std::size_t i = 1; i <= more; ++i) {
-    TargetStatus b = target("b");
+    TargetStatus b = target_status("b");
     b.tasks = i;
     history.note(kStart + seconds(i), group({b}));
   }
@@ -113,7 +113,7 @@ TEST(History, keeps_an_hour_and_forgets_targets_with_it) {
 TEST(History, has_a_bound_for_targets_that_come_and_go) {
   History history;
   for (std::size_t i = 0; i < 2 * History::kMostTargets; ++i) {
-    history.note(kStart + seconds(i), group({target("t" + std::to_string(1000 + i))}));
+    history.note(kStart + seconds(i), group({target_status("t" + std::to_string(1000 + i))}));
   }
   const Json targets = json_of(history)["targets"];
   ASSERT_EQ(targets.size(), History::kMostTargets);

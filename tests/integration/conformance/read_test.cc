@@ -7,7 +7,7 @@ namespace {
 class Read : public Conformance {};
 GODWIT_CONFORMANCE(Read);
 
-constexpr Bytes kLarge = 9 * kMiB;
+constexpr Bytes kLargeRead = 9 * kMiB;
 
 TEST_P(Read, bytes_of_every_size_come_back) {
   for (const std::size_t size :
@@ -92,8 +92,8 @@ Task<std::string> read_some(Body& body, std::size_t count) {
 }
 
 TEST_P(Read, an_object_replaced_during_a_get_is_never_a_mix) {
-  const std::string before = random_bytes(kLarge, 1);
-  const std::string after = random_bytes(kLarge, 2);
+  const std::string before = random_bytes(kLargeRead, 1);
+  const std::string after = random_bytes(kLargeRead, 2);
   const std::string key = "k";
   for (const std::size_t first : {0UL, 1UL, 300'000UL, 5'000'000UL}) {
     ASSERT_TRUE(put(key, before));
@@ -114,7 +114,7 @@ TEST_P(Read, an_object_replaced_during_a_get_is_never_a_mix) {
 }
 
 TEST_P(Read, an_object_removed_during_a_get_is_whole_or_an_error) {
-  const std::string bytes = random_bytes(kLarge, 1);
+  const std::string bytes = random_bytes(kLargeRead, 1);
   const std::string key = "k";
   ASSERT_TRUE(put(key, bytes));
   GetResult got = run(store().get(context(), key, {})).value();
@@ -129,7 +129,7 @@ TEST_P(Read, an_object_removed_during_a_get_is_whole_or_an_error) {
 
 TEST_P(Read, a_body_that_is_left_early_harms_nothing) {
   const std::string key = "k";
-  const std::string bytes = random_bytes(kLarge, 1);
+  const std::string bytes = random_bytes(kLargeRead, 1);
   ASSERT_TRUE(put(key, bytes));
   for (const std::size_t count : {0UL, 1UL, 100'000UL}) {
     const GetResult got = run(store().get(context(), key, {})).value();
