@@ -70,8 +70,8 @@ TEST(History, has_gaps_where_a_target_was_none_and_no_rate_where_counts_began_an
   History history;
   history.note(kStart, group({target_status("b", 5)}));
   history.note(kStart + seconds(5), group({target_status("c", 90)}));
-  history.note(kStart + seconds(10), group({target_status("b", 6), target("c", 2)}));
-  history.note(kStart + seconds(15), group({target_status("b", 16), target("c", 3)}));
+  history.note(kStart + seconds(10), group({target_status("b", 6), target_status("c", 2)}));
+  history.note(kStart + seconds(15), group({target_status("b", 16), target_status("c", 3)}));
   const Json json = json_of(history);
   const Json& b = json["targets"][0];
   EXPECT_EQ(b["tasks"], Json({0, nullptr, 0, 0}));
