@@ -1,34 +1,49 @@
 #!/usr/bin/env python3
-"""From the loss of a primary's daemon to the first write that another one acknowledges: three daemons and etcd.
+"""Measures the time from the loss of the primary's daemon to the next acknowledged write.
 
-node_failover.py PATH/TO/godwit [COUNT]
+Runs three daemons and etcd. Usage: node_failover.py PATH/TO/godwit [COUNT]
 """
-import os
+import contextlib
+import pathlib
 import random
 import signal
 import statistics
 import sys
+import tempfile
 import time
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
-from primary_nodes import Regions  # noqa: E402
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "tests"))
+from support.daemon import Daemon  # noqa: E402
+from support.etcd import Etcd  # noqa: E402
+from support.ports import release_ports  # noqa: E402
+from support.regions import Regions  # noqa: E402
+from support.wait import eventually  # noqa: E402
+
+CASES = {"killed": signal.SIGKILL, "silent": signal.SIGSTOP, "stopped": signal.SIGTERM}
 
 
-def measure(how):
-    regions = Regions()
-    try:
-        regions.begin()
+def measure(binary, signal_number):
+    with tempfile.TemporaryDirectory() as home, contextlib.ExitStack() as cleanup:
+        cleanup.callback(release_ports)
+        etcd = Etcd(home)
+        cleanup.callback(etcd.kill)
+        regions = Regions(lambda name: cleanup.enter_context(Daemon(binary, home, name))).start(etcd)
         end = time.monotonic() + random.uniform(1, 2)
         while time.monotonic() < end:
             regions.put("nyc3", "before")
         lost = time.monotonic()
-        regions.daemons["sgp1"].process.send_signal(how)
-        regions.wait(lambda: regions.put("nyc3", "after") == 200 and regions.status("nyc3")["epoch"] > 1)
+        regions["sgp1"].send_signal(signal_number)
+        eventually(lambda: regions.put("nyc3", "after") == 200 and regions.status("nyc3")["epoch"] > 1,
+                   interval=0.02)
         return time.monotonic() - lost
-    finally:
-        regions.doCleanups()
 
 
-for name, how in (("killed", signal.SIGKILL), ("silent", signal.SIGSTOP), ("stopped", signal.SIGTERM)):
-    seconds = [measure(how) for _ in range(int(sys.argv[1]) if sys.argv[1:] else 10)]
-    print(f"{name:8} p50 {statistics.median(seconds):.2f} s, at most {max(seconds):.2f} s, of {len(seconds)}", flush=True)
+def main(binary, count=10):
+    for name, signal_number in CASES.items():
+        seconds = [measure(binary, signal_number) for _ in range(int(count))]
+        print(f"{name:8} p50 {statistics.median(seconds):.2f} s, at most {max(seconds):.2f} s, "
+              f"of {len(seconds)}", flush=True)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

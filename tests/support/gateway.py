@@ -67,16 +67,18 @@ def raises_s3_error(status, code, message=""):
     assert message in response["Error"]["Message"], response
 
 
-def _layouts(*names):
+def with_layouts(*names):
+    """Returns a decorator that runs a test once for each layout of the `gateway` fixture.
+
+    A layout names the primary. The suffix "-to-ceph" makes a Ceph bucket one of the targets.
+    """
     values = [pytest.param(name, marks=[pytest.mark.ceph] * ("ceph" in name)) for name in names]
     return pytest.mark.parametrize("gateway", values, indirect=True)
 
 
-# Decorators that run a test once for each layout of the `gateway` fixture. A layout names the
-# primary; "-to-ceph" makes a Ceph bucket one of the targets.
-with_each_primary = _layouts("dir", "rocks", "ceph", "dir-to-ceph", "rocks-to-ceph")
-with_directory_or_ceph = _layouts("dir", "ceph")
-with_ceph_as_target_too = _layouts("dir", "dir-to-ceph")
+with_each_primary = with_layouts("dir", "rocks", "ceph", "dir-to-ceph", "rocks-to-ceph")
+with_directory_or_ceph = with_layouts("dir", "ceph")
+with_ceph_as_target_too = with_layouts("dir", "dir-to-ceph")
 
 
 class _Signer(botocore.auth.SigV4Auth):

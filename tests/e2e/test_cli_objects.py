@@ -1,0 +1,169 @@
+"""Commands that work on the objects of a group: put, get, prune, review, versions, restore."""
+import datetime
+import json
+import os
+import re
+import shutil
+
+import pytest
+
+from support.clock import instant_between_writes
+from support.daemon import GROUP, break_store
+from support.wait import eventually
+
+
+@pytest.mark.parametrize("size", [5, 5_000_000])
+def test_put_and_get_transfer_a_file_through_a_group(daemon, godwit, tmp_path, size):
+    daemon.configure().start()
+    content = os.urandom(size)
+    (tmp_path / "file").write_bytes(content)
+    godwit("put", "--content-type", "text/x", "--metadata", "colour=red", "file", "g:in/")
+    assert (tmp_path / "a/in/file").read_bytes() == content
+    godwit("get", "g:in/file", "back")
+    assert (tmp_path / "back").read_bytes() == content
+    with (tmp_path / "file").open("rb") as file:
+        godwit("put", "-", "g:piped", stdin=file)
+    assert (tmp_path / "a/piped").read_bytes() == content
+    assert godwit("get", "g:in/file", "-", text=False).stdout == content
+    assert "No such file" in godwit("get", "g:nothing", expect=4).stderr
+
+
+def test_a_store_error_names_the_store_the_key_and_the_request(daemon, godwit, tmp_path):
+    daemon.configure(failover=True).start()
+    daemon.cli("failover", "--pause")
+    daemon.put("k?mode=sync")
+    primary = daemon.status()["primary"]
+    for store in "abc":
+        break_store(tmp_path / store)
+    failed = godwit("get", "g:k", "--json", expect=4)
+    error = json.loads(failed.stdout)
+    assert error["error"]["store"] == f"file://{tmp_path / primary}"
+    assert error["key"] == "k"
+    assert failed.stderr.endswith(f" [request {error['request_id']}]\n")
+
+
+def test_prune_removes_old_backups_from_the_targets_too(daemon, tmp_path):
+    daemon.configure().start()
+    for key in ("db/1", "db/2", "db/3", "db/more/1", "db2"):
+        daemon.put(key)
+    prune = ("prune", "db", "--group", "g", "--keep-last", "2")
+    assert "would_delete" in daemon.cli(*prune, "-n").stdout
+    assert daemon.cli(*prune, "--yes").stdout.endswith("1\n")
+    daemon.wait_settled()
+    remaining = [name for name in ("1", "2", "3", "more/1") if (tmp_path / "b/db" / name).exists()]
+    assert remaining == ["2", "3", "more/1"]
+
+
+def test_review_lists_and_resolves_conflicts_and_dead_letters(daemon, tmp_path):
+    cli = daemon.configure(group='conflict_resolution = "manual"\n').start().wait_settled().cli
+    (tmp_path / "b/both").write_text("theirs")
+    # A directory at the object's path makes every write of that key fail.
+    (tmp_path / "b/dead").mkdir()
+    (tmp_path / "b/dead/obstacle").write_text("theirs")
+    for key in ("both", "dead"):
+        daemon.put(key, b"ours")
+
+    def status_shows_both():
+        status = cli("status", expect=1).stdout
+        assert "do: godwit review --kind conflict --group g\n" in status
+        assert "do: godwit review --kind dead_letter --store b --group g\n" in status
+        return True
+
+    eventually(status_shows_both)
+    listed = cli("review", expect=1).stdout
+    assert re.search(r"\n  g +conflict +[ab] +20\S+Z +6 B +conflict/\S+/both ", listed)
+    assert re.search(r"\n  g +dead_letter +b .* dead_letter/b/dead ", listed)
+    assert "/both" not in cli("review", "--kind", "dead_letter", "--store", "b", expect=1).stdout
+    assert "nothing to restore at 'dead'" in cli("review", "restore", "dead", expect=4).stderr
+    assert re.fullmatch(r"restored  conflict/\S+/both\n", cli("review", "restore", "both").stdout)
+    assert re.search(r"dead_letter/b/dead.*\[request ",
+                     cli("review", "retry", "dead", expect=3).stderr)
+    shutil.rmtree(tmp_path / "b/dead")
+    assert cli("review", "retry", "--all").stdout == "delivered  dead_letter/b/dead\n"
+    daemon.wait_settled()
+    assert (tmp_path / "a/both").read_text() == "theirs"
+    assert (tmp_path / "b/dead").read_text() == "ours"
+    cli("review", "drop", "--all", "--yes")
+    assert "All is well." in cli("status").stdout
+
+
+def test_review_restores_and_drops_the_losers_of_conflicts(daemon, tmp_path):
+    def losers(*options):
+        lines = cli("review", "--json", *options, expect=(0, 1)).stdout.splitlines()
+        return sorted(map(json.loads, lines), key=lambda item: item["key"])
+
+    cli = daemon.configure().start().wait_settled().cli
+    for key in ("one", "two"):
+        (tmp_path / "b" / key).write_text("theirs")
+        daemon.put(key, b"ours")
+    daemon.wait_settled()
+    assert [(item["group"], item["key"], item["size"]) for item in losers("--store", "b")] == [
+        ("g", "one", 6), ("g", "two", 6)]
+    first = losers()[0]["id"]
+    cli("review", "restore", first)
+    daemon.wait_settled()
+    assert [(tmp_path / store / "one").read_text() for store in "abc"] == ["theirs"] * 3
+    cli("review", "restore", first, expect=4)
+    assert [item["size"] for item in losers()] == [4, 6], "the replaced version is kept"
+    cli("review", "drop", "two", expect=2)
+    assert "would_drop  conflict/" in cli("review", "drop", "two", "-n").stdout
+    assert len(losers()) == 2
+    assert json.loads(cli("review", "drop", "two", "--yes", "--json").stdout)["verdict"] == "dropped"
+    assert [item["key"] for item in losers()] == ["one"]
+    assert "did you mean 'b'?" in cli("review", "--store", "bb", expect=4).stderr
+    break_store(tmp_path / "c")
+    assert "c of g does not answer" in cli("review", expect=3).stderr
+
+
+def test_restore_brings_back_a_key_by_version_or_by_time(daemon, tmp_path):
+    cli = daemon.configure(group='keep_versions = "1h"\n').start().cli
+    key = "db-12:30"  # The colon must not be taken for the separator after a group name.
+    stored = tmp_path / "a" / key
+    for body in (b"first", b"the second"):
+        daemon.put(key, body)
+        instant_between_writes()
+    assert re.search(r"10 B .*\(current\)\n.* 5 B ", cli("versions", f"g:{key}").stdout)
+    second, first = map(json.loads, cli("versions", key, "--json").stdout.splitlines())
+    assert f"would restore  {key}" in cli("restore", key, "--version", first["id"], "-n").stdout
+    assert stored.read_bytes() == b"the second"
+    cli("restore", key, "--version", first["id"])
+    assert stored.read_bytes() == b"first"
+    cli("restore", f"g:{key}", "--at", second["written"])
+    assert stored.read_bytes() == b"the second"
+    cli("restore", key, "--at", "30m ago", expect=4)
+    assert "is no time" in cli("restore", key, "--at", "noon", expect=2).stderr
+    cli("versions", "nothing", expect=1)
+
+
+@pytest.mark.slow
+def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
+    cli = daemon.configure(group='keep_versions = "1h"\n').start().cli
+    keys = [f"reports/{number}" for number in range(130)]  # More than one API call restores.
+    for key in (*keys, "other"):
+        daemon.put(key, key.encode())
+    then = instant_between_writes().astimezone(datetime.timezone(datetime.timedelta(hours=2)))
+    at = ("--at", then.isoformat())
+    for key in (*keys[2:], "reports/ransom", "other"):
+        daemon.put(key, b"damaged")
+    assert daemon.request("DELETE", f"{GROUP}/objects/{keys[1]}")[0] == 200
+
+    restore = ("restore", "--prefix", "g:reports/", *at, "--delete")
+    assert re.search(
+        r"\nwould restore 129 objects .*, would remove 1\nNothing was restored; --yes does it.\n\Z",
+        cli(*restore).stdout)
+    assert (tmp_path / "a" / keys[2]).read_text() == "damaged"
+    done = cli(*restore, "--yes", "--json", "--progress")
+    summary = json.loads(done.stdout.splitlines()[-1])
+    assert summary.items() >= {"dry_run": False, "restored": 129, "removed": 1, "failed": 0}.items()
+    assert "\x1b[Krestored " in done.stderr
+    daemon.wait_settled()
+    for store in "abc":
+        assert [(tmp_path / store / key).read_text() for key in keys] == keys
+        assert not (tmp_path / store / "reports/ransom").exists()
+        assert (tmp_path / store / "other").read_text() == "damaged"
+
+    assert "restored 0 objects" in cli(*restore, "--yes").stdout, "a restore is idempotent"
+    assert "check the prefix and the time" in cli("restore", "--prefix", "report/", *at).stdout
+    assert "with --prefix" in cli("restore", "reports/", *at, expect=4).stderr
+    assert "'g' is a group" in godwit("ls", "g:reports/", expect=2).stderr
+    assert "all well" in cli("jobs", "verify").stdout

@@ -1,0 +1,206 @@
+"""Commands that inspect and operate a running daemon: status, events, drill, doctor, jobs."""
+import contextlib
+import json
+import os
+import re
+
+import pytest
+
+from support.daemon import SLOW_PRIMARY_TOLERANCE, break_store, make_certificate, write_private
+from support.wait import eventually
+
+
+@contextlib.contextmanager
+def follow(daemon, *command):
+    """Runs a command in the background.
+
+    Yields a function that consumes output up to the first line that contains a text. The function
+    returns that line, or None if the line has not been printed yet.
+    """
+    path = daemon.home / "output"
+    with path.open("w") as output, daemon.godwit.background(*command, "--api", daemon.url,
+                                                            stdout=output):
+        consumed = 0
+
+        def next_line_with(text):
+            nonlocal consumed
+            for line in path.read_text().split("\n")[consumed:-1]:
+                consumed += 1
+                if text in line:
+                    return line
+            return None
+
+        yield next_line_with
+
+
+def test_status_reports_problems_in_its_output_and_exit_code(daemon):
+    cli = daemon.configure().start().wait_settled().cli
+    assert "All is well." in cli("status").stdout
+    cli("targets", "pause", "b")
+    daemon.put("k")
+    status = cli("status", "g", expect=1).stdout
+    assert "ATTENTION  g: b paused by an operator; 1 write waits" in status
+    assert json.loads(cli("status", "--json", expect=1).stdout)["name"] == "g"
+    cli("lag", "--max", "1ms", expect=1)
+    cli("lag", "--max", "1h")
+    assert "  g      b       1 " in cli("queue").stdout
+    cli("targets", "resume", "b")
+    daemon.wait_settled()
+    assert "write_replicated" in cli("events").stdout
+    other_events = cli("events", "--no-writes").stdout
+    assert "write_replicated" not in other_events
+    assert "target_healthy" in other_events
+    assert cli("review").stdout == "Nothing waits for a person.\n"
+    assert "did you mean 'b'?" in cli("targets", "pause", "bb", expect=4).stderr
+    cli("targets", "remove", "b", expect=2)
+    cli("targets", "remove", "b", "--yes")
+    assert '"b"' not in cli("status", "--json").stdout
+
+
+@pytest.mark.slow
+def test_status_watch_outlives_a_daemon_that_hangs_and_dies(daemon):
+    daemon.configure().start()
+    with follow(daemon, "status", "--watch") as next_line_with:
+        eventually(lambda: next_line_with("g: primary a"))
+        with daemon.frozen():
+            eventually(lambda: next_line_with("NO ANSWER  since "))
+            daemon.kill()
+        daemon.start()
+        eventually(lambda: next_line_with("All is well."))
+
+
+def test_events_follow_outlives_a_daemon_restart(daemon):
+    def write_and_find_event():
+        daemon.put("k")  # Repeated, because the command may not have connected yet.
+        return next_line_with("write_replicated")
+
+    daemon.configure().start()
+    with follow(daemon, "events", "--follow", "--json") as next_line_with:
+        assert json.loads(eventually(write_and_find_event))["group"] == "g"
+        daemon.kill()
+        assert json.loads(eventually(lambda: next_line_with("no_answer_since")))
+        daemon.start()
+        assert json.loads(eventually(write_and_find_event))
+
+
+def test_drill_proves_each_store_or_names_the_one_that_fails(daemon, tmp_path):
+    cli = daemon.configure().start().wait_settled().cli
+    proven = cli("drill").stdout
+    assert "Drill of g: proven" in proven
+    assert proven.count(" proven\n") == 3
+    assert list(tmp_path.glob("[abc]/godwit-drill/*")) == []
+    cli("targets", "pause", "b")
+    paused = cli("drill", "g", "--within", "100s", expect=3).stdout
+    assert "b: paused by an operator" in paused
+    assert "  godwit targets resume b --group g\n" in paused
+    cli("targets", "resume", "b")
+    break_store(tmp_path / "c")
+    failed = json.loads(cli("drill", "--within", "1s", "--json", expect=1).stdout)
+    assert failed["report"]["result"] == "failed"
+    assert "not all well" in cli("jobs").stdout
+    assert "there is no job 99" in cli("jobs", "cancel", "99", expect=4).stderr
+    assert "has ended" in cli("jobs", "cancel", "1", expect=4).stderr
+    daemon.stop()
+    assert daemon.start().status()["last_drill"] == failed["report"]
+
+
+def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
+    settings = 'detect_changes = "scan"\nmode = "semi_sync"\nkeep_versions = "1d"\n'
+    daemon.configure(failover=True, group=settings + SLOW_PRIMARY_TOLERANCE)
+    cli = daemon.start().wait_settled().cli
+    first = cli("doctor", expect=3).stdout
+    assert "WARNING   g: no drill was ever made  [drill]\n" in first
+    assert "          do:  godwit drill g\n" in first
+    cli("drill")
+    cli("jobs", "verify")
+    status, body = daemon.request("POST", "/api/v1/doctor")
+    assert status == 200, body
+    checks = json.loads(body)["checks"]
+    # The result of the disk check depends on the machine.
+    assert {check["id"] for check in checks if check["severity"] != "ok"} <= {"tokens", "disk"}
+    passed = {(check["id"], check.get("about")) for check in checks if check["severity"] == "ok"}
+    assert passed >= {(name, store) for name in ("access", "clock") for store in "abc"}
+    cli("targets", "pause", "b")
+    assert "g b: paused by an operator" in cli("doctor", expect=3).stdout
+    cli("targets", "resume", "b")
+    break_store(tmp_path / "c")
+    assert "PROBLEM   g c: file://" in cli("doctor", expect=1).stdout
+    unprobed = cli("doctor", "--no-probe", expect=(0, 3)).stdout
+    assert "The stores were not tried" in unprobed
+    assert "PROBLEM" not in unprobed
+    assert "did you mean 'g'?" in cli("doctor", "h", expect=4).stderr
+
+
+def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
+    cli = daemon.configure().start().wait_settled().cli
+    plan = cli("switchover", "b").stdout
+    assert "switchover: a -> b (plan)" in plan
+    assert "Nothing has changed" in plan
+    assert daemon.status()["primary"] == "a"
+    assert "switchover: a -> b done" in cli("switchover", "b", "--yes").stdout
+    assert daemon.status()["primary"] == "b"
+    assert "b -> a done" in cli("failback", "--yes").stdout
+    assert daemon.status()["primary"] == "a"
+    eventually(lambda: daemon.status()["primary_health"] == "healthy")
+    plan = cli("failover", "c", "--dry-run", "--yes").stdout
+    assert "failover: a -> c (plan)\n  a answers. A switchover loses nothing; " in plan
+    assert "Nothing has changed" in plan
+    assert daemon.status()["primary"] == "a"
+    assert "failover: a -> c done" in cli("failover", "c", "--yes").stdout
+    assert daemon.status()["primary"] == "c"
+    daemon.wait_settled()
+    assert re.search(
+        r"\n  last failover: 20\S+Z; `godwit failback --group g` moves the primary back to a\n",
+        cli("status").stdout)
+
+
+def test_a_target_is_added_verified_and_repaired(daemon, tmp_path):
+    cli, target = daemon.configure().start().cli, tmp_path / "b"
+    daemon.put("k?mode=sync")
+    cli("targets", "remove", "b", "--yes")
+    added = cli("targets", "add", "b", "--region", "far", "--priority", "7")
+    assert "name it in the config too" not in added.stdout
+    assert "did you mean 'c'?" in cli("targets", "add", "cc", expect=2).stderr
+    daemon.wait_settled()
+    assert "all well" in cli("jobs", "sync").stdout
+    (target / "k").unlink()
+    (target / "more").write_text("unmanaged")
+    found = cli("jobs", "verify", expect=1).stdout
+    assert "missing k\nextra more\nverify of g at b: 2 found, in " in found
+    assert "verify of g at c: all well, in " in found
+    plan = cli("jobs", "repair", "b", "--delete", "--dry-run", expect=1).stdout
+    assert "Nothing has changed." in plan
+    assert sorted(os.listdir(target)) == [".godwit", "more"]
+    assert "1 left as they are\n" in cli("jobs", "repair", "b", expect=3).stdout
+    assert sorted(os.listdir(target)) == [".godwit", "k", "more"]
+    cli("jobs", "repair", "b", "--delete", "--max-delete", "1")
+    assert sorted(os.listdir(target)) == [".godwit", "k"]
+    assert "/more " in cli("review", expect=1).stdout
+    assert json.loads(cli("jobs", "repair", "b", "--json").stdout)["all_well"]
+
+
+def test_commands_find_the_daemon_through_the_config(daemon, godwit, tmp_path):
+    daemon.configure().start().wait_settled()
+    assert "All is well." in godwit("status").stdout
+    (tmp_path / "elsewhere").mkdir()
+    daemon.config_path.rename(tmp_path / "elsewhere/godwit.toml")
+    assert "All is well." in godwit("status", "-c", "elsewhere/godwit.toml").stdout
+
+
+def test_commands_use_https_and_a_token_from_a_file_or_the_environment(daemon, godwit, tmp_path):
+    certificate, key = make_certificate(tmp_path, "api")
+    daemon.trust(certificate)
+    daemon.token = "operator"
+    daemon.configure(api=f'operate_token = "operator"\ncertificate_file = "{certificate}"\n'
+                         f'key_file = "{key}"\n').start().wait_settled()
+    assert "certificate" in daemon.cli("status", expect=4).stderr
+    status = ("--ca-file", certificate, "status")
+    assert "a token is needed (set GODWIT_TOKEN " in daemon.cli(*status, expect=4).stderr
+    daemon.cli(*status, "--token-file", write_private(tmp_path / "token", "operator\n"))
+    daemon.cli(*status, env={"GODWIT_TOKEN": "operator"})
+
+
+def test_an_unreachable_daemon_is_reported_with_a_remedy(daemon):
+    error = daemon.cli("status", expect=4).stderr
+    assert f"127.0.0.1:{daemon.port}" in error
+    assert "does `godwit run` run there?" in error

@@ -1,0 +1,108 @@
+"""Writes through the daemon, across clean stops, crashes and the loss of the primary."""
+import json
+import signal
+import socket
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from support.daemon import GROUP, NO_SPURIOUS_FAILOVER, SLOW_PRIMARY_TOLERANCE, remove_store
+from support.wait import eventually
+from support.write_load import WriteLoad
+
+
+def test_a_sync_write_reaches_every_store(daemon, tmp_path):
+    daemon.configure().start()
+    daemon.put("x/y?mode=sync", b"hello")
+    for store in "abc":
+        assert (tmp_path / store / "x/y").read_bytes() == b"hello"
+    assert daemon.request("GET", f"{GROUP}/objects/x/y?preference=secondary") == (200, b"hello")
+    assert daemon.stop() == 0
+    assert "every target has everything" in daemon.log()
+
+
+def test_sigkill_under_load_loses_no_acknowledged_write(daemon, tmp_path):
+    daemon.configure(group='late_write_window = "2s"\n')
+    allowed = {}
+    for _ in range(3):
+        with WriteLoad(daemon.start()) as load:
+            load.wait_for_writes()
+            daemon.kill()
+        load.update_allowed(allowed)
+    daemon.start().wait_settled()
+    for key, bodies in allowed.items():
+        a, b, c = ((tmp_path / store / key).read_bytes() for store in "abc")
+        assert a in bodies, key
+        assert a == b == c, key
+    for target in "bc":
+        status, body = daemon.request("POST", f"{GROUP}/jobs",
+                                      {"kind": "verify", "target": target, "level": "content"})
+        assert status == 202, body
+        job = f"/api/v1/jobs/{json.loads(body)['id']}"
+        eventually(lambda: daemon.get_json(job)["state"] != "running")
+        assert daemon.get_json(job)["all_well"]
+
+
+def test_writes_wait_for_a_failover_instead_of_failing(daemon, tmp_path):
+    daemon.configure(failover=True, group='mode = "semi_sync"\n' + SLOW_PRIMARY_TOLERANCE).start()
+    with WriteLoad(daemon) as load:
+        load.wait_for_writes()
+        remove_store(tmp_path / "a")
+        eventually(lambda: daemon.status()["primary"] != "a")
+        load.wait_for_writes()
+    # Only a write that was in flight when the primary vanished may fail, and never as "not applied".
+    assert [error for error in load.errors if b'"outcome":"not_applied"' in error] == []
+    assert len(load.errors) <= len(load.threads)
+    primary = tmp_path / daemon.status()["primary"]
+    for key, bodies in load.update_allowed({}).items():
+        assert (primary / key).read_bytes() in bodies, key
+
+
+def test_a_stop_under_load_replicates_all_acknowledged_writes(daemon, tmp_path):
+    daemon.configure(node='drain = "100s"\n').start()
+    with WriteLoad(daemon) as load:
+        load.wait_for_writes()
+        assert daemon.stop() == 0
+    for key, bodies in load.update_allowed({}).items():
+        for store in "abc":
+            assert (tmp_path / store / key).read_bytes() in bodies, key
+    assert "not delivered yet" not in daemon.log()
+
+
+def test_a_paused_target_keeps_its_backlog_across_a_restart(daemon, tmp_path):
+    daemon.configure().start()
+    assert daemon.request("POST", f"{GROUP}/targets/b/pause")[0] == 204
+    for number in range(5):
+        daemon.put(number)
+    assert daemon.stop(signal.SIGINT) == 0
+    assert "not delivered yet; goes on at the next start group=g target=b tasks=5" in daemon.log()
+    daemon.start()
+    assert daemon.status()["targets"][0]["state"] == "paused"
+    assert daemon.request("POST", f"{GROUP}/targets/b/resume")[0] == 204
+    daemon.wait_settled()
+    assert (tmp_path / "b/4").read_bytes() == b"x"
+
+
+@pytest.mark.slow
+def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as hung, ThreadPoolExecutor(1) as pool:
+        # The write's timeouts are far longer than stop() waits.
+        daemon.write_config(daemon.base_config(node='drain = "1s"\n') + f"""
+            [stores.a]
+            url = "file://{tmp_path}/a"
+            [stores.b]
+            url = "s3://bucket?endpoint=http://127.0.0.1:{hung.getsockname()[1]}"
+            access_key = "k"
+            secret_key = "s"
+            [stores.c]
+            url = "file://{tmp_path}/c"
+            [groups.g]
+            primary = "a"
+            targets = [{{ store = "b", sync_timeout_seconds = 3600 }}, {{ store = "c" }}]
+            {NO_SPURIOUS_FAILOVER}""").start()
+        write = pool.submit(daemon.request, "PUT", f"{GROUP}/objects/k?mode=sync&timeout=1h", b"x")
+        eventually((tmp_path / "c/k").exists)
+        assert not write.done()
+        assert daemon.stop() == 0
+    assert "not delivered yet" in daemon.log()
+    assert json.loads(write.result()[1])["error"]["outcome"] == "applied"

@@ -1,0 +1,90 @@
+"""A group with a primary and one daemon per region, configured as docs/primary-nodes.md shows."""
+import json
+import pathlib
+import re
+
+from support.daemon import CONNECTION_ERRORS
+from support.ports import reserve_port
+from support.wait import eventually
+
+REGIONS = ("sgp1", "nyc3", "fra1")  # sgp1 is the initial primary.
+GROUP = "/api/v1/groups/documents"
+_GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/primary-nodes.md"
+
+
+def _config_from_guide(region):
+    sgp1, nyc3 = re.findall(r"```toml\n(.*?)```", _GUIDE.read_text(encoding="utf-8"), re.DOTALL)
+    fra1 = re.sub("nyc3|fra1", lambda match: "fra1" if match[0] == "nyc3" else "nyc3", nyc3)
+    return {"sgp1": sgp1, "nyc3": nyc3, "fra1": fra1}[region]
+
+
+class Regions:
+    """Three daemons, indexed by region. `make_daemon(name)` creates a support.daemon.Daemon.
+
+    The request methods return the status None instead of raising if a daemon is unreachable.
+    """
+
+    def __init__(self, make_daemon):
+        self.daemons = {region: make_daemon(region) for region in REGIONS}
+        self.extra = dict.fromkeys(REGIONS, "")  # Additional config sections, per region.
+        self._node_ports = {region: reserve_port() for region in REGIONS}
+        self._etcd, self._group = None, ""
+
+    def __getitem__(self, region):
+        return self.daemons[region]
+
+    def start(self, etcd=None, group=""):
+        """Starts all daemons and waits until they are healthy. `group` has lines for the group."""
+        self._etcd, self._group = etcd, group
+        for region in reversed(REGIONS):
+            self.launch(region)
+        self.wait_healthy()
+        return self
+
+    def launch(self, region, edit=lambda config: config):
+        """Starts one daemon without waiting for it. `edit` can change the text of its config."""
+        daemon, ports = self[region], self._node_ports
+        text = _config_from_guide(region).replace("0.0.0.0:7071", f"127.0.0.1:{ports[region]}")
+        text = re.sub(r"(\w+)\.example\.com:7071", lambda match: f"127.0.0.1:{ports[match[1]]}", text)
+        text = re.sub("/srv/|/var/lib/", f"{daemon.home}/{region}-", text)
+        text = re.sub("nodes_token_file.*", 'nodes_token = "secret"', text)
+        text = re.sub("etcd = .*", f'etcd = ["{self._etcd.url}"]' if self._etcd else "", text)
+        text += f'{self._group}failover_cooldown = "0s"\n[api]\nlisten = "127.0.0.1:{daemon.port}"\n'
+        daemon.write_config(edit(text + self.extra[region])).launch()
+
+    def request(self, region, method, path, body=None, headers=None):
+        """Returns (status, body). `path` is relative to the group."""
+        try:
+            return self[region].request(method, GROUP + path, body, headers)
+        except CONNECTION_ERRORS as error:
+            return None, repr(error).encode()
+
+    def put(self, region, key, body=b"1"):
+        """Returns the HTTP status."""
+        return self.request(region, "PUT", f"/objects/{key}", body)[0]
+
+    def get(self, region, key):
+        """Returns the object's body, or the HTTP status of a failure."""
+        status, body = self.request(region, "GET", f"/objects/{key}")
+        return body if status == 200 else status
+
+    def status(self, region):
+        """Returns the group's status, or an empty dict."""
+        status, body = self.request(region, "GET", "")
+        return json.loads(body) if status == 200 else {}
+
+    def cli(self, region, *arguments):
+        """Runs a command with a region's config. Returns all its output, whatever the exit code."""
+        done = self[region].godwit(*arguments, "-c", self[region].config_path, expect=None)
+        return done.stdout + done.stderr
+
+    def wait_healthy(self):
+        """Waits until all daemons agree on a healthy primary and all targets have caught up."""
+        def is_healthy():
+            statuses = [self.status(region) for region in REGIONS]
+            for status in statuses:
+                assert status.get("primary_health") == "healthy" and not status["attention"], status
+                assert all(target["caught_up"] for target in status["targets"]), status
+            return len({status["primary"] for status in statuses}) == 1
+
+        eventually(is_healthy)
