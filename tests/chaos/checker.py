@@ -1,50 +1,52 @@
-"""Says whether the history of one key is one that a single register could have.
+"""Checks that the history of one key is a possible history of a single register.
 
-Every put has a value of its own, so a read tells which put it saw. Two times are sure of a change:
-by `known` it had taken effect (its acknowledgement, or a read that saw it, had ended), and at
-`seen` or later it still stood (the last of those began then). If another change stood between a
-value's `known` and a read of that value, the read is stale.
+Every put writes a unique value, so each read identifies the put that it saw. Two times are certain
+for each change. By `known`, the change had taken effect: its acknowledgement, or a read that saw
+it, had ended. At `seen` or later, the change was still current: the last such read began then. A
+read is stale if another change was current between the `known` time of the returned value and the
+start of the read.
 """
 import math
 from dataclasses import dataclass, field
 
 
-TARGETS = 2  # of the group
+TARGETS = 2  # Number of targets in the group.
 
 
 @dataclass(frozen=True)
 class Operation:
-    kind: str                 # put, remove or read
-    value: str | None         # the name of the value; None: nothing is there
+    kind: str                    # "put", "remove" or "read".
+    value: str | None            # The name of the value, or None for no object.
     begin: float
     end: float
-    outcome: str = "done"     # of a change: done, refused (it must have no effect) or unknown
-    strict: bool = True       # of a read: by the primary. Others must show what was acknowledged
-    copies: int = TARGETS     # of a change: so many targets had it when it was acknowledged
-    final: bool = False       # of a read: all faults were over, and every target had everything
-    # In a group without a primary:
-    store: str | None = None  # that took the change, or answered the read; None: all had the value
-    at_least: str | None = None  # of a read: it asked for this value, or what came after it
-    note: dict = field(default_factory=dict, compare=False)
+    outcome: str = "done"        # Changes: "done", "refused" (must have no effect) or "unknown".
+    strict: bool = True          # Reads: linearizable. Others must only show acknowledged changes.
+    copies: int = TARGETS        # Changes: number of targets that had it when it was acknowledged.
+    final: bool = False          # Reads: all faults had ended and all targets had caught up.
+    # The next two fields apply to groups without a primary.
+    store: str | None = None     # The store that served the operation. None means all stores.
+    at_least: str | None = None  # Reads: the client asked for this value or a newer value.
+    details: dict = field(default_factory=dict, compare=False)
 
     def __str__(self):
-        note = " ".join(f"{name}={value}" for name, value in self.note.items())
-        return (f"{self.begin:8.3f} - {self.end:8.3f}  {self.kind:6} {self.value or '(nothing)':12} "
-                f"{self.outcome if self.kind != 'read' else ''} {note}").rstrip()
+        details = " ".join(f"{name}={value}" for name, value in self.details.items())
+        outcome = self.outcome if self.kind != "read" else ""
+        return (f"{self.begin:8.3f} - {self.end:8.3f}  {self.kind:6} {self.value or '(absent)':12} "
+                f"{outcome} {details}").rstrip()
 
 
 @dataclass(frozen=True)
 class Violation:
-    what: str
+    message: str
     read: Operation
     other: Operation | None = None
-    is_missing: bool = False  # the read should have shown `other`
+    is_missing: bool = False  # The read should have reflected `other`.
 
 
-def judge_origin(read, put):
-    """Why `read` cannot have shown what `put` has written; None: it can."""
+def check_origin(read, put):
+    """Returns a Violation if `read` cannot have returned the value of `put`, otherwise None."""
     if put is None:
-        return Violation("read a value that nobody has written", read)
+        return Violation("read a value that was never written", read)
     if put.outcome == "refused":
         return Violation("a refused write took effect", read, put)
     if put.begin > read.end:
@@ -53,52 +55,54 @@ def judge_origin(read, put):
 
 
 @dataclass
-class Standing:
-    """What is sure of the time in which a change stood."""
+class Lifetime:
+    """The certain bounds of the period in which a change was current."""
     change: Operation
     known: float
     seen: float
 
 
 def check(history, lost=()):
-    """The violations in the operations of one key, and how many reads only `lost` excuses.
+    """Returns the violations in the history of one key, and the number of reads that `lost`
+    excuses.
 
-    `lost` may have
-      "primary"  it was away for a while, and with it, until it is back, what no target had
-      "catalog"  with the data_dir: a removal that a target had not heard of is undone (known-limits.md)
-      "node"     the primary's: a put that no target had outlives a removal at the next one (the same)
+    `lost` names the data that faults have made unavailable (see docs/known-limits.md):
+      "primary"  Writes that no target had are missing until the old primary returns.
+      "catalog"  The data_dir was lost. A removal that some target had not received may be undone.
+      "node"     The primary's node failed. A put that no target had may survive a later removal.
     """
-    return _Judge(history, lost).judge()
+    return _Checker(history, lost).run()
 
 
-class _Judge:
+class _Checker:
     def __init__(self, history, lost):
         self.lost = lost
         self.reads = [each for each in history if each.kind == "read"]
         changes = [each for each in history if each.kind != "read"]
         self.puts = {each.value: each for each in changes if each.kind == "put"}
         changes = [each for each in changes if each.outcome != "refused"]
-        self.acknowledged = {id(each): self.standing(each, []) for each in changes}
+        self.acknowledged = {id(each): self.lifetime(each, []) for each in changes}
         witnesses = {}
         for read in self.reads:
             if read.strict and read.value is not None:
                 witnesses.setdefault(read.value, []).append(read)
-        self.observed = {id(each): self.standing(each, witnesses.get(each.value, ()))
+        self.observed = {id(each): self.lifetime(each, witnesses.get(each.value, ()))
                          for each in changes}
-        # Before all of them the key was empty, unless it was put before the history began.
+        # The key is initially absent. A value from an earlier round is recorded as a put.
         start = Operation("remove", None, -math.inf, -math.inf)
         self.removals = [each for each in changes if each.kind == "remove"] + [start]
 
     @staticmethod
-    def standing(change, witnesses):
+    def lifetime(change, witnesses):
         ends = [change.end] if change.outcome == "done" else []
-        return Standing(change, min([*ends, *(read.end for read in witnesses)], default=math.inf),
+        return Lifetime(change, min([*ends, *(read.end for read in witnesses)], default=math.inf),
                         max([change.begin, *(read.begin for read in witnesses)]))
 
-    def judge(self):
+    def run(self):
         violations, excused = [], 0
         for read in self.reads:
-            violation = self.judge_value(read) if read.value is not None else self.judge_nothing(read)
+            check_read = self.check_absence if read.value is None else self.check_value
+            violation = check_read(read)
             if violation and violation.is_missing and self.is_excused(violation.other, read):
                 excused += 1
             elif violation and violation.is_missing and self.is_removal_undone(read):
@@ -107,18 +111,22 @@ class _Judge:
                 violations.append(violation)
         return violations, excused
 
-    def judge_value(self, read):
+    def check_value(self, read):
         put = self.puts.get(read.value)
-        impossible = judge_origin(read, put)
+        impossible = check_origin(read, put)
         if impossible:
             return impossible
-        newer = self.newer(read, put, self.standings(read)[id(put)].known)
+        newer = self.newer(read, put, self.lifetimes(read)[id(put)].known)
         if newer:
-            return Violation(f"stale: a {newer.kind} has taken effect since", read, newer, is_missing=True)
+            return Violation(f"stale: a newer {newer.kind} had taken effect", read, newer,
+                             is_missing=True)
         return None
 
-    def judge_nothing(self, read):
-        """Some removal must explain it: one that began before the read ended, with no put since."""
+    def check_absence(self, read):
+        """Checks a read that found no object.
+
+        Some removal must have begun before the read ended, with no put after that removal.
+        """
         missing = []
         for removal in self.removals:
             if removal.begin > read.end:
@@ -130,34 +138,38 @@ class _Judge:
             if put is None:
                 return None
             missing.append(put)
-        return Violation("lost: nothing is there, and nobody has removed it", read,
+        return Violation("lost: the object is absent but was not removed", read,
                          max(missing, key=lambda put: (self.is_excused(put, read), put.begin)),
                          is_missing=True)
 
-    def standings(self, read):
+    def lifetimes(self, read):
         return self.observed if read.strict else self.acknowledged
 
-    def newer(self, read, shown, known, kind=None):
-        """A change that stood after `shown` did and before `read` began; one without excuse first."""
-        found = [each.change for each in self.standings(read).values()
-                 if each.change is not shown and kind in (None, each.change.kind)
+    def newer(self, read, returned, known, kind=None):
+        """Returns a change that was current after `returned` and before `read` began, or None.
+
+        Prefers a change whose loss is not excused.
+        """
+        found = [each.change for each in self.lifetimes(read).values()
+                 if each.change is not returned and kind in (None, each.change.kind)
                  and each.known < read.begin and self.since(each, read) > known]
         return min(found, key=lambda each: (self.is_excused(each, read), -each.begin), default=None)
 
-    def since(self, standing, read):
-        # What is lost and found again may show a value, another one, and the first one again.
-        return standing.seen if read.strict and not self.lost else standing.change.begin
+    def since(self, lifetime, read):
+        # When lost writes return, reads may see one value, then another, then the first again.
+        return lifetime.seen if read.strict and not self.lost else lifetime.change.begin
 
     def is_removal_undone(self, read):
-        """The last change was a removal, and the read shows what a store had that knew nothing of it."""
-        shown = self.puts.get(read.value)
-        for removal in self.removals if shown else ():
+        """Returns true if the read came from a store that had legitimately missed the last removal.
+        """
+        returned = self.puts.get(read.value)
+        for removal in self.removals if returned else ():
             end = removal.end if removal.outcome == "done" else math.inf
-            is_last = (shown.begin < end and removal.begin < read.end
-                       and not self.newer(read, shown, end, kind="put"))
-            was_unheard = ("catalog" in self.lost and removal.copies < TARGETS
-                           or "node" in self.lost and shown.copies == 0)
-            if is_last and was_unheard:
+            is_last = (returned.begin < end and removal.begin < read.end
+                       and not self.newer(read, returned, end, kind="put"))
+            was_not_replicated = ("catalog" in self.lost and removal.copies < TARGETS
+                           or "node" in self.lost and returned.copies == 0)
+            if is_last and was_not_replicated:
                 return True
         return False
 

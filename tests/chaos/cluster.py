@@ -1,12 +1,10 @@
-"""A group of three stores, the daemon that serves it or one for each, and the log of what happened to them."""
-import contextlib
+"""A group of three stores, the daemons that serve the group, and a log of events."""
 import glob
 import http.client
 import json
 import os
 import re
 import shutil
-import signal
 import socket
 import subprocess
 import tempfile
@@ -15,16 +13,19 @@ import time
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
 
-from etcd_server import Etcd
-from links import Link, free_port
-from older_versions import OlderVersions
-from stores import BucketStore, DirectoryStore, read_tree
+from chaos.older_versions import OlderVersions
+from chaos.stores import BucketStore, DirectoryStore, read_tree
+from support.daemon import CONNECTION_ERRORS, GROUP
+from support.daemon import Daemon as Node
+from support.etcd import Etcd
+from support.ports import reserve_port
+from support.relay import Relay
+from support.wait import DEFAULT_TIMEOUT, eventually
 
 NAMES = ("a", "b", "c")
 KINDS = {"file": ("file",) * 3, "rocksdb": ("rocksdb",) * 3, "s3": ("s3",) * 3,
          "mixed": ("file", "rocksdb", "file"), "each": ("file", "rocksdb", "s3")}
-GROUP = "/api/v1/groups/g"
-SMALL_DISK = 200 << 20  # bytes
+SMALL_DISK = 200 << 20  # Bytes.
 
 CONFIG = """[node]
 data_dir = "{data}"
@@ -47,7 +48,7 @@ targets = [{targets}]"""
 PRIMARIES = """topology = "{topology}"
 replicas = [{replicas}]"""
 NODES = """
-nodes_listen = "127.0.0.1:{link}"
+nodes_listen = "127.0.0.1:{peer_port}"
 nodes_token = "secret"
 """
 STORE = """[stores.{name}]
@@ -70,15 +71,15 @@ list = ["bucket"]
 
 
 def gateway_mode(options):
-    """The group's mode under --gateway, where no receipt says which stores have a write."""
+    """Returns the group's mode for --gateway, where no receipt says which stores have a write."""
     if options.topology == "primary_replica":
-        return "semi_sync"  # with async any write may be lost with its primary
-    # One daemon chooses among several primaries, and does not say which: so all must have the write.
+        return "semi_sync"  # With async, any write may be lost with the primary.
+    # A single daemon does not report which primary it chose, so all stores must have the write.
     return "sync" if options.topology == "multi_primary" and not options.nodes else "async"
 
 
 class Cluster:
-    """`options`: those of the command line."""
+    """The stores and daemons for a set of command-line options."""
 
     def __init__(self, options):
         self.options, self.home, self.began = options, options.home, time.monotonic()
@@ -87,14 +88,16 @@ class Cluster:
         self.stores = {name: self.make_store(name, kind)
                        for name, kind in zip(NAMES, KINDS[options.stores])}
         self.primary = "a"
-        self.etags = {}  # of all values that were sent to the S3 endpoint: their names, by ETag
+        self.etags = {}  # The name of each value sent to the S3 gateway, by ETag.
         self.versions = OlderVersions(options.keep_versions)
-        self.etcd = Etcd(self.home) if options.nodes and options.topology == "primary_replica" else None
-        self.links = {}  # by who asks, and the port that answers
-        shares = [[store] for store in self.stores.values()] if options.nodes else [[*self.stores.values()]]
+        needs_etcd = options.nodes and options.topology == "primary_replica"
+        self.etcd = Etcd(self.home) if needs_etcd else None
+        self.relays = {}  # By (source daemon, destination daemon or None for etcd).
+        stores = list(self.stores.values())
+        shares = [[store] for store in stores] if options.nodes else [stores]
         self.daemons = [self.make_daemon(share) for share in shares]
         if options.port:
-            self.daemons[0].port = options.port
+            self.daemons[0].node.port = options.port
         for daemon in self.daemons:
             daemon.write_config()
 
@@ -103,51 +106,69 @@ class Cluster:
             daemon.terminate()
         if self.etcd:
             self.etcd.kill()
-        for link in self.links.values():
-            link.refuse()
+        for relay in self.relays.values():
+            relay.close()
         for store in self.stores.values():
             store.close()
         if self.options.small_disks:
             for volume in self.volumes.values():
                 subprocess.run(["umount", "-l", volume], check=False)
 
-    def start(self, patience):
-        """Whether all run. None is ready before the others answer it."""
+    def start(self):
+        """Starts all daemons concurrently, because each needs the others to become ready.
+
+        Returns true if all daemons became ready.
+        """
         with ThreadPoolExecutor(len(self.daemons)) as pool:
-            return all(pool.map(lambda daemon: daemon.start(patience), self.daemons))
+            return all(pool.map(Daemon.start, self.daemons))
 
     def daemon_of(self, store):
-        """The one that serves the store of that name."""
+        """Returns the daemon that serves the named store."""
         return next(daemon for daemon in self.daemons if store in daemon.names)
 
-    def may_happen(self, fault):
+    def may_inject(self, fault):
         planned = [name for _, name, _ in self.options.plan]
         return fault in (planned or self.options.faults)
 
     def url(self, daemon, other=None):
-        """By which a daemon reaches another one; None: etcd."""
-        port = other.link if other else self.etcd.port
-        if self.may_happen("cut_off"):
-            def is_cut():
-                return "nodes" in daemon.cut_from | other.cut_from if other else "etcd" in daemon.cut_from
-            if (daemon, port) not in self.links:
-                self.links[daemon, port] = Link(port, is_cut)
-            port = self.links[daemon, port].port
+        """Returns the URL at which `daemon` reaches `other`, or etcd if `other` is None."""
+        port = other.peer_port if other else self.etcd.port
+        if self.may_inject("cut_off"):
+            if (daemon, other) not in self.relays:
+                self.relays[daemon, other] = Relay(port)
+            port = self.relays[daemon, other].port
         return f"http://127.0.0.1:{port}"
 
-    def links_to(self, daemon):
-        return [link for link in list(self.links.values()) if link.to == daemon.link]
+    def relays_to(self, daemon):
+        return [relay for (_, other), relay in list(self.relays.items()) if other is daemon]
+
+    def disconnect(self, daemon, peers):
+        """Silently stops all traffic between `daemon` and `peers`, a subset of {"nodes", "etcd"}.
+
+        Replaces the previous setting for this daemon.
+        """
+        daemon.cut_from = peers
+        for (source, other), relay in list(self.relays.items()):
+            if other:
+                is_cut = "nodes" in source.cut_from | other.cut_from
+            else:
+                is_cut = "etcd" in source.cut_from
+            if is_cut:
+                relay.hang()
+            else:
+                relay.resume()
 
     def make_volume(self, name):
         volume = os.path.join(self.home, name)
         os.makedirs(volume)
         if self.options.small_disks:
-            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SMALL_DISK}", "tmpfs", volume], check=True)
+            subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={SMALL_DISK}", "tmpfs", volume],
+                           check=True)
         return volume
 
     def make_store(self, name, kind):
         if kind == "s3":
-            return BucketStore(name, f"{self.options.seed} {name}", latest=self.options.window / 2)
+            return BucketStore(name, f"{self.options.seed} {name}", self.options.window / 2)
         return DirectoryStore(kind, name, self.volumes[name])
 
     def make_daemon(self, stores):
@@ -155,7 +176,7 @@ class Cluster:
         return Daemon(self, stores, os.path.join(self.home, f"daemon-{name}"),
                       os.path.join(self.volumes["data"], f"data-{name}"))
 
-    # What happened.
+    # Events and violations.
 
     def now(self):
         return time.monotonic() - self.began
@@ -165,24 +186,27 @@ class Cluster:
         if self.options.verbose:
             print(self.events[-1], flush=True)
 
-    def violation(self, what, history=()):
-        self.violations.append((what, history))
+    def violation(self, message, history=()):
+        self.violations.append((message, history))
 
     def value_of(self, etag):
-        return self.etags.get(etag.strip('"'), f"of the ETag {etag}")
+        return self.etags.get(etag.strip('"'), f"(unknown ETag {etag})")
 
     def check_etag(self, where, value, etag):
-        """It must be the one that S3 makes of the bytes and parts which were sent."""
+        """Checks that `etag` is the ETag that S3 computes from the uploaded bytes and parts."""
         if self.value_of(etag or "") != value:
-            right = [each for each, name in list(self.etags.items()) if name == value]
-            self.violation(f"{where}: {value} has the ETag {etag}, and was written with {right}")
+            expected = [each for each, name in list(self.etags.items()) if name == value]
+            self.violation(f"{where}: {value} has the ETag {etag}, expected {expected}")
 
-    # What is there.
+    # State of the group.
 
-    def status(self, patience=10):
-        """The group's, or None where a daemon does not serve it or knows another primary.
-        `targets` has what each daemon says."""
-        statuses = [daemon.status(patience) for daemon in self.daemons]
+    def status(self, timeout=10):
+        """Returns the group's status, with the `targets` of all daemons combined.
+
+        Returns None if some daemon does not serve the group, or the daemons disagree on the
+        primary.
+        """
+        statuses = [daemon.status(timeout) for daemon in self.daemons]
         if None in statuses:
             return None
         self.primary = max(statuses, key=lambda each: each["epoch"])["primary"]
@@ -192,47 +216,50 @@ class Cluster:
                 "targets": [target for each in statuses for target in each["targets"]]}
 
     def read_store(self, name, key):
-        """What a store holds: looked up beside the daemon, but where only that can read it."""
+        """Returns an object's body, or None. Bypasses the daemon, except for RocksDB."""
         if self.stores[name].kind != "rocksdb":
             return self.stores[name].read(key)
-        code, _, body = self.daemon_of(name).ask("GET", f"{GROUP}/objects/{key}?from={name}")
+        code, _, body = self.daemon_of(name).request("GET", f"{GROUP}/objects/{key}?from={name}")
         if code not in (200, 404):
-            raise OSError(f"{name} does not show {key}: {body}")
+            raise OSError(f"cannot read {key} from {name}: {body}")
         return body if code == 200 else None
 
-    def read_below(self, name, prefix):
-        """The bodies of a store's objects, by the rest of their keys. Of a database: from a copy of it."""
+    def read_prefix(self, name, prefix):
+        """Returns the bodies under a prefix, by the rest of the key. Reads RocksDB from a copy."""
         store, daemon = self.stores[name], self.daemon_of(name)
         if store.kind != "rocksdb":
-            return store.read_below(prefix)
+            return store.read_prefix(prefix)
         with tempfile.TemporaryDirectory(dir=self.home) as home:
-            with daemon.lock, daemon.stopped():
+            with daemon.lock, daemon.node.frozen():
                 shutil.copytree(store.path, f"{home}/copy")
             subprocess.run([self.options.godwit, "-q", "sync", f"rocksdb://{home}/copy//{prefix}",
-                            f"file://{home}/objects?fsync=never"], check=True, env={"HOME": home})
+                            f"file://{home}/objects?fsync=never"],
+                           check=True, env={"HOME": home})
             return read_tree(f"{home}/objects")
 
 
 class Daemon:
-    """`godwit run`. Whoever ends it on purpose holds `lock` until it runs again."""
+    """A daemon of the cluster. `node` is its process. A fault holds `lock` while it is down."""
 
     def __init__(self, cluster, stores, home, data_dir):
-        """`stores`: those that it serves. `home`: a new directory for its config and log."""
+        """Prepares a daemon for `stores`. `home` is a new directory for the config and the log."""
         self.cluster, self.stores, self.names = cluster, stores, [store.name for store in stores]
         self.home, self.data_dir = home, data_dir
         os.makedirs(home)
-        self.port, self.link, self.s3_port = free_port(), free_port(), free_port()
+        self.node = Node(cluster.options.godwit, home)
+        self.peer_port, self.s3_port = reserve_port(), reserve_port()
         self.mode = tomllib.loads(cluster.options.group).get("mode", gateway_mode(cluster.options))
-        self.clock = Clock(self.home) if cluster.may_happen("clock") else None
-        self.process, self.lock = None, threading.Lock()
-        self.ended = []  # when, on purpose
-        self.cut_from = set()  # "nodes", "etcd"
+        self.clock = Clock(self.home) if cluster.may_inject("clock") else None
+        self.lock = threading.Lock()
+        self.stop_times = []  # When the test stopped the process.
+        self.cut_from = set()  # See Cluster.disconnect.
 
     def __str__(self):
         return f"the daemon of {', '.join(self.names)}"
 
     def write_config(self):
-        """With the primary of today: where the data_dir is new the daemon insists on that."""
+        """Writes the config with the current primary, which a daemon with a new data_dir requires.
+        """
         options = self.cluster.options
         primary = NAMES[0] if options.nodes else self.cluster.primary
         if options.topology == "primary_replica":
@@ -240,128 +267,116 @@ class Daemon:
                                 for name in NAMES if name != primary)
             members = PRIMARY.format(primary=primary, targets=targets)
             if primary not in self.names:
-                members += f'\nprimary_node = "{self.cluster.url(self, self.cluster.daemon_of(primary))}"'
+                url = self.cluster.url(self, self.cluster.daemon_of(primary))
+                members += f'\nprimary_node = "{url}"'
             if self.cluster.etcd:
                 members += f'\netcd = ["{self.cluster.url(self)}"]'
         else:
             replicas = ", ".join(f"{{ {self.replica(name)} }}" for name in NAMES)
             members = PRIMARIES.format(topology=options.topology, replicas=replicas)
         members += f'\nkeep_versions = "{options.keep_versions}s"' if options.keep_versions else ""
-        members += NODES.format(link=self.link) if options.nodes else ""
+        members += NODES.format(peer_port=self.peer_port) if options.nodes else ""
         group, region = options.group, ""
         if options.gateway:
             group = re.sub(r"(?m)^\s*mode\s*=.*", "", group) + f'\nmode = "{self.mode}"\n'
             group += GATEWAY.format(port=self.s3_port)
-            region = f'region = "{self.names[-1]}"'  # Of one store of each kind, the bucket takes the uploads.
+            # With one store of each kind, this makes the bucket receive the uploads.
+            region = f'region = "{self.names[-1]}"'
         stores = "".join(STORE.format(name=store.name, url=store.url)
                          + (KEYS if store.kind == "s3" else "") for store in self.stores)
-        with open(os.path.join(self.home, "godwit.toml"), "w", encoding="utf-8") as file:
-            file.write(CONFIG.format(data=self.data_dir, port=self.port, stores=stores, members=members,
-                                     window=options.window, group=group, region=region))
+        self.node.write_config(CONFIG.format(
+            data=self.data_dir, port=self.node.port, stores=stores, members=members,
+            window=options.window, group=group, region=region))
 
     def replica(self, name):
         if name in self.names:
             return f'store = "{name}"'
-        return f'name = "{name}", node = "{self.cluster.url(self, self.cluster.daemon_of(name))}"'
+        url = self.cluster.url(self, self.cluster.daemon_of(name))
+        return f'name = "{name}", node = "{url}"'
 
-    # What it says.
+    # Requests.
 
-    def ask(self, method, path, body=None, patience=40, connection=None, headers=()):
-        """Status, headers in lower case, and body; OSError or HTTPException without an answer."""
-        used = connection or self.connect(patience)
+    def request(self, method, path, body=None, timeout=40, connection=None, headers=()):
+        """Returns (status, lower-case headers, body). Raises OSError or HTTPException."""
+        used = connection or self.connect(timeout)
         try:
-            used.request(method, path, json.dumps(body) if isinstance(body, dict) else body, dict(headers))
-            answer = used.getresponse()
-            return answer.status, {name.lower(): value for name, value in answer.getheaders()}, answer.read()
+            body = json.dumps(body) if isinstance(body, dict) else body
+            used.request(method, path, body, dict(headers))
+            response = used.getresponse()
+            fields = {name.lower(): value for name, value in response.getheaders()}
+            return response.status, fields, response.read()
         finally:
             if connection is None:
                 used.close()
 
-    def connect(self, patience=40, port=None):
-        connection = http.client.HTTPConnection("127.0.0.1", port or self.port, timeout=patience)
+    def connect(self, timeout=40, port=None):
+        connection = http.client.HTTPConnection("127.0.0.1", port or self.node.port,
+                                                timeout=timeout)
         try:
             connection.connect()
-        except ConnectionResetError as error:  # It was killed in the handshake: nothing was sent either.
+        except ConnectionResetError as error:  # Killed during the handshake, so nothing was sent.
             raise ConnectionRefusedError from error
         connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return connection
 
-    def status(self, patience):
+    def status(self, timeout):
         try:
-            code, _, body = self.ask("GET", GROUP, patience=patience)
-        except (OSError, http.client.HTTPException):
+            code, _, body = self.request("GET", GROUP, timeout=timeout)
+        except CONNECTION_ERRORS:
             return None
         status = json.loads(body) if code == 200 else {}
         return status if status.get("open") else None
 
     def is_ready(self):
         try:
-            return self.ask("GET", "/readyz", patience=2)[0] == 200
-        except (OSError, http.client.HTTPException):
+            return self.request("GET", "/readyz", timeout=2)[0] == 200
+        except CONNECTION_ERRORS:
             return False
 
-    # Its process.
+    # Process control.
 
-    def start(self, patience=90):
-        """Until it is ready. One that ends instead is started again; False if that does not help."""
-        deadline = time.monotonic() + patience
-        while time.monotonic() < deadline:
-            if not self.is_running():
-                self.launch()
-            while self.is_running() and time.monotonic() < deadline:
-                if self.is_ready():
-                    return True
-                time.sleep(0.05)
-            if not self.is_running():
-                self.cluster.log(f"{self} did not start: exit code {self.process.returncode}")
-                time.sleep(0.5)
-        return False
+    def start(self, timeout=DEFAULT_TIMEOUT):
+        """Starts the daemon, again if it exits, until it is ready. Returns False on timeout."""
+        def has_started():
+            if self.node.is_running():
+                return self.is_ready()
+            self.cluster.log(f"{self} did not start: exit code {self.node.process.returncode}")
+            time.sleep(0.5)  # Back off, as a service manager would.
+            self.launch()
+            return False
+
+        if not self.node.is_running():
+            self.launch()
+        try:
+            return eventually(has_started, timeout=timeout)
+        except AssertionError:
+            return False
 
     def launch(self):
-        for link in self.cluster.links_to(self):
-            link.listen()
-        environment = {**os.environ, "HOME": self.home}
-        if self.clock:
-            environment.update(self.clock.environment)
-        with open(os.path.join(self.home, "daemon.log"), "ab") as log:
-            self.process = subprocess.Popen(
-                [self.cluster.options.godwit, "run", "-c", os.path.join(self.home, "godwit.toml")],
-                stdout=log, stderr=log, cwd=self.home, env=environment)
-
-    def is_running(self):
-        return self.process is not None and self.process.poll() is None
-
-    def signal(self, number):
-        self.process.send_signal(number)
-
-    @contextlib.contextmanager
-    def stopped(self):
-        self.signal(signal.SIGSTOP)
-        yield
-        self.signal(signal.SIGCONT)
+        for relay in self.cluster.relays_to(self):
+            relay.listen()
+        self.node.launch(env=self.clock and self.clock.environment)
 
     def kill(self):
-        self.ended.append(self.cluster.now())
-        self.signal(signal.SIGKILL)
-        self.process.wait()
-        for link in self.cluster.links_to(self):
-            link.refuse()
+        self.stop_times.append(self.cluster.now())
+        self.node.kill()
+        for relay in self.cluster.relays_to(self):
+            relay.refuse()
 
-    def terminate(self, patience=60):
-        """Its exit code."""
-        if self.process is None:
+    def terminate(self):
+        """Stops the daemon with SIGTERM and returns its exit code."""
+        if self.node.process is None:
             return None
-        self.ended.append(self.cluster.now())
-        self.signal(signal.SIGTERM)
+        self.stop_times.append(self.cluster.now())
         try:
-            return self.process.wait(patience)
+            return self.node.stop()
         except subprocess.TimeoutExpired:
             self.kill()
-            return "none: it hung"
+            return "no exit code (timeout)"
 
 
 class Clock:
-    """Steps the time of day of the daemon alone, by libfaketime."""
+    """Steps the wall clock of one daemon, using libfaketime."""
 
     LIBRARY = "/usr/lib/*/faketime/libfaketimeMT.so.1"
 

@@ -1,37 +1,39 @@
-"""What can go wrong, by name. To add a fault, add a function here; `--faults` then knows it.
+"""The faults that a plan can name. To add a fault, add a function to this file.
 
-`@fault(fits)` is for one that hurts the daemon or the group: a function of (round, seconds, chance)
-that returns when all is well again. `round` is a rounds.Round.
+`@fault(applies)` registers a fault of the daemon or the group. The function takes (round, seconds,
+rng), where `round` is a rounds.Round, and returns when the fault has ended.
 
-`@store_fault(kinds, sides)` is for one that hurts a store: a context manager of (store), which is hurt
-until the block ends. Each side makes a fault of it: target_NAME and primary_NAME happen under load; at
-boot_NAME the daemon is killed, and finds a target so when it starts. Without a primary there are
-store_NAME and boot_NAME.
+`@store_fault(kinds, sides)` registers a fault of a store. The function is a context manager that
+takes the store, and the fault lasts for the `with` block. Each side yields one named fault:
+target_NAME and primary_NAME occur under load, and boot_NAME kills the daemon and restarts it with a
+faulty target. A group without a primary has store_NAME and boot_NAME.
 
-`fits(options)` says whether it can happen. Of a store fault, it does so beside the `kinds` of store.
+`applies(options)` returns true if the fault is possible with these command-line options. A store
+fault also requires stores of the given `kinds`.
 """
 import contextlib
 import http.client
 import os
 import shutil
-import signal
 import subprocess
 import tempfile
 import time
 from dataclasses import dataclass
 from typing import Callable
 
-from cluster import GROUP, KINDS, NAMES, SMALL_DISK, Clock, Daemon, gateway_mode
-from load import COLD, make_body
-from stores import DirectoryStore
+from chaos.cluster import KINDS, NAMES, SMALL_DISK, Clock, Daemon, gateway_mode
+from chaos.load import COLD, make_body
+from chaos.stores import BucketStore, DirectoryStore
+from support.daemon import GROUP
+from support.wait import eventually
 
-LARGE = 40_000_000  # bytes: goes in parts
+LARGE = 40_000_000  # Bytes. Large enough for a multipart upload.
 
 
 @dataclass(frozen=True)
 class Fault:
     run: Callable
-    fits: Callable  # whether it can happen, by the options
+    applies: Callable  # Takes the command-line options.
 
 
 FAULTS = {}
@@ -49,8 +51,8 @@ def without_primary(options):
     return not with_primary(options)
 
 
-def may_part(options):
-    """Not where S3 clients count on all stores having a write: see cluster.gateway_mode."""
+def may_partition(options):
+    """Excludes runs whose S3 clients rely on all stores having each write (see gateway_mode)."""
     return without_primary(options) and not (options.gateway and gateway_mode(options) == "sync")
 
 
@@ -62,179 +64,183 @@ def with_small_disks(options):
     return options.small_disks
 
 
-def fault(fits=always):
+def fault(applies=always):
     def register(function):
-        FAULTS[function.__name__] = Fault(function, fits)
+        FAULTS[function.__name__] = Fault(function, applies)
         return function
     return register
 
 
-def store_fault(kinds, sides=("target", "primary"), fits=always, replaces=False, also=()):
-    """`replaces`: for a while its files are others, or cannot be read. `also`: kinds of store that it
-    happens to only in a group without a primary."""
-    def register(hurt):
-        for side in ("store", *sides):
-            def run(round_, seconds, chance, side=side):
-                hurt_store(round_, seconds, chance, side, hurt, replaces, kinds + also)
+def store_fault(kinds, sides=("target", "primary"), applies=always, replaces=False, also=()):
+    """Registers a fault of a store.
 
-            def fits_side(options, side=side):
-                there = {*KINDS[options.stores]}
+    `replaces` means that the store's contents are temporarily different or unreadable. `also` lists
+    kinds of stores to which the fault applies only in a group without a primary.
+    """
+    def register(inject):
+        for side in ("store", *sides):
+            def run(round_, seconds, rng, side=side):
+                inject_store_fault(round_, seconds, rng, side, inject, replaces, kinds + also)
+
+            def applies_to_side(options, side=side):
+                present = {*KINDS[options.stores]}
                 if with_primary(options):
-                    return fits(options) and side != "store" and there <= {*kinds}
-                return fits(options) and side in ("store", "boot") and bool(there & {*kinds, *also})
-            FAULTS[f"{side}_{hurt.__name__}"] = Fault(run, fits_side)
-        return hurt
+                    return applies(options) and side != "store" and present <= {*kinds}
+                return (applies(options) and side in ("store", "boot")
+                        and bool(present & {*kinds, *also}))
+            FAULTS[f"{side}_{inject.__name__}"] = Fault(run, applies_to_side)
+        return inject
     return register
 
 
-def choose_store(cluster, chance, side, kinds):
+def choose_store(cluster, rng, side, kinds):
     if side == "store" or without_primary(cluster.options):
-        return chance.choice([store.name for store in cluster.stores.values() if store.kind in kinds])
-    cluster.status()  # tells who is primary
+        return rng.choice([store.name for store in cluster.stores.values() if store.kind in kinds])
+    cluster.status()  # Updates cluster.primary.
     targets = [name for name in cluster.stores if name != cluster.primary]
-    return cluster.primary if side == "primary" else chance.choice(targets)
+    return cluster.primary if side == "primary" else rng.choice(targets)
 
 
-def hurt_store(round_, seconds, chance, side, hurt, replaces, kinds):
+def inject_store_fault(round_, seconds, rng, side, inject, replaces, kinds):
     cluster = round_.cluster
-    name = choose_store(cluster, chance, side, kinds)
-    with round_.take_store(name) as taken:
-        if not taken:
-            cluster.log(f"{hurt.__name__}: left out, another store is away")
+    name = choose_store(cluster, rng, side, kinds)
+    with round_.claim_store(name) as claimed:
+        if not claimed:
+            cluster.log(f"{inject.__name__}: skipped, because a store is already faulty")
             return
         if side == "primary":
             round_.lost.add("primary")
         if replaces:
             round_.replaced.add(name)
-        cluster.log(f"{side} {name}: {hurt.__name__} for {seconds:.1f} s")
+        cluster.log(f"{side} {name}: {inject.__name__} for {seconds:.1f} s")
         if side == "boot":
-            boot(round_, cluster.daemon_of(name), hurt(cluster.stores[name]), seconds)
+            boot(round_, cluster.daemon_of(name), inject(cluster.stores[name]), seconds)
         else:
-            with hurt(cluster.stores[name]):
+            with inject(cluster.stores[name]):
                 time.sleep(seconds)
         round_.last_replaced = cluster.now()
-        cluster.log(f"{side} {name}: well again")
+        cluster.log(f"{side} {name}: the fault has ended")
 
 
-def boot(round_, daemon, hurt, seconds):
-    """It is killed, and finds a store hurt when it starts."""
+def boot(round_, daemon, inject, seconds):
+    """Kills the daemon and restarts it while a store is faulty."""
     with daemon.lock:
         with contextlib.ExitStack() as stack:
-            with round_.at_rest():
+            with round_.quiesce():
                 daemon.kill()
-                stack.enter_context(hurt)
+                stack.enter_context(inject)
             if len(daemon.names) > 1:
                 restart(daemon)
             else:
-                daemon.launch()  # it may wait for its only store, or end
+                daemon.launch()  # Without its only store, the daemon may wait or exit.
             time.sleep(seconds)
         restart(daemon)
 
 
 def restart(daemon):
-    """Until it is ready."""
+    """Starts the daemon and waits until it is ready."""
     if daemon.start():
-        daemon.cluster.log(f"{daemon} runs")
+        daemon.cluster.log(f"{daemon} is ready")
     else:
-        daemon.cluster.violation(f"{daemon} does not start again")
+        daemon.cluster.violation(f"{daemon} did not restart")
 
 
-def choose_daemon(round_, chance):
+def choose_daemon(round_, rng):
     cluster = round_.cluster
-    if cluster.etcd and chance.random() < 0.6:
+    if cluster.etcd and rng.random() < 0.6:
         return cluster.daemon_of(cluster.primary)
-    return chance.choice(cluster.daemons)
+    return rng.choice(cluster.daemons)
 
 
-# Of the daemon.
+# Faults of the daemon.
 
 @fault()
-def kill(round_, seconds, chance):
-    """kill -9."""
-    daemon = choose_daemon(round_, chance)
+def kill(round_, seconds, rng):
+    """Kills the daemon with SIGKILL and restarts it."""
+    daemon = choose_daemon(round_, rng)
     with daemon.lock:
         daemon.kill()
         round_.cluster.log(f"{daemon} was killed")
-        time.sleep(chance.uniform(0, min(seconds, 3)))
+        time.sleep(rng.uniform(0, min(seconds, 3)))
         restart(daemon)
 
 
 @fault()
-def kill_at_start(round_, _seconds, chance):
-    """kill -9, and twice more while it starts."""
-    daemon = choose_daemon(round_, chance)
+def kill_at_start(round_, _seconds, rng):
+    """Kills the daemon, and kills it again three times during startup."""
+    daemon = choose_daemon(round_, rng)
     with daemon.lock:
         for _ in range(3):
             daemon.kill()
             round_.cluster.log(f"{daemon} was killed")
             daemon.launch()
-            time.sleep(chance.uniform(0, 0.8))
+            time.sleep(rng.uniform(0, 0.8))
         daemon.kill()
         restart(daemon)
 
 
 @fault()
-def terminate(round_, _seconds, chance):
-    """SIGTERM, as at an update."""
-    cluster, daemon = round_.cluster, choose_daemon(round_, chance)
+def terminate(round_, _seconds, rng):
+    """Stops the daemon with SIGTERM and restarts it, as an upgrade does."""
+    cluster, daemon = round_.cluster, choose_daemon(round_, rng)
     with daemon.lock:
         code = daemon.terminate()
-        cluster.log(f"SIGTERM: {daemon} ended with {code}")
+        cluster.log(f"SIGTERM: {daemon} exited with {code}")
         if code != 0:
-            cluster.violation(f"SIGTERM: {daemon} ended with {code}")
+            cluster.violation(f"SIGTERM: {daemon} exited with {code}")
         restart(daemon)
 
 
 @fault()
-def stop(round_, seconds, chance):
-    """SIGSTOP: the machine sleeps."""
-    cluster, daemon = round_.cluster, choose_daemon(round_, chance)
+def stop(round_, seconds, rng):
+    """Suspends the daemon with SIGSTOP, as if its machine were asleep."""
+    cluster, daemon = round_.cluster, choose_daemon(round_, rng)
     with daemon.lock:
         cluster.log(f"{daemon} is stopped for {seconds:.1f} s")
-        with daemon.stopped():
+        with daemon.node.frozen():
             time.sleep(seconds)
-        cluster.log(f"{daemon} goes on")
+        cluster.log(f"{daemon} continues")
 
 
 @fault(lambda _options: Clock.is_installed())
-def clock(round_, seconds, chance):
-    """The time of day jumps, and jumps back."""
-    cluster, daemon = round_.cluster, choose_daemon(round_, chance)
-    step = chance.choice([-3700, -60, -5, 5, 45, 3700])
+def clock(round_, seconds, rng):
+    """Steps the daemon's wall clock, and later steps it back."""
+    cluster, daemon = round_.cluster, choose_daemon(round_, rng)
+    step = rng.choice([-3700, -60, -5, 5, 45, 3700])
     cluster.log(f"the clock of {daemon}: {step:+d} s for {seconds:.1f} s")
     begin = cluster.now()
     daemon.clock.step(step)
     time.sleep(seconds)
     daemon.clock.step(0)
     cluster.versions.clock_steps.append((begin, cluster.now(), step))
-    cluster.log(f"the clock of {daemon}: right again")
+    cluster.log(f"the clock of {daemon}: correct again")
 
 
 @fault()
-def data_restored(round_, seconds, chance):
-    """The daemon crashes, and its data_dir is set back to an older snapshot."""
-    cluster, daemon = round_.cluster, choose_daemon(round_, chance)
+def data_restored(round_, seconds, rng):
+    """Kills the daemon and rolls its data_dir back to an older snapshot."""
+    cluster, daemon = round_.cluster, choose_daemon(round_, rng)
     data = daemon.data_dir
     with daemon.lock:
-        with daemon.stopped():
+        with daemon.node.frozen():
             subprocess.run(["cp", "-a", data, data + ".snapshot"], check=True)
         cluster.log(f"{daemon}: snapshot of data_dir taken")
         time.sleep(seconds)
-        cluster.status()  # tells who is primary
-        if chance.random() < 0.5:
-            with round_.at_rest():
+        cluster.status()  # Updates cluster.primary.
+        if rng.random() < 0.5:
+            with round_.quiesce():
                 daemon.kill()
         else:
             round_.restored = cluster.now()
             daemon.kill()
-        round_.set_back = cluster.now()
+        round_.rolled_back = cluster.now()
         shutil.rmtree(data)
         os.rename(data + ".snapshot", data)
-        cluster.log(f"{daemon} was killed, data_dir set back")
-        if not daemon.start(patience=8):  # it may refuse, and must not believe it
-            cluster.log("refused; begins with an empty data_dir")
+        cluster.log(f"{daemon} was killed, data_dir rolled back")
+        if not daemon.start(timeout=8):  # The daemon may reject an outdated data_dir.
+            cluster.log("the data_dir was rejected; restarting with an empty data_dir")
             round_.restored = cluster.now()
-            if daemon.is_running():
+            if daemon.node.is_running():
                 daemon.kill()
             shutil.rmtree(data)
             daemon.write_config()
@@ -242,229 +248,236 @@ def data_restored(round_, seconds, chance):
 
 
 @fault(with_etcd)
-def cut_off(round_, seconds, chance):
-    """A daemon reaches no other one, or no etcd, or neither. Its clients reach it."""
-    daemon = choose_daemon(round_, chance)
-    daemon.cut_from = chance.choice([{"nodes", "etcd"}, {"nodes", "etcd"}, {"nodes"}, {"etcd"}])
-    round_.cluster.log(f"{daemon} is cut off from {sorted(daemon.cut_from)} for {seconds:.1f} s")
+def cut_off(round_, seconds, rng):
+    """Disconnects a daemon from the other daemons, from etcd, or from both, but not from clients.
+    """
+    daemon = choose_daemon(round_, rng)
+    peers = rng.choice([{"nodes", "etcd"}, {"nodes", "etcd"}, {"nodes"}, {"etcd"}])
+    round_.cluster.disconnect(daemon, peers)
+    round_.cluster.log(f"{daemon} is cut off from {sorted(peers)} for {seconds:.1f} s")
     time.sleep(seconds)
-    daemon.cut_from = set()
+    round_.cluster.disconnect(daemon, set())
 
 
 @fault(with_etcd)
-def etcd_killed(round_, seconds, _chance):
+def etcd_killed(round_, seconds, _rng):
     cluster = round_.cluster
     with cluster.etcd.lock:
         cluster.etcd.kill()
-        cluster.log(f"etcd is away for {seconds:.1f} s")
+        cluster.log(f"etcd is down for {seconds:.1f} s")
         time.sleep(seconds)
         cluster.etcd.start()
 
 
 @fault(with_etcd)
-def machine_restored(round_, seconds, chance):
-    """A machine is set back to a snapshot of its store and its data_dir."""
-    cluster, daemon = round_.cluster, choose_daemon(round_, chance)
+def machine_restored(round_, seconds, rng):
+    """Rolls a machine back to a snapshot of its store and its data_dir."""
+    cluster, daemon = round_.cluster, choose_daemon(round_, rng)
     store, data = daemon.stores[0], daemon.data_dir
-    with round_.take_store(store.name) as taken:
-        if not taken:
-            cluster.log("machine_restored: left out, another store is away")
+    with round_.claim_store(store.name) as claimed:
+        if not claimed:
+            cluster.log("machine_restored: skipped, because a store is already faulty")
             return
         round_.replaced.add(store.name)
         with daemon.lock:
-            with daemon.stopped():
-                store.copy()
+            with daemon.node.frozen():
+                store.back_up()
                 subprocess.run(["cp", "-a", data, data + ".snapshot"], check=True)
             time.sleep(seconds)
-            with round_.at_rest():
+            with round_.quiesce():
                 daemon.kill()
-            round_.set_back = cluster.now()
-            store.set_back()
+            round_.rolled_back = cluster.now()
+            store.restore_backup()
             shutil.rmtree(data)
             os.rename(data + ".snapshot", data)
-            cluster.log(f"{daemon} was killed, its machine set back by {seconds:.1f} s")
+            cluster.log(f"{daemon} was killed, its machine rolled back by {seconds:.1f} s")
             restart(daemon)
 
 
 @fault(with_small_disks)
-def data_full(round_, seconds, _chance):
-    """The disk of the data_dir is full."""
+def data_full(round_, seconds, _rng):
+    """Fills the disk that holds the data_dir."""
     cluster = round_.cluster
     cluster.log(f"data_dir: full for {seconds:.1f} s")
     with filled(cluster.volumes["data"]):
         time.sleep(seconds)
-    cluster.log("data_dir: has room again")
+    cluster.log("data_dir: has free space again")
 
 
 @fault(lambda options: options.nodes and options.stores != "s3")
-def cloned(round_, seconds, chance):
-    """A machine is copied while it runs, and the copy is started beside it."""
+def cloned(round_, seconds, rng):
+    """Copies a running machine, and runs the copy at the same time as the original."""
     cluster = round_.cluster
-    name = choose_store(cluster, chance, "store", ("file", "rocksdb"))
+    name = choose_store(cluster, rng, "store", ("file", "rocksdb"))
     daemon, store = cluster.daemon_of(name), cluster.stores[name]
-    with round_.take_store(name) as taken:
-        if not taken:
-            cluster.log("cloned: left out, another store is away")
+    with round_.claim_store(name) as claimed:
+        if not claimed:
+            cluster.log("cloned: skipped, because a store is already faulty")
             return
         home = tempfile.mkdtemp(prefix=f"clone-{name}.", dir=cluster.home)
         copy = DirectoryStore(store.kind, name, home)
         clone = Daemon(cluster, [copy], os.path.join(home, "daemon"), os.path.join(home, "data"))
         if cluster.options.topology == "multi_primary":
-            clone.mode = "sync"  # for S3 clients, which cannot ask for that
+            clone.mode = "sync"  # S3 clients cannot request a mode.
         clone.write_config()
-        with daemon.lock, daemon.stopped():
+        with daemon.lock, daemon.node.frozen():
             subprocess.run(["cp", "-aT", store.path, copy.path], check=True)
             subprocess.run(["cp", "-aT", daemon.data_dir, clone.data_dir], check=True)
         clone.launch()
         cluster.log(f"{daemon} has a clone for {seconds:.1f} s")
         try:
-            write_at(clone, round_.client(round_.load, f"{chance.random()}"), seconds)
+            write_at(clone, round_.client(round_.load, f"{rng.random()}"), seconds)
         finally:
             clone.kill()
         cluster.log("the clone was killed")
 
 
 def write_at(clone, client, seconds):
-    """What it acknowledges, all regions must have."""
+    """Writes through the clone. Every write that the clone acknowledges must reach all regions."""
     client.clone = clone
     end = time.monotonic() + seconds
     while time.monotonic() < end:
-        with contextlib.suppress(ConnectionRefusedError):  # it is starting
-            client.put(client.chance.choice(COLD))
+        with contextlib.suppress(ConnectionRefusedError):  # The clone is still starting.
+            client.put(client.rng.choice(COLD))
         time.sleep(0.05)
 
 
-# Of operators.
+# Operator commands.
 
-def order(daemon, path, body=None):
+def send_command(daemon, path, body=None):
     try:
-        status, _, answer = daemon.ask("POST", f"{GROUP}/{path}", body)
+        status, _, response = daemon.request("POST", f"{GROUP}/{path}", body)
     except (OSError, http.client.HTTPException) as error:
-        status, answer = "no answer", repr(error).encode()
-    daemon.cluster.log(f"{path} {body or ''}: {status} {answer[:200].decode().strip()}")
+        status, response = "no response", repr(error).encode()
+    daemon.cluster.log(f"{path} {body or ''}: {status} {response[:200].decode().strip()}")
     return status
 
 
 def resume(daemon, name):
-    """As an operator would: again, where the daemon is just starting."""
-    for _ in range(20):
-        if order(daemon, f"targets/{name}/resume") == 204:
-            return
-        time.sleep(0.5)
+    """Resumes a target. Retries, as an operator would, because the daemon may be restarting."""
+    with contextlib.suppress(AssertionError):  # Round.run resumes the target again at the end.
+        eventually(lambda: send_command(daemon, f"targets/{name}/resume") == 204,
+                   timeout=10, interval=0.5)
 
 
 @fault(with_primary)
-def switchover(round_, _seconds, chance):
+def switchover(round_, _seconds, rng):
     status = round_.cluster.status()
     if status:
-        to = chance.choice(status["targets"])["name"]
-        order(round_.cluster.daemon_of(to), "switchover", {"dry_run": False, "to": to})
+        to = rng.choice(status["targets"])["name"]
+        send_command(round_.cluster.daemon_of(to), "switchover", {"dry_run": False, "to": to})
 
 
 @fault(with_primary)
-def failback(round_, _seconds, chance):
-    order(choose_daemon(round_, chance), "failback", {"dry_run": False})
+def failback(round_, _seconds, rng):
+    send_command(choose_daemon(round_, rng), "failback", {"dry_run": False})
 
 
 @fault(with_primary)
-def pause(round_, seconds, chance):
+def pause(round_, seconds, rng):
     status = round_.cluster.status()
     if status:
-        name = chance.choice(status["targets"])["name"]
+        name = rng.choice(status["targets"])["name"]
         daemon = round_.cluster.daemon_of(name)
-        round_.paused.add(name)  # resumed at the end in any case
-        order(daemon, f"targets/{name}/pause")
+        round_.paused.add(name)
+        send_command(daemon, f"targets/{name}/pause")
         time.sleep(seconds)
         resume(daemon, name)
 
 
-@fault(may_part)
-def part(round_, seconds, chance):
-    """A store takes writes, and exchanges nothing with the others, until it may again or a restart."""
-    cluster, name = round_.cluster, chance.choice(NAMES)
+@fault(may_partition)
+def part(round_, seconds, rng):
+    """Partitions a store: it accepts writes but does not replicate until resumed or restarted."""
+    cluster, name = round_.cluster, rng.choice(NAMES)
     daemon = cluster.daemon_of(name)
     if name in round_.paused:
         return
     round_.paused.add(name)
     with daemon.lock:
-        order(daemon, f"targets/{name}/pause")
+        send_command(daemon, f"targets/{name}/pause")
         begin = cluster.now()
     time.sleep(seconds)
-    ends = [cluster.now(), *(end for end in daemon.ended if end > begin)]
+    ends = [cluster.now(), *(end for end in daemon.stop_times if end > begin)]
     round_.pauses.append((name, begin, min(ends)))
     resume(daemon, name)
 
 
 def restorable(options):
-    """Kinds of stores. A directory loses the ETags that S3 clients check (docs/known-limits.md)."""
+    """Returns the kinds of stores to which the fault `restored` applies.
+
+    A directory would lose the ETags that S3 clients check (docs/known-limits.md).
+    """
     return ("s3",) if options.gateway else ("file", "s3")
 
 
-@fault(lambda options: without_primary(options) and any(kind in restorable(options) for kind in KINDS[options.stores]))
-def restored(round_, seconds, chance):
-    """A store becomes an old copy that lacks godwit's metadata, as tar, rsync and `aws s3 sync` make it."""
+@fault(lambda options: without_primary(options)
+       and any(kind in restorable(options) for kind in KINDS[options.stores]))
+def restored(round_, seconds, rng):
+    """Restores a store from a backup without godwit's metadata, as tar or `aws s3 sync` makes."""
     cluster = round_.cluster
-    name = choose_store(cluster, chance, "store", restorable(cluster.options))
+    name = choose_store(cluster, rng, "store", restorable(cluster.options))
     daemon, store = cluster.daemon_of(name), cluster.stores[name]
-    with round_.take_store(name) as taken:
-        if not taken:
-            cluster.log("restored: left out, another store is away")
+    with round_.claim_store(name) as claimed:
+        if not claimed:
+            cluster.log("restored: skipped, because a store is already faulty")
             return
         round_.replaced.add(name)
-        store.copy()
-        store.strip_copy()
+        store.back_up()
+        store.strip_backup()
         cluster.log(f"{name}: copied without metadata")
         time.sleep(seconds)
         with daemon.lock:
-            with round_.at_rest():
+            with round_.quiesce():
                 wait_for_marker(store)
                 daemon.kill()
-                store.set_back()
+                store.restore_backup()
             cluster.log(f"{daemon} was killed, {name} restored from that copy")
             restart(daemon)
 
 
 def wait_for_marker(store):
-    """A copy that has the last marker looks like the store itself (docs/known-limits.md). There is no
-    new one where nothing has changed since."""
-    deadline = time.monotonic() + 10
-    while time.monotonic() < deadline and not store.has_new_marker():
-        time.sleep(0.1)
+    """Gives the daemon time to write a new group marker.
+
+    A backup with the latest marker is indistinguishable from the store (docs/known-limits.md). The
+    timeout is not an error: the marker changes only after the store has changed.
+    """
+    with contextlib.suppress(AssertionError):
+        eventually(store.has_new_marker, timeout=10)
 
 
-# Of directories.
+# Faults of directories.
 
 @store_fault(("file",), replaces=True)
 @contextlib.contextmanager
 def gone(store):
-    """Nothing is there."""
-    store.take_away()
+    """Removes the store's directory."""
+    store.move_aside()
     yield
-    store.bring_back()
+    store.move_back()
 
 
 @store_fault(("file",), sides=("target", "primary", "boot"), replaces=True)
 @contextlib.contextmanager
 def unmounted(store):
-    """An empty directory is there, as beneath a disk that is not mounted."""
+    """Replaces the store with an empty directory, like the mount point of an unmounted disk."""
     store.replace(os.mkdir)
     yield
-    store.bring_back()
+    store.move_back()
 
 
 @store_fault(("file",))
 @contextlib.contextmanager
 def broken(store):
-    """A file is there: every call fails."""
+    """Replaces the store with a regular file, so that every call fails."""
     store.replace(lambda path: open(path, "x", encoding="utf-8").close())
     yield
-    store.bring_back()
+    store.move_back()
 
 
-@store_fault(("file",), fits=lambda _options: os.geteuid() != 0, replaces=True)
+@store_fault(("file",), applies=lambda _options: os.geteuid() != 0, replaces=True)
 @contextlib.contextmanager
 def denied(store):
-    """It may not be entered."""
+    """Revokes all permissions on the store's directory."""
     os.chmod(store.path, 0)
     yield
     os.chmod(store.path, 0o755)
@@ -473,7 +486,7 @@ def denied(store):
 @store_fault(("file",), sides=("target", "boot"), replaces=True, also=("s3",))
 @contextlib.contextmanager
 def emptied(store):
-    with store.at_rest():
+    with store.quiesce():
         store.empty()
     yield
 
@@ -481,15 +494,15 @@ def emptied(store):
 @store_fault(("file",), sides=("target",), replaces=True, also=("s3",))
 @contextlib.contextmanager
 def set_back(store):
-    """A copy takes its place that was made when the fault began."""
-    store.copy()
+    """Rolls the store back to a backup made at the start of the fault."""
+    store.back_up()
     yield
-    with store.at_rest():
+    with store.quiesce():
         wait_for_marker(store)
-        store.set_back()
+        store.restore_backup()
 
 
-@store_fault(("file", "rocksdb"), fits=with_small_disks)
+@store_fault(("file", "rocksdb"), applies=with_small_disks)
 @contextlib.contextmanager
 def full(store):
     with filled(store.volume):
@@ -498,9 +511,9 @@ def full(store):
 
 @contextlib.contextmanager
 def filled(volume):
-    """Only a disk of our own: see Cluster.make_volume."""
+    """Fills a volume from Cluster.make_volume. Refuses to fill any larger disk."""
     if shutil.disk_usage(volume).total > SMALL_DISK:
-        raise RuntimeError(f"{volume} is no small disk")
+        raise RuntimeError(f"{volume} is not a small test disk")
     path = os.path.join(volume, "ballast")
     with open(path, "wb", buffering=0) as ballast:
         with contextlib.suppress(OSError):
@@ -510,33 +523,34 @@ def filled(volume):
     os.unlink(path)
 
 
-# Of S3 services.
+# Faults of S3 services.
 
 def service_fault(name):
     @contextlib.contextmanager
-    def hurt(store):
-        store.service.fault = name
+    def inject(store):
+        store.set_fault(name)
         yield
-        store.service.fault = None
-    hurt.__name__ = f"s3_{name}"
-    store_fault(("s3",))(hurt)
+        store.set_fault(None)
+    inject.__name__ = f"s3_{name}"
+    store_fault(("s3",))(inject)
 
 
-for each in ("hang", "lost", "late", "error", "slow"):  # s3_service.py says what they do
+for each in BucketStore.FAULTS:
     service_fault(each)
 
 
 @fault(lambda options: "s3" in KINDS[options.stores])
-def large_object(round_, seconds, chance):
-    """It is written while the ways to all buckets are slow."""
-    cluster, client = round_.cluster, round_.client(round_.load, f"{chance.random()}")
-    services = [store.service for store in cluster.stores.values() if store.kind == "s3"]
-    for service in services:
-        service.fault = service.fault or "slow"
-    with contextlib.suppress(ConnectionRefusedError):  # the daemon may be away
-        name = f"large-{chance.random()}"
+def large_object(round_, seconds, rng):
+    """Writes a multipart object while the connections to all buckets are slow."""
+    cluster, client = round_.cluster, round_.client(round_.load, f"{rng.random()}")
+    buckets = [store for store in cluster.stores.values() if store.kind == "s3"]
+    for bucket in buckets:
+        bucket.set_fault(bucket.fault or "slow")
+    with contextlib.suppress(ConnectionRefusedError):  # The daemon may be down.
+        name = f"large-{rng.random()}"
         client.change(COLD[0], "PUT", name, make_body(name, LARGE), if_absent=False)
         cluster.log(f"a large object is written; slow for {seconds:.1f} s")
         time.sleep(seconds)
-    for service in services:
-        service.fault = None if service.fault == "slow" else service.fault
+    for bucket in buckets:
+        if bucket.fault == "slow":
+            bucket.set_fault(None)

@@ -1,4 +1,4 @@
-"""Clients that write, remove and read, and remember each answer."""
+"""Clients that put, remove and read objects through the HTTP API, and record every response."""
 import collections
 import http.client
 import json
@@ -8,25 +8,26 @@ import time
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 
-from checker import TARGETS, Operation
-from cluster import GROUP, NAMES
+from chaos.checker import TARGETS, Operation
+from chaos.cluster import NAMES
+from support.daemon import GROUP
 
 CLIENTS = 6
-# Few keys are hot. Most are written once or so in a round: no later write makes good what is lost.
+# A cold key is written about once per round, so no later write hides the loss of its value.
 HOT = [f"hot/{number:02}" for number in range(50)]
 COLD = [f"cold/{number:03}" for number in range(200)]
 SIZES = (10, 100, 1000, 5000, 60_000)
-ENOUGH = {"async": 0, "semi_sync": 1, "sync": TARGETS}  # of them must have a write
+REQUIRED_ACKS = {"async": 0, "semi_sync": 1, "sync": TARGETS}  # Number of targets, by mode.
 
 
 def make_body(name, size):
-    """A value's name, and filler that follows from it, so that a body that was cut or mixed shows."""
+    """Returns a body of the value's name and filler derived from the name, to expose corruption."""
     filler = zlib.crc32(name.encode()).to_bytes(4, "little") * (size // 4 + 1)
     return f"{name};{size};".encode() + filler[:size]
 
 
 def name_of(body):
-    """The name of the value in a body; None: there is no body."""
+    """Returns the name of the value in a body from make_body(), or None if `body` is None."""
     if body is None:
         return None
     parts = body.split(b";", 2)
@@ -38,10 +39,11 @@ def name_of(body):
 
 
 class Load:
-    """Runs in a `with` block, or until `stop`. What was answered is in `history`, by key."""
+    """Runs clients during a `with` block, or until stop(). `history` holds the operations by key.
+    """
 
     def __init__(self, cluster, seed, reads, client):
-        """`reads`: how many of 100 calls are reads. `client`: the class."""
+        """`reads` is the percentage of reads. `client` is the client class."""
         self.cluster, self.reads, self.history = cluster, reads, collections.defaultdict(list)
         self.counts = collections.Counter()
         self.changed, self.client = threading.Condition(), client
@@ -58,18 +60,18 @@ class Load:
             client.result()
 
     def stop(self):
-        """Begins nothing more, and does not wait."""
+        """Tells the clients to stop after their current request. Does not wait."""
         with self.changed:
             self.ending = True
             self.changed.notify_all()
 
-    def hold(self, patience):
-        """Lets no client begin anything; True when none waits for an answer any more."""
+    def hold(self, timeout):
+        """Blocks new requests until release(). Returns true if all requests ended in time."""
         with self.changed:
             self.held += 1
-            return self.changed.wait_for(lambda: self.active == 0, patience)
+            return self.changed.wait_for(lambda: self.active == 0, timeout)
 
-    def go_on(self):
+    def release(self):
         with self.changed:
             self.held -= 1
             self.changed.notify_all()
@@ -92,16 +94,16 @@ class Load:
                 with self.changed:
                     self.active -= 1
                     self.changed.notify_all()
-            time.sleep(client.chance.uniform(0, 0.02))
+            time.sleep(client.rng.uniform(0, 0.02))
 
 
 class Client:
-    """Sends one request at a time, on one connection to each daemon."""
+    """Sends one request at a time, and keeps one connection to each daemon."""
 
     def __init__(self, load, name):
         self.load, self.cluster, self.name = load, load.cluster, name
-        self.chance, self.connections, self.puts = random.Random(name), {}, 0
-        self.clone = None  # asks this daemon alone
+        self.rng, self.connections, self.puts = random.Random(name), {}, 0
+        self.clone = None  # If set, the client uses only this daemon.
 
     def act(self):
         try:
@@ -110,34 +112,37 @@ class Client:
             time.sleep(0.05)
 
     def choose(self):
-        key = self.chance.choice(COLD if self.chance.random() < 0.2 else HOT)
-        if self.chance.randrange(100) < self.load.reads:
+        key = self.rng.choice(COLD if self.rng.random() < 0.2 else HOT)
+        if self.rng.randrange(100) < self.load.reads:
             self.read(key)
-        elif self.chance.random() < 0.15:
+        elif self.rng.random() < 0.15:
             self.remove(key)
         else:
             self.put(key)
 
-    def ask(self, method, key, query, body=None, store=NAMES[0]):
-        """(begin, end, answer); answer is None where there was none. `store`: its daemon is asked.
-        ConnectionRefusedError: nothing was sent."""
+    def request(self, method, key, query, body=None, store=NAMES[0]):
+        """Sends a request to the daemon that serves `store`, and returns (begin, end, response).
+
+        The response is None if the connection failed. Raises ConnectionRefusedError if nothing was
+        sent.
+        """
         daemon = self.clone or self.cluster.daemon_of(store)
         if daemon not in self.connections:
             self.connections[daemon] = daemon.connect()
         begin = self.cluster.now()
         try:
-            answer = daemon.ask(method, f"{GROUP}/objects/{key}?{query}", body,
+            response = daemon.request(method, f"{GROUP}/objects/{key}?{query}", body,
                                 connection=self.connections[daemon])
         except (OSError, http.client.HTTPException):
             self.connections.pop(daemon).close()
-            answer = None
-        return begin, self.cluster.now(), answer
+            response = None
+        return begin, self.cluster.now(), response
 
-    def found(self, answer):
-        """Headers and body, None for no object, of an answer to a read; None where it tells nothing."""
-        if answer is None:
+    def found(self, response):
+        """Returns (headers, body) of a read, or None if it failed. An absent object has no body."""
+        if response is None:
             return None
-        status, headers, body = answer
+        status, headers, body = response
         if status == 404 and b'"not_found"' in body:
             body = None
         elif status != 200:
@@ -147,61 +152,69 @@ class Client:
         return headers, body
 
     def read(self, key):
-        preference = self.chance.choice(["primary"] * 5 + ["any", "secondary", "nearest"])
-        begin, end, answer = self.ask("GET", key, f"preference={preference}&timeout=5s")
-        found = self.found(answer)
+        preference = self.rng.choice(["primary"] * 5 + ["any", "secondary", "nearest"])
+        begin, end, response = self.request("GET", key, f"preference={preference}&timeout=5s")
+        found = self.found(response)
         if found is None:
             return
         headers, body = found
-        note = {"preference": preference, "from": headers.get("x-godwit-from")}
+        details = {"preference": preference, "from": headers.get("x-godwit-from")}
         self.load.record(key, Operation("read", name_of(body), begin, end,
-                                        strict=preference == "primary", note=note))
+                                        strict=preference == "primary", details=details))
 
     def put(self, key):
         self.puts += 1
         name = f"{self.name}-{self.puts}"
-        body = make_body(name, self.chance.choice(SIZES))
-        self.change(key, "PUT", name, body, if_absent=self.chance.random() < 0.1)
+        body = make_body(name, self.rng.choice(SIZES))
+        self.change(key, "PUT", name, body, if_absent=self.rng.random() < 0.1)
 
     def remove(self, key):
         self.change(key, "DELETE", None, None, if_absent=False)
 
     def change(self, key, method, name, body, if_absent):
-        mode = self.chance.choice(list(ENOUGH))
-        query = f"mode={mode}&timeout={self.chance.choice(['3s', '10s', '15s'])}"
-        begin, end, answer = self.ask(method, key, query + "&expected=absent" * if_absent, body)
-        outcome, targets, note = judge(answer)
+        mode = self.rng.choice(list(REQUIRED_ACKS))
+        query = f"mode={mode}&timeout={self.rng.choice(['3s', '10s', '15s'])}"
+        query += "&expected=absent" * if_absent
+        begin, end, response = self.request(method, key, query, body)
+        outcome, targets, details = classify(response)
         copies = sum(target["ack"] == "acknowledged" for target in targets)
         self.load.counts[f"writes {outcome}"] += 1
         self.load.record(key, Operation("put" if name else "remove", name, begin, end, outcome,
-                                        copies=copies, note={"mode": mode, **note}))
+                                        copies=copies, details={"mode": mode, **details}))
         if if_absent and outcome == "done":
-            self.load.record(key, Operation("read", None, begin, end, note={"by": "expected=absent"}))
-        if answer and answer[0] == 200 and lacks_acknowledgements(mode, targets, note):
-            self.cluster.violation(f"{mode} was acknowledged with too few targets: {key} {answer[2]}")
+            self.load.record(key, Operation("read", None, begin, end,
+                                            details={"by": "expected=absent"}))
+        if response and response[0] == 200 and lacks_acknowledgements(mode, targets, details):
+            self.cluster.violation(
+                f"{mode} was acknowledged with too few targets: {key} {response[2]}")
 
 
-def judge(answer):
-    """What became of a change: its outcome, what each target said, and a note."""
-    if answer is None:
-        return "unknown", [], {"answer": "none"}
-    status, _, body = answer
+def classify(response):
+    """Returns the outcome of a change, the acknowledgements of the targets, and details."""
+    if response is None:
+        return "unknown", [], {"response": "none"}
+    status, _, body = response
     try:
-        said = json.loads(body)
+        parsed = json.loads(body)
     except ValueError:
-        return "unknown", [], {"answer": status}
+        return "unknown", [], {"response": status}
     if status == 200:
-        note = {"version": said["version"]}
-        return "done", said["targets"], note | ({"superseded": "yes"} if said["superseded"] else {})
-    error = said.get("error", {})
+        details = {"version": parsed["version"]}
+        if parsed["superseded"]:
+            details["superseded"] = "yes"
+        return "done", parsed["targets"], details
+    error = parsed.get("error", {})
     outcome = {"applied": "done", "not_applied": "refused"}.get(error.get("outcome"), "unknown")
-    targets = (said.get("receipt") or {}).get("targets", [])
-    return outcome, targets, {"answer": status, "code": error.get("code"),
+    targets = (parsed.get("receipt") or {}).get("targets", [])
+    return outcome, targets, {"response": status, "code": error.get("code"),
                               "message": error.get("message")}
 
 
-def lacks_acknowledgements(mode, targets, note):
-    """A target that is excluded (paused, or lost for long) counts for `sync` only."""
+def lacks_acknowledgements(mode, targets, details):
+    """Returns true if too few targets acknowledged a write.
+
+    Only `sync` lowers its requirement for an excluded (paused or long unreachable) target.
+    """
     counted = [target["ack"] for target in targets]
-    enough = ENOUGH[mode] - (counted.count("excluded") if mode == "sync" else 0)
-    return "superseded" not in note and counted.count("acknowledged") < enough
+    required = REQUIRED_ACKS[mode] - (counted.count("excluded") if mode == "sync" else 0)
+    return "superseded" not in details and counted.count("acknowledged") < required

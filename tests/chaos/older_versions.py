@@ -1,16 +1,18 @@
-"""Says whether the stores keep what `keep_versions` promises, and no more.
+"""Checks that the stores keep older versions for `keep_versions` seconds, and no longer.
 
-An acknowledged put that is not current any more was replaced by a write that had seen it, or has lost
-a conflict. So for `keep_versions` it is an older version in every store, or in the conflict archive of one.
+An acknowledged put that is no longer current was replaced or has lost a conflict. For
+`keep_versions` seconds, its value must be an older version in every store, or be in the conflict
+archive of one store.
 
-Nobody outside knows when it was replaced, but two times enclose that moment:
+The time of the replacement is not observable, but lies between two bounds:
 
-  earliest  another change of its key had begun that could come after it
-  latest    it was first found among the older versions
+  earliest  the start of the first change to the key that could be ordered after the put
+  latest    the first snapshot that has the value among the older versions
 
-It must be there until earliest + keep_versions, and gone soon after latest + keep_versions. A clock that
-was wrong meanwhile moves both by as much as it was wrong. One that was ahead does so to `latest` also
-afterwards: times of versions never go back, so they stand still until the clock has caught up.
+The version must exist until earliest + keep_versions, and be deleted soon after latest +
+keep_versions. A clock error moves both bounds by the size of the error. A clock that was ahead also
+affects `latest` afterwards, because version times never decrease: they stand still until the clock
+has caught up.
 """
 import collections
 import math
@@ -19,36 +21,39 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Snapshot:
-    """What the stores held, some time after `begin` and before `end`, when all had everything."""
+    """The contents of the stores at some time between `begin` and `end`, with no replication lag.
+    """
     begin: float
     end: float
-    current: dict  # by key: its value
-    older: dict    # by store: a set of (key, value)
-    losers: set    # (key, value), of all conflict archives
+    current: dict  # The value of each key.
+    older: dict    # A set of (key, value) for each store.
+    losers: set    # (key, value) from all conflict archives.
 
 
 class OlderVersions:
-    """Remembers all rounds of a cluster: a version outlasts the round that has replaced it."""
+    """Tracks all rounds of a cluster, because a version outlives the round that replaced it."""
 
     def __init__(self, keep):
-        self.keep = keep                              # seconds
-        self.changes = collections.defaultdict(list)  # by key: its puts and removals
-        self.clock_steps = []                         # (begin, end, seconds) each
-        self.losers_lost = -math.inf                  # when a store that may have kept some was emptied
-        self.found = {}                               # by (key, value): `latest`
-        self.current = {}                             # of the last snapshot
-        self.losers = set()                           # all that were ever seen
+        self.keep = keep                              # Seconds.
+        self.changes = collections.defaultdict(list)  # The puts and removals of each key.
+        self.clock_steps = []                         # A list of (begin, end, seconds).
+        self.losers_lost = -math.inf                  # When a conflict archive may have been lost.
+        self.found = {}                               # The bound `latest`, by (key, value).
+        self.current = {}                             # The values in the last snapshot.
+        self.losers = set()                           # The conflict losers in all snapshots.
 
     def add(self, history):
-        """The operations of a round, by key."""
+        """Adds the operations of a round, given by key."""
         for key, operations in history.items():
             known = {each.value for each in self.changes[key]} - {None}
-            self.changes[key] += [each for each in operations if each.kind != "read" and each.value not in known]
+            self.changes[key] += [each for each in operations
+                                  if each.kind != "read" and each.value not in known]
 
     def observe(self, snapshot):
-        """Before the questions below are asked of it."""
+        """Records a snapshot. Call this before passing the snapshot to the methods below."""
         self.losers |= snapshot.losers
-        # A write that failed may have left a copy of what was still current. Its time begins anew.
+        # A failed write may have saved a version of the value that stayed current. The retention
+        # period restarts when that value is replaced.
         for each in self.current.items():
             self.found.pop(each, None)
         self.current = snapshot.current
@@ -56,35 +61,39 @@ class OlderVersions:
             self.found.setdefault(each, snapshot.end)
 
     def due(self, snapshot):
-        """(key, put) of all that must be among the older versions."""
+        """Returns (key, put) for each value that must be among the older versions."""
         return [(key, put) for key, changes in self.changes.items() for put in changes
-                if put.kind == "put" and put.outcome == "done" and put.value != snapshot.current.get(key)
-                and (key, put.value) not in self.losers
+                if put.kind == "put" and put.outcome == "done"
+                and put.value != snapshot.current.get(key) and (key, put.value) not in self.losers
                 and snapshot.end < earliest(put, changes) + self.keep - self.clock_error(put.begin)]
 
     def lost(self, snapshot):
-        """(key, what is wrong) each."""
+        """Yields (key, message) for each older version that is missing."""
         for key, put in self.due(snapshot):
-            lacking = sorted(name for name, older in snapshot.older.items() if (key, put.value) not in older)
-            may_have_lost = len(lacking) == len(snapshot.older) and put.begin < self.losers_lost
-            if lacking and not may_have_lost:
-                yield key, f"lost: {put.value} is no older version in {', '.join(lacking)}"
+            missing_from = sorted(name for name, older in snapshot.older.items()
+                                  if (key, put.value) not in older)
+            may_have_lost = (len(missing_from) == len(snapshot.older)
+                             and put.begin < self.losers_lost)
+            if missing_from and not may_have_lost:
+                yield key, f"lost: version {put.value} is missing from {', '.join(missing_from)}"
 
-    def strange(self, snapshot):
-        """As `lost`: older versions that were never the object of their key."""
+    def unexpected(self, snapshot):
+        """Yields (key, message) for each older version that was never a value of its key."""
         for key, value in sorted(set().union(*snapshot.older.values())):
-            if not any(each.value == value and each.outcome != "refused" for each in self.changes[key]):
-                yield key, f"strange: nobody has written the older version {value}, or it was refused"
+            if not any(each.value == value and each.outcome != "refused"
+                       for each in self.changes[key]):
+                yield key, f"unexpected: the version {value} was never written, or was refused"
 
     def overdue(self, snapshot, since):
-        """As `lost`: older versions whose time was over at `since`."""
+        """Yields (key, message) for each older version that had expired at the time `since`."""
         for store, older in sorted(snapshot.older.items()):
             for key, value in sorted(older):
-                if self.end_of(key, value) <= since:
+                if self.expiry_time(key, value) <= since:
                     yield key, f"overdue: {store} still keeps {value}"
 
-    def end_of(self, key, value):
-        begin = min((each.begin for each in self.changes[key] if each.value == value), default=-math.inf)
+    def expiry_time(self, key, value):
+        begin = min((each.begin for each in self.changes[key] if each.value == value),
+                    default=-math.inf)
         found = self.found[key, value]
         ahead = sum(seconds for since, until, seconds in self.clock_steps
                     if seconds > 0 and since < found and begin < until + seconds)
@@ -95,7 +104,10 @@ class OlderVersions:
 
 
 def earliest(put, changes):
-    """Before this nothing has replaced it. A change without an answer may land at any later time."""
+    """Returns the earliest time at which `put` could have been replaced.
+
+    A change with an unknown outcome may take effect at any later time.
+    """
     later = [each.begin for each in changes if each is not put and each.outcome != "refused"
              and (each.outcome == "unknown" or each.end > put.begin)]
     return max(put.begin, min(later, default=math.inf))

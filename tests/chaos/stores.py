@@ -1,24 +1,27 @@
-"""The stores of a group, as the test hurts them and looks at them, beside the daemon."""
+"""Direct access to the stores of a group, bypassing the daemon, to inject faults and check data."""
 import ctypes
 import os
+import random
 import shutil
 import subprocess
+import threading
 import time
 
-from s3_service import Object, S3Service
-
+from support import fake_s3
+from support.memory_s3 import Object
 
 MARKER = ".godwit/group"
+SLOW_BYTES_PER_SECOND = 1_000_000
 
 
 class DirectoryStore:
-    """`file:` and `rocksdb:`. The directory can be away, and another thing be in its place."""
+    """A `file:` or `rocksdb:` store, whose directory can be moved aside or replaced."""
 
     def __init__(self, kind, name, volume):
         self.kind, self.name, self.volume = kind, name, volume
         self.path = os.path.join(volume, "store")
         self.aside = os.path.join(volume, "aside")
-        self.data = self.path  # where what the daemon wrote is now
+        self.data = self.path  # Current location of the files that the daemon wrote.
         self.url = f"{kind}://{self.path}"
         os.makedirs(self.path)
 
@@ -28,32 +31,28 @@ class DirectoryStore:
     def read(self, key):
         return read_file(os.path.join(self.data, key))
 
-    def read_below(self, prefix):
+    def read_prefix(self, prefix):
         return read_tree(os.path.join(self.data, prefix))
 
-    def take_away(self):
-        """Nothing is there."""
+    def move_aside(self):
         os.rename(self.path, self.aside)
         self.data = self.aside
 
-    def replace(self, make):
-        """What `make(path)` makes is there from one moment to the next, as with a mount."""
-        make(self.aside)
+    def replace(self, create):
+        """Atomically replaces the directory with the result of `create(path)`, as a mount does."""
+        create(self.aside)
         exchange(self.path, self.aside)
         self.data = self.aside
 
-    def bring_back(self):
-        """The same in the other direction, whatever was made in its place meanwhile."""
+    def move_back(self):
+        """Undoes move_aside() or replace(), even if the daemon has recreated the directory."""
         try:
             exchange(self.path, self.aside)
-            self.discard_aside()
+            # Keep the replacement for debugging. The daemon may also still have files open there.
+            os.rename(self.aside, os.path.join(self.volume, f"replaced.{time.monotonic_ns()}"))
         except FileNotFoundError:
             os.rename(self.aside, self.path)
         self.data = self.path
-
-    def discard_aside(self):
-        """It is kept, for a person to look at; the daemon may still have files open there."""
-        os.rename(self.aside, os.path.join(self.volume, f"was.{time.monotonic_ns()}"))
 
     def empty(self):
         for entry in os.scandir(self.path):
@@ -62,26 +61,26 @@ class DirectoryStore:
             else:
                 os.unlink(entry.path)
 
-    def copy(self):
-        subprocess.run(["cp", "-a", self.path, self.aside], check=False)  # files come and go meanwhile
+    def back_up(self):
+        # cp fails if the daemon deletes a file during the copy.
+        subprocess.run(["cp", "-a", self.path, self.aside], check=False)
 
     def has_new_marker(self):
-        """Since the copy was made."""
+        """Returns true if the group marker has changed since back_up()."""
         return read_file(os.path.join(self.aside, MARKER)) != self.read(MARKER)
 
-    def strip_copy(self):
-        """It loses what godwit keeps beside the bytes: extended attributes."""
+    def strip_backup(self):
+        """Removes godwit's metadata (extended attributes) from the backup."""
         for folder, _, names in os.walk(self.aside):
             for path in (os.path.join(folder, name) for name in names):
                 for attribute in os.listxattr(path):
                     os.removexattr(path, attribute)
 
-    def set_back(self):
-        """The copy takes its place."""
-        self.bring_back()
+    def restore_backup(self):
+        self.move_back()
 
     def files(self):
-        """The objects' names, and whatever else lies between them."""
+        """Yields the relative paths of all files outside .godwit."""
         for folder, folders, names in os.walk(self.path):
             if folder == self.path and ".godwit" in folders:
                 folders.remove(".godwit")
@@ -89,45 +88,88 @@ class DirectoryStore:
 
 
 class BucketStore:
-    """A bucket of a service of our own."""
+    """A bucket in a FakeS3. set_fault() selects one of FAULTS:
 
-    def __init__(self, name, seed, latest):
-        self.kind, self.name, self.service = "s3", name, S3Service(seed, latest)
-        self.copied = {}
-        self.url = f"s3://bucket?endpoint={self.service.endpoint}&region=x&addressing=path"
+    hang   no response until the fault ends; then the request is executed and the connection closed
+    lost   half of the writes are executed, but their responses are dropped
+    late   half of the writes are executed up to `max_delay` seconds after the connection closes
+    error  half of the requests get SlowDown (no effect) or InternalError (may have an effect)
+    slow   each connection transfers SLOW_BYTES_PER_SECOND
+    """
+
+    FAULTS = ("hang", "lost", "late", "error", "slow")
+
+    def __init__(self, name, seed, max_delay):
+        self.kind, self.name, self.max_delay = "s3", name, max_delay
+        self.rng = random.Random(seed)
+        self.fault, self.not_hanging = None, threading.Event()
+        self.s3 = fake_s3.FakeS3()
+        self.s3.rules.append(self.choose_fault)
+        self.bucket, self.backup = self.s3.memory.buckets["bucket"], {}
+        self.url = f"s3://bucket?endpoint={self.s3.endpoint}&region=x&addressing=path"
 
     def close(self):
-        self.service.close()
+        self.set_fault(None)
+        self.s3.close()
+
+    def set_fault(self, name):
+        if name == "hang":
+            self.not_hanging.clear()
+        else:
+            self.not_hanging.set()
+        self.fault = name
+        self.s3.bytes_per_second = SLOW_BYTES_PER_SECOND if name == "slow" else None
+
+    def choose_fault(self, request):
+        self.s3.requests.clear()  # The log is unused here, and would grow without limit.
+        fault, is_write = self.fault, request.method in ("PUT", "DELETE", "POST")
+        if fault == "hang":
+            return fake_s3.hold_until(self.not_hanging, then=fake_s3.drop_response)
+        if self.rng.random() >= 0.5:
+            return None
+        if fault == "lost" and is_write:
+            return fake_s3.drop_response
+        if fault == "late" and is_write:
+            return fake_s3.execute_late(self.rng.uniform(0.2, self.max_delay))
+        if fault == "error":
+            if self.rng.random() < 0.5:
+                return fake_s3.refuse(503, "SlowDown")
+            fail = self.rng.choice([fake_s3.refuse, fake_s3.fail_after_executing])
+            return fail(500, "InternalError")
+        return None
 
     def read(self, key):
-        return self.service.body_of(key)
+        found = self.bucket.objects.get(key)
+        return found and found.body
 
-    def read_below(self, prefix):
-        with self.service.lock:
-            return {key.removeprefix(prefix): found.body for key, found in self.service.objects.items()
-                    if key.startswith(prefix)}
+    def read_prefix(self, prefix):
+        with self.s3.memory.lock:
+            return {key.removeprefix(prefix): found.body
+                    for key, found in self.bucket.objects.items() if key.startswith(prefix)}
 
     def empty(self):
-        self.service.objects = {}
+        with self.s3.memory.lock:
+            self.bucket.objects = {}
 
-    def copy(self):
-        self.copied = dict(self.service.objects)
+    def back_up(self):
+        with self.s3.memory.lock:
+            self.backup = dict(self.bucket.objects)
 
     def has_new_marker(self):
-        old = self.copied.get(MARKER)
+        old = self.backup.get(MARKER)
         return (old and old.body) != self.read(MARKER)
 
-    def strip_copy(self):
-        """As it comes back from a disk: only the bytes are the same."""
-        self.copied = {key: Object(found.body, {}, time.time(), found.etag)
-                       for key, found in self.copied.items()}
+    def strip_backup(self):
+        """Removes all metadata from the backup, as a round trip through a disk does."""
+        self.backup = {key: Object(old.body, etag=old.etag) for key, old in self.backup.items()}
 
-    def set_back(self):
-        self.service.objects = self.copied
+    def restore_backup(self):
+        with self.s3.memory.lock:
+            self.bucket.objects = self.backup
 
 
 def read_file(path):
-    """None: there is none."""
+    """Returns the contents of a file, or None if the file does not exist."""
     try:
         with open(path, "rb") as file:
             return file.read()
@@ -136,16 +178,17 @@ def read_file(path):
 
 
 def read_tree(root):
-    """The bodies of the files below it, by their relative paths."""
+    """Returns the contents of all files under `root` and outside .godwit, by relative path."""
     paths = [os.path.join(folder, name) for folder, _, names in os.walk(root) for name in names]
     bodies = {os.path.relpath(path, root): read_file(path) for path in paths}
-    return {key: body for key, body in bodies.items() if body is not None and not key.startswith(".godwit/")}
+    return {key: body for key, body in bodies.items()
+            if body is not None and not key.startswith(".godwit/")}
 
 
-def exchange(one, other):
-    """Two names change places in one step."""
+def exchange(first, second):
+    """Atomically swaps two paths. Raises FileNotFoundError if either path does not exist."""
     at_fdcwd, rename_exchange = -100, 2
     libc = ctypes.CDLL(None, use_errno=True)
-    if libc.renameat2(at_fdcwd, one.encode(), at_fdcwd, other.encode(), rename_exchange):
+    if libc.renameat2(at_fdcwd, first.encode(), at_fdcwd, second.encode(), rename_exchange):
         code = ctypes.get_errno()
-        raise OSError(code, os.strerror(code), one, None, other)  # FileNotFoundError where it fits
+        raise OSError(code, os.strerror(code), first, None, second)

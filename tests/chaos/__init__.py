@@ -1,0 +1,1 @@
+"""Runs the real daemon under load and faults. See README.md."""
