@@ -5,10 +5,14 @@ import sys
 
 import pytest
 
+from support import postgres
 from support.ceph import Ceph
 from support.daemon import Cli, Daemon, has_sanitizer_report
+from support.databases import postgres_url, redis_url
 from support.etcd import Etcd, EtcdUnavailable
 from support.ports import release_ports
+
+pytest_plugins = ["support.buckets", "support.small_disk"]
 
 sys.dont_write_bytecode = True
 ROOT = pathlib.Path(__file__).resolve().parent
@@ -147,7 +151,10 @@ def gateway(daemon, request):
 def ceph():
     """The shared clusters `ceph.a` and `ceph.b`. Using this fixture adds the marker `ceph`."""
     skip_without_ceph()
-    return Ceph()
+    clusters = Ceph()
+    yield clusters
+    for cluster in (clusters.a, clusters.b):
+        cluster.client.close()
 
 
 @pytest.fixture
@@ -159,3 +166,21 @@ def etcd(tmp_path):
         pytest.skip(str(error))
     yield server
     server.kill()
+
+
+@pytest.fixture(scope="session")
+def postgres_servers():
+    """The class that starts PostgreSQL servers: `with postgres_servers("ab") as servers`."""
+    if not postgres.is_installed():
+        pytest.skip("PostgreSQL is missing: install the package postgresql")
+    yield postgres.Servers
+    postgres.Servers.forget()
+
+
+@pytest.fixture
+def databases(postgres_servers, tmp_path):
+    """The store URLs of new servers: `databases["postgres"]` and `databases["redis"]`."""
+    if not shutil.which("redis-server"):
+        pytest.skip("Redis is missing: install the package redis-server")
+    with postgres_url() as first, redis_url(tmp_path) as second:
+        yield {"postgres": first, "redis": second}

@@ -14,8 +14,9 @@ import sys
 import threading
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests" / "postgres"))
-from servers import PROGRAMS, Servers, free_port, own_user, wait_for  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+from support.ports import reserve_port  # noqa: E402
+from support.postgres import PROGRAMS, Servers, own_user, wait_for  # noqa: E402
 
 IDLE = 5000
 CLIENTS = 8
@@ -52,7 +53,7 @@ class Proxy:
 
     def __init__(self, name, command, settings=""):
         self.name, self.command, self.settings = name, command, settings
-        self.port, self.process = free_port(), None
+        self.port, self.process = reserve_port(), None
 
     @contextlib.contextmanager
     def running(self, lab, server):

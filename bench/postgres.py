@@ -8,8 +8,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests" / "postgres"))
-from servers import Servers, free_port, own_user, wait_for  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests"))
+from support.ports import reserve_port  # noqa: E402
+from support.postgres import Servers, own_user, wait_for  # noqa: E402
 
 HAPROXY = """
 defaults
@@ -56,10 +57,10 @@ def proxy(servers, name, settings, command):
         print(f"{name} is not installed, and left out")
         yield None
         return
-    port, lab = free_port(), servers.lab
+    port, lab = reserve_port(), servers.lab
     ports = {each: servers[each].port for each in "abc"}
     with open(f"{lab}/{name}.conf", "w") as file:
-        file.write(settings.format(port=port, pcp=free_port(), lab=lab, **ports))
+        file.write(settings.format(port=port, pcp=reserve_port(), lab=lab, **ports))
     with open(f"{lab}/{name}.log", "w") as log:
         process = subprocess.Popen([word.format(lab=lab) for word in command], stdout=log, stderr=log,
                                    cwd="/", **own_user())

@@ -1,6 +1,7 @@
 """Builds the Python package for `pip install .` (PEP 517), without a network.
 
-`GODWIT_PYTHON_MODULE`: a built `_native*.so` to take, with `_postgres*.so` beside it, instead of compiling them.
+Set `GODWIT_PYTHON_MODULE` to a built `_native*.so` to skip compilation. The wheel then contains that
+module and the `_postgres*.so` from the same folder.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ import zipfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-# What a build needs, and so what a source distribution has.
+# The contents of a source distribution: everything that a build needs.
 SOURCES = (
     "CMakeLists.txt", "CMakePresets.json", "LICENSE", "README.md", "cmake", "include", "packaging",
     "pyproject.toml", "python", "scripts", "src", "web",
@@ -83,7 +84,7 @@ def _read(name: str) -> str:
 
 
 def _metadata(version: str) -> bytes:
-    # Python has a reader of TOML since 3.11 only.
+    # tomllib needs Python 3.11, and the package supports 3.9.
     project = dict(re.findall(r'^([\w-]+) = (?:\{ text = )?"(.*?)"', _read("pyproject.toml"), re.MULTILINE))
     return (
         f"Metadata-Version: 2.1\nName: {project['name']}\nVersion: {version}\n"
@@ -103,18 +104,21 @@ def _without_caches(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
 
 
 def _modules() -> list[Path]:
-    """The compiled modules."""
+    """Returns the paths of the extension modules, compiling them if necessary."""
     if given := os.environ.get("GODWIT_PYTHON_MODULE"):
         return sorted(Path(given).parent.glob("_*.so"))
-    missing = [tool for tool in ("cmake", "ninja", "g++") if not shutil.which(tool)]
+    missing = [tool for tool in ("cmake", "ninja") if not shutil.which(tool)]
+    # cmake/GodwitCompiler.cmake searches the same way, and checks the compiler's version.
+    if not (os.environ.get("CXX") or shutil.which("clang++-19") or shutil.which("clang++")):
+        missing.append("clang++-19")
     if missing:
-        sys.exit(f"godwit needs {', '.join(missing)} to be compiled: run scripts/setup --build")
+        sys.exit(f"cannot compile godwit: {', '.join(missing)} not found; run scripts/setup --build")
     build = ROOT / "build" / "wheel"
     options = {
         "GODWIT_TESTS": "OFF",
         "GODWIT_PYTHON": "ON",
         "Python_EXECUTABLE": sys.executable,
-        "CMAKE_MODULE_LINKER_FLAGS": "-s",  # without symbols it is a seventh as large
+        "CMAKE_MODULE_LINKER_FLAGS": "-s",  # stripping reduces the size to a seventh
     }
     chosen = [f"-D{name}={value}" for name, value in options.items()]
     for command in (
@@ -122,5 +126,5 @@ def _modules() -> list[Path]:
         ["cmake", "--build", str(build), "--target", "godwit_python", "godwit_python_postgres"],
     ):
         if subprocess.run(command, cwd=ROOT).returncode:
-            sys.exit("godwit was not compiled: if something is missing, run scripts/setup --build")
+            sys.exit("cannot compile godwit: if a dependency is missing, run scripts/setup --build")
     return sorted((build / "python" / "godwit").glob("_*.so"))

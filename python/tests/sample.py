@@ -1,4 +1,4 @@
-"""A user's program: it must pass `mypy --strict`."""
+"""A sample user program, which must pass `mypy --strict`."""
 
 import asyncio
 from datetime import timedelta
@@ -43,8 +43,8 @@ def undo(folder: str) -> list[str]:
 def write_late(nodes: dict[str, str]) -> list[str]:
     with MultiMasterDB(nodes, region="sgp1") as db:
         receipt = db.write("plan", {"steps": 3}, timestamp=1_700_000_000)
-        behind = [name for name, node in db.status().items() if not node["has_all"]]
-        return behind if receipt.applied else [lost.key for lost in db.conflicts()]
+        lagging = [name for name, node in db.status().items() if not node["has_all"]]
+        return lagging if receipt.applied else [lost.key for lost in db.conflicts()]
 
 
 def order(what: str) -> int:

@@ -1,18 +1,16 @@
-"""`godwit.crdt`: the guide's GCounter, its relatives, and that databases keep them."""
+"""Tests `godwit.crdt`: the types themselves, and merging them in databases."""
 
 import itertools
-import os
 import random
-import tempfile
 import threading
-import time
-import unittest
-import unittest.mock
+
+import pytest
 
 from godwit import GodwitError, InvalidArgumentError
 from godwit.crdt import GCounter, GSet, LWWRegister, Max, Min, MVRegister, ORSet, PNCounter
 from godwit.multi_primary import MultiMasterDB
 from godwit.quorum import LeaderlessDB
+from support.wait import eventually
 
 GUIDE = '''
 class GCounter:
@@ -42,138 +40,133 @@ two.increment("b")
 one.merge(two)
 two.merge(one)
 two.merge(one)
-shown = [one.value(), two.value(), two.counts]
+results = [one.value(), two.value(), two.counts]
 """
 
 
-class Types(unittest.TestCase):
-    def test_the_program_of_the_guide_does_the_same_with_an_import_in_place_of_the_class(self):
-        shown = []
-        for beginning in (GUIDE, "from godwit.crdt import GCounter"):
-            names = {}
-            exec(beginning + PROGRAM, names)
-            shown.append(names["shown"])
-        self.assertEqual(*shown)
-
-    def test_in_whatever_order_writers_meet_all_end_with_the_same(self):
-        for kind, change in CHANGES.items():
-            for seed in range(30):
-                chance = random.Random(f"{kind} {seed}")
-                writers = [kind() for _ in range(3)]
-                for _ in range(12):
-                    number = chance.randrange(3)
-                    change(writers[number], f"w{number}", chance)
-                    if chance.random() < 0.3:
-                        writers[number].merge(chance.choice(writers))
-                ends = []
-                for order in itertools.permutations(writers):
-                    end = kind(order[0].to_dict())
-                    for other in (*order[1:], *order):  # also again
-                        end.merge(other)
-                    ends.append(end.value())
-                self.assertEqual(ends, ends[:1] * 6, (kind, seed))
-
-    def test_values(self):
-        counter = PNCounter()
-        counter.increment("a", 5)
-        counter.decrement("b", 7)
-        self.assertEqual(counter.value(), -2)
-        with self.assertRaises(InvalidArgumentError):
-            counter.increment("a", -1)
-        greatest, smallest = Max(), Min()
-        for number in (3, -4, 2.5):
-            greatest.set(number)
-            smallest.set(number)
-        self.assertEqual((greatest.value(), smallest.value(), Min().value()), (3, -4, None))
-        with self.assertRaises(InvalidArgumentError):
-            GCounter({"steps": 3})
-
-    def test_of_a_removal_and_an_addition_at_once_the_addition_stays(self):
-        one = ORSet()
-        one.add("x")
-        two = ORSet(one.to_dict())
-        one.remove("x")
-        two.add("x")
-        one.merge(two)
-        self.assertEqual((one.value(), "x" in one), (["x"], True))
-        one.remove("x")
-        one.merge(two)
-        self.assertEqual((one.value(), "x" in one), ([], False))
-
-    def test_registers_have_the_latest_or_all_that_nobody_has_replaced(self):
-        one, two = LWWRegister(), LWWRegister()
-        one.set("early", "a", timestamp=1)
-        two.set("late", "b", timestamp=2)
-        two.merge(one)
-        one.merge(two)
-        self.assertEqual((one.value(), two.value()), ("late", "late"))
-        one, two = MVRegister(), MVRegister()
-        one.set("here")
-        two.set("there")
-        one.merge(two)
-        self.assertEqual(sorted(one.value()), ["here", "there"])
-        one.set("both")
-        two.merge(one)
-        self.assertEqual(two.value(), ["both"])
-
-
+# One random update for each type.
 CHANGES = {
-    GCounter: lambda state, who, chance: state.increment(who, chance.randrange(3)),
-    PNCounter: lambda state, who, chance: chance.choice([state.increment, state.decrement])(who),
-    GSet: lambda state, who, chance: state.add(chance.choice([1, "1", [1], None])),
-    ORSet: lambda state, who, chance: chance.choice([state.add, state.add, state.remove])(chance.randrange(3)),
-    LWWRegister: lambda state, who, chance: state.set(chance.random(), who, chance.randrange(5)),
-    MVRegister: lambda state, who, chance: state.set(chance.random()),
-    Max: lambda state, who, chance: state.set(chance.random()),
-    Min: lambda state, who, chance: state.set(chance.random()),
+    GCounter: lambda state, writer, rng: state.increment(writer, rng.randrange(3)),
+    PNCounter: lambda state, writer, rng: rng.choice([state.increment, state.decrement])(writer),
+    GSet: lambda state, writer, rng: state.add(rng.choice([1, "1", [1], None])),
+    ORSet: lambda state, writer, rng: rng.choice([state.add, state.add, state.remove])(
+        rng.randrange(3)
+    ),
+    LWWRegister: lambda state, writer, rng: state.set(rng.random(), writer, rng.randrange(5)),
+    MVRegister: lambda state, writer, rng: state.set(rng.random()),
+    Max: lambda state, writer, rng: state.set(rng.random()),
+    Min: lambda state, writer, rng: state.set(rng.random()),
 }
 
 
-class Databases(unittest.TestCase):
-    def setUp(self):
-        scratch = tempfile.TemporaryDirectory()
-        self.addCleanup(scratch.cleanup)
-        patch = unittest.mock.patch.dict(os.environ, XDG_STATE_HOME=f"{scratch.name}/state")
-        patch.start()
-        self.addCleanup(patch.stop)
-        self.nodes = [f"{scratch.name}/{name}" for name in ("sgp1", "nyc3", "fra1")]
-
-    def test_regions_that_do_not_see_each_other_lose_no_change(self):
-        with MultiMasterDB(self.nodes, merges=True) as db:
-            for region in ("sgp1", "nyc3", "fra1"):
-                db.pause(region)
-            for region in ("sgp1", "nyc3", "fra1"):
-                visits = GCounter()
-                visits.increment(region, 2)
-                db.merge("visits", visits, region=region)
-            for region in ("sgp1", "nyc3", "fra1"):
-                db.resume(region)
-            deadline = time.monotonic() + 60
-            while GCounter(db.read("visits")).value() != 6:
-                self.assertLess(time.monotonic(), deadline, db.read("visits"))
-                time.sleep(0.02)
-
-    def test_writers_at_once_lose_no_change(self):
-        with LeaderlessDB(self.nodes, merges=True) as db:
-
-            def count(name):
-                visits = GCounter()
-                for _ in range(20):
-                    visits.increment(name)
-                    visits = db.merge("visits", visits)
-
-            writers = [threading.Thread(target=count, args=(f"w{number}",)) for number in range(4)]
-            for writer in writers:
-                writer.start()
-            for writer in writers:
-                writer.join()
-            self.assertEqual(GCounter(db.read("visits")).value(), 80)
-
-    def test_a_database_that_does_not_merge_says_so(self):
-        with MultiMasterDB(self.nodes) as db, self.assertRaises(GodwitError) as caught:
-            db.merge("visits", GCounter())
-        self.assertIn("merges nothing", str(caught.exception))
+@pytest.fixture
+def nodes(home):
+    return [f"{home}/{name}" for name in ("sgp1", "nyc3", "fra1")]
 
 
-if __name__ == "__main__":
-    unittest.main()
+def test_guide_program_gives_the_same_results_with_godwit():
+    theirs, ours = {}, {}
+    exec(GUIDE + PROGRAM, theirs)
+    exec("from godwit.crdt import GCounter" + PROGRAM, ours)
+    assert ours["results"] == theirs["results"]
+
+
+@pytest.mark.parametrize("kind", CHANGES)
+def test_merge_order_does_not_matter(kind):
+    for seed in range(30):
+        rng = random.Random(f"{kind} {seed}")
+        writers = [kind() for _ in range(3)]
+        for _ in range(12):
+            number = rng.randrange(3)
+            CHANGES[kind](writers[number], f"w{number}", rng)
+            if rng.random() < 0.3:
+                writers[number].merge(rng.choice(writers))
+        results = []
+        for order in itertools.permutations(writers):
+            merged = kind(order[0].to_dict())
+            for other in (*order[1:], *order):  # The repetition checks idempotence.
+                merged.merge(other)
+            results.append(merged.value())
+        assert results == results[:1] * 6, seed
+
+
+def test_counter_and_extremum_values():
+    counter = PNCounter()
+    counter.increment("a", 5)
+    counter.decrement("b", 7)
+    assert counter.value() == -2
+    with pytest.raises(InvalidArgumentError):
+        counter.increment("a", -1)
+    greatest, smallest = Max(), Min()
+    for number in (3, -4, 2.5):
+        greatest.set(number)
+        smallest.set(number)
+    assert (greatest.value(), smallest.value(), Min().value()) == (3, -4, None)
+    with pytest.raises(InvalidArgumentError):
+        GCounter({"steps": 3})
+
+
+def test_concurrent_add_wins_over_remove():
+    one = ORSet()
+    one.add("x")
+    two = ORSet(one.to_dict())
+    one.remove("x")
+    two.add("x")
+    one.merge(two)
+    assert (one.value(), "x" in one) == (["x"], True)
+    one.remove("x")
+    one.merge(two)
+    assert (one.value(), "x" in one) == ([], False)
+
+
+def test_registers_keep_the_latest_or_all_concurrent_values():
+    one, two = LWWRegister(), LWWRegister()
+    one.set("early", "a", timestamp=1)
+    two.set("late", "b", timestamp=2)
+    two.merge(one)
+    one.merge(two)
+    assert (one.value(), two.value()) == ("late", "late")
+    one, two = MVRegister(), MVRegister()
+    one.set("here")
+    two.set("there")
+    one.merge(two)
+    assert sorted(one.value()) == ["here", "there"]
+    one.set("both")
+    two.merge(one)
+    assert two.value() == ["both"]
+
+
+def test_partitioned_regions_lose_no_update(nodes):
+    with MultiMasterDB(nodes, merges=True) as db:
+        for region in ("sgp1", "nyc3", "fra1"):
+            db.pause(region)
+        for region in ("sgp1", "nyc3", "fra1"):
+            visits = GCounter()
+            visits.increment(region, 2)
+            db.merge("visits", visits, region=region)
+        for region in ("sgp1", "nyc3", "fra1"):
+            db.resume(region)
+        eventually(lambda: GCounter(db.read("visits")).value() == 6)
+
+
+def test_concurrent_writers_lose_no_update(nodes):
+    with LeaderlessDB(nodes, merges=True) as db:
+
+        def count(name):
+            visits = GCounter()
+            for _ in range(20):
+                visits.increment(name)
+                visits = db.merge("visits", visits)
+
+        writers = [threading.Thread(target=count, args=(f"w{number}",)) for number in range(4)]
+        for writer in writers:
+            writer.start()
+        for writer in writers:
+            writer.join()
+        assert GCounter(db.read("visits")).value() == 80
+
+
+def test_merge_fails_unless_enabled(nodes):
+    with MultiMasterDB(nodes) as db, pytest.raises(GodwitError) as caught:
+        db.merge("visits", GCounter())
+    assert "merges nothing" in str(caught.value)

@@ -1,16 +1,15 @@
-"""`pip install .` in a new environment, without a network."""
+"""Tests `pip install .` in a new virtual environment without a network, and the type hints."""
 
 import os
 import subprocess
 import sys
-import tempfile
-import unittest
 import venv
-from pathlib import Path
+
+import pytest
 
 import godwit._native
+from helpers import ROOT
 
-ROOT = Path(__file__).resolve().parents[2]
 BACKEND = str(ROOT / "python" / "build_backend")
 BUILD_SDIST = "import godwit_build; godwit_build.build_sdist('.')"
 BUILD_WHEEL = "import godwit_build; godwit_build.build_wheel('.')"
@@ -31,34 +30,57 @@ assert "godwit/py.typed" in map(str, importlib.metadata.files("godwit"))
 """
 
 
-class InstallTest(unittest.TestCase):
-    def setUp(self):
-        lab = tempfile.TemporaryDirectory()
-        self.addCleanup(lab.cleanup)
-        self.lab = lab.name
-        self.environment = os.environ | OFFLINE | {"GODWIT_PYTHON_MODULE": godwit._native.__file__}
-        self.environment.pop("PYTHONPATH", None)
+def run(python, *arguments, cwd, **variables):
+    """Runs `python` offline, and makes the build backend reuse the compiled module."""
+    env = os.environ | OFFLINE | {"GODWIT_PYTHON_MODULE": godwit._native.__file__}
+    env.pop("PYTHONPATH", None)
+    result = subprocess.run(
+        [python, *arguments], cwd=cwd, env=env | variables, capture_output=True, text=True
+    )
+    assert result.returncode == 0, result.stdout + result.stderr
 
-    def run_python(self, python, *arguments, **environment):
-        run = subprocess.run([python, *arguments], cwd=self.lab, env=self.environment | environment,
-                             capture_output=True, text=True)
-        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
 
-    def install(self, source):
-        venv.create(f"{self.lab}/v", with_pip=True)
-        self.run_python(f"{self.lab}/v/bin/python", "-m", "pip", "install", str(source))
-        self.run_python(f"{self.lab}/v/bin/python", "-c", CHECK)
+def install_and_check(source, home):
+    venv.create(home / "venv", with_pip=True)
+    run(home / "venv/bin/python", "-m", "pip", "install", source, cwd=home)
+    run(home / "venv/bin/python", "-c", CHECK, cwd=home)
 
-    def test_a_checkout_is_installed(self):
-        self.install(ROOT)
 
-    def test_a_source_distribution_is_installed(self):
-        self.run_python(sys.executable, "-B", "-c", BUILD_SDIST, PYTHONPATH=BACKEND)
-        (sdist,) = Path(self.lab).glob("godwit-*.tar.gz")
-        self.install(sdist)
+@pytest.mark.tools
+def test_checkout_installs(home):
+    install_and_check(ROOT, home)
 
-    def test_missing_tools_are_named(self):
-        run = subprocess.run([sys.executable, "-B", "-c", BUILD_WHEEL], cwd=self.lab, text=True,
-                             env={"PATH": self.lab, "PYTHONPATH": BACKEND}, capture_output=True)
-        self.assertIn("godwit needs cmake, ninja, g++ to be compiled: run scripts/setup --build",
-                      run.stderr)
+
+@pytest.mark.tools
+def test_source_distribution_installs(home):
+    run(sys.executable, "-B", "-c", BUILD_SDIST, cwd=home, PYTHONPATH=BACKEND)
+    (sdist,) = home.glob("godwit-*.tar.gz")
+    install_and_check(sdist, home)
+
+
+@pytest.mark.parametrize(
+    "variables, missing",
+    [({}, "cmake, ninja, clang++-19"), ({"CXX": "/opt/clang++"}, "cmake, ninja")],
+    ids=["default compiler", "CXX"],
+)
+def test_missing_build_tools_are_named(home, variables, missing):
+    env = {"PATH": str(home), "PYTHONPATH": BACKEND, **variables}
+    result = subprocess.run(
+        [sys.executable, "-B", "-c", BUILD_WHEEL], cwd=home, env=env, capture_output=True, text=True
+    )
+    assert f"cannot compile godwit: {missing} not found; run scripts/setup --build" in result.stderr
+
+
+@pytest.mark.tools
+def test_package_and_sample_pass_mypy_strict():
+    oldest_supported = "3.9"
+    options = ["--strict", "--cache-dir", os.devnull, "--python-version", oldest_supported]
+    env = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    result = subprocess.run(
+        ["mypy", *options, "godwit", "tests/sample.py"],
+        cwd=ROOT / "python",
+        env=env,
+        capture_output=True,
+        text=True,
+    )
+    assert result.returncode == 0, result.stdout + result.stderr

@@ -1,16 +1,14 @@
-"""`godwit.quorum`: what the guide's LeaderlessDB promises, and what it does not keep."""
+"""Tests `godwit.quorum`, and compares it with the LeaderlessDB class of the replication guide."""
 
-import os
-import tempfile
 import time
-import unittest
-import unittest.mock
+
+import pytest
 
 from godwit import InvalidArgumentError, NetworkError
 from godwit.quorum import LeaderlessDB
 
-# The code of the guide, as it stands there but for its indentation.
-GUIDE = '''
+# The guide's code, unchanged except for indentation.
+GUIDE = """
 class LeaderlessDB:
     def __init__(self, nodes, r=2, w=2):
         self.nodes = nodes
@@ -34,12 +32,12 @@ class LeaderlessDB:
                 values.append(value)
         # Return most recent (simplified)
         return max(values, key=lambda v: v.timestamp) if values else None
-'''
+"""
 IMPORT = "from godwit.quorum import LeaderlessDB"
 PROGRAM = """
 db = LeaderlessDB(nodes, r=2, w=2)
-said = [db.write("user:1", "Ada"), db.write("user:1", "Grace"), db.write("greeting", "hello")]
-shown = [db.read("user:1"), db.read("greeting"), db.read("nobody")]
+acks = [db.write("user:1", "Ada"), db.write("user:1", "Grace"), db.write("greeting", "hello")]
+values_read = [db.read("user:1"), db.read("greeting"), db.read("nobody")]
 """
 
 
@@ -50,7 +48,7 @@ class Record:
 
 
 class Node:
-    """As the guide's class wants them."""
+    """A node with the interface that the guide's class expects."""
 
     def __init__(self):
         self.data = {}
@@ -68,70 +66,70 @@ class Node:
         return self.data.get(key)
 
 
-class QuorumTest(unittest.TestCase):
-    def setUp(self):
-        scratch = tempfile.TemporaryDirectory()
-        self.addCleanup(scratch.cleanup)
-        self.home = scratch.name
-        patch = unittest.mock.patch.dict(os.environ, XDG_STATE_HOME=f"{self.home}/state")
-        patch.start()
-        self.addCleanup(patch.stop)
+@pytest.fixture
+def open_db(home, cleanup):
+    """Returns a function that opens a database on the given nodes, or on three directories."""
 
-    def open(self, *nodes, **options):
-        db = LeaderlessDB(nodes or [f"{self.home}/{name}" for name in ("sgp1", "nyc3", "fra1")], **options)
-        self.addCleanup(db.close, 0)
+    def open_db(*nodes, **options):
+        db = LeaderlessDB(
+            nodes or [f"{home}/{name}" for name in ("sgp1", "nyc3", "fra1")], **options
+        )
+        cleanup.callback(db.close, 0)
         return db
 
-    def run_program(self, beginning):
-        names = {"nodes": [Node(), Node(), Node()]}
-        exec(compile(beginning + PROGRAM, "guide", "exec"), names)
-        if hasattr(names["db"], "close"):
-            self.addCleanup(names["db"].close, 0)
-        return names
-
-    def test_the_program_of_the_guide_does_the_same_with_an_import_in_place_of_the_class(self):
-        ours, theirs = self.run_program(IMPORT), self.run_program(GUIDE)
-        self.assertEqual(ours["said"], theirs["said"])
-        self.assertEqual(ours["shown"], [record and record.value for record in theirs["shown"]])
-
-    def test_one_dead_node_is_noticed_by_nobody(self):
-        for dead in range(3):
-            nodes = [Node(), Node(), Node()]
-            db = self.open(*nodes)
-            self.assertTrue(db.write("k", 1))
-            nodes[dead].is_dead = True
-            self.assertTrue(db.write("k", 0))
-            self.assertEqual(db.read("k"), 0)
-            self.assertTrue(db.delete("k"))
-            self.assertIsNone(db.read("k"))
-
-    def test_with_two_dead_nodes_a_write_says_false_and_a_read_fails(self):
-        nodes = [Node(), Node(), Node()]
-        db = self.open(*nodes)
-        self.assertTrue(db.write("k", 1))
-        nodes[1].is_dead = nodes[2].is_dead = True
-        self.assertFalse(db.write("k", 2))
-        with self.assertRaises(NetworkError) as caught:
-            db.read("k")
-        self.assertIn("1 of 2 stores have answered", str(caught.exception))
-        nodes[1].is_dead = nodes[2].is_dead = False
-        self.assertEqual(db.read("k"), 2)
-
-    def test_falsy_values_come_back_as_they_are(self):
-        db = self.open()
-        for value in (0, "", False, [], {}, b"", None, 1.5, {"a": [1]}):
-            self.assertTrue(db.write("k", value))
-            self.assertEqual((db.read("k"), type(db.read("k"))), (value, type(value)))
-        self.assertEqual(db.keys(), ["k"])
-
-    def test_quorums_that_would_miss_writes_are_refused(self):
-        nodes = [Node(), Node(), Node()]
-        for r, w, words in ((1, 2, "may miss a write"), (0, 3, "from 1 to 3"), (2, 4, "from 1 to 3")):
-            with self.assertRaises(InvalidArgumentError) as caught:
-                LeaderlessDB(nodes, r=r, w=w)
-            self.assertIn(words, str(caught.exception))
-        self.assertTrue(self.open(*nodes, r=1, w=1, allow_weak_quorum=True).write("k", 1))
+    return open_db
 
 
-if __name__ == "__main__":
-    unittest.main()
+def run_program(definition):
+    names = {"nodes": [Node(), Node(), Node()]}
+    exec(compile(definition + PROGRAM, "guide", "exec"), names)
+    return names
+
+
+def test_guide_program_gives_the_same_results_with_godwit(cleanup):
+    ours, theirs = run_program(IMPORT), run_program(GUIDE)
+    cleanup.callback(ours["db"].close, 0)
+    assert ours["acks"] == theirs["acks"]
+    assert ours["values_read"] == [record and record.value for record in theirs["values_read"]]
+
+
+@pytest.mark.parametrize("dead", range(3))
+def test_one_dead_node_is_tolerated(open_db, dead):
+    nodes = [Node(), Node(), Node()]
+    db = open_db(*nodes)
+    assert db.write("k", 1)
+    nodes[dead].is_dead = True
+    assert db.write("k", 0)
+    assert db.read("k") == 0
+    assert db.delete("k")
+    assert db.read("k") is None
+
+
+def test_two_dead_nodes_fail_writes_and_reads(open_db):
+    nodes = [Node(), Node(), Node()]
+    db = open_db(*nodes)
+    assert db.write("k", 1)
+    nodes[1].is_dead = nodes[2].is_dead = True
+    assert not db.write("k", 2)
+    with pytest.raises(NetworkError) as caught:
+        db.read("k")
+    assert "1 of 2 stores have answered" in str(caught.value)
+    nodes[1].is_dead = nodes[2].is_dead = False
+    assert db.read("k") == 2
+
+
+def test_falsy_values_round_trip(open_db):
+    db = open_db()
+    for value in (0, "", False, [], {}, b"", None, 1.5, {"a": [1]}):
+        assert db.write("k", value)
+        assert (db.read("k"), type(db.read("k"))) == (value, type(value))
+    assert db.keys() == ["k"]
+
+
+def test_weak_or_impossible_quorums_are_refused(open_db):
+    nodes = [Node(), Node(), Node()]
+    for r, w, words in ((1, 2, "may miss a write"), (0, 3, "from 1 to 3"), (2, 4, "from 1 to 3")):
+        with pytest.raises(InvalidArgumentError) as caught:
+            LeaderlessDB(nodes, r=r, w=w)
+        assert words in str(caught.value)
+    assert open_db(*nodes, r=1, w=1, allow_weak_quorum=True).write("k", 1)

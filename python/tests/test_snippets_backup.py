@@ -1,6 +1,6 @@
-"""The Python snippets of the guide "Cross-Region Replication Architecture", as they stand there.
+"""Runs the snippets of the guide "Cross-Region Replication Architecture".
 
-They are run on two real regions, and what they promise is looked for in the buckets themselves.
+The snippets use two Ceph clusters, and the tests check their effects directly in the buckets.
 """
 
 import ast
@@ -14,12 +14,16 @@ import os
 import re
 import types
 from pathlib import Path
+from unittest import mock
 
-from godwit.backup import BackupManager, BackupMetadata, NetworkError, Runbook
-from test_backup import TwoRegions
+import pytest
 
-# Only the import line is changed, when they are run.
-GUIDE = '''
+from godwit import NetworkError
+from godwit.backup import BackupManager, BackupMetadata, Runbook
+from helpers import logged
+
+# The text of the guide. Only the package name and the bucket names are replaced when it runs.
+GUIDE = """
 ### Configuration
 
 from genesis.backup import ReplicationManager, S3Client
@@ -228,160 +232,207 @@ async def replicate_with_retry(backup: BackupMetadata):
             if attempt == 4:
                 raise
             await asyncio.sleep(2 ** attempt)
-'''
+"""
 SNIPPETS = dict(re.findall(r"^### (.*?)\n\n(.*?)(?=\n### |\Z)", GUIDE, re.MULTILINE | re.DOTALL))
 
 
-class GuideTest(TwoRegions):
-    async def asyncSetUp(self):
-        await super().asyncSetUp()
-        os.environ["DO_SPACES_KEY"] = os.environ["AWS_ACCESS_KEY_ID"]
-        os.environ["DO_SPACES_SECRET"] = os.environ["AWS_SECRET_ACCESS_KEY"]
-        self.printed = io.StringIO()
-        # What the snippets use and the guide does not define.
-        self.names = {"os": os, "asyncio": asyncio, "Path": Path, "BackupMetadata": BackupMetadata,
-                      "NetworkError": NetworkError, "logger": logging.getLogger("guide")}
-        await self.run_snippet("Configuration")
-        manager = self.names["replication_manager"]
-        self.addAsyncCleanup(manager.stop)
-        runbook = Runbook(manager)
-        for name in ("replicate_backup", "replicate_file", "reverse_sync_backups", "send_alert",
-                     "create_test_backup", "verify_in_secondary", "cleanup_test_backup"):
-            self.names[name] = getattr(runbook, name)
-        self.backups = BackupManager(self.names["primary_client"])
-        self.names["backup_manager"] = self.backups
-        self.names["config"] = types.SimpleNamespace()
+class Guide:
+    """Runs snippets in the shared namespace `names`, and collects their output."""
 
-    async def run_snippet(self, heading):
-        source = SNIPPETS[heading].replace("from genesis.", "from godwit.")
+    def __init__(self, home, replacements):
+        self.home, self.replacements, self.output = home, replacements, io.StringIO()
+        # The snippets use these names, but the guide does not define them.
+        self.names = {
+            "os": os,
+            "asyncio": asyncio,
+            "Path": Path,
+            "BackupMetadata": BackupMetadata,
+            "NetworkError": NetworkError,
+            "logger": logging.getLogger("guide"),
+            "config": types.SimpleNamespace(),
+        }
+        asyncio.run(self.run("Configuration"))
+        self.manager = self.names["replication_manager"]
+        runbook = Runbook(self.manager)
+        for name in (
+            "replicate_backup",
+            "replicate_file",
+            "reverse_sync_backups",
+            "send_alert",
+            "create_test_backup",
+            "verify_in_secondary",
+            "cleanup_test_backup",
+        ):
+            self.names[name] = getattr(runbook, name)
+        self.names["backup_manager"] = BackupManager(self.names["primary_client"])
+
+    async def run(self, heading):
+        source = SNIPPETS[heading]
+        for original, replacement in self.replacements.items():
+            source = source.replace(original, replacement)
         code = compile(source, heading, "exec", flags=ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
-        with contextlib.redirect_stdout(self.printed):
+        with contextlib.redirect_stdout(self.output):
             result = eval(code, self.names)
             if inspect.iscoroutine(result):
                 await result
 
     async def back_up(self, name="orders.db", body=b"all orders"):
-        path = Path(self.home, name)
-        path.write_bytes(body)
-        return await self.backups.create_backup(path)
+        (self.home / name).write_bytes(body)
+        return await self.names["backup_manager"].create_backup(self.home / name)
 
     def assert_printed(self, *lines):
-        for line in lines:
-            self.assertIn(line, self.printed.getvalue().splitlines())
+        assert set(lines) <= set(self.output.getvalue().splitlines())
 
-    async def test_all_snippets_run_in_the_order_of_the_guide(self):
-        self.names["backup_metadata"] = self.names["backup"] = await self.back_up()
-        self.names["avg_size_mb"] = 1
-        with self.assertLogs("godwit", "WARNING") as logged:
-            for heading in list(SNIPPETS)[1:]:  # the first one was run already
-                with self.subTest(heading):
-                    await self.run_snippet(heading)
-        self.assertIn("a placeholder was put into the queue", logged.output[0])
 
-    async def test_a_backup_that_was_queued_is_in_the_other_region(self):
-        self.names["backup_metadata"] = backup = await self.back_up(body=b"x" * (3 << 20))
-        await self.run_snippet("Automatic Replication")
-        self.assert_printed("Size: 3.00 MB")
-        await self.names["status"].wait()
-        self.assertEqual(self.names["status"].status, "completed")
-        self.assertEqual(self.contents("nyc3"), {backup.key: b"x" * (3 << 20)})
+@pytest.fixture
+def guide(home, sgp1, nyc3, monkeypatch):
+    monkeypatch.setenv("DO_SPACES_KEY", sgp1.cluster.access_key)
+    monkeypatch.setenv("DO_SPACES_SECRET", sgp1.cluster.secret_key)
+    guide = Guide(
+        home,
+        {
+            "from genesis.": "from godwit.",
+            "genesis-backups-sgp1": sgp1.bucket,
+            "genesis-backups-nyc3": nyc3.bucket,
+        },
+    )
+    yield guide
+    asyncio.run(guide.manager.stop())
 
-    async def test_the_counts_of_a_sync_add_up(self):
-        await self.run_snippet("Manual Sync")
-        self.assert_printed("Total backups: 0")
-        for number in range(3):
-            await self.back_up(f"{number}.db")
-        await self.run_snippet("Manual Sync")
-        self.assert_printed("Total backups: 3", "Replicated: 3", "Skipped (already exists): 0")
-        self.assertEqual(self.contents("nyc3"), self.contents("sgp1"))
-        await self.run_snippet("Manual Sync")
-        self.assert_printed("Total backups: 3", "Replicated: 0", "Skipped (already exists): 3")
 
-    async def test_a_verification_names_what_is_missing(self):
-        await self.names["replication_manager"].sync_all_backups()  # or it is on its way already
-        backup = await self.back_up()
-        await self.run_snippet("Verification")
-        self.assert_printed("Missing in secondary: 1", f"  - {backup.key}")
-        await self.names["replication_manager"].sync_all_backups()
-        await self.run_snippet("Verification")
-        self.assert_printed("Regions are synchronized")
+async def test_all_snippets_run_in_order(guide, caplog):
+    guide.names["backup_metadata"] = guide.names["backup"] = await guide.back_up()
+    guide.names["avg_size_mb"] = 1
+    for heading in list(SNIPPETS)[1:]:  # The fixture has run the first snippet.
+        await guide.run(heading)
+    assert "a placeholder was put into the queue" in logged(caplog)[0]
 
-    async def test_the_status_counts_and_times_what_arrived(self):
-        await self.names["replication_manager"].sync_all_backups()  # a new region lags until it is compared
-        await self.names["replicate_backup"](await self.back_up())
-        self.names["avg_size_mb"] = 1
-        await self.run_snippet("Replication Lag")
-        await self.run_snippet("Performance Metrics")
-        self.assert_printed("Replication lag: 0.0 seconds", "Queue size: 0", "Total replicated: 1",
-                            "Active replications: 0", "Failed replications: 0")
-        self.assertIn("Throughput: ", self.printed.getvalue())
 
-    async def test_the_retry_loop_ends_when_the_backup_has_arrived(self):
-        self.names["backup"] = backup = await self.back_up()
-        await self.run_snippet("Exponential Backoff")
-        self.assertEqual(list(self.contents("nyc3")), [backup.key])
+async def test_queued_backup_reaches_the_secondary(guide, nyc3):
+    guide.names["backup_metadata"] = backup = await guide.back_up(body=b"x" * (3 << 20))
+    await guide.run("Automatic Replication")
+    guide.assert_printed("Size: 3.00 MB")
+    await guide.names["status"].wait()
+    assert guide.names["status"].status == "completed"
+    assert nyc3.backups() == {backup.key: b"x" * (3 << 20)}
 
-    async def test_what_is_put_into_the_queue_is_replicated(self):
-        backup = await self.back_up()
-        manager = self.names["replication_manager"]
-        self.names["status"] = status = await manager.replicate_backup(backup)
-        self.names["BackupMetadata"] = lambda placeholder: backup
-        await self.run_snippet("Replication Queue")
-        await status.wait()
-        self.assertEqual(list(self.contents("nyc3")), [backup.key])
-        await self.run_snippet("Worker Configuration")
-        self.assertEqual(manager.max_concurrent_replications, 3)
 
-    async def test_a_compressed_file_gets_to_both_regions(self):
-        await self.run_snippet("Compression")
-        path = Path(self.home, "orders.sql")
-        path.write_bytes(b"insert " * 1000)
-        await self.names["compress_and_replicate"](path)
-        (body,) = self.contents("nyc3").values()
-        self.assertEqual(gzip.decompress(body), b"insert " * 1000)
-        self.assertEqual(self.contents("sgp1"), self.contents("nyc3"))
+async def test_sync_counts_add_up(guide, sgp1, nyc3):
+    await guide.run("Manual Sync")
+    guide.assert_printed("Total backups: 0")
+    for number in range(3):
+        await guide.back_up(f"{number}.db")
+    await guide.run("Manual Sync")
+    guide.assert_printed("Total backups: 3", "Replicated: 3", "Skipped (already exists): 0")
+    assert nyc3.backups() == sgp1.backups()
+    await guide.run("Manual Sync")
+    guide.assert_printed("Total backups: 3", "Replicated: 0", "Skipped (already exists): 3")
 
-    async def test_only_what_is_not_there_needs_replication(self):
-        await self.run_snippet("Incremental Replication")
-        backup = await self.back_up()
-        self.assertTrue(await self.names["needs_replication"](backup))
-        await self.names["replicate_backup"](backup)
-        self.assertFalse(await self.names["needs_replication"](backup))
 
-    async def test_backups_survive_the_loss_of_the_primary_region(self):
-        await self.run_snippet("Primary Region Failure")
-        await self.run_snippet("Failback to Primary")
-        await self.names["replicate_backup"](await self.back_up("before.db"))
-        self.links["sgp1"].cut()
-        await self.names["failover_to_secondary"]()
-        during = await self.back_up("during.db")
-        self.assertIn(during.key, self.contents("nyc3"))
-        self.links["sgp1"].mend()
-        await self.names["failback_to_primary"]()
-        after = await self.back_up("after.db")
-        self.assertEqual({during.key, after.key} - set(self.contents("sgp1")), set())
-        await self.names["replicate_backup"](after)
-        self.assertEqual(self.contents("sgp1"), self.contents("nyc3"))
+async def test_verification_names_missing_backups(guide):
+    await guide.manager.sync_all_backups()  # Otherwise the initial sync copies the backup.
+    backup = await guide.back_up()
+    await guide.run("Verification")
+    guide.assert_printed("Missing in secondary: 1", f"  - {backup.key}")
+    await guide.manager.sync_all_backups()
+    await guide.run("Verification")
+    guide.assert_printed("Regions are synchronized")
 
-    async def test_the_monthly_test_proves_the_copy_and_leaves_nothing(self):
-        await self.run_snippet("2. Test Regularly")
-        self.assertTrue(await self.names["test_replication"]())
-        self.assertEqual((self.contents("sgp1"), self.contents("nyc3")), ({}, {}))
 
-    async def test_high_lag_rings(self):
-        self.names["status"] = {"replication_lag_seconds": 301}
-        with self.assertLogs("godwit", "ERROR") as logged:
-            await self.run_snippet("1. Monitor Continuously")
-        self.assertIn("High replication lag detected", logged.output[0])
+async def test_status_counts_and_times_replicated_backups(guide):
+    await guide.manager.sync_all_backups()  # A new region lags until its first comparison.
+    await guide.names["replicate_backup"](await guide.back_up())
+    guide.names["avg_size_mb"] = 1
+    await guide.run("Replication Lag")
+    await guide.run("Performance Metrics")
+    guide.assert_printed(
+        "Replication lag: 0.0 seconds",
+        "Queue size: 0",
+        "Total replicated: 1",
+        "Active replications: 0",
+        "Failed replications: 0",
+    )
+    assert "Throughput: " in guide.output.getvalue()
 
-    async def test_the_network_may_fail_for_a_while(self):
-        await self.run_snippet("3. Handle Network Issues")
-        backup = await self.back_up()
-        self.links["sgp1"].cut()
-        with self.assertRaises(NetworkError):
-            await self.names["replication_manager"].replicate_backup(backup)
-        trying = asyncio.create_task(self.names["replicate_with_retry"](backup))
-        await asyncio.sleep(0.5)
-        self.links["sgp1"].mend()
-        await (await trying).wait()
-        self.assertEqual(list(self.contents("nyc3")), [backup.key])
+
+async def test_retry_loop_ends_when_the_backup_has_arrived(guide, nyc3):
+    guide.names["backup"] = backup = await guide.back_up()
+    await guide.run("Exponential Backoff")
+    assert list(nyc3.backups()) == [backup.key]
+
+
+async def test_backup_put_into_the_queue_is_replicated(guide, nyc3):
+    backup = await guide.back_up()
+    manager = guide.manager
+    guide.names["status"] = status = await manager.replicate_backup(backup)
+    guide.names["BackupMetadata"] = lambda placeholder: backup
+    await guide.run("Replication Queue")
+    await status.wait()
+    assert list(nyc3.backups()) == [backup.key]
+    await guide.run("Worker Configuration")
+    assert manager.max_concurrent_replications == 3
+
+
+async def test_compressed_file_reaches_both_regions(guide, sgp1, nyc3, home):
+    await guide.run("Compression")
+    path = Path(home, "orders.sql")
+    path.write_bytes(b"insert " * 1000)
+    await guide.names["compress_and_replicate"](path)
+    (body,) = nyc3.backups().values()
+    assert gzip.decompress(body) == b"insert " * 1000
+    assert sgp1.backups() == nyc3.backups()
+
+
+async def test_only_missing_backups_need_replication(guide):
+    await guide.run("Incremental Replication")
+    backup = await guide.back_up()
+    assert await guide.names["needs_replication"](backup)
+    await guide.names["replicate_backup"](backup)
+    assert not await guide.names["needs_replication"](backup)
+
+
+async def test_backups_survive_the_loss_of_the_primary_region(guide, sgp1, nyc3):
+    await guide.run("Primary Region Failure")
+    await guide.run("Failback to Primary")
+    await guide.names["replicate_backup"](await guide.back_up("before.db"))
+    sgp1.link.cut()
+    await guide.names["failover_to_secondary"]()
+    during = await guide.back_up("during.db")
+    assert during.key in nyc3.backups()
+    sgp1.link.heal()
+    await guide.names["failback_to_primary"]()
+    after = await guide.back_up("after.db")
+    assert {during.key, after.key} - set(sgp1.backups()) == set()
+    await guide.names["replicate_backup"](after)
+    assert sgp1.backups() == nyc3.backups()
+
+
+async def test_monthly_test_verifies_the_copy_and_cleans_up(guide, sgp1, nyc3):
+    await guide.run("2. Test Regularly")
+    assert await guide.names["test_replication"]()
+    assert (sgp1.backups(), nyc3.backups()) == ({}, {})
+
+
+async def test_high_lag_raises_an_alert(guide, caplog):
+    guide.names["status"] = {"replication_lag_seconds": 301}
+    await guide.run("1. Monitor Continuously")
+    assert "High replication lag detected" in logged(caplog, level=logging.ERROR)[0]
+
+
+async def test_retry_outlasts_a_network_outage(guide, sgp1, nyc3):
+    await guide.run("3. Handle Network Issues")
+    backup = await guide.back_up()
+    sgp1.link.cut()
+    with pytest.raises(NetworkError):
+        await guide.manager.replicate_backup(backup)
+
+    async def heal_during_backoff(seconds):
+        sgp1.link.heal()
+        await asyncio.sleep(seconds)
+
+    backoff = mock.AsyncMock(side_effect=heal_during_backoff)
+    guide.names["asyncio"] = types.SimpleNamespace(sleep=backoff)
+    status = await guide.names["replicate_with_retry"](backup)
+    await status.wait()
+    backoff.assert_awaited()
+    assert list(nyc3.backups()) == [backup.key]

@@ -1,19 +1,15 @@
-"""The code of truthound's page on cross-region replication, run as it stands there but for the name of
-the package; and the proof that what it sets up is true."""
+"""Runs the snippets of truthound's page on cross-region replication, and checks their effects.
 
-import contextlib
-import io
+Only the package name and the bucket names are replaced.
+"""
+
 import json
-import os
-import tempfile
-import time
-import unittest
-import unittest.mock
+
+import pytest
 
 from godwit.stores import get_store
 from godwit.stores.replication import ReplicatedStore
-
-REGIONS = os.environ.get("GODWIT_TEST_S3_A"), os.environ.get("GODWIT_TEST_S3_B")
+from support.wait import DEFAULT_TIMEOUT, eventually
 
 MODES = """
 from truthound.stores.replication.base import ReplicationMode
@@ -271,130 +267,117 @@ PAGE = [
 ]
 
 
-class PageTest(unittest.TestCase):
-    """Runs the page up to one snippet, in one namespace, as its reader would."""
+class Page:
+    """Runs the snippets in the shared namespace `names`, as a reader of the page would."""
 
-    def setUp(self):
-        scratch = tempfile.TemporaryDirectory()
-        self.addCleanup(scratch.cleanup)
-        self.home = scratch.name
-        names = ("replica_store", "read_store_1", "read_store_2", "dr_store")
-        self.names = {name: get_store("filesystem", path=f"{self.home}/{name}") for name in names}
+    def __init__(self, home, cleanup):
+        self.home, self.cleanup = home, cleanup
+        self.replacements = {"truthound": "godwit"}
+        stores = ("replica_store", "read_store_1", "read_store_2", "dr_store")
+        self.names = {name: get_store("filesystem", path=f"{home}/{name}") for name in stores}
 
     def run_up_to(self, last):
+        """Runs all snippets up to and including `last`, and returns the resulting config."""
         for snippet in PAGE[: PAGE.index(last) + 1]:
-            with contextlib.redirect_stdout(io.StringIO()):
-                exec(snippet.replace("truthound", "godwit"), self.names)
+            for original, replacement in self.replacements.items():
+                snippet = snippet.replace(original, replacement)
+            exec(snippet, self.names)
         return self.names["config"]
 
     def open(self, config, primary=None):
-        store = ReplicatedStore(primary or f"{self.home}/primary", config, data_dir=f"{self.home}/state")
-        self.addCleanup(store.close, 0)
+        store = ReplicatedStore(
+            primary or f"{self.home}/primary", config, data_dir=f"{self.home}/state"
+        )
+        self.cleanup.callback(store.close, 0)
         return store
 
-    def prove(self, store):
-        """Each item is in each target, and the numbers tell it."""
-        ids = [store.save({"run_id": f"run-{i}", "passed": i > 1}) for i in range(5)]
-        targets = store.config.targets
-        self.wait_for(lambda: store.metrics.writes_replicated == len(ids) * len(targets))
-        for target in targets:
-            self.assertEqual(target.store.get("run-1"), {"run_id": "run-1", "passed": False})
-            self.assertEqual(target.store.list_ids(), ids)
-            self.wait_for(lambda: target.replication_lag_ms == 0)  # a new one lags until it is compared
-            self.assertEqual(store.metrics.get_replica_success_rate(target.name), 100)
-        self.assertEqual(store.metrics.writes_to_primary, len(ids))
-        self.assertEqual(store.metrics.writes_failed, 0)
-        self.assertTrue(0 < store.metrics.get_average_replication_time() < 30_000)
-        self.assertEqual(store.get("run-4"), {"run_id": "run-4", "passed": True})
 
-    def wait_for(self, condition):
-        deadline = time.monotonic() + 30
-        while not condition():
-            self.assertLess(time.monotonic(), deadline, "it did not come about")
-            time.sleep(0.02)
+@pytest.fixture
+def page(home, cleanup):
+    return Page(home, cleanup)
 
 
-class Page(PageTest):
-    def test_all_of_it_runs(self):
-        self.run_up_to(PAGE[-1])
-
-    def test_metrics_tell_what_was_recorded(self):
-        self.run_up_to(METRICS)
-        expected = {
-            "writes_to_primary": 1,
-            "writes_replicated": 1,
-            "writes_failed": 1,
-            "conflicts_detected": 1,
-            "conflicts_resolved": 1,
-            "failovers": 1,
-            "current_lag_ms": {"us-west-2": 100.0},
-            "average_replication_time_ms": 50.0,
-            "replica_success_rates": {"us-west-2": 100.0, "eu-west-1": 0.0},
-        }
-        self.assertEqual(self.names["metrics_dict"], expected)
-
-    def test_read_replicas_get_everything(self):
-        self.prove(self.open(self.run_up_to(READ_SCALING)))
-
-    def test_a_synchronous_write_is_at_the_other_site_when_it_returns(self):
-        store = self.open(self.run_up_to(DISASTER_RECOVERY))
-        store.save({"run_id": "first"})
-        self.assertTrue(self.names["dr_store"].exists("first"))
-
-    def test_monitoring_sees_a_target_that_lags(self):
-        config = self.run_up_to(READ_SCALING)
-        config.max_replication_lag_ms = 50
-        with self.open(config) as store:
-            config.targets[0].pause()
-            store.save({"run_id": "late"})
-            self.wait_for(lambda: config.targets[0].replication_lag_ms > 50)
-            exec(HEALTH_MONITORING, self.names)
-            self.assertEqual(config.targets[0].health, self.names["ReplicaHealth"].DEGRADED)
+@pytest.fixture
+def clusters(ceph, redirect_region):
+    """Maps the page's three regions to the two Ceph clusters."""
+    clusters = {"us-east-1": ceph.a, "us-west-2": ceph.b, "eu-west-1": ceph.a}
+    for region, cluster in clusters.items():
+        redirect_region(region, cluster.endpoint)
+    return clusters
 
 
-@unittest.skipUnless(all(REGIONS), "no regions: run it by tests/support/with_rgw.sh")
-class PageInTwoRegions(PageTest):
-    """Of the three regions of the page, two are one service."""
-
-    SERVICES = {"us-east-1": REGIONS[0], "us-west-2": REGIONS[1], "eu-west-1": REGIONS[0]}
-
-    def setUp(self):
-        super().setUp()
-        names = {region: region.upper().replace("-", "_") for region in self.SERVICES}
-        redirected = {f"GODWIT_S3_ENDPOINT_{names[region]}": url for region, url in self.SERVICES.items()}
-        patch = unittest.mock.patch.dict(os.environ, redirected)
-        patch.start()
-        self.addCleanup(patch.stop)
-
-    def client(self, region):
-        import boto3  # not everybody has it
-
-        client = boto3.client("s3", endpoint_url=self.SERVICES[region], region_name="us-east-1")
-        self.addCleanup(client.close)
-        return client
-
-    def make_bucket(self, region, bucket):
-        self.client(region).create_bucket(Bucket=bucket)
-
-    def read(self, region, bucket, key):
-        return json.load(self.client(region).get_object(Bucket=bucket, Key=key)["Body"])
-
-    def test_quick_start(self):
-        self.make_bucket("us-east-1", "primary-bucket")
-        self.make_bucket("us-west-2", "replica-bucket")
-        self.make_bucket("eu-west-1", "replica-bucket")
-        config = self.run_up_to(QUICK_START)
-        self.prove(self.open(config, self.names["primary"]))
-        for region in ("us-west-2", "eu-west-1"):
-            self.assertEqual(self.read(region, "replica-bucket", "run-1"), {"run_id": "run-1", "passed": False})
-
-    def test_high_availability(self):
-        self.make_bucket("us-east-1", "bucket-east")
-        self.make_bucket("us-west-2", "bucket-west")
-        self.make_bucket("eu-west-1", "bucket-eu")
-        config = self.run_up_to(HIGH_AVAILABILITY)
-        self.prove(self.open(config, get_store("s3", bucket="bucket-east", region="us-east-1")))
+def check_replication(store):
+    """Saves five items, and checks that every target and the metrics reflect them."""
+    ids = [store.save({"run_id": f"run-{i}", "passed": i > 1}) for i in range(5)]
+    targets = store.config.targets
+    eventually(lambda: store.metrics.writes_replicated == len(ids) * len(targets))
+    for target in targets:
+        assert target.store.get("run-1") == {"run_id": "run-1", "passed": False}
+        assert target.store.list_ids() == ids
+        # A new target lags until its first comparison.
+        eventually(lambda: target.replication_lag_ms == 0)
+        assert store.metrics.get_replica_success_rate(target.name) == 100
+    assert store.metrics.writes_to_primary == len(ids)
+    assert store.metrics.writes_failed == 0
+    assert 0 < store.metrics.get_average_replication_time() < DEFAULT_TIMEOUT * 1000
+    assert store.get("run-4") == {"run_id": "run-4", "passed": True}
 
 
-if __name__ == "__main__":
-    unittest.main()
+def test_all_snippets_run(page):
+    page.run_up_to(PAGE[-1])
+
+
+def test_metrics_report_what_was_recorded(page):
+    page.run_up_to(METRICS)
+    expected = {
+        "writes_to_primary": 1,
+        "writes_replicated": 1,
+        "writes_failed": 1,
+        "conflicts_detected": 1,
+        "conflicts_resolved": 1,
+        "failovers": 1,
+        "current_lag_ms": {"us-west-2": 100.0},
+        "average_replication_time_ms": 50.0,
+        "replica_success_rates": {"us-west-2": 100.0, "eu-west-1": 0.0},
+    }
+    assert page.names["metrics_dict"] == expected
+
+
+def test_read_replicas_receive_every_write(page):
+    check_replication(page.open(page.run_up_to(READ_SCALING)))
+
+
+def test_sync_write_is_at_the_recovery_site_when_it_returns(page):
+    store = page.open(page.run_up_to(DISASTER_RECOVERY))
+    store.save({"run_id": "first"})
+    assert page.names["dr_store"].exists("first")
+
+
+def test_monitoring_detects_a_lagging_target(page):
+    config = page.run_up_to(READ_SCALING)
+    config.max_replication_lag_ms = 50
+    with page.open(config) as store:
+        config.targets[0].pause()
+        store.save({"run_id": "late"})
+        eventually(lambda: config.targets[0].replication_lag_ms > 50)
+        exec(HEALTH_MONITORING, page.names)
+        assert config.targets[0].health == page.names["ReplicaHealth"].DEGRADED
+
+
+def test_quick_start(page, clusters):
+    replica_bucket = clusters["us-west-2"].new_bucket()
+    clusters["eu-west-1"].client.create_bucket(Bucket=replica_bucket)
+    page.replacements["primary-bucket"] = clusters["us-east-1"].new_bucket()
+    page.replacements["replica-bucket"] = replica_bucket
+    config = page.run_up_to(QUICK_START)
+    check_replication(page.open(config, page.names["primary"]))
+    for region in ("us-west-2", "eu-west-1"):
+        body = clusters[region].read(replica_bucket, "run-1")
+        assert json.loads(body) == {"run_id": "run-1", "passed": False}
+
+
+def test_high_availability(page, clusters):
+    page.replacements["bucket-west"] = clusters["us-west-2"].new_bucket()
+    page.replacements["bucket-eu"] = clusters["eu-west-1"].new_bucket()
+    primary = get_store("s3", bucket=clusters["us-east-1"].new_bucket(), region="us-east-1")
+    check_replication(page.open(page.run_up_to(HIGH_AVAILABILITY), primary))

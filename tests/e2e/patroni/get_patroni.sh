@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# get_patroni.sh DIRECTORY: unpacks etcd and two versions of Patroni below it, where they are not yet:
+# get_patroni.sh DIRECTORY: unpacks etcd and two versions of Patroni into DIRECTORY, unless they exist:
 #   DIRECTORY/etcd       Debian 12's
 #   DIRECTORY/patroni-3  Debian 12's 3.0.2, which has no quorum commit
 #   DIRECTORY/patroni-4  Debian 13's 4.0, which runs on Debian 12's Python
-# Nothing is installed, so no service starts. Debian 13 has lists of its own, which no other apt reads.
+# Nothing is installed, so no service starts. Debian 13's package lists are kept apart from the system's.
 set -euo pipefail
 directory=$(mkdir -p "$1" && realpath "$1")
 lists=$directory/apt
 exec 9>"$directory/lock"
-flock 9  # tests that begin at the same time
+flock 9  # Tests may call this script concurrently.
 [ -x "$directory/patroni-4/usr/bin/patroni" ] && exit 0
 
-# Where this machine gets Debian 12 from, it gets Debian 13 from too.
+# Download Debian 13 packages from the mirror that serves Debian 12.
 debian=$(apt-get indextargets --format '$(REPO_URI)' \
   'Created-By: Packages' 'Codename: bookworm' 'Component: main' | sort -u | head -n 1)
 if [ -z "$debian" ]; then

@@ -1,23 +1,24 @@
 #!/usr/bin/env bash
-# run.sh BUILD [COMMAND]...: runs a command in a private network, in which Lab of lab.py can work;
-# without one: the tests of this folder. BUILD has the program `godwit`. Needs root.
-# Nothing outlives it: when the command ends, so does whatever it started.
+# run.sh BUILD COMMAND...: runs a command in the private namespaces that lab.py needs. BUILD is the
+# build folder. When the command ends, every process that it started is killed.
+# Exits with 77 if the caller is not root or a prerequisite is missing.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(realpath "$1")
 shift
-if ! unshare --net --pid --fork --mount-proc true 2>/dev/null; then
-  echo "run.sh: only root can make machines of its own; left out" >&2
+cannot_run() {
+  echo "cannot run the Patroni lab: $1" >&2
   exit 77
-fi
+}
+unshare --net --pid --fork --mount-proc true 2>/dev/null || cannot_run "namespaces need root"
+for program in ip nft psql; do
+  command -v "$program" >/dev/null || cannot_run "$program is not installed; run scripts/setup"
+done
+/usr/bin/python3 -c 'import psycopg2' 2>/dev/null || cannot_run "python3-psycopg2 is not installed"
 export GODWIT_PATRONI=${GODWIT_PATRONI:-${TMPDIR:-/tmp}/godwit-patroni}
-"$here/get_patroni.sh" "$GODWIT_PATRONI"
-export PYTHONPATH="$build/python:$here:$here/../postgres" PYTHONDONTWRITEBYTECODE=1 GODWIT="$build/godwit"
-if [ $# = 0 ]; then
-  set -- /usr/bin/python3 -W error::ResourceWarning -m unittest discover \
-    --start-directory "$here" --pattern '*_test.py'
-fi
-# The shell stays process 1, and reaps servers whose parent is gone: Patroni waits for that.
+"$here/get_patroni.sh" "$GODWIT_PATRONI" || cannot_run "the download of Patroni failed"
+export PYTHONPATH="$build/python:$here:$here/../.." PYTHONDONTWRITEBYTECODE=1 GODWIT="$build/godwit"
+# The shell stays process 1 and reaps orphaned servers. Patroni waits until they are reaped.
 exec unshare --net --pid --fork --kill-child --mount-proc bash -c '
   ip link set lo up
   sysctl -qw net.ipv4.ip_forward=1

@@ -1,16 +1,15 @@
-"""Clients that write without end, and an account of what they were promised.
+"""Clients that write continuously and record every acknowledged commit.
 
-    with Writer(url) as writer:
-        ...                                   # something goes wrong
-    writer.lost(found), writer.by_two_servers()
+with Writer(url) as writer:
+    ...  # inject a fault
+writer.lost(found), writer.by_two_servers()
 """
+
 import itertools
 import select
 import threading
 import time
 from dataclasses import dataclass
-
-import psycopg2
 
 
 @dataclass
@@ -24,18 +23,25 @@ class Commit:
 
 
 class Writer:
-    """Some clients of each url. A client sends one id after the other, each a transaction, and begins a new
-    session after an error. As pools do, it sends nothing by a session that the server has ended meanwhile."""
+    """Runs `clients` threads per URL, each of which inserts one id per transaction.
+
+    A client reconnects after an error. Like a connection pool, it does not use a session that the
+    server has closed.
+    """
 
     def __init__(self, *urls, clients=4, pause=0.005):
         self.pause = pause
         self.commits = []
-        self.broken, self.refused = [], []  # what transactions failed of that were sent, and that were not
+        self.broken, self.refused = [], []  # Transactions that failed after and before sending.
         self.ids = itertools.count(int(time.time() * 1000) * 1000)
         self.is_over = threading.Event()
-        self.threads = [threading.Thread(target=self.write, args=(url,)) for url in urls for _ in range(clients)]
+        self.threads = [
+            threading.Thread(target=self.write, args=(url,)) for url in urls for _ in range(clients)
+        ]
 
     def write(self, url):
+        import psycopg2  # Imported late, so that pytest can collect the tests without it.
+
         session = None
         while not self.is_over.wait(self.pause):
             begun = time.monotonic()
@@ -49,8 +55,12 @@ class Writer:
                     begun = time.monotonic()
                 with session.cursor() as cursor:
                     number = next(self.ids)
-                    cursor.execute("insert into t values (%s) returning host(inet_server_addr())", (number,))
-                    self.commits.append(Commit(number, cursor.fetchone()[0], begun, time.monotonic()))
+                    cursor.execute(
+                        "insert into t values (%s) returning host(inet_server_addr())", (number,)
+                    )
+                    self.commits.append(
+                        Commit(number, cursor.fetchone()[0], begun, time.monotonic())
+                    )
             except psycopg2.Error as error:
                 failed = self.refused if session is None else self.broken
                 failed.append((begun, time.monotonic(), str(error).strip()))
@@ -61,31 +71,37 @@ class Writer:
             session.close()
 
     def first_after(self, moment):
-        """The first commit that began after that; None: there is none yet."""
-        return min((each for each in list(self.commits) if each.begun > moment),
-                   key=lambda each: each.acknowledged, default=None)
+        """Returns the first commit that began after `moment`, or None."""
+        return min(
+            (each for each in list(self.commits) if each.begun > moment),
+            key=lambda each: each.acknowledged,
+            default=None,
+        )
 
     def longest_pause(self):
-        """Seconds between two commits."""
+        """Returns the longest time between two commits, in seconds."""
         times = sorted(each.acknowledged for each in self.commits)
         return max((later - earlier for earlier, later in itertools.pairwise(times)), default=0)
 
     def rate(self):
-        """Commits a second, the longest pause left out."""
+        """Returns the commits per second, excluding the longest pause."""
         times = [each.acknowledged for each in self.commits]
         return len(times) / (max(times) - min(times) - self.longest_pause())
 
     def lost(self, found):
-        """Acknowledged ids that are not among `found`."""
+        """Returns the acknowledged ids that are not in `found`."""
         return sorted({each.id for each in self.commits} - set(found))
 
     def by_two_servers(self):
-        """Commits of a server that began after another one had taken over: it should not have answered."""
+        """Returns the commits that a server began after another server had taken over."""
         first = {}
         for each in sorted(self.commits, key=lambda commit: commit.acknowledged):
             first.setdefault(each.server, each.acknowledged)
-        return [each for each in self.commits
-                if any(each.begun > start > first[each.server] for start in first.values())]
+        return [
+            each
+            for each in self.commits
+            if any(each.begun > start > first[each.server] for start in first.values())
+        ]
 
     def __enter__(self):
         for thread in self.threads:

@@ -1,4 +1,4 @@
-# A project of somebody else, which knows of godwit only what is installed.
+# An external project that uses only the installed godwit. ../../test_packaging.py builds it.
 cmake_minimum_required(VERSION 3.25)
 project(outside LANGUAGES CXX)
 find_package(godwit 0.1 REQUIRED)

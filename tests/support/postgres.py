@@ -1,10 +1,11 @@
-"""Real PostgreSQL servers on loopback, in a directory of their own, for tests and benchmarks.
+"""Real PostgreSQL servers on loopback, in a temporary directory, for tests and benchmarks.
 
     with Servers() as servers:              # a, b and c: one primary and two standbys
         servers["b"].freeze()
 
-They run as the user `postgres` where the caller is root, since PostgreSQL refuses root.
+If the caller is root, the servers run as the user `postgres`, because PostgreSQL refuses root.
 """
+
 import contextlib
 import glob
 import os
@@ -13,15 +14,16 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
-import time
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "support"))
-from ports import free_port  # noqa: E402
+from support.ports import reserve_port
+from support.wait import DEFAULT_TIMEOUT, eventually
 
-PROGRAMS = max(glob.glob("/usr/lib/postgresql/*/bin"), key=lambda path: int(path.split("/")[4]),
-               default=os.path.dirname(shutil.which("postgres") or ""))
+PROGRAMS = max(
+    glob.glob("/usr/lib/postgresql/*/bin"),
+    key=lambda path: int(path.split("/")[4]),
+    default=os.path.dirname(shutil.which("postgres") or ""),
+)
 SETTINGS = """
 listen_addresses = '127.0.0.1'
 unix_socket_directories = ''
@@ -37,19 +39,22 @@ autovacuum = off
 """
 
 
-def wait_for(what, condition, seconds=30):
-    """What `condition` yields once it is true."""
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        with contextlib.suppress(subprocess.CalledProcessError, OSError):
-            if found := condition():
-                return found
-        time.sleep(0.02)
-    raise AssertionError(f"not in {seconds} s: {what}")
+def wait_for(what, condition, seconds=DEFAULT_TIMEOUT):
+    """Calls eventually(), retries after connection errors, and names `what` in a failure."""
+    try:
+        return eventually(
+            condition, timeout=seconds, ignoring=(subprocess.CalledProcessError, OSError)
+        )
+    except AssertionError as error:
+        raise AssertionError(f"waiting for '{what}': {error}") from error
+
+
+def is_installed():
+    return bool(PROGRAMS and shutil.which("psql"))
 
 
 def own_user():
-    """What `subprocess` needs to run PostgreSQL's programs."""
+    """Returns the `subprocess` options that run a PostgreSQL program as a permitted user."""
     if os.geteuid() != 0:
         return {}
     user = pwd.getpwnam("postgres")
@@ -57,8 +62,14 @@ def own_user():
 
 
 def run(*command):
-    done = subprocess.run([f"{PROGRAMS}/{command[0]}", *command[1:]], capture_output=True, text=True,
-                          cwd="/", env={**os.environ, "LC_ALL": "C.UTF-8"}, **own_user())
+    done = subprocess.run(
+        [f"{PROGRAMS}/{command[0]}", *command[1:]],
+        capture_output=True,
+        text=True,
+        cwd="/",
+        env={**os.environ, "LC_ALL": "C.UTF-8"},
+        **own_user(),
+    )
     if done.returncode:
         raise AssertionError(f"{' '.join(command)}: {done.stdout}{done.stderr}")
     return done.stdout
@@ -75,21 +86,31 @@ class Server:
 
     def start(self, wait=True):
         with open(f"{self.directory}.log", "ab") as log:
-            self.process = subprocess.Popen([f"{PROGRAMS}/postgres", "-D", self.directory], stdout=log,
-                                            stderr=log, cwd="/", **own_user())
+            self.process = subprocess.Popen(
+                [f"{PROGRAMS}/postgres", "-D", self.directory],
+                stdout=log,
+                stderr=log,
+                cwd="/",
+                **own_user(),
+            )
         if wait:
-            wait_for(f"{self.name} answers", lambda: self.sql("select 1"))
+            wait_for(f"{self.name} responds", lambda: self.sql("select 1"))
 
     def sql(self, text):
-        """The first value, as a text."""
-        done = subprocess.run(["psql", self.url, "-qAtXc", text], capture_output=True, text=True,
-                              timeout=30, check=False)
+        """Runs a query and returns its output as text. Raises OSError if the query fails."""
+        done = subprocess.run(
+            ["psql", self.url, "-qAtXc", text],
+            capture_output=True,
+            text=True,
+            timeout=DEFAULT_TIMEOUT,
+            check=False,
+        )
         if done.returncode:
             raise OSError(done.stderr)
         return done.stdout.strip()
 
     def stop(self, how=signal.SIGINT):
-        """By a fast shutdown; SIGQUIT: as a crash."""
+        """Stops the server: SIGINT is a fast shutdown, SIGQUIT an immediate shutdown."""
         if self.process:
             with contextlib.suppress(ProcessLookupError):
                 self.thaw()
@@ -98,7 +119,7 @@ class Server:
             self.process = None
 
     def kill(self):
-        """As a power cut: no process of it does anything more."""
+        """Kills all processes of the server, as a power failure would."""
         for process in self.processes():
             with contextlib.suppress(ProcessLookupError):
                 os.kill(process, signal.SIGKILL)
@@ -120,26 +141,29 @@ class Server:
                 os.kill(process, signal.SIGCONT)
 
     def configure(self, **settings):
-        """Takes effect at once where PostgreSQL allows it."""
+        """Changes settings and reloads them. Some settings need a restart."""
         with open(f"{self.directory}/postgresql.auto.conf", "a") as file:
             file.writelines(f"{name} = '{value}'\n" for name, value in settings.items())
         if self.process:
             os.kill(self.process.pid, signal.SIGHUP)
 
     def follow(self, primary):
-        """From its next start it is a standby of that server, with a slot there."""
+        """Makes this server a standby of `primary`, with a replication slot, at its next start."""
         open(f"{self.directory}/standby.signal", "w").close()
-        self.configure(primary_conninfo=f"host=127.0.0.1 port={primary.port} user=postgres "
-                                        f"application_name={self.name}", primary_slot_name=self.name)
+        self.configure(
+            primary_conninfo=f"host=127.0.0.1 port={primary.port} user=postgres "
+            f"application_name={self.name}",
+            primary_slot_name=self.name,
+        )
 
     def promote(self):
         self.sql("select pg_promote()")
 
 
 class Servers:
-    """One primary, `a`, and standbys. Copies of what was made once, so that each test has new ones."""
+    """A primary, `a`, and standbys. Each instance is a fresh copy of a cached template."""
 
-    made = {}
+    templates = {}
 
     def __init__(self, names="abc", durable=False, segment_mb=1):
         self.lab = tempfile.mkdtemp(prefix="godwit-postgres.")
@@ -149,29 +173,55 @@ class Servers:
         for name in names:
             directory = f"{self.lab}/{name}"
             subprocess.run(["cp", "-a", f"{template}/{name}", directory], check=True)
-            server = self.servers[name] = Server(name, directory, free_port())
+            server = self.servers[name] = Server(name, directory, reserve_port())
             server.configure(port=server.port, fsync="on" if durable else "off")
         for name in names[1:]:
             self.servers[name].follow(self.servers["a"])
+        try:
+            self._start()
+        except BaseException:
+            self.__exit__()
+            raise
+
+    def _start(self):
         for server in self.servers.values():
             server.start(wait=False)
         for server in self.servers.values():
-            wait_for(f"{server.name} answers", lambda s=server: s.sql("select 1"))
-        wait_for("all follow", lambda: self["a"].sql(
-            "select count(*) from pg_stat_replication where state = 'streaming'"
-            " and replay_lsn >= pg_current_wal_flush_lsn()") == str(len(names) - 1))
+            wait_for(f"{server.name} responds", lambda s=server: s.sql("select 1"))
+        wait_for(
+            "all standbys stream",
+            lambda: (
+                self["a"].sql(
+                    "select count(*) from pg_stat_replication where state = 'streaming'"
+                    " and replay_lsn >= pg_current_wal_flush_lsn()"
+                )
+                == str(len(self.servers) - 1)
+            ),
+        )
 
     @classmethod
     def template(cls, names, segment_mb):
-        """A primary and its copies, at rest."""
-        if (names, segment_mb) in cls.made:
-            return cls.made[names, segment_mb]
-        lab = cls.made[names, segment_mb] = tempfile.mkdtemp(prefix="godwit-postgres-made.")
+        """Returns a directory with the data of a stopped primary and its copies."""
+        if (names, segment_mb) in cls.templates:
+            return cls.templates[names, segment_mb]
+        lab = cls.templates[names, segment_mb] = tempfile.mkdtemp(
+            prefix="godwit-postgres-template."
+        )
         os.chmod(lab, 0o777)
-        run("initdb", "-D", f"{lab}/a", "-A", "trust", "-N", "-U", "postgres", f"--wal-segsize={segment_mb}")
+        run(
+            "initdb",
+            "-D",
+            f"{lab}/a",
+            "-A",
+            "trust",
+            "-N",
+            "-U",
+            "postgres",
+            f"--wal-segsize={segment_mb}",
+        )
         with open(f"{lab}/a/postgresql.conf", "a") as file:
             file.write(SETTINGS)
-        primary = Server("a", f"{lab}/a", free_port())
+        primary = Server("a", f"{lab}/a", reserve_port())
         primary.configure(port=primary.port, fsync="off")
         primary.start()
         for name in names:
@@ -194,7 +244,10 @@ class Servers:
         text = ""
         for server in self.servers.values():
             with open(f"{server.directory}.log", errors="replace") as log:
-                text += f"== {server.name}\n" + re.sub(r"(?m)^.*starting PostgreSQL.*\n", "", log.read())[-4000:]
+                text += (
+                    f"== {server.name}\n"
+                    + re.sub(r"(?m)^.*starting PostgreSQL.*\n", "", log.read())[-4000:]
+                )
         return text
 
     def __enter__(self):
@@ -207,7 +260,7 @@ class Servers:
 
     @classmethod
     def forget(cls):
-        """Removes what was made for all tests."""
-        for lab in cls.made.values():
+        """Deletes the cached templates."""
+        for lab in cls.templates.values():
             shutil.rmtree(lab, ignore_errors=True)
-        cls.made.clear()
+        cls.templates.clear()

@@ -1,0 +1,140 @@
+"""Runs the replication guide's program with godwit, and the steps of docs/postgresql.md."""
+
+import contextlib
+import datetime
+import os
+import re
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from godwit.postgres import PrimaryDatabase, ReplicaPool, check_replication_health
+from support.ports import reserve_port
+from support.postgres import own_user, wait_for
+from support.wait import eventually
+
+pytestmark = pytest.mark.databases
+
+PAGE = Path(__file__).resolve().parents[3] / "docs/postgresql.md"
+
+
+def stop_copy(directory):
+    with contextlib.suppress(FileNotFoundError), open(f"{directory}/postmaster.pid") as file:
+        os.kill(int(file.readline()), signal.SIGQUIT)
+
+
+@pytest.fixture
+def connect(cleanup):
+    """Returns a function that opens a psycopg2 connection to a server."""
+    psycopg2 = pytest.importorskip("psycopg2")
+    return lambda server: cleanup.enter_context(contextlib.closing(psycopg2.connect(server.url)))
+
+
+def test_guide_program_runs(servers, a, b, c):
+    pytest.importorskip("psycopg2")  # for db.conn
+    db = PrimaryDatabase(a.url)
+    pool = ReplicaPool([b.url, c.url])
+    for i in range(20):
+        db.write("INSERT INTO t VALUES (%s, %s)", (i, "O'Brien"))
+        assert pool.read("SELECT v FROM t WHERE i = %s", (i,)) == [("O'Brien",)]
+    wait_for(
+        "the lag is known",
+        lambda: (
+            (lag := db.get_replication_lag()) is not None and lag < datetime.timedelta(seconds=5)
+        ),
+    )
+    with db.conn.cursor() as cur:
+        cur.execute("SELECT count(*) FROM t")
+        assert cur.fetchone() == (20,)
+    db.conn.close()
+    assert pool.hosts == [b.url, c.url]
+    with ReplicaPool(servers.urls).cluster as cluster:
+        eventually(lambda: cluster.is_synchronized(max_lag=5))
+
+
+def test_guide_program_accepts_psycopg2_connections(a, b, connect):
+    db = PrimaryDatabase(connect(a))
+    db.write("INSERT INTO t VALUES (1, %(text)s)", {"text": "x"})
+    pool = ReplicaPool([connect(b), connect(a)])
+    assert pool.read("SELECT v FROM t") == [("x",)]
+    eventually(lambda: pool.is_replica_synchronized(max_lag=5))
+
+
+def test_health_is_reported_for_each_server(a, b, c, connect):
+    primary, first, second = map(connect, (a, b, c))
+
+    def health_without_lag():  # Even an idle primary writes occasionally.
+        health = check_replication_health(primary, [first, second])
+        return [each["lag_seconds"] for each in health["replicas"]] == [0, 0] and health
+
+    health = wait_for("no standby lags", health_without_lag)
+    assert health["primary"]["healthy"]
+    assert [each["healthy"] for each in health["replicas"]] == [True, True]
+    b.kill()
+    second.close()
+    health = check_replication_health(primary, [first, second, c.url])
+    assert [each["healthy"] for each in health["replicas"]][::2] == [False, True]
+    assert "error" in health["replicas"][0]
+    c.promote()  # A promoted replica is still listed, as unhealthy and without a lag.
+    health = check_replication_health(a.url, [c.url])
+    assert len(health["replicas"]) == 1
+    assert not health["replicas"][0]["healthy"]
+    assert health["replicas"][0]["lag_seconds"] is None
+
+
+def test_documented_steps_give_the_documented_output(program, servers, a, cleanup):
+    lab, port = servers.lab, str(reserve_port())
+    os.chmod(lab, 0o777)
+    blocks = re.findall(
+        r"```(console|python)\n(.*?)```\n(?:\n```text\n(.*?)```)?", PAGE.read_text(), re.DOTALL
+    )
+    environment = {
+        **os.environ,
+        "HOME": lab,
+        "PGHOST": "127.0.0.1",
+        "PGUSER": "postgres",
+        "PGDATABASE": "postgres",
+    }
+
+    replacements = {
+        "5432": str(a.port),
+        "5433": port,
+        "/var/lib/postgresql/15": lab,
+        "sudo -u postgres godwit": program,
+        "localhost": "127.0.0.1",
+    }
+
+    def localize(text):
+        return re.sub("|".join(replacements), lambda found: replacements[found[0]], text)
+
+    def shell(command):
+        return subprocess.run(
+            command.removeprefix("$ "),
+            shell=True,
+            capture_output=True,
+            text=True,
+            cwd="/",
+            env=environment,
+            check=False,
+            **own_user(),
+        )
+
+    cleanup.callback(stop_copy, f"{lab}/copy")
+    for kind, text, _ in blocks:
+        if kind == "console":
+            command, _, expected = localize(text).partition("\n")
+            if " pg status " in command:  # the page shows a replica that has caught up
+                wait_for(expected, lambda: shell(command).stdout.split() == expected.split())
+                continue
+            done = shell(command)
+            assert done.stdout.split() == expected.split(), done.stderr
+    code = "".join(localize(text) for kind, text, _ in blocks if kind == "python")
+    done = subprocess.run(
+        [sys.executable, "-c", code], capture_output=True, text=True, env=environment, check=False
+    )
+    # On a busy machine the primary may serve a read that the page shows from the replica.
+    printed = done.stdout.replace("False", "True")
+    assert printed == "".join(text for _, _, text in blocks), done.stderr

@@ -1,0 +1,120 @@
+"""Tests the daemon's metrics, the alert rules and the Grafana dashboard with a real Prometheus."""
+
+import json
+import re
+import subprocess
+import urllib.parse
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+from support.daemon import GROUP
+from support.ports import reserve_port
+from support.programs import require, run
+from support.wait import DEFAULT_TIMEOUT, eventually
+
+ROOT = Path(__file__).resolve().parents[2]
+RULES = ROOT / "packaging/prometheus/godwit-alerts.yml"
+DASHBOARD = ROOT / "packaging/grafana/godwit.json"
+
+
+@pytest.fixture
+def daemon(daemon):
+    """A running daemon that has replicated 20 objects."""
+    daemon.configure(api='metrics_alias = "genesis_replication_"\n').start()
+    for i in range(20):
+        daemon.put(f"k{i}", b"x" * 1000)
+    return daemon.wait_settled()
+
+
+def metrics_page(daemon):
+    status, body = daemon.request("GET", "/metrics")
+    assert status == 200
+    return body.decode()
+
+
+@pytest.fixture
+def query(daemon, tmp_path):
+    """Starts a Prometheus that scrapes the daemon. Returns a function that evaluates PromQL."""
+    port = reserve_port()
+    (tmp_path / "prometheus.yml").write_text(
+        "global: {scrape_interval: 500ms, evaluation_interval: 500ms}\n"
+        f"rule_files: [{RULES}]\nscrape_configs:\n- job_name: godwit\n"
+        f"  static_configs: [{{targets: ['127.0.0.1:{daemon.port}']}}]\n"
+    )
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+
+    def query(expression):
+        url = f"http://127.0.0.1:{port}/api/v1/query?query={urllib.parse.quote(expression)}"
+        with opener.open(url, timeout=DEFAULT_TIMEOUT) as response:
+            return [float(each["value"][1]) for each in json.load(response)["data"]["result"]]
+
+    command = [
+        require("prometheus"),
+        "--config.file=prometheus.yml",
+        "--storage.tsdb.path=tsdb",
+        f"--web.listen-address=127.0.0.1:{port}",
+    ]
+    with subprocess.Popen(command, cwd=tmp_path) as server:
+        try:
+            eventually(lambda: query("up") == [1], ignoring=(OSError,))
+            yield query
+        finally:
+            server.kill()
+
+
+@pytest.mark.tools
+def test_alert_rules_pass_their_unit_tests():
+    run(require("promtool"), "check", "rules", RULES)
+    run("promtool", "test", "rules", "alerts_test.yml", cwd=ROOT / "tests/e2e/prometheus")
+
+
+def test_alerts_mention_only_existing_commands(godwit):
+    commands = set(re.findall(r"`(godwit [^`]*)`", RULES.read_text(encoding="utf-8")))
+    assert len(commands) > 5
+    for command in commands:
+        godwit(*re.sub(r"\{\{.*?\}\}", "x", command).split()[1:], "--help")
+
+
+@pytest.mark.tools
+def test_metrics_page_passes_promtool(daemon):
+    # The aliases come from the genesis guide and do not follow the Prometheus conventions.
+    lines = metrics_page(daemon).splitlines(keepends=True)
+    page = "".join(line for line in lines if "genesis_replication_" not in line)
+    assert run(require("promtool"), "check", "metrics", input=page) == ""
+
+
+def test_rules_and_dashboard_use_only_existing_series(daemon):
+    # Without PostgreSQL, the PostgreSQL series appear only in TYPE lines.
+    names = set(re.findall(r"^(?:# TYPE )?(\w+)[{ ]", metrics_page(daemon), re.MULTILINE))
+    for path in (RULES, DASHBOARD):
+        used = set(re.findall(r"\bgodwit_\w+", path.read_text(encoding="utf-8")))
+        assert len(used) > 5
+        assert used - names == set(), path
+
+
+@pytest.mark.tools
+def test_prometheus_evaluates_the_guide_and_dashboard_queries(daemon, query):
+    eventually(lambda: query("avg(genesis_replication_lag_seconds)") == [0])
+    for i in range(30):
+        daemon.put(f"more{i}", b"x" * 1000)
+    success_rate = "rate(genesis_replication_success[1h]) / rate(genesis_replication_total[1h])"
+    eventually(lambda: query(success_rate) == [1, 1])
+    eventually(lambda: len(query("deriv(genesis_replication_queue_size[5m])")) == 2)
+    buckets = "sum by (le, target) (rate(godwit_replication_seconds_bucket[5m]))"
+    p99 = f"histogram_quantile(0.99, {buckets})"
+    eventually(lambda: [0 < seconds < 60 for seconds in query(p99)] == [True, True])
+    for panel in json.loads(DASHBOARD.read_text(encoding="utf-8"))["panels"]:
+        for target in panel["targets"]:
+            expression = target["expr"].replace('"$group"', '".*"')
+            query(expression.replace("$__rate_interval", "1m"))  # Raises if the query is invalid.
+
+
+@pytest.mark.tools
+def test_failover_fires_an_alert(daemon, query):
+    eventually(lambda: query("godwit_failovers_total") == [0])
+    status, body = daemon.request("POST", f"{GROUP}/failover", {"dry_run": False})
+    assert status == 200, body
+    alert = 'ALERTS{alertname="GodwitFailover", alertstate="firing", group="g"}'
+    eventually(lambda: query(alert) == [1])

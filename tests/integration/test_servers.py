@@ -1,0 +1,56 @@
+"""Runs the C++ test programs that need servers."""
+
+import os
+import re
+import subprocess
+import urllib.parse
+import urllib.request
+
+import pytest
+
+from support.programs import run
+
+
+def run_gtest(program, *arguments, **variables):
+    output = run(program, *arguments, env={**os.environ, **variables})
+    assert re.search(r"PASSED +\] [1-9]", output), f"no test ran:\n{output}"
+
+
+@pytest.fixture
+def programs(build):
+    return build / "tests/integration"
+
+
+@pytest.mark.ceph
+def test_conformance_on_ceph(programs):
+    run_gtest(programs / "conformance_test", "--gtest_filter=Rgw*")
+
+
+@pytest.mark.databases
+def test_conformance_on_databases(programs, databases):
+    run_gtest(
+        programs / "conformance_test",
+        "--gtest_filter=Databases*",
+        GODWIT_TEST_POSTGRES=databases["postgres"],
+        GODWIT_TEST_REDIS=databases["redis"],
+    )
+
+
+def test_coordinators(programs, etcd):
+    run_gtest(programs / "coordinators_test", GODWIT_ETCD=etcd.url)
+
+
+def test_regions(build, programs, ceph, tmp_path):
+    # The program suspends the process named in a/run/rgw.pid to make region a hang. Other tests
+    # share the Ceph gateway, so that file names a relay in front of the gateway instead.
+    command = [build / "tests/support/relay", "--to", urllib.parse.urlsplit(ceph.a.endpoint).netloc]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as relay:
+        try:
+            endpoint = f"http://127.0.0.1:{int(relay.stdout.readline())}"
+            (tmp_path / "a/run").mkdir(parents=True)
+            (tmp_path / "a/run/rgw.pid").write_text(str(relay.pid))
+            run_gtest(
+                programs / "regions_test", GODWIT_TEST_S3_A=endpoint, GODWIT_RGW_DIR=str(tmp_path)
+            )
+        finally:
+            relay.kill()
