@@ -271,7 +271,7 @@ class MemoryStore final : public Store, public Multipart {
 
   Task<void> abort(const Context& context, const UploadId& upload) override {
     GODWIT_CO_CHECK(context.check());
-    bucket_->uploads.erase(upload.id);
+    if (find_upload(upload)) bucket_->uploads.erase(upload.id);
     co_return Result<void>();
   }
 
@@ -299,7 +299,7 @@ class MemoryStore final : public Store, public Multipart {
 
   Result<MemoryUpload*> find_upload(const UploadId& upload) {
     const auto found = bucket_->uploads.find(upload.id);
-    if (found != bucket_->uploads.end()) return &found->second;
+    if (found != bucket_->uploads.end() && found->second.key == upload.key) return &found->second;
     return fail(Error(Code::not_found, "there is no such upload")
                     .at(location_of(*this, "upload", upload.key)));
   }
