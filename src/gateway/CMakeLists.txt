@@ -3,5 +3,6 @@ godwit_add_library(gateway
           object_headers.cc payload.cc request.cc s3_error.cc upload_calls.cc xml.cc
   DEPS base world http store store_s3 transfer topology
   LINK PkgConfig::ZLIB
-  TESTS auth_test.cc chunk_decoder_test.cc listing_test.cc xml_test.cc
-  TEST_DEPS store_memory)
+  TESTS auth_test.cc chunk_decoder_test.cc gateway_failure_test.cc gateway_multipart_test.cc gateway_test.cc
+        listing_test.cc xml_test.cc
+  TEST_DEPS gateway_client store_layers store_memory)

@@ -66,12 +66,12 @@ Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
       buckets_(config_, std::move(groups), stopped_.token()),
       room_(world) {}
 
-Result<void> Gateway::listen(http::ServerOptions options) {
+Result<void> Gateway::listen(http::ServerOptions options, const ServerFactory& make_server) {
   options.refuse = [this](unsigned status, const std::string& why) {
     return refusal_of({code_of_status(status), why}, new_request_id());
   };
-  GODWIT_TRY(server_, http::listen(world_, std::move(options),
-                                   [this](http::Exchange& exchange) { return answer(exchange); }));
+  GODWIT_TRY(server_, make_server(world_, std::move(options),
+                                  [this](http::Exchange& exchange) { return answer(exchange); }));
   return {};
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -16,12 +17,16 @@ namespace godwit::gateway {
 /// closed, and before this is destroyed.
 class Gateway {
  public:
+  /// Creates the HTTP server, like http::listen. Tests supply a server without sockets.
+  using ServerFactory = std::function<decltype(http::listen)>;
+
   /// `groups`: those that `config` names and that are open. They and `log` outlive this.
   Gateway(World& world, Config config, Groups groups, LogSink& log);
   Gateway(Gateway&&) = delete;
 
   /// Once. Failure: as http::listen.
-  [[nodiscard]] Result<void> listen(http::ServerOptions options);
+  [[nodiscard]] Result<void> listen(http::ServerOptions options,
+                                    const ServerFactory& make_server = http::listen);
   /// After `listen`.
   [[nodiscard]] http::Server& server() { return *server_; }
   /// For requests from now on.

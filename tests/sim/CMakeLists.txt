@@ -1,12 +1,13 @@
 find_package(tomlplusplus REQUIRED)
 add_library(godwit_simulation STATIC
   audit.cc cluster.cc failover_run.cc history.cc mover_run.cc network.cc older_versions.cc others.cc
-  primaries_run.cc primaries_scenario.cc region.cc scenario.cc source_writer.cc takers.cc witness.cc)
+  primaries_run.cc primaries_scenario.cc region.cc s3_workload.cc scenario.cc source_writer.cc takers.cc
+  witness.cc)
 set_source_files_properties(cluster.cc failover_run.cc mover_run.cc primaries_run.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 target_link_libraries(godwit_simulation PUBLIC
   godwit_transfer godwit_topology godwit_peers godwit_store_layers godwit_store_memory
-  godwit_store_file godwit_store_coding tomlplusplus::tomlplusplus)
+  godwit_store_file godwit_store_coding godwit_gateway_client tomlplusplus::tomlplusplus)
 target_include_directories(godwit_simulation PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 target_precompile_headers(godwit_simulation REUSE_FROM godwit_base)
 

@@ -1,9 +1,11 @@
 #include "sim/cluster.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "sim/region.h"
+#include "sim/s3_workload.h"
 #include "store/memory/memory_store.h"
 
 namespace godwit::sim {
@@ -180,6 +182,12 @@ asio::awaitable<void> Cluster::start(Node& node) {
       .failover = {.detection_window = 1500ms, .cooldown = 0s, .most_per_day = 1000},
       .nodes = node.links->nodes(),
       .has_etcd = has_etcd};
+  if (options_.gateway) {
+    // An S3 request cannot choose a read preference, so each process draws a default.
+    constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
+                                      ReadPreference::nearest};
+    roles.read_preference = kPreferences[world_.random() % kPreferences.size()];
+  }
   auto group = co_await topology::PrimaryReplica::open(context_, *node.coordinator,
                                                        std::move(roles), std::move(stores).value());
   node.group = std::move(group).value();
@@ -189,7 +197,18 @@ asio::awaitable<void> Cluster::start(Node& node) {
   const peers::PeerServerOptions serving{.known = node.links->known_nodes()};
   const peers::Served served{node.group->stores(), node.group.get()};
   node.server = std::make_unique<peers::PeerServer>(world_, serving, served);
+  if (options_.gateway) start_gateway(node);
   node.is_up = true;
+}
+
+void Cluster::start_gateway(Node& node) {
+  const http::Credentials credentials{.access_key = "simulator", .secret_key = "secret"};
+  const gateway::Config config{
+      .keys = {{credentials.access_key, credentials.secret_key, {"*"}, {"*"}, {"*"}, {"*"}}},
+      .buckets = {{S3Workload::kBucket, {.group = "g"}}}};
+  const gateway::Groups groups{{"g", {node.group.get(), context_, node.name, kCallTimeout}}};
+  node.gateway = std::make_unique<gateway::Gateway>(world_, config, groups, null_log());
+  node.s3 = std::make_unique<test::GatewayClient>(*node.gateway, credentials);
 }
 
 asio::awaitable<void> Cluster::stop(Node& node) {
@@ -216,8 +235,13 @@ asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
 asio::awaitable<void> Cluster::end(Node& node) {
   node.is_up = false;
   node.ended.cancel();
+  TaskGroup stopping(world_.executor());
+  if (node.gateway) stopping.spawn(node.gateway->stop(0s));
   co_await network_.disconnect(node.name);
+  co_await stopping.join();
   while (node.calls > 0) (void)co_await context_.sleep(10ms);
+  node.s3.reset();
+  node.gateway.reset();
   (void)co_await node.group->close();
   co_await node.links->stop();
   (void)co_await node.coordinator->close();

@@ -7,10 +7,12 @@
 #include <vector>
 
 #include "coordination/local_coordinator.h"
+#include "gateway/gateway.h"
 #include "kv/sim_engine.h"
 #include "peers/links.h"
 #include "sim/network.h"
 #include "store/registry.h"
+#include "support/gateway_client.h"
 #include "world/sim/sim_world.h"
 
 namespace godwit::sim {
@@ -21,6 +23,7 @@ class Cluster {
  public:
   static inline const std::vector<std::string> kStores = {"a", "b", "c"};
   static constexpr Duration kLateWrites = std::chrono::seconds(10);
+  static constexpr Duration kCallTimeout = std::chrono::seconds(8);
 
   struct Options {
     bool nodes = true;
@@ -29,6 +32,7 @@ class Cluster {
     double late = 0;  ///< share of writes to stores that get no answer, and land later
     Duration keep_versions{};
     Detection detection = {};
+    bool gateway = false;  ///< each node serves the group as the S3 bucket S3Workload::kBucket
   };
 
   /// A machine, and the process that runs there.
@@ -43,6 +47,8 @@ class Cluster {
     std::unique_ptr<peers::Links> links = {};
     std::unique_ptr<topology::PrimaryReplica> group = {};
     std::unique_ptr<peers::PeerServer> server = {};
+    std::unique_ptr<gateway::Gateway> gateway = {};  ///< null without Options::gateway
+    std::unique_ptr<test::GatewayClient> s3 = {};    ///< sends requests to `gateway`
   };
 
   Cluster(SimWorld& world, Options options);
@@ -78,6 +84,7 @@ class Cluster {
  private:
   class WayToEtcd;
   [[nodiscard]] std::unique_ptr<Store> reach(const std::string& store);
+  void start_gateway(Node& node);
   [[nodiscard]] asio::awaitable<void> end(Node& node);
 
   SimWorld& world_;

@@ -10,6 +10,7 @@
 #include "sim/cluster.h"
 #include "sim/older_versions.h"
 #include "sim/register.h"
+#include "sim/s3_workload.h"
 #include "sim/takers.h"
 
 namespace godwit::sim {
@@ -44,8 +45,11 @@ class FailoverRun {
                           .mode = scenario.mode,
                           .keep_versions = scenario.keep_versions,
                           .detection = {.others_write = scenario.others,
-                                        .propagate_removals = scenario.others}}),
-        versions_(world_, scenario.keep_versions) {}
+                                        .propagate_removals = scenario.others},
+                          .gateway = scenario.gateway}),
+        versions_(world_, scenario.keep_versions),
+        s3_(world_, scenario.multipart,
+            [this](const std::string& what) { violate(what + at(world_.mono_now())); }) {}
 
   Outcome run() {
     if (!world_.run(play())) violate("the run never ends");
@@ -143,7 +147,8 @@ class FailoverRun {
       (void)co_await context_.sleep(up_to(world_, 400ms));
       if (!node.is_up) continue;
       const std::string key = "k" + std::to_string(world_.random() % scenario_.keys);
-      const Context patient = context_.with_timeout(8s).with_cancel(node.ended.token());
+      const Context patient =
+          context_.with_timeout(Cluster::kCallTimeout).with_cancel(node.ended.token());
       ++node.calls;
       std::optional<Object> seen;
       const bool is_read = happens(world_, 0.5);
@@ -153,42 +158,51 @@ class FailoverRun {
     }
   }
 
-  /// Absent: there is no object, or no answer.
-  asio::awaitable<std::optional<Object>> read(const Context& context, Node& node,
-                                              const std::string& key) {
+  /// Reads an object by calling the node's group directly, with a random read preference.
+  Task<Object> get_from_group(const Context& context, Node& node, const std::string& key) {
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
                                       ReadPreference::nearest};
     const ReadOptions options{.preference = any_of(kPreferences), .region = node.name};
-    Call call{.begun = world_.mono_now()};
-    auto got = co_await node.group->get(context, key, options);
-    if (!node.is_up || (!got && got.error().code() != Code::not_found)) co_return std::nullopt;
-    if (got) {
-      const auto body = co_await read_all(*got->object.body, kMiB);
-      call.body = body.value();
-    }
-    history_[key].reads.push_back(call);
-    if (!got) co_return std::nullopt;
-    co_return Object{.body = call.body, .head = {.version = got->version}};
+    GODWIT_CO_TRY(const topology::Answer got, co_await node.group->get(context, key, options));
+    const auto body = co_await read_all(*got.object.body, kMiB);
+    co_return Object{.body = body.value(), .head = {.version = got.version}};
   }
 
-  /// `seen`: it expects that.
+  /// Writes `body` by calling the node's group directly. An empty body deletes the key.
+  static Task<void> write_to_group(const Context& context, Node& node, const std::string& key,
+                                   const std::string& body, const std::optional<Object>& seen) {
+    WriteOptions options;
+    if (seen) options.expected = Expected{seen->head.version};
+    ViewBody bytes(as_bytes(body));
+    const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
+    auto writing = body.empty() ? node.group->remove(context, key, options)
+                                : node.group->put(context, key, incoming, options);
+    GODWIT_CO_CHECK(co_await std::move(writing));
+    co_return Result<void>();
+  }
+
+  /// Reads a key and records the result. Returns nothing if the key is absent or the read fails.
+  asio::awaitable<std::optional<Object>> read(const Context& context, Node& node,
+                                              const std::string& key) {
+    const MonoTime begun = world_.mono_now();
+    auto reading = scenario_.gateway ? s3_.get(*node.s3, key) : get_from_group(context, node, key);
+    const Result<Object> got = co_await std::move(reading);
+    if (!node.is_up || (!got && got.error().code() != Code::not_found)) co_return std::nullopt;
+    history_[key].reads.push_back({.body = got ? got->body : "", .begun = begun});
+    if (!got) co_return std::nullopt;
+    co_return *got;
+  }
+
+  /// Puts or deletes a key and records the result. With `seen`, the write is conditional on that
+  /// object still being current.
   asio::awaitable<void> write(const Context& context, Node& node, const std::string& key,
                               const std::optional<Object>& seen) {
-    Call call{.begun = world_.mono_now()};
-    WriteOptions options;
-    if (seen) {
-      options.expected = Expected{seen->head.version};
-      call.expected = seen->body;
-    }
-    Result<Receipt> written;
-    if (happens(world_, 0.15)) {
-      written = co_await node.group->remove(context, key, options);
-    } else {
-      call.body = key + "-" + std::to_string(++last_);
-      MemoryBody bytes(call.body);
-      const transfer::Incoming incoming{.body = &bytes, .size = call.body.size()};
-      written = co_await node.group->put(context, key, incoming, options);
-    }
+    Call call{.begun = world_.mono_now(), .expected = seen ? seen->body : ""};
+    if (!happens(world_, 0.15)) call.body = key + "-" + std::to_string(++last_);
+    auto writing = scenario_.gateway
+                       ? s3_.write(*node.s3, key, call.body, seen ? seen->head.info.etag : "")
+                       : write_to_group(context, node, key, call.body, seen);
+    const Result<void> written = co_await std::move(writing);
     call.ended = world_.mono_now();
     if (node.is_up) call.outcome = written ? godwit::Outcome::applied : written.error().outcome();
     call.has_copy = written && scenario_.mode != Mode::async;
@@ -301,9 +315,10 @@ class FailoverRun {
                   [](const Call& each) { return each.outcome == godwit::Outcome::not_applied; });
     for (const Call& put : history.writes) {
       const auto may_replace = [&put](const Call& other) {
-        return &other != &put &&
-               (other.outcome == godwit::Outcome::unknown ? other.begun + 8s : other.ended) >=
-                   put.begun;
+        // An S3 write consists of several calls, so it can last longer than one timeout.
+        const bool is_in_doubt = other.outcome == godwit::Outcome::unknown &&
+                                 other.begun + Cluster::kCallTimeout >= put.begun;
+        return &other != &put && (is_in_doubt || other.ended >= put.begun);
       };
       const bool is_last = std::ranges::none_of(history.writes, may_replace);
       if (put.outcome != godwit::Outcome::applied || !is_last || put.body.empty() ||
@@ -365,6 +380,7 @@ class FailoverRun {
   Context context_;
   Cluster cluster_;
   OlderVersions versions_;
+  S3Workload s3_;
   std::map<std::string, KeyHistory> history_;
   std::map<std::string, std::string> of_others_;  ///< by key: their last body; "": removed
   std::string story_;                             ///< of the faults
@@ -397,6 +413,8 @@ Result<FailoverScenario> parse_failover_scenario(const std::string& toml, const 
                       {"longest_pause", duration(scenario.longest_pause)},
                       {"keep_versions", duration(scenario.keep_versions)},
                       {"others", yes_or_no(scenario.others)},
+                      {"gateway", yes_or_no(scenario.gateway)},
+                      {"multipart", share(scenario.multipart)},
                       {"nothing_fails", yes_or_no(scenario.nothing_fails)}};
   const Takers takers = {{"about", text(scenario.about)}, {"failovers", table(run, file)}};
   GODWIT_CHECK(take_all(toml, takers, file));

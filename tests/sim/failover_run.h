@@ -27,6 +27,9 @@ struct FailoverScenario {
   Duration keep_versions{};    ///< if not 0: oracle 9
   /// Others write and remove at the primary, which must not move: oracle 10.
   bool others = false;
+  /// Clients send S3 requests to the gateway of their node instead of calling the group: oracle 11.
+  bool gateway = false;
+  double multipart = 0;  ///< with `gateway`: the share of puts that are multipart uploads
 };
 
 /// Clients read and write at all nodes while faults happen; then the faults end.
@@ -43,6 +46,7 @@ struct FailoverScenario {
 /// 8. No write fails at a node that goes on running.
 /// 9. No version that was replaced is lost, and none outlives its time: see older_versions.h.
 /// 10. Of a key that only others write, all stores end with what they did last.
+/// 11. Each S3 response has a permitted status and the correct ETag: see s3_workload.h.
 [[nodiscard]] Outcome simulate(const FailoverScenario& scenario, std::uint64_t seed);
 [[nodiscard]] Result<FailoverScenario> parse_failover_scenario(const std::string& toml,
                                                                const std::string& file);

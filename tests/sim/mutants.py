@@ -206,6 +206,12 @@ MUTANTS = [
      " ++repair_.found.unreadable;\n      tell(EventKind::unreadable, job.source"),
     ("verify_metadata_not_compared", "src/transfer/content_check.cc", "if (!source.user_metadata ||",
      "if (BUG || !source.user_metadata ||"),
+    ("gateway_failure_is_no_such_key", "src/gateway/object_calls.cc",
+     "return where(std::move(result), Code::not_found, kNoSuchKey);",
+     "if (BUG && !result) return refuse(kNoSuchKey, result.error().message());"
+     " return where(std::move(result), Code::not_found, kNoSuchKey);"),
+    ("gateway_if_match_not_atomic", "src/gateway/call.cc", "co_return Expected{there.version};",
+     "if (BUG) co_return std::nullopt; co_return Expected{there.version};"),
 ]
 NAMES = list(dict.fromkeys(name for name, *_ in MUTANTS))
 SWITCH = """#pragma once
@@ -259,7 +265,7 @@ def kind_that_finds(name):
     file = next(file for each, file, *_ in MUTANTS if each == name)
     if file.startswith(("src/store/", "src/transfer/")):
         return "mover"
-    return "failover" if file in OF_PRIMARY else "primaries"
+    return "failover" if file in OF_PRIMARY or file.startswith("src/gateway/") else "primaries"
 
 
 def found(name, limit):

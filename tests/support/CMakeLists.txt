@@ -6,3 +6,9 @@ add_executable(relay relay_main.cc)
 target_link_libraries(relay PRIVATE godwit_relay)
 # base only for its precompiled header, which all tests share.
 godwit_add_test(relay_test SOURCES relay_test.cc DEPS base LINK godwit_relay)
+
+# The S3 client without sockets, shared by the gateway's unit tests and the simulator.
+add_library(godwit_gateway_client STATIC gateway_client.cc)
+target_include_directories(godwit_gateway_client PUBLIC ${CMAKE_SOURCE_DIR}/tests)
+target_link_libraries(godwit_gateway_client PUBLIC godwit_gateway)
+target_precompile_headers(godwit_gateway_client REUSE_FROM godwit_base)
