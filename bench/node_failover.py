@@ -27,14 +27,15 @@ def measure(binary, signal_number):
         cleanup.callback(release_ports)
         etcd = Etcd(home)
         cleanup.callback(etcd.kill)
-        regions = Regions(lambda name: cleanup.enter_context(Daemon(binary, home, name))).start(etcd)
+        regions = Regions(lambda name: cleanup.enter_context(Daemon(binary, home, name)))
+        regions.start(etcd)
         end = time.monotonic() + random.uniform(1, 2)
         while time.monotonic() < end:
             regions.put("nyc3", "before")
         lost = time.monotonic()
         regions["sgp1"].send_signal(signal_number)
-        eventually(lambda: regions.put("nyc3", "after") == 200 and regions.status("nyc3")["epoch"] > 1,
-                   interval=0.02)
+        eventually(lambda: regions.put("nyc3", "after") == 200
+                   and regions.status("nyc3")["epoch"] > 1, interval=0.02)
         return time.monotonic() - lost
 
 

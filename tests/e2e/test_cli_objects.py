@@ -108,7 +108,8 @@ def test_review_restores_and_drops_the_losers_of_conflicts(daemon, tmp_path):
     cli("review", "drop", "two", expect=2)
     assert "would_drop  conflict/" in cli("review", "drop", "two", "-n").stdout
     assert len(losers()) == 2
-    assert json.loads(cli("review", "drop", "two", "--yes", "--json").stdout)["verdict"] == "dropped"
+    dropped = json.loads(cli("review", "drop", "two", "--yes", "--json").stdout)
+    assert dropped["verdict"] == "dropped"
     assert [item["key"] for item in losers()] == ["one"]
     assert "did you mean 'b'?" in cli("review", "--store", "bb", expect=4).stderr
     break_store(tmp_path / "c")

@@ -77,7 +77,8 @@ def test_switchover_to_an_encrypted_store_and_back(daemon, godwit, ceph, bucket,
         daemon.wait_settled()
 
     def switch_and_read_all(primary):
-        status, body = daemon.request("POST", f"{GROUP}/switchover", {"to": primary, "dry_run": False})
+        status, body = daemon.request("POST", f"{GROUP}/switchover",
+                                      {"to": primary, "dry_run": False})
         assert status == 200, body
         assert daemon.wait_settled().status()["primary"] == primary
         for key, body in bodies.items():

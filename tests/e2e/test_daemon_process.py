@@ -89,7 +89,8 @@ def test_systemd_is_notified(daemon, tmp_path):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind(str(tmp_path / "notify"))
         systemd.settimeout(DEFAULT_TIMEOUT)
-        daemon.configure().launch(env={"NOTIFY_SOCKET": tmp_path / "notify", "WATCHDOG_USEC": 200_000})
+        daemon.configure()
+        daemon.launch(env={"NOTIFY_SOCKET": tmp_path / "notify", "WATCHDOG_USEC": 200_000})
         eventually(lambda: has_received("READY=1", "WATCHDOG=1"), interval=0)
         daemon.send_signal(signal.SIGTERM)
         eventually(lambda: has_received("STOPPING=1"), interval=0)

@@ -50,7 +50,7 @@ def test_writes_wait_for_a_failover_instead_of_failing(daemon, tmp_path):
         remove_store(tmp_path / "a")
         eventually(lambda: daemon.status()["primary"] != "a")
         load.wait_for_writes()
-    # Only a write that was in flight when the primary vanished may fail, and never as "not applied".
+    # Only a write that was in flight during the removal may fail, and never as "not applied".
     assert [error for error in load.errors if b'"outcome":"not_applied"' in error] == []
     assert len(load.errors) <= len(load.threads)
     primary = tmp_path / daemon.status()["primary"]

@@ -113,7 +113,8 @@ def test_a_file_that_keeps_changing_counts_as_lag_and_is_replicated(daemon, tmp_
     writer.start()
     try:
         eventually(lambda: lag_ms() > 1000)
-        eventually(lambda: "others are writing 1 object;" in daemon.cli("status", expect=(0, 1)).stdout)
+        eventually(lambda: "others are writing 1 object;"
+                   in daemon.cli("status", expect=(0, 1)).stdout)
         eventually((tmp_path / "b/log").exists)
     finally:
         done.set()

@@ -67,7 +67,7 @@ def test_an_empty_put_gets_100_continue(gateway):
 
 
 @pytest.mark.parametrize("signature_version", ["s3", "s3v4"])
-def test_a_presigned_url_allows_only_the_signed_request_until_it_expires(gateway, signature_version):
+def test_a_presigned_url_allows_only_its_request_until_it_expires(gateway, signature_version):
     def presign(operation, seconds=3600, **parameters):
         url = signer.generate_presigned_url(
             operation, {"Bucket": "bucket", "Key": "a b+é", **parameters}, seconds)

@@ -28,7 +28,8 @@ for folder, _, names in os.walk("tree"):
     for name in names:
         path = os.path.join(folder, name)
         s3.upload_file(path, "bucket", "boto3/" + path.removeprefix("tree/"), Config=config)
-for page in s3.get_paginator("list_objects_v2").paginate(Bucket="bucket", Prefix="boto3/", MaxKeys=2):
+paginator = s3.get_paginator("list_objects_v2")
+for page in paginator.paginate(Bucket="bucket", Prefix="boto3/", MaxKeys=2):
     for entry in page["Contents"]:
         path = entry["Key"].replace("boto3", "back/tree", 1)
         os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -129,7 +130,8 @@ def round_trip_rclone(run, gateway):
 
 
 def round_trip_restic(run, gateway):
-    restic = ["restic", "-r", f"s3:{gateway.endpoint}/bucket/restic", *ca_option(gateway, "--cacert")]
+    restic = ["restic", "-r", f"s3:{gateway.endpoint}/bucket/restic",
+              *ca_option(gateway, "--cacert")]
     (gateway.home / "forgotten").write_bytes(noise(MIB))
     for command in ("init", "backup forgotten", "backup tree",
                     "forget --keep-last 1 --group-by host --prune", "check --read-data",
@@ -145,7 +147,7 @@ ROUND_TRIPS = {"aws": round_trip_aws, "boto3": round_trip_boto3, "s3cmd": round_
 @pytest.mark.parametrize("versions, scheme, gateway", [
     ("debian", "http", "ceph"), ("debian", "https", "rocks-to-ceph"),
     ("recent", "http", "dir-to-ceph"), ("recent", "https", "ceph")], indirect=["gateway"])
-def test_a_client_uploads_and_downloads_a_tree(request, gateway, tmp_path, client, versions, scheme):
+def test_a_client_round_trips_a_tree(request, gateway, tmp_path, client, versions, scheme):
     clients = request.getfixturevalue(versions)
     gateway.start(group='mode = "semi_sync"\n', tls=scheme == "https")
     write_tree(tmp_path / "tree")
@@ -174,7 +176,8 @@ def test_recent_clients_cannot_upload_to_ceph_directly_over_https(recent, ceph, 
                                   AWS_MAX_ATTEMPTS="1", AWS_ENDPOINT_URL=relay.endpoint)
         recent.run("aws", "s3", "ls", bucket)
         recent.run("aws", "s3", "cp", "small", f"s3://{bucket}", succeeds=False)
-        script = f'import boto3; boto3.client("s3").put_object(Bucket="{bucket}", Key="k", Body=b"1")'
+        script = ('import boto3; boto3.client("s3")'
+                  f'.put_object(Bucket="{bucket}", Key="k", Body=b"1")')
         recent.run("python3", "-c", script, succeeds=False)
     assert "Contents" not in ceph.a.client.list_objects(Bucket=bucket)
 
@@ -195,7 +198,8 @@ def test_the_examples_in_the_s3_guide_work(recent, gateway, godwit, ceph, tmp_pa
     assert "backups = group backups" in godwit("config", "check").stdout
     daemon.start().cli("failover", "--pause")
     write_tree(tmp_path / "photos")
-    output = recent.run("bash", "-ec", "".join(blocks("sh")) + 'python3 -c "$0"', blocks("python")[0])
+    output = recent.run("bash", "-ec", "".join(blocks("sh")) + 'python3 -c "$0"',
+                        blocks("python")[0])
     presigned = output.splitlines()[-1].partition(f":{gateway.port}")[2]
     assert gateway.send("GET", presigned) == (200, b"mine")
     daemon.wait_settled("/api/v1/groups/backups")

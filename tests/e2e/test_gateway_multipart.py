@@ -119,7 +119,8 @@ def start_with_options(gateway, options):
 
 
 def check_staged_uploads(gateway):
-    for key, parts, order in [("parts", [noise(5 * MIB), b"plain words " * MIB, b"rest"], [3, 2, 1, 2]),
+    mixed = [noise(5 * MIB), b"plain words " * MIB, b"rest"]
+    for key, parts, order in [("parts", mixed, [3, 2, 1, 2]),
                               ("one", [b"little"], None), ("empty", [b""], None)]:
         etag = gateway.upload(key, parts, order, Metadata={"a": "b"})
         assert etag == multipart_etag_of(parts)

@@ -41,7 +41,8 @@ def test_listings_support_any_delimiter_and_page_size(gateway):
     for key in keys:
         gateway.put(key)
     for prefix, delimiter in [("", ""), ("", "/"), ("a", "/"), ("a/", "/"), ("", "--"), ("", "a"),
-                              ("b--", "--"), ("none", "/"), ("a//", "/"), ("../", ""), ("a0/", "/")]:
+                              ("b--", "--"), ("none", "/"), ("a//", "/"), ("../", ""),
+                              ("a0/", "/")]:
         suffixes = [key.removeprefix(prefix) for key in keys if key.startswith(prefix)]
         if delimiter:
             suffixes = ["".join(suffix.partition(delimiter)[:2]) for suffix in suffixes]
@@ -68,7 +69,8 @@ def test_a_body_that_contradicts_its_headers_leaves_the_old_object(gateway):
                 (chunked, encode([body], trailer=trailer)[:len(body)], "IncompleteBody")]:
             response = gateway.send_signed("PUT", "/bucket/k", sent, headers)
             assert response == (400, code), headers
-        headers = gateway.sign("PUT", "/bucket/k", aws_chunked.headers_for(aws_chunked.SIGNED, body))
+        headers = gateway.sign("PUT", "/bucket/k",
+                               aws_chunked.headers_for(aws_chunked.SIGNED, body))
         tampered = encode([body], headers).replace(b"\r\n" + body[:3], b"\r\nbad", 1)
         response = gateway.send("PUT", "/bucket/k", tampered, headers)
         assert response == (400, "SignatureDoesNotMatch")
@@ -95,8 +97,8 @@ def test_an_interrupted_put_leaves_the_old_object(gateway):
 
 
 def test_metadata_and_tags_are_stored_and_validated(gateway):
-    attributes = {"ContentType": "text/plain", "CacheControl": "no-store", "ContentEncoding": "gzip",
-                  "Metadata": {"a": "b  c"}}
+    attributes = {"ContentType": "text/plain", "CacheControl": "no-store",
+                  "ContentEncoding": "gzip", "Metadata": {"a": "b  c"}}
     gateway.start().put("k", Tagging="x=1&y=two%20words", **attributes)
     head = gateway.head("k")
     assert {name: head[name] for name in attributes} == attributes
@@ -151,7 +153,8 @@ def test_copies_and_batch_deletes(gateway):
     assert part["CopyPartResult"]["ETag"] == etag_of(body[3:10])
 
     keys = [key, "kept", "never <there>", ".godwit/group"]
-    result = s3.delete_objects(Bucket="bucket", Delete={"Objects": [{"Key": name} for name in keys]})
+    result = s3.delete_objects(Bucket="bucket",
+                               Delete={"Objects": [{"Key": name} for name in keys]})
     assert [entry["Key"] for entry in result["Deleted"] + result["Errors"]] == keys
     assert [gateway.list_store(store) for store in gateway.stores] == [{}] * 3
 

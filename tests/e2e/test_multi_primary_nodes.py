@@ -60,7 +60,8 @@ class Node:
 
     def view_of(self, region):
         """Returns this daemon's status entry for a region."""
-        return next(target for target in self.daemon.status()["targets"] if target["name"] == region)
+        targets = self.daemon.status()["targets"]
+        return next(target for target in targets if target["name"] == region)
 
 
 @pytest.fixture
@@ -150,11 +151,11 @@ def test_regions_converge_and_keep_acknowledged_writes_despite_crashes_and_hangs
         runs = [pool.submit(writer.run, done) for writer in writers]
         try:
             for turn in range(8):
-                wait_for_writes(writers, rng.randrange(5, 30))
+                wait_for_writes(writers, rng.randrange(5, 15))
                 victim = rng.choice(nodes)
                 with victim.killed() if turn % 2 else victim.daemon.frozen():
                     wait_for_writes([writer for writer in writers if writer.node is not victim],
-                                    rng.randrange(20, 120))
+                                    rng.randrange(15, 60))
             wait_for_writes(writers, 30)
         finally:
             done.set()

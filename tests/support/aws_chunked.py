@@ -29,7 +29,8 @@ class _SignatureChain:
     """Signs chunks. Each signature covers the previous one, starting with the request's."""
 
     def __init__(self, signed_headers):
-        self._time, self._previous = signed_headers["X-Amz-Date"], signed_headers["Authorization"][-64:]
+        self._time = signed_headers["X-Amz-Date"]
+        self._previous = signed_headers["Authorization"][-64:]
         self._scope = f"{self._time[:8]}/us-east-1/s3/aws4_request"
         self._key = b"AWS4" + SECRET.encode()
         for part in self._scope.split("/"):

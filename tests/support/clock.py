@@ -10,5 +10,6 @@ _TICK = datetime.timedelta(milliseconds=10)
 def instant_between_writes():
     """Returns a time that is later than all earlier writes and earlier than all later writes."""
     instant = datetime.datetime.now(datetime.timezone.utc) + _TICK
-    eventually(lambda: datetime.datetime.now(datetime.timezone.utc) > instant + _TICK, interval=0.01)
+    eventually(lambda: datetime.datetime.now(datetime.timezone.utc) > instant + _TICK,
+               interval=0.01)
     return instant

@@ -45,7 +45,7 @@ def has_sanitizer_report(text):
 
 
 def write_private(path, text):
-    """Writes a file that only its owner can read, as godwit requires for secrets. Returns `path`."""
+    """Writes a file that only its owner can read, as secrets require. Returns `path`."""
     path.touch(mode=0o600)
     path.write_text(text, encoding="utf-8")
     return path
@@ -56,7 +56,8 @@ def make_certificate(directory, name, *key_options):
     certificate, key = directory / f"{name}.pem", directory / f"{name}.key"
     key_options = key_options or ("ec", "-pkeyopt", "ec_paramgen_curve:P-256")
     subprocess.run(["openssl", "req", "-x509", "-newkey", *key_options, "-nodes", "-keyout", key,
-                    "-out", certificate, "-subj", "/CN=x", "-addext", "subjectAltName=IP:127.0.0.1"],
+                    "-out", certificate, "-subj", "/CN=x",
+                    "-addext", "subjectAltName=IP:127.0.0.1"],
                    check=True, capture_output=True)
     return certificate, key
 
@@ -80,7 +81,8 @@ class Cli:
 
     def environment(self, extra=None):
         """Returns this process's environment plus `extra`. A value of None removes a variable."""
-        merged = {**os.environ, "HOME": self.home, "no_proxy": "127.0.0.1,localhost", **(extra or {})}
+        merged = {**os.environ, "HOME": self.home, "no_proxy": "127.0.0.1,localhost",
+                  **(extra or {})}
         return {name: str(value) for name, value in merged.items() if value is not None}
 
     def __call__(self, *arguments, expect=0, env=None, **options):
@@ -162,7 +164,7 @@ class Daemon:
         """Writes a config with one group, `g`.
 
         `stores` maps names to URLs; the default is the directories a, b and c in `home`. `primary`
-        defaults to the first store. With a `topology` such as "leaderless", all stores are replicas.
+        defaults to the first store. With a `topology` such as "leaderless", there is no primary.
         Unless `failover` is true, the primary does not move automatically while a test runs.
         `node`, `api` and `group` are lines for those sections; `extra` is appended to the file.
         """
@@ -204,7 +206,8 @@ class Daemon:
         """Waits until a GET of `path` returns 200. Fails immediately if the process exits."""
         def is_ready():
             if not self.is_running():
-                raise RuntimeError(f"{self.name} exited with {self.process.returncode}:\n{self.log()}")
+                raise RuntimeError(
+                    f"{self.name} exited with {self.process.returncode}:\n{self.log()}")
             return self.request("GET", path)[0] == 200
 
         eventually(is_ready, ignoring=CONNECTION_ERRORS)

@@ -26,7 +26,8 @@ def program():
     """Returns the path of the installed etcd, or else unpacks Debian's package."""
     if installed := shutil.which("etcd"):
         return installed
-    directory = os.environ.get("GODWIT_PATRONI", os.path.join(tempfile.gettempdir(), "godwit-patroni"))
+    directory = os.environ.get("GODWIT_PATRONI",
+                               os.path.join(tempfile.gettempdir(), "godwit-patroni"))
     unpacked = os.path.join(directory, "etcd/usr/bin/etcd")
     if not os.path.exists(unpacked):
         subprocess.run([_DOWNLOAD_SCRIPT, directory], check=False)

@@ -50,7 +50,8 @@ def multipart_etag_of(parts):
 
 def client_of(endpoint, key=KEY, secret=SECRET, verify=None, **config):
     """Returns a boto3 client that never retries."""
-    defaults = {"retries": {"total_max_attempts": 1}, "proxies": {}, "read_timeout": DEFAULT_TIMEOUT}
+    defaults = {"retries": {"total_max_attempts": 1}, "proxies": {},
+                "read_timeout": DEFAULT_TIMEOUT}
     return boto3.client("s3", endpoint_url=endpoint, region_name="us-east-1", verify=verify,
                         aws_access_key_id=key, aws_secret_access_key=secret,
                         config=botocore.config.Config(**{**defaults, **config}))

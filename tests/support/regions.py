@@ -45,11 +45,13 @@ class Regions:
         """Starts one daemon without waiting for it. `edit` can change the text of its config."""
         daemon, ports = self[region], self._node_ports
         text = _config_from_guide(region).replace("0.0.0.0:7071", f"127.0.0.1:{ports[region]}")
-        text = re.sub(r"(\w+)\.example\.com:7071", lambda match: f"127.0.0.1:{ports[match[1]]}", text)
+        text = re.sub(r"(\w+)\.example\.com:7071",
+                      lambda match: f"127.0.0.1:{ports[match[1]]}", text)
         text = re.sub("/srv/|/var/lib/", f"{daemon.home}/{region}-", text)
         text = re.sub("nodes_token_file.*", 'nodes_token = "secret"', text)
         text = re.sub("etcd = .*", f'etcd = ["{self._etcd.url}"]' if self._etcd else "", text)
-        text += f'{self._group}failover_cooldown = "0s"\n[api]\nlisten = "127.0.0.1:{daemon.port}"\n'
+        text += f'{self._group}failover_cooldown = "0s"\n'
+        text += f'[api]\nlisten = "127.0.0.1:{daemon.port}"\n'
         daemon.write_config(edit(text + self.extra[region])).launch()
 
     def request(self, region, method, path, body=None, headers=None):
