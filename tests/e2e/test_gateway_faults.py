@@ -73,7 +73,8 @@ def test_each_client_request_causes_one_store_request(gateway, primary):
     assert methods == ["PUT", "GET", "PUT", "GET", "GET"]
 
 
-@with_layouts("ceph")
+@pytest.mark.slow
+@with_layouts("dir", "ceph")
 def test_stalled_clients_neither_block_small_requests_nor_cause_a_failover(gateway):
     gateway.start(failover=True, group=SLOW_PRIMARY_TOLERANCE).put("large", noise(12 * MIB))
     statuses, started = collections.Counter(), time.monotonic()
@@ -92,7 +93,7 @@ def test_stalled_clients_neither_block_small_requests_nor_cause_a_failover(gatew
         gateway.put("small")
         assert gateway.get("small") == b"1"
         status = gateway.daemon.status()
-        assert (status["primary"], status["primary_health"]) == ("ceph", "healthy")
+        assert (status["primary"], status["primary_health"]) == (gateway.primary, "healthy")
 
 
 def test_targets_serve_reads_while_the_primary_is_lost_and_not_replaced(gateway, tmp_path):
