@@ -20,7 +20,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr int kObjects = 1000;
+constexpr int kObjects = 200;
 
 class Lab {
  public:

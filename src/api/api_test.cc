@@ -3,6 +3,7 @@
 #include <future>
 #include <latch>
 
+#include "support/random_bytes.h"
 #include "support/store_fixture.h"
 
 namespace godwit {
@@ -24,12 +25,12 @@ TEST_F(StoreTest, what_is_put_is_read_headed_listed_and_removed_everywhere) {
   EXPECT_TRUE(store_->exists("a/k").value());
   EXPECT_FALSE(store_->exists("a/none").value());
   EXPECT_EQ(store_->exists("a/k", {.from = "nobody"}).error().code(), Code::invalid_argument);
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   EXPECT_EQ(held("a/k"), "body");
   EXPECT_EQ(get("a/k", {.preference = ReadPreference::secondary}), "body");
   ASSERT_TRUE(store_->remove("a/k"));
   EXPECT_EQ(store_->get("a/k").error().code(), Code::not_found);
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   EXPECT_FALSE(fs::exists(path("b/a/k")));
 }
 
@@ -54,7 +55,7 @@ TEST_F(StoreTest, a_listing_is_in_key_order_below_a_prefix_from_a_key_on_until_t
 TEST_F(StoreTest, a_listing_may_be_of_a_target) {
   open();
   ASSERT_TRUE(store_->put("k", "x"));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   fs::remove(path("b/k"));
   std::size_t count = 0;
   const auto add = [&](const ListEntry&) { return ++count > 0; };
@@ -93,9 +94,7 @@ TEST_F(StoreTest, a_body_comes_in_pieces_on_the_callers_thread) {
 
 TEST_F(StoreTest, a_body_is_made_in_pieces_on_the_callers_thread) {
   open();
-  std::string body;
-  body.resize(20'000'000);
-  for (std::size_t i = 0; i < body.size(); ++i) body[i] = static_cast<char>(i * i);
+  const std::string body = test::random_bytes(20'000'000, 1);
   std::size_t given = 0;
   const auto self = std::this_thread::get_id();
   const auto source = [&](std::span<std::byte> into) -> Result<std::size_t> {
@@ -107,7 +106,7 @@ TEST_F(StoreTest, a_body_is_made_in_pieces_on_the_callers_thread) {
   };
   ASSERT_TRUE(store_->put("k", source));
   EXPECT_TRUE(get("k") == body);
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   EXPECT_TRUE(held("k") == body);
   given = body.size() - 10;
   ASSERT_TRUE(store_->put("small", source, 10));
@@ -154,7 +153,7 @@ TEST_F(StoreTest, what_a_paused_target_missed_is_kept_over_a_restart_and_deliver
   ASSERT_TRUE(store_->pause("b"));
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "x"));
   ASSERT_TRUE(store_->remove("k0"));
-  const auto left = store_->close(10s);
+  const auto left = store_->close(kHangLimit);
   ASSERT_TRUE(left);
   EXPECT_FALSE(left->drained);
   ASSERT_EQ(left->backlogs.size(), 1U);
@@ -167,13 +166,13 @@ TEST_F(StoreTest, what_a_paused_target_missed_is_kept_over_a_restart_and_deliver
   resume("b");
   EXPECT_EQ(held("k1"), "x");
   EXPECT_FALSE(fs::exists(path("b/k0")));
-  EXPECT_TRUE(store_->close(10s)->drained);
+  EXPECT_TRUE(store_->close(kHangLimit)->drained);
 }
 
 TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
   open();
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "x"));
-  const auto left = store_->close(30s);
+  const auto left = store_->close(kHangLimit);
   ASSERT_TRUE(left);
   EXPECT_TRUE(left->drained);
   for (int i = 0; i < 100; ++i) EXPECT_EQ(held("k" + std::to_string(i)), "x");
@@ -200,7 +199,7 @@ TEST_F(StoreTest, a_data_dir_in_use_by_another_process_is_refused) {
   const std::string command = "exec flock " + path("data/coordinator/lock") + " cat";
   std::FILE* other = ::popen(command.c_str(), "w");
   ASSERT_NE(other, nullptr);
-  EXPECT_TRUE(soon([&] { return refusal().find("another process") != std::string::npos; }))
+  EXPECT_TRUE(eventually([&] { return refusal().find("another process") != std::string::npos; }))
       << refusal();
   ::pclose(other);
   open();
@@ -220,11 +219,12 @@ TEST_F(StoreTest, a_store_that_nobody_wrote_to_is_opened_again_and_may_become_pr
 TEST_F(StoreTest, a_primary_that_is_gone_is_lost_and_not_empty) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(store_->close(10s));
+  ASSERT_TRUE(store_->close(kHangLimit));
   store_.reset();
   fs::remove_all(path("p"));
+  config_.health_check_timeout = 1s;  // opening waits this long for the missing primary
   open();
-  EXPECT_TRUE(soon([&] { return get("k") == "1"; })) << "a target takes its place";
+  EXPECT_TRUE(eventually([&] { return get("k") == "1"; })) << "a target takes its place";
   EXPECT_EQ(held("k"), "1");
 }
 
@@ -233,9 +233,9 @@ TEST_F(StoreTest, a_primary_that_goes_away_is_replaced_and_writes_go_on) {
   config_.failover.detection_window = 300ms;
   open();
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   fs::rename(path("p"), path("gone"));
-  ASSERT_TRUE(soon([&] { return store_->status()->primary != "p"; }));
+  ASSERT_TRUE(eventually([&] { return store_->status()->primary != "p"; }));
   EXPECT_EQ(store_->status()->epoch, 2U);
   EXPECT_EQ(store_->metrics()->failovers, 1U);
   ASSERT_TRUE(store_->put("k", "2"));
@@ -301,9 +301,9 @@ TEST_F(StoreTest, names_of_targets_are_checked_with_the_nearest_match) {
 TEST_F(StoreTest, a_full_sync_copies_what_a_target_has_lost) {
   open();
   for (const char* key : {"k1", "k2", "k3"}) ASSERT_TRUE(store_->put(key, "x"));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   fs::remove(path("b/k1"));
-  const auto report = store_->full_sync("b", 1min);
+  const auto report = store_->full_sync("b", test::kNever);
   ASSERT_TRUE(report) << report.error().to_string();
   EXPECT_EQ(report->items_synced, 1U);
   EXPECT_EQ(report->items_failed, 0U);
@@ -320,14 +320,14 @@ TEST_F(StoreTest, a_full_sync_ends_when_its_target_is_paused_or_removed) {
   ASSERT_TRUE(store_->on_event([&](const Event& event) {
     if (event.type == EventType::sync_started && event.target == "b") ++begun;
   }));
-  const auto sync = [&] { return store_->full_sync("b", 1min); };
+  const auto sync = [&] { return store_->full_sync("b", test::kNever); };
   auto paused = std::async(std::launch::async, sync);
-  ASSERT_TRUE(soon([&] { return begun == 1; }));
+  ASSERT_TRUE(eventually([&] { return begun == 1; }));
   ASSERT_TRUE(store_->pause("b"));
   EXPECT_EQ(paused.get().error().message(), "'b' is paused");
   ASSERT_TRUE(store_->resume("b"));
   auto removed = std::async(std::launch::async, sync);
-  ASSERT_TRUE(soon([&] { return begun >= 2; }));
+  ASSERT_TRUE(eventually([&] { return begun >= 2; }));
   ASSERT_TRUE(store_->remove_target("b"));
   EXPECT_EQ(removed.get().error().code(), Code::not_found);
 }
@@ -364,7 +364,7 @@ TEST_F(StoreTest, a_failover_names_what_is_at_risk) {
   const auto report = store_->move_primary({.kind = MoveKind::failover, .to = "b"});
   ASSERT_TRUE(report) << report.error().to_string();
   EXPECT_EQ(store_->metrics()->failovers, 1U);
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   EXPECT_EQ(get("k").size(), 5'000'000U) << "it came back from the old primary";
 }
 
@@ -373,7 +373,7 @@ TEST_F(StoreTest, targets_come_and_go_while_it_is_open) {
   ASSERT_TRUE(store_->put("k", "1"));
   ReplicaTarget more{.name = "c", .url = "file://" + path("c"), .region = "new"};
   ASSERT_TRUE(store_->add_target(more));
-  ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   EXPECT_TRUE(fs::exists(path("c/k")));
   EXPECT_FALSE(store_->add_target(more)) << "it is there";
   more = {.name = "d", .url = "fiel:///d", .region = "new"};
@@ -410,7 +410,7 @@ TEST_F(StoreTest, stores_that_share_an_event_loop_live_and_end_on_their_own) {
   store_.reset();
   ASSERT_TRUE(second->put("late", "2"));
   EXPECT_EQ(second->get("k0")->body, "2");
-  EXPECT_TRUE(second->close(10s)->drained);
+  EXPECT_TRUE(second->close(kHangLimit)->drained);
   EXPECT_TRUE(fs::exists(path("b2/late")));
 }
 
@@ -418,7 +418,7 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_kept_in_its_directory) {
   open();
   behind_our_back("k", "theirs");
   ASSERT_TRUE(store_->put("k", "ours"));
-  ASSERT_TRUE(soon([&] { return settled() && held("k") == "ours"; })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled() && held("k") == "ours"; })) << what_is_known();
   std::vector<std::string> kept;
   for (const auto& entry : fs::recursive_directory_iterator(path("b/.godwit/conflicts"))) {
     if (entry.is_regular_file()) kept.push_back(fs::relative(entry.path(), path("b")).string());
@@ -434,7 +434,7 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_restored_or_dropped) {
   behind_our_back("k", "theirs");
   fs::last_write_time(path("b/k"), fs::file_time_type::clock::now() - 1000h);
   ASSERT_TRUE(store_->put("k", "ours"));
-  ASSERT_TRUE(soon([&] { return settled() && held("k") == "ours"; })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled() && held("k") == "ours"; })) << what_is_known();
   const auto kept = review("b");
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(kept[0].key, "k");
@@ -457,7 +457,7 @@ TEST_F(StoreTest, an_overwritten_object_is_brought_back_in_directories_and_datab
   const auto versions = store_->versions("dir/k").value();
   ASSERT_EQ(versions.size(), 2U);
   EXPECT_EQ(versions[1].size, 5U);
-  ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   EXPECT_EQ(held(".godwit/versions/dir/k/~" + versions[1].id), "first");
   ASSERT_TRUE(store_->move_primary({.to = "a"}));
   const auto restored = store_->restore({.key = "dir/k", .version = versions[1].id}).value();
@@ -477,7 +477,8 @@ TEST_F(StoreTest, conflicts_are_merged_by_a_merger_of_the_callers) {
   open();
   behind_our_back("k", "the longer one");
   ASSERT_TRUE(store_->put("k", "short"));
-  ASSERT_TRUE(soon([&] { return get("k") == "the longer one" && settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return get("k") == "the longer one" && settled(); }))
+      << what_is_known();
 }
 
 TEST_F(StoreTest, callbacks_are_called_once_and_may_call_on) {
@@ -505,7 +506,7 @@ TEST_F(StoreTest, callbacks_are_called_once_and_may_call_on) {
 TEST_F(StoreTest, a_callback_that_throws_is_logged_and_counted) {
   open();
   ASSERT_TRUE(store_->put_async("k", "1", {}, [](Result<Receipt>) { throw 1; }));
-  ASSERT_TRUE(soon([&] { return store_->status()->handler_errors == 1; }));
+  ASSERT_TRUE(eventually([&] { return store_->status()->handler_errors == 1; }));
   EXPECT_EQ(log_->count, 1);
   EXPECT_EQ(get("k"), "1");
 }
@@ -524,7 +525,7 @@ TEST_F(StoreTest, more_calls_than_agreed_are_refused) {
   EXPECT_EQ(refused.code(), Code::limit_exceeded);
   EXPECT_EQ(refused.retry(), Retry::later);
   go_on.set_value();
-  ASSERT_TRUE(soon([&] { return store_->put("k", "2").has_value(); }));
+  ASSERT_TRUE(eventually([&] { return store_->put("k", "2").has_value(); }));
 }
 
 TEST_F(StoreTest, many_threads_write_and_read_at_once) {
@@ -563,7 +564,7 @@ TEST_F(StoreTest, a_thousand_saves_at_once_are_all_kept) {
   for (std::thread& thread : threads) thread.join();
   EXPECT_EQ(wrong, 0);
   EXPECT_EQ(store_->metrics()->writes_to_primary, 1000U);
-  ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   for (int i = 0; i < kThreads; ++i) {
     if (i % 10 == 0) continue;
     EXPECT_EQ(held("k" + std::to_string(i)), std::to_string(i));
@@ -592,7 +593,7 @@ TEST_F(StoreTest, events_are_kept_and_handlers_hear_them) {
 TEST_F(StoreTest, status_and_metrics_are_told_as_json_too) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(soon([&] { return store_->metrics()->writes_replicated == 2; }));
+  ASSERT_TRUE(eventually([&] { return store_->metrics()->writes_replicated == 2; }));
   const std::string metrics = to_json(store_->metrics().value());
   EXPECT_NE(metrics.find(R"("writes_to_primary":1,"writes_replicated":2,"writes_failed":0)"),
             std::string::npos)
@@ -618,6 +619,7 @@ TEST_F(StoreTest, closing_ends_what_is_under_way) {
   std::promise<Result<Receipt>> put;
   ASSERT_TRUE(store_->put_async("k", "1", {},
                                 [&](Result<Receipt> done) { put.set_value(std::move(done)); }));
+  ASSERT_TRUE(eventually([&] { return get("k", {.from = "a"}) == "1"; }));
   const auto left = store_->close(100ms);
   ASSERT_TRUE(left);
   EXPECT_FALSE(left->drained);

@@ -15,13 +15,8 @@ constexpr const char* kLibrary = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime
 constexpr const char* kLab = "GODWIT_TEST_LAB";
 constexpr const char* kBody = "GODWIT_TEST_BODY";
 
-bool can_fake() {
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-  return false;  // what is preloaded comes before the sanitizer's runtime
-#else
-  return fs::exists(kLibrary);
-#endif
-}
+/// Returns true if libfaketime can be preloaded. A preloaded library conflicts with sanitizers.
+bool can_fake() { return !test::kSanitized && fs::exists(kLibrary); }
 
 class WrongClock : public StoreTest {
  protected:
@@ -64,8 +59,8 @@ TEST_F(WrongClock, DISABLED_another_process) {
   open();
   const auto written = store_->put("k", body);
   EXPECT_TRUE(written) << written.error().to_string();
-  EXPECT_TRUE(soon([&] { return settled(); })) << what_is_known();
-  const auto left = store_->close(10s);
+  EXPECT_TRUE(eventually([&] { return settled(); })) << what_is_known();
+  const auto left = store_->close(kHangLimit);
   EXPECT_TRUE(left && left->drained);
   store_.reset();
   root_ = "/nowhere";  // the lab stays
@@ -76,7 +71,7 @@ TEST_F(WrongClock, an_hour_ahead_or_back_takes_no_write_away_and_turns_no_versio
   open();
   ASSERT_TRUE(store_->put("k", "now"));
   const Version first = version_now();
-  ASSERT_TRUE(store_->close(10s));
+  ASSERT_TRUE(store_->close(kHangLimit));
   store_.reset();
 
   ASSERT_TRUE(write_elsewhere("+3600", "ahead"));
@@ -88,11 +83,11 @@ TEST_F(WrongClock, an_hour_ahead_or_back_takes_no_write_away_and_turns_no_versio
       << "it was an hour ahead";
   ASSERT_TRUE(store_->put("k", "now again"));
   EXPECT_LT(ahead, version_now()) << "a clock that is right again turns no version back";
-  ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   EXPECT_EQ(held("k"), "now again");
   EXPECT_EQ(status("b").lag, 0s);
   const Version now = version_now();
-  ASSERT_TRUE(store_->close(10s));
+  ASSERT_TRUE(store_->close(kHangLimit));
   store_.reset();
 
   ASSERT_TRUE(write_elsewhere("-3600", "back"));

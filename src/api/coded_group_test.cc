@@ -1,6 +1,7 @@
 // A group whose target is compressed and sealed: it serves, takes over and gives back.
 #include <cstdlib>
 
+#include "support/random_bytes.h"
 #include "support/store_fixture.h"
 
 namespace godwit {
@@ -19,23 +20,15 @@ class CodedGroup : public StoreTest {
   }
   static std::string text_of(std::size_t size, char kind) {
     std::string text;
-    while (text.size() < size) text += "line " + std::to_string(text.size() % 977) + kind + "\n";
+    while (text.size() < 100'000) text += "line " + std::to_string(text.size() % 977) + kind + "\n";
+    while (text.size() < size) text += text;
     text.resize(size);
     return text;
-  }
-  static std::string noise_of(std::size_t size) {
-    std::string bytes(size, '\0');
-    std::uint64_t state = size;
-    for (char& c : bytes) {
-      state = state * 6364136223846793005U + 1442695040888963407U;
-      c = static_cast<char>(state >> 56);
-    }
-    return bytes;
   }
   void put(const std::string& key, const std::string& body) {
     const auto receipt = store_->put(key, body);
     ASSERT_TRUE(receipt) << receipt.error().to_string();
-    ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+    ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
     bodies_[key] = body;
   }
   void expect_all(ReadPreference preference) {
@@ -52,7 +45,7 @@ TEST_F(CodedGroup, serves_reads_takes_over_and_gives_back_with_small_and_large_b
   put("small", "attack at dawn");
   put("text", text_of(3'000'000, 'a'));
   put("large", text_of(21'000'000, 'b'));
-  put("noise", noise_of(17'000'000));
+  put("noise", test::random_bytes(17'000'000, 1));
   EXPECT_EQ(held("small").find("dawn"), std::string::npos);
   EXPECT_LT(held("text").size(), 500'000U);
   EXPECT_LT(held("large").size(), 5'000'000U);
@@ -68,7 +61,7 @@ TEST_F(CodedGroup, serves_reads_takes_over_and_gives_back_with_small_and_large_b
   reopen();
   const auto back = store_->move_primary({.to = "p"});
   ASSERT_TRUE(back) << back.error().to_string();
-  ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   expect_all(ReadPreference::primary);
   expect_all(ReadPreference::secondary);
 }

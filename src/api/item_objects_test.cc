@@ -51,7 +51,7 @@ class MapStore final : public ItemStore {
  private:
   Result<void> behave() const {
     if (throws) throw std::runtime_error("a bug of the program");
-    while (hangs) std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    hangs.wait(true);
     return {};
   }
 
@@ -65,7 +65,6 @@ class ItemObjects : public StoreTest {
   void open_with_own_target() {
     config_.targets[0].url.clear();
     config_.targets[0].store = own_;
-    config_.health_check_timeout = 1s;
     open();
   }
   std::shared_ptr<MapStore> own_ = std::make_shared<MapStore>("own");
@@ -76,7 +75,7 @@ TEST_F(ItemObjects, a_programs_own_store_is_a_target_like_any_other) {
   ASSERT_TRUE(store_->put("k", "1", {.metadata = {.content_type = "text/x"}}));
   ASSERT_TRUE(store_->put("gone", "1"));
   ASSERT_TRUE(store_->remove("gone"));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   EXPECT_EQ(own_->held("k"), "1");
   EXPECT_EQ(own_->held("gone"), "(nothing)");
   const auto head = store_->head("k", {.from = config_.targets[0].name});
@@ -91,21 +90,23 @@ TEST_F(ItemObjects, a_programs_own_store_can_become_the_primary) {
   ASSERT_TRUE(moved) << moved.error().to_string();
   ASSERT_TRUE(store_->put("k", "2"));
   EXPECT_EQ(own_->held("k"), "2");
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
 }
 
 TEST_F(ItemObjects, one_that_throws_or_hangs_is_an_outage_and_holds_up_nothing_else) {
+  config_.health_check_interval = 100ms;
   open_with_own_target();
   const std::string name = config_.targets[0].name;
   own_->throws = true;
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(soon([&] { return status(name).health == Health::unhealthy; }));
+  ASSERT_TRUE(eventually([&] { return status(name).health == Health::unhealthy; }));
   EXPECT_NE(status(name).last_error.find("a bug of the program"), std::string::npos);
   own_->hangs = true;
   own_->throws = false;
   EXPECT_TRUE(store_->put("k", "2"));
   own_->hangs = false;
-  EXPECT_TRUE(soon([&] { return own_->held("k") == "2"; }));
+  own_->hangs.notify_all();
+  EXPECT_TRUE(eventually([&] { return own_->held("k") == "2"; }));
 }
 
 TEST_F(ItemObjects, an_url_and_a_store_are_one_too_many) {

@@ -55,21 +55,21 @@ TEST_F(Mishaps, a_copy_of_a_data_dir_beside_its_living_store_is_refused) {
 TEST_F(Mishaps, nothing_is_written_beneath_a_target_that_is_not_mounted) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(soon([&] { return held("k") == "1"; }));
+  ASSERT_TRUE(eventually([&] { return held("k") == "1"; }));
   fs::rename(path("b"), path("b.disk"));
   fs::create_directory(path("b"));
   ASSERT_TRUE(store_->put("k", "2"));
-  ASSERT_TRUE(soon([&] { return status("b").health == Health::unhealthy; }));
+  ASSERT_TRUE(eventually([&] { return status("b").health == Health::unhealthy; }));
   EXPECT_TRUE(fs::is_empty(path("b")));
   fs::remove(path("b"));
   fs::rename(path("b.disk"), path("b"));
-  EXPECT_TRUE(soon([&] { return held("k") == "2"; })) << what_is_known();
+  EXPECT_TRUE(eventually([&] { return held("k") == "2"; })) << what_is_known();
 }
 
 TEST_F(Mishaps, a_target_that_is_not_there_at_the_start_is_not_made_anew) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   close();
   fs::rename(path("b"), path("b.disk"));
   store_ = ReplicatedStore::open(config_).value();
@@ -77,46 +77,53 @@ TEST_F(Mishaps, a_target_that_is_not_there_at_the_start_is_not_made_anew) {
   EXPECT_FALSE(status("b").caught_up);
   EXPECT_FALSE(fs::exists(path("b")));
   fs::rename(path("b.disk"), path("b"));
-  EXPECT_TRUE(soon([&] { return held("k") == "2"; })) << what_is_known();
+  EXPECT_TRUE(eventually([&] { return held("k") == "2"; })) << what_is_known();
 }
 
 TEST_F(Mishaps, a_target_that_is_set_back_to_an_older_copy_is_compared) {
   open();
   ASSERT_TRUE(store_->put("old", "1"));
-  ASSERT_TRUE(soon([&] { return held("old") == "1"; }));
+  ASSERT_TRUE(eventually([&] { return held("old") == "1"; }));
   fs::copy(path("b"), path("b.copy"), kCopy);
   ASSERT_TRUE(store_->put("old", "2"));
   ASSERT_TRUE(store_->put("new", "1"));
-  ASSERT_TRUE(soon([&] { return held("new") == "1" && settled(); }));
+  ASSERT_TRUE(eventually([&] { return held("new") == "1" && settled(); }));
   fs::rename(path("b"), path("b.disk"));
   fs::rename(path("b.copy"), path("b"));
-  EXPECT_TRUE(soon([&] { return held("new") == "1" && held("old") == "2"; })) << what_is_known();
+  EXPECT_TRUE(eventually([&] { return held("new") == "1" && held("old") == "2"; }))
+      << what_is_known();
 }
 
 TEST_F(Mishaps, a_primary_that_is_away_for_a_moment_loses_no_write) {
+  config_.failover.detection_window = test::kNever;
   open();
   ASSERT_TRUE(store_->put("k", "0"));
   std::atomic<bool> ended = false;
+  std::atomic<int> acknowledged = 0;
   std::set<std::string> may_be{"0"};  // the last that was acknowledged, and later ones in doubt
   std::thread writer([&] {
     for (int i = 1; !ended; ++i) {
       const auto put = store_->put("k", std::to_string(i));
-      if (put) may_be.clear();
+      if (put) {
+        may_be.clear();
+        ++acknowledged;
+      }
       if (put || put.error().outcome() == Outcome::unknown) may_be.insert(std::to_string(i));
     }
   });
   for (int i = 0; i < 5; ++i) {
-    std::this_thread::sleep_for(50ms);
+    const int before = acknowledged;
+    EXPECT_TRUE(eventually([&] { return acknowledged > before; }));
     fs::rename(path("p"), path("p.disk"));
     fs::create_directory(path("p"));
-    std::this_thread::sleep_for(50ms);
+    EXPECT_FALSE(store_->put("barrier", "1", {.timeout = 50ms}));
     EXPECT_TRUE(fs::is_empty(path("p")));
     fs::remove_all(path("p"));
     fs::rename(path("p.disk"), path("p"));
   }
   ended = true;
   writer.join();
-  ASSERT_TRUE(soon([&] { return may_be.contains(get("k")); })) << get("k");
+  ASSERT_TRUE(eventually([&] { return may_be.contains(get("k")); })) << get("k");
 }
 
 }  // namespace

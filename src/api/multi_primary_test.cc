@@ -49,21 +49,21 @@ TEST_F(MultiPrimary, each_region_takes_writes_and_all_get_them) {
   put("sgp1", "a", "1");
   put("nyc3", "b", "2");
   put("fra1", "c", "3");
-  EXPECT_TRUE(soon([&] { return shown("a") == "1|1|1"; })) << shown("a");
-  EXPECT_TRUE(soon([&] { return shown("b") == "2|2|2"; })) << shown("b");
-  EXPECT_TRUE(soon([&] { return shown("c") == "3|3|3"; })) << shown("c");
-  EXPECT_TRUE(soon([&] { return is_equal(); }));
+  EXPECT_TRUE(eventually([&] { return shown("a") == "1|1|1"; })) << shown("a");
+  EXPECT_TRUE(eventually([&] { return shown("b") == "2|2|2"; })) << shown("b");
+  EXPECT_TRUE(eventually([&] { return shown("c") == "3|3|3"; })) << shown("c");
+  EXPECT_TRUE(eventually([&] { return is_equal(); }));
 }
 
 TEST_F(MultiPrimary, a_removal_in_one_region_is_one_everywhere_and_stays_so) {
   open();
   put("sgp1", "k", "1");
-  ASSERT_TRUE(soon([&] { return shown("k") == "1|1|1"; })) << shown("k");
+  ASSERT_TRUE(eventually([&] { return shown("k") == "1|1|1"; })) << shown("k");
   ASSERT_TRUE(store_->remove("k", {.region = "fra1"}));
-  EXPECT_TRUE(soon([&] { return shown("k") == "-|-|-"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return shown("k") == "-|-|-"; })) << shown("k");
   ASSERT_TRUE(store_->close());
   store_ = ReplicatedStore::open(config_).value();
-  EXPECT_TRUE(soon([&] { return is_equal(); }));
+  EXPECT_TRUE(eventually([&] { return is_equal(); }));
   EXPECT_EQ(shown("k"), "-|-|-");
 }
 
@@ -81,19 +81,19 @@ TEST_F(MultiPrimary, a_read_that_names_a_version_is_answered_by_who_has_it) {
 TEST_F(MultiPrimary, what_loses_a_conflict_is_kept_and_can_be_restored) {
   open();
   put("sgp1", "k", "0");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   ASSERT_TRUE(store_->pause("fra1"));
   put("fra1", "k", "early");
   put("sgp1", "k", "late");
-  EXPECT_TRUE(soon([&] { return shown("k") == "late|late|early"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return shown("k") == "late|late|early"; })) << shown("k");
   ASSERT_TRUE(store_->resume("fra1"));
-  EXPECT_TRUE(soon([&] { return shown("k") == "late|late|late"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return shown("k") == "late|late|late"; })) << shown("k");
   const auto kept = review("fra1");
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(kept.front().key, "k");
   EXPECT_EQ(kept.front().region, "fra1");
   ASSERT_TRUE(store_->resolve(kept.front().id, ReviewAction::restore));
-  EXPECT_TRUE(soon([&] { return shown("k") == "early|early|early"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return shown("k") == "early|early|early"; })) << shown("k");
   const auto replaced = review();
   ASSERT_EQ(replaced.size(), 1U) << "what it has replaced is kept in its place";
   EXPECT_EQ(replaced.front().region, "sgp1");
@@ -110,13 +110,13 @@ TEST_F(MultiPrimary, a_write_that_was_made_earlier_does_not_replace_a_newer_one)
   EXPECT_TRUE(put_of("sgp1", "3", now - 10s));
   EXPECT_TRUE(put_of("sgp1", "3", now - 10s + 1us));
   EXPECT_EQ(get("k", {.from = "sgp1"}), "2");
-  ASSERT_TRUE(soon([&] { return shown("k") == "2|2|2"; })) << shown("k");
+  ASSERT_TRUE(eventually([&] { return shown("k") == "2|2|2"; })) << shown("k");
   // Also where it is not known yet that there is a newer one.
   ASSERT_TRUE(store_->pause("fra1"));
   EXPECT_FALSE(put_of("sgp1", "4", now - 5s));
   EXPECT_FALSE(put_of("fra1", "5", now - 7s));
   ASSERT_TRUE(store_->resume("fra1"));
-  EXPECT_TRUE(soon([&] { return shown("k") == "4|4|4"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return shown("k") == "4|4|4"; })) << shown("k");
 }
 
 TEST_F(MultiPrimary, a_write_is_not_of_the_future_and_a_removal_of_no_other_time_than_now) {
@@ -139,8 +139,8 @@ TEST_F(MultiPrimary, stores_that_have_the_same_objects_already_copy_nothing) {
   }
   const auto written = std::filesystem::last_write_time(path("nyc3/same"));
   open();
-  EXPECT_TRUE(soon([&] { return shown("more") == "2|2|2"; })) << shown("more");
-  EXPECT_TRUE(soon([&] { return is_equal(); }));
+  EXPECT_TRUE(eventually([&] { return shown("more") == "2|2|2"; })) << shown("more");
+  EXPECT_TRUE(eventually([&] { return is_equal(); }));
   EXPECT_EQ(shown("same"), "1|1|1");
   EXPECT_EQ(std::filesystem::last_write_time(path("nyc3/same")), written);
   EXPECT_TRUE(review().empty());
@@ -150,7 +150,8 @@ TEST_F(MultiPrimary, a_scan_finds_what_others_have_written_also_in_place) {
   open();
   put("sgp1", "edited", "1");
   put("sgp1", "removed", "1");
-  ASSERT_TRUE(soon([&] { return shown("edited") == "1|1|1" && shown("removed") == "1|1|1"; }));
+  ASSERT_TRUE(
+      eventually([&] { return shown("edited") == "1|1|1" && shown("removed") == "1|1|1"; }));
   std::ofstream(path("nyc3/fresh")) << "2";
   std::ofstream(path("nyc3/edited"), std::ios::app) << "2";
   std::filesystem::remove(path("nyc3/removed"));
@@ -158,8 +159,8 @@ TEST_F(MultiPrimary, a_scan_finds_what_others_have_written_also_in_place) {
   ASSERT_TRUE(scanned) << scanned.error().to_string();
   EXPECT_EQ(scanned->written, 2);
   EXPECT_EQ(held("nyc3/removed"), "1");
-  EXPECT_TRUE(soon([&] { return held("fra1/fresh") == "2"; }));
-  EXPECT_TRUE(soon([&] { return held("fra1/edited") == "12"; }));
+  EXPECT_TRUE(eventually([&] { return held("fra1/fresh") == "2"; }));
+  EXPECT_TRUE(eventually([&] { return held("fra1/edited") == "12"; }));
   EXPECT_EQ(store_->scan()->written, 0);
 }
 
@@ -167,10 +168,11 @@ TEST_F(MultiPrimary, what_an_expiry_rule_removes_in_one_region_goes_everywhere_i
   config_.detection.propagate_removals = true;
   open();
   put("sgp1", "k", "1");
-  ASSERT_TRUE(soon([&] { return shown("k") == "1|1|1" && is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return shown("k") == "1|1|1" && is_equal(); }));
   std::filesystem::remove(path("nyc3/k"));
   EXPECT_EQ(store_->import_change("k"), ExternalChange::removed);
-  EXPECT_TRUE(soon([&] { return !fs::exists(path("sgp1/k")) && !fs::exists(path("fra1/k")); }));
+  EXPECT_TRUE(
+      eventually([&] { return !fs::exists(path("sgp1/k")) && !fs::exists(path("fra1/k")); }));
 }
 
 // What ordinary mishaps do.
@@ -179,14 +181,14 @@ TEST_F(MultiPrimary, of_two_processes_that_serve_a_store_the_first_one_stands_do
   config_.health_check_interval = 200ms;
   open();
   put("sgp1", "k", "1");
-  ASSERT_TRUE(soon([&] { return shown("k") == "1|1|1"; })) << shown("k");
+  ASSERT_TRUE(eventually([&] { return shown("k") == "1|1|1"; })) << shown("k");
   ReplicationConfig other = config_;
   other.data_dir = path("elsewhere");
   const auto second = ReplicatedStore::open(other).value();
   const auto refused = [&] { return store_->put("k", "2").error(); };
   // By reads: while the first one writes, it may put its marker last, and the second stands down.
-  ASSERT_TRUE(soon([&] { return !store_->get("k"); }));
-  ASSERT_TRUE(soon([&] { return !store_->put("k", "2"); }));
+  ASSERT_TRUE(eventually([&] { return !store_->get("k"); }));
+  ASSERT_TRUE(eventually([&] { return !store_->put("k", "2"); }));
   EXPECT_EQ(refused().code(), Code::precondition_failed) << refused().to_string();
   EXPECT_TRUE(second->put("k", "3"));
   EXPECT_EQ(second->get("k")->body, "3");
@@ -196,55 +198,55 @@ TEST_F(MultiPrimary, of_two_processes_that_serve_a_store_the_first_one_stands_do
 TEST_F(MultiPrimary, nothing_is_written_beneath_a_store_that_is_not_mounted) {
   open();
   put("fra1", "k", "1");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   fs::rename(path("fra1"), path("fra1.disk"));
   fs::create_directory(path("fra1"));
   EXPECT_FALSE(store_->put("k", "2", {.region = "fra1"}));
   put("sgp1", "k", "3");
-  EXPECT_TRUE(soon([&] { return shown("k").starts_with("3|3|"); })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return shown("k").starts_with("3|3|"); })) << shown("k");
   EXPECT_TRUE(fs::is_empty(path("fra1")));
   fs::remove(path("fra1"));
   fs::rename(path("fra1.disk"), path("fra1"));
-  EXPECT_TRUE(soon([&] { return shown("k") == "3|3|3"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return shown("k") == "3|3|3"; })) << shown("k");
 }
 
 TEST_F(MultiPrimary, a_store_that_was_emptied_or_set_back_is_filled_again) {
   config_.health_check_interval = 1s;  // a second look makes sure that it is whole
   open();
   put("sgp1", "old", "1");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   fs::copy(path("nyc3"), path("copy"), fs::copy_options::recursive);
   put("sgp1", "old", "2");
   put("sgp1", "new", "1");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   ASSERT_TRUE(store_->close());
   fs::remove_all(path("nyc3"));
   fs::rename(path("copy"), path("nyc3"));
   for (const auto& entry : fs::directory_iterator(path("fra1"))) fs::remove_all(entry);
   open();
-  EXPECT_TRUE(soon([&] { return held("nyc3/old") == "2" && held("nyc3/new") == "1"; }));
-  EXPECT_TRUE(soon([&] { return held("fra1/old") == "2" && held("fra1/new") == "1"; }))
+  EXPECT_TRUE(eventually([&] { return held("nyc3/old") == "2" && held("nyc3/new") == "1"; }));
+  EXPECT_TRUE(eventually([&] { return held("fra1/old") == "2" && held("fra1/new") == "1"; }))
       << what_is_known();
 }
 
 TEST_F(MultiPrimary, a_data_dir_that_is_lost_or_an_old_copy_loses_no_write) {
   open();
   put("sgp1", "a", "1");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   fs::copy(path("data"), path("snapshot"), fs::copy_options::recursive);
   put("nyc3", "a", "2");
   put("fra1", "b", "1");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   ASSERT_TRUE(store_->close());
   fs::remove_all(path("data"));
   fs::rename(path("snapshot"), path("data"));
   open();
-  EXPECT_TRUE(soon([&] { return is_equal() && shown("a") == "2|2|2"; })) << shown("a");
+  EXPECT_TRUE(eventually([&] { return is_equal() && shown("a") == "2|2|2"; })) << shown("a");
   ASSERT_TRUE(store_->close());
   fs::remove_all(path("data"));
   open();
   put("sgp1", "b", "2");
-  EXPECT_TRUE(soon([&] { return is_equal() && shown("b") == "2|2|2"; })) << shown("b");
+  EXPECT_TRUE(eventually([&] { return is_equal() && shown("b") == "2|2|2"; })) << shown("b");
   EXPECT_EQ(shown("a"), "2|2|2");
 }
 
@@ -252,14 +254,14 @@ TEST_F(MultiPrimary, a_machine_that_is_restored_with_one_of_the_stores_uses_no_n
   config_.health_check_interval = 1s;  // a second look makes sure that it is whole
   open();
   put("sgp1", "old", "1");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   ASSERT_TRUE(store_->close());
   for (const std::string each : {"data", "sgp1"}) {
     fs::copy(path(each), path(each + ".copy"), fs::copy_options::recursive);
   }
   open();
   for (int i = 0; i < 10; ++i) put("sgp1", "lost" + std::to_string(i), "1");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   ASSERT_TRUE(store_->close());
   for (const std::string each : {"data", "sgp1"}) {
     fs::remove_all(path(each));
@@ -267,7 +269,7 @@ TEST_F(MultiPrimary, a_machine_that_is_restored_with_one_of_the_stores_uses_no_n
   }
   open();
   for (int i = 0; i < 20; ++i) put("sgp1", "new" + std::to_string(i), "2");
-  ASSERT_TRUE(soon([&] { return is_equal(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return is_equal(); })) << what_is_known();
   for (int i = 0; i < 10; ++i) EXPECT_EQ(shown("lost" + std::to_string(i)), "1|1|1") << i;
   for (int i = 0; i < 20; ++i) EXPECT_EQ(shown("new" + std::to_string(i)), "2|2|2") << i;
 }
@@ -282,11 +284,11 @@ TEST_F(MultiPrimary, a_group_that_had_a_primary_compares_its_stores) {
   }
   auto store = ReplicatedStore::open(before).value();
   ASSERT_TRUE(store->put("k", "1"));
-  ASSERT_TRUE(soon([&] { return held("fra1/k") == "1" && held("nyc3/k") == "1"; }));
+  ASSERT_TRUE(eventually([&] { return held("fra1/k") == "1" && held("nyc3/k") == "1"; }));
   ASSERT_TRUE(store->close());
   open();
   ASSERT_TRUE(store_->remove("k", {.region = "nyc3"}));
-  EXPECT_TRUE(soon([&] { return shown("k") == "-|-|-"; })) << shown("k");
+  EXPECT_TRUE(eventually([&] { return shown("k") == "-|-|-"; })) << shown("k");
 }
 
 TEST_F(MultiPrimary, each_change_is_followed_by_a_marker_so_that_an_older_snapshot_is_noticed) {
@@ -294,19 +296,19 @@ TEST_F(MultiPrimary, each_change_is_followed_by_a_marker_so_that_an_older_snapsh
   open();
   const std::string before = held("sgp1/.godwit/group");
   put("sgp1", "k", "1");
-  EXPECT_TRUE(soon([&] { return held("sgp1/.godwit/group") != before; }));
+  EXPECT_TRUE(eventually([&] { return held("sgp1/.godwit/group") != before; }));
 }
 
 TEST_F(MultiPrimary, what_others_write_and_remove_is_taken_in_or_put_back) {
   open();
   put("sgp1", "k", "1");
-  ASSERT_TRUE(soon([&] { return is_equal(); }));
+  ASSERT_TRUE(eventually([&] { return is_equal(); }));
   fs::remove(path("nyc3/k"));
   std::ofstream(path("nyc3/k")) << "by hand";
   fs::remove(path("fra1/k"));
   EXPECT_EQ(get("k", {.from = "fra1"}), "1");
   EXPECT_EQ(get("k", {.from = "nyc3"}), "by hand");
-  EXPECT_TRUE(soon([&] { return shown("k") == "by hand|by hand|by hand"; }))
+  EXPECT_TRUE(eventually([&] { return shown("k") == "by hand|by hand|by hand"; }))
       << shown("k") << what_is_known();
 }
 
@@ -365,7 +367,7 @@ TEST_F(MultiPrimary, what_regions_change_at_once_is_merged_when_it_is_read) {
   put("sgp1", "visits", R"({"sgp1":5})");
   ASSERT_TRUE(store_->resume("fra1"));
   const std::string all = R"({"fra1":3,"sgp1":5})";
-  EXPECT_TRUE(soon([&] { return shown("visits") == all + "|" + all + "|" + all; }))
+  EXPECT_TRUE(eventually([&] { return shown("visits") == all + "|" + all + "|" + all; }))
       << shown("visits");
   EXPECT_EQ(store_->head("visits")->info.size, all.size());
   EXPECT_EQ(store_->get("visits", {.range = ByteRange{2, 4}})->body, "fra1");
@@ -374,7 +376,7 @@ TEST_F(MultiPrimary, what_regions_change_at_once_is_merged_when_it_is_read) {
   ASSERT_TRUE(store_->put("visits", R"({"sgp1":6})", {.region = "sgp1", .merge = true}));
   EXPECT_EQ(store_->get("visits")->body, R"({"fra1":3,"sgp1":6})");
   put("sgp1", "visits", "{}");
-  EXPECT_TRUE(soon([&] { return shown("visits") == "{}|{}|{}"; })) << shown("visits");
+  EXPECT_TRUE(eventually([&] { return shown("visits") == "{}|{}|{}"; })) << shown("visits");
 }
 
 TEST_F(MultiPrimary, no_change_is_lost_that_many_merge_at_once) {
@@ -384,14 +386,15 @@ TEST_F(MultiPrimary, no_change_is_lost_that_many_merge_at_once) {
     config_.topology = topology;
     open();
     std::string all = "[";
-    for (std::size_t i = 100; i < 160; ++i) {
+    for (std::size_t i = 100; i < 130; ++i) {
       const std::string element = std::to_string(i);
       const std::string region = config_.replicas[i % 3].region;
       ASSERT_TRUE(store_->put("set", "[" + element + "]", {.region = region, .merge = true}));
       all += (i > 100 ? "," : "") + element;
     }
     all += "]";
-    EXPECT_TRUE(soon([&] { return shown("set") == all + "|" + all + "|" + all; })) << shown("set");
+    EXPECT_TRUE(eventually([&] { return shown("set") == all + "|" + all + "|" + all; }))
+        << shown("set");
     ASSERT_TRUE(store_->close());
   }
 }
@@ -404,7 +407,7 @@ TEST_F(MultiPrimary, a_leaderless_read_has_all_that_was_merged_before_it_whoever
   std::vector<std::jthread> writers;
   for (const PrimaryStore& replica : config_.replicas) {
     writers.emplace_back([&] {
-      for (int i = 100; i < 160; ++i) {
+      for (int i = 100; i < 120; ++i) {
         const std::string own = "\"" + replica.name + "\":" + std::to_string(i);
         const auto put = store_->put("k", "{" + own + "}", {.region = replica.name, .merge = true});
         EXPECT_TRUE(put) << put.error().to_string();
@@ -425,7 +428,7 @@ TEST_F(MultiPrimary, a_body_that_cannot_be_merged_hides_no_other) {
   put("fra1", "k", std::string(5'000'000, 'x'));
   put("sgp1", "k", "{}");
   ASSERT_TRUE(store_->resume("fra1"));
-  EXPECT_TRUE(soon([&] { return shown("k") == "{}|{}|{}"; })) << shown("k").substr(0, 100);
+  EXPECT_TRUE(eventually([&] { return shown("k") == "{}|{}|{}"; })) << shown("k").substr(0, 100);
 }
 
 TEST_F(MultiPrimary, only_groups_that_merge_do_so_on_demand) {

@@ -1,28 +1,12 @@
 // Nodes that each serve a store of their own, and follow one another over HTTP.
-#include <arpa/inet.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <fstream>
 
+#include "support/reserved_port.h"
 #include "support/store_fixture.h"
 #include "support/test_certificates.h"
 
 namespace godwit {
 namespace {
-
-/// One that nobody has at this moment.
-std::uint16_t free_port() {
-  const int socket = ::socket(AF_INET, SOCK_STREAM, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
-  EXPECT_EQ(::bind(socket, reinterpret_cast<const sockaddr*>(&address), size), 0);
-  EXPECT_EQ(::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &size), 0);
-  ::close(socket);
-  return ntohs(address.sin_port);
-}
 
 class Nodes : public StoreTest {
  protected:
@@ -38,7 +22,7 @@ class Nodes : public StoreTest {
                              .health_check_timeout = patience_,
                              .late_write_window = 1s};
     for (std::size_t i = 0; i < kNames.size(); ++i) {
-      const std::string at = "127.0.0.1:" + std::to_string(ports_[i]);
+      const std::string at = "127.0.0.1:" + std::to_string(ports_[i].number());
       PrimaryStore replica{.name = kNames[i], .region = kNames[i]};
       if (name == kNames[i]) {
         replica.url = path(name);
@@ -77,13 +61,18 @@ class Nodes : public StoreTest {
     const auto status = node->status();
     return *std::ranges::find(status->targets, store, &TargetStatus::name);
   }
+  /// Returns true if the node that serves `store` has rejected the token of `node`.
+  static bool token_is_rejected(const Node& node, const std::string& store) {
+    const TargetStatus status = status_of(node, store);
+    return status.health == Health::unhealthy && status.last_error.contains("the same token");
+  }
   void copy(const std::string& from, const std::string& to) const {
     fs::copy(path(from), path(to), fs::copy_options::recursive);
   }
 
   Topology topology_ = Topology::multi_primary;
   Duration patience_ = 5s;
-  std::array<std::uint16_t, 3> ports_{free_port(), free_port(), free_port()};
+  std::array<test::ReservedPort, 3> ports_;
 };
 
 TEST_F(Nodes, each_region_writes_at_home_and_all_have_the_same) {
@@ -94,14 +83,14 @@ TEST_F(Nodes, each_region_writes_at_home_and_all_have_the_same) {
   ASSERT_TRUE(sgp1->put("plan", "1"));
   ASSERT_TRUE(nyc3->put("photo", large, {.metadata = {.content_type = "image/jpeg"}}));
   for (const Node* const node : {&sgp1, &nyc3, &fra1}) {
-    EXPECT_TRUE(soon([&] { return shown(*node, "plan") == "1"; })) << shown(*node, "plan");
-    EXPECT_TRUE(soon([&] { return shown(*node, "photo") == large; }));
+    EXPECT_TRUE(eventually([&] { return shown(*node, "plan") == "1"; })) << shown(*node, "plan");
+    EXPECT_TRUE(eventually([&] { return shown(*node, "photo") == large; }));
     EXPECT_EQ((*node)->head("photo")->info.metadata.content_type, "image/jpeg");
   }
   ASSERT_TRUE(fra1->remove("plan"));
-  EXPECT_TRUE(soon([&] { return shown(sgp1, "plan") == "not_found"; }));
-  EXPECT_TRUE(soon([&] { return shown(nyc3, "plan") == "not_found"; }));
-  EXPECT_TRUE(soon([&] { return has_all(sgp1) && has_all(nyc3) && has_all(fra1); }));
+  EXPECT_TRUE(eventually([&] { return shown(sgp1, "plan") == "not_found"; }));
+  EXPECT_TRUE(eventually([&] { return shown(nyc3, "plan") == "not_found"; }));
+  EXPECT_TRUE(eventually([&] { return has_all(sgp1) && has_all(nyc3) && has_all(fra1); }));
 }
 
 TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
@@ -109,7 +98,7 @@ TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(sgp1->put("both", "0"));
   ASSERT_TRUE(sgp1->put("removed", "0"));
-  ASSERT_TRUE(soon([&] { return shown(nyc3, "both") + shown(nyc3, "removed") == "00"; }));
+  ASSERT_TRUE(eventually([&] { return shown(nyc3, "both") + shown(nyc3, "removed") == "00"; }));
   nyc3.reset();
   ASSERT_TRUE(sgp1->put("both", "early"));
   ASSERT_TRUE(sgp1->remove("removed"));
@@ -120,10 +109,10 @@ TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
   ASSERT_TRUE(nyc3->put("both", "late"));
   sgp1 = start("sgp1");
   for (const Node* const node : {&sgp1, &nyc3}) {
-    EXPECT_TRUE(soon([&] { return shown(*node, "both") == "late"; })) << shown(*node, "both");
-    EXPECT_TRUE(soon([&] { return shown(*node, "removed") == "not_found"; }));
+    EXPECT_TRUE(eventually([&] { return shown(*node, "both") == "late"; })) << shown(*node, "both");
+    EXPECT_TRUE(eventually([&] { return shown(*node, "removed") == "not_found"; }));
   }
-  EXPECT_TRUE(soon([&] { return sgp1->review()->items.size() == 1; })) << "what lost is kept";
+  EXPECT_TRUE(eventually([&] { return sgp1->review()->items.size() == 1; })) << "what lost is kept";
 }
 
 TEST_F(Nodes, each_tells_of_a_region_that_goes_how_much_waits_for_it_and_when_it_is_back) {
@@ -132,39 +121,39 @@ TEST_F(Nodes, each_tells_of_a_region_that_goes_how_much_waits_for_it_and_when_it
   Node nyc3 = start("nyc3");
   const Node fra1 = start("fra1");
   ASSERT_TRUE(sgp1->put("k", "0"));
-  ASSERT_TRUE(soon([&] { return has_all(sgp1) && has_all(fra1); }));
-  ASSERT_TRUE(soon([&] { return has_told(sgp1, EventType::target_healthy, "nyc3"); }));
+  ASSERT_TRUE(eventually([&] { return has_all(sgp1) && has_all(fra1); }));
+  ASSERT_TRUE(eventually([&] { return has_told(sgp1, EventType::target_healthy, "nyc3"); }));
   nyc3.reset();
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(sgp1->put("k" + std::to_string(i), "1"));
   for (const Node* const node : {&sgp1, &fra1}) {
-    EXPECT_TRUE(soon([&] { return has_told(*node, EventType::target_unhealthy, "nyc3"); }));
-    EXPECT_TRUE(soon([&] { return seen_by(*node, "nyc3").tasks == 100; }));
+    EXPECT_TRUE(eventually([&] { return has_told(*node, EventType::target_unhealthy, "nyc3"); }));
+    EXPECT_TRUE(eventually([&] { return seen_by(*node, "nyc3").tasks == 100; }));
     EXPECT_TRUE(seen_by(*node, "nyc3").is_known);
   }
   nyc3 = start("nyc3");
-  EXPECT_TRUE(soon([&] { return seen_by(fra1, "nyc3").health == Health::healthy; }));
-  EXPECT_TRUE(soon([&] { return seen_by(fra1, "nyc3").tasks == 0; }));
+  EXPECT_TRUE(eventually([&] { return seen_by(fra1, "nyc3").health == Health::healthy; }));
+  EXPECT_TRUE(eventually([&] { return seen_by(fra1, "nyc3").tasks == 0; }));
 }
 
 TEST_F(Nodes, a_region_whose_disk_is_not_mounted_is_told_by_all_in_its_own_words) {
   const Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(sgp1->put("k", "1"));
-  ASSERT_TRUE(soon([&] { return shown(nyc3, "k") == "1"; }));
+  ASSERT_TRUE(eventually([&] { return shown(nyc3, "k") == "1"; }));
   nyc3.reset();
   fs::rename(path("nyc3"), path("disk"));
   fs::create_directory(path("nyc3"));
   nyc3 = start("nyc3");
   const std::array<const Node*, 2> tellers{&nyc3, &sgp1};
   for (const Node* const node : tellers) {
-    ASSERT_TRUE(soon([&] { return seen_by(*node, "nyc3").health == Health::unhealthy; }));
-    EXPECT_TRUE(soon([&] {
+    ASSERT_TRUE(eventually([&] { return seen_by(*node, "nyc3").health == Health::unhealthy; }));
+    EXPECT_TRUE(eventually([&] {
       return seen_by(*node, "nyc3").last_error.contains("another directory");
     })) << seen_by(*node, "nyc3").last_error;
   }
   fs::remove_all(path("nyc3"));
   fs::rename(path("disk"), path("nyc3"));
-  EXPECT_TRUE(soon([&] { return seen_by(sgp1, "nyc3").health == Health::healthy; }));
+  EXPECT_TRUE(eventually([&] { return seen_by(sgp1, "nyc3").health == Health::healthy; }));
 }
 
 TEST_F(Nodes, a_node_that_has_lost_its_data_dir_gets_all_that_it_lacks) {
@@ -172,14 +161,14 @@ TEST_F(Nodes, a_node_that_has_lost_its_data_dir_gets_all_that_it_lacks) {
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(nyc3->put("own", "1"));
   ASSERT_TRUE(sgp1->put("removed", "1"));
-  ASSERT_TRUE(soon([&] { return shown(sgp1, "own") + shown(nyc3, "removed") == "11"; }));
+  ASSERT_TRUE(eventually([&] { return shown(sgp1, "own") + shown(nyc3, "removed") == "11"; }));
   nyc3.reset();
   fs::remove_all(path("data-nyc3"));
   ASSERT_TRUE(sgp1->remove("removed"));
   ASSERT_TRUE(sgp1->put("new", "2"));
   nyc3 = start("nyc3");
-  EXPECT_TRUE(soon([&] { return shown(nyc3, "new") == "2"; })) << shown(nyc3, "new");
-  EXPECT_TRUE(soon([&] { return shown(nyc3, "removed") == "not_found"; }));
+  EXPECT_TRUE(eventually([&] { return shown(nyc3, "new") == "2"; })) << shown(nyc3, "new");
+  EXPECT_TRUE(eventually([&] { return shown(nyc3, "removed") == "not_found"; }));
   EXPECT_EQ(shown(nyc3, "own"), "1");
   EXPECT_EQ(shown(sgp1, "removed"), "not_found") << "it does not come back";
 }
@@ -188,17 +177,20 @@ TEST_F(Nodes, a_write_waits_for_the_other_regions_where_it_is_told_to) {
   const Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   const Node fra1 = start("fra1");
-  const auto receipt = sgp1->put("k", "1", {.mode = Mode::sync, .timeout = 10s});
+  const auto receipt = sgp1->put("k", "1", {.mode = Mode::sync, .timeout = kHangLimit});
   ASSERT_TRUE(receipt) << receipt.error().to_string();
   EXPECT_EQ(receipt->targets.size(), 3U);
   EXPECT_TRUE(std::ranges::all_of(
       receipt->targets, [](const TargetAck& each) { return each.ack == Ack::acknowledged; }));
   EXPECT_EQ(shown(nyc3, "k") + shown(fra1, "k"), "11");
   nyc3.reset();
-  EXPECT_TRUE(sgp1->put("k", "2", {.mode = Mode::semi_sync, .timeout = 10s}));
-  const auto refused = sgp1->put("k", "3", {.mode = Mode::sync, .timeout = 1s});
-  EXPECT_NE(refused.error().to_string().find("2 of 3 stores have the write"), std::string::npos)
-      << refused.error().to_string();
+  EXPECT_TRUE(sgp1->put("k", "2", {.mode = Mode::semi_sync, .timeout = kHangLimit}));
+  // The write is repeated if the node that is up misses the short timeout too.
+  std::string error;
+  EXPECT_TRUE(eventually([&] {
+    error = sgp1->put("k", "3", {.mode = Mode::sync, .timeout = 1s}).error().to_string();
+    return error.contains("2 of 3 stores have the write");
+  })) << error;
 }
 
 TEST_F(Nodes, each_read_sees_what_any_node_has_acknowledged) {
@@ -210,11 +202,11 @@ TEST_F(Nodes, each_read_sees_what_any_node_has_acknowledged) {
       const std::string value = std::to_string(i);
       const Node& writer = nodes[i % nodes.size()];
       const Node& reader = nodes[(i + 1) % nodes.size()];
-      const auto put = writer->put("k", value, {.timeout = 10s});
+      const auto put = writer->put("k", value, {.timeout = kHangLimit});
       ASSERT_TRUE(put) << put.error().to_string();
       EXPECT_EQ(shown(reader, "k"), value);
       if (i % 3 != 0) continue;
-      ASSERT_TRUE(reader->remove("k", {.timeout = 10s}));
+      ASSERT_TRUE(reader->remove("k", {.timeout = kHangLimit}));
       EXPECT_EQ(shown(writer, "k"), "not_found");
     }
   };
@@ -233,10 +225,10 @@ TEST_F(Nodes, one_with_an_empty_disk_votes_only_once_it_has_read_all_others) {
   Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   Node fra1 = start("fra1");
-  ASSERT_TRUE(soon([&] { return sgp1->put("k", "old", {.mode = Mode::sync}).has_value(); }));
-  ASSERT_TRUE(soon([&] { return seen_by(nyc3, "sgp1").caught_up; })) << "then it votes";
+  ASSERT_TRUE(eventually([&] { return sgp1->put("k", "old", {.mode = Mode::sync}).has_value(); }));
+  ASSERT_TRUE(eventually([&] { return seen_by(nyc3, "sgp1").caught_up; })) << "then it votes";
   fra1.reset();
-  ASSERT_TRUE(soon([&] { return nyc3->put("k", "new").has_value(); }));
+  ASSERT_TRUE(eventually([&] { return nyc3->put("k", "new").has_value(); }));
   sgp1.reset();
   fs::remove_all(path("data-sgp1"));
   fs::remove_all(path("sgp1"));
@@ -253,7 +245,7 @@ TEST_F(Nodes, one_with_an_empty_disk_votes_only_once_it_has_read_all_others) {
   const std::string told = status_of(sgp1, "sgp1").last_error;
   EXPECT_NE(told.find("nyc3 has not answered"), std::string::npos) << told;
   nyc3 = start("nyc3");
-  EXPECT_TRUE(soon([&] { return shown(fra1, "k") + shown(sgp1, "k") == "newnew"; }));
+  EXPECT_TRUE(eventually([&] { return shown(fra1, "k") + shown(sgp1, "k") == "newnew"; }));
 }
 
 TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
@@ -265,7 +257,7 @@ TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
   Node sgp1 = ReplicatedStore::open(pair_of("sgp1")).value();
   const Node nyc3 = ReplicatedStore::open(pair_of("nyc3")).value();
   ASSERT_TRUE(sgp1->put("k0", "0"));
-  ASSERT_TRUE(soon([&] { return shown(nyc3, "k0") == "0"; }));
+  ASSERT_TRUE(eventually([&] { return shown(nyc3, "k0") == "0"; }));
   sgp1.reset();
   copy("sgp1", "clone");
   copy("data-sgp1", "data-clone");
@@ -273,16 +265,16 @@ TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
   ReplicationConfig config = pair_of("sgp1");
   config.data_dir = path("data-clone");
   config.replicas[0].url = path("clone");
-  config.nodes.listen = "127.0.0.1:" + std::to_string(ports_[2]);
+  config.nodes.listen = "127.0.0.1:" + std::to_string(ports_[2].number());
   const Node clone = ReplicatedStore::open(config).value();
-  EXPECT_TRUE(sgp1->put("k1", "1", {.mode = Mode::sync, .timeout = 10s}));
+  EXPECT_TRUE(sgp1->put("k1", "1", {.mode = Mode::sync, .timeout = kHangLimit}));
   EXPECT_FALSE(clone->put("k2", "2", {.mode = Mode::sync, .timeout = 10s}));
   EXPECT_EQ(shown(nyc3, "k2"), "not_found");
-  EXPECT_TRUE(soon([&] { return !clone->put("k3", "3"); })) << "nobody would ever follow it";
-  EXPECT_TRUE(soon([&] { return !status_of(nyc3, "sgp1").last_error.empty(); }));
-  EXPECT_TRUE(soon([&] { return !status_of(sgp1, "sgp1").last_error.empty(); }));
+  EXPECT_TRUE(eventually([&] { return !clone->put("k3", "3"); })) << "nobody would ever follow it";
+  EXPECT_TRUE(eventually([&] { return !status_of(nyc3, "sgp1").last_error.empty(); }));
+  EXPECT_TRUE(eventually([&] { return !status_of(sgp1, "sgp1").last_error.empty(); }));
   EXPECT_EQ(status_of(clone, "sgp1").health, Health::unhealthy);
-  EXPECT_TRUE(sgp1->put("k4", "4", {.mode = Mode::sync, .timeout = 10s}));
+  EXPECT_TRUE(sgp1->put("k4", "4", {.mode = Mode::sync, .timeout = kHangLimit}));
 }
 
 TEST_F(Nodes, one_that_has_other_settings_is_refused_and_both_values_are_named) {
@@ -294,9 +286,9 @@ TEST_F(Nodes, one_that_has_other_settings_is_refused_and_both_values_are_named) 
   const auto names_both = [](const std::string& text) {
     return text.contains("'leaderless'") && text.contains("'multi_primary'");
   };
-  EXPECT_TRUE(soon([&] { return names_both(status_of(sgp1, "fra1").last_error); }));
-  EXPECT_TRUE(soon([&] { return names_both(status_of(fra1, "sgp1").last_error); }));
-  EXPECT_TRUE(soon([&] { return names_both(status_of(fra1, "nyc3").last_error); }));
+  EXPECT_TRUE(eventually([&] { return names_both(status_of(sgp1, "fra1").last_error); }));
+  EXPECT_TRUE(eventually([&] { return names_both(status_of(fra1, "sgp1").last_error); }));
+  EXPECT_TRUE(eventually([&] { return names_both(status_of(fra1, "nyc3").last_error); }));
   sgp1.reset();
   nyc3.reset();
   const auto refused = fra1->put("k", "alone");
@@ -316,14 +308,11 @@ TEST_F(Nodes, who_has_another_token_hears_nothing) {
   const Node sgp1 = start("sgp1");
   ReplicationConfig config = config_of("nyc3");
   config.nodes.token = "another";
-  const Node nyc3 = ReplicatedStore::open(config).value();
   ASSERT_TRUE(sgp1->put("k", "1"));
-  std::this_thread::sleep_for(300ms);
+  const Node nyc3 = ReplicatedStore::open(config).value();
+  ASSERT_TRUE(eventually([&] { return token_is_rejected(nyc3, "sgp1"); }))
+      << status_of(nyc3, "sgp1").last_error;
   EXPECT_EQ(shown(nyc3, "k"), "not_found");
-  const auto status = nyc3->status();
-  const auto seen = std::ranges::find(status->targets, "sgp1", &TargetStatus::name);
-  EXPECT_EQ(seen->health, Health::unhealthy);
-  EXPECT_NE(seen->last_error.find("the same token"), std::string::npos) << seen->last_error;
 }
 
 TEST_F(Nodes, a_token_is_exchanged_while_writes_go_on) {
@@ -332,7 +321,7 @@ TEST_F(Nodes, a_token_is_exchanged_while_writes_go_on) {
   const auto both_write = [&](const std::string& value) {
     ASSERT_TRUE(sgp1->put("a", value));
     ASSERT_TRUE(nyc3->put("b", value));
-    EXPECT_TRUE(soon([&] { return shown(nyc3, "a") + shown(sgp1, "b") == value + value; }));
+    EXPECT_TRUE(eventually([&] { return shown(nyc3, "a") + shown(sgp1, "b") == value + value; }));
   };
   both_write("1");
   for (const std::string tokens : {"secret\nfresh", "fresh\r\nsecret", "fresh"}) {
@@ -342,7 +331,8 @@ TEST_F(Nodes, a_token_is_exchanged_while_writes_go_on) {
     both_write(tokens + " there");
   }
   const Node fra1 = start("fra1");
-  std::this_thread::sleep_for(200ms);
+  ASSERT_TRUE(eventually(
+      [&] { return token_is_rejected(fra1, "sgp1") && token_is_rejected(fra1, "nyc3"); }));
   EXPECT_EQ(shown(fra1, "a"), "not_found") << "the old token is still good";
 }
 
@@ -371,9 +361,10 @@ TEST_F(Nodes, a_certificate_and_its_authority_are_renewed_in_their_files) {
   renew_files();
   ASSERT_TRUE(sgp1->renew_nodes({.token = "secret", .certificate_file = path("own.pem")}));
   const Node nyc3 = start_secured("nyc3");
-  EXPECT_TRUE(soon([&] { return shown(nyc3, "k") == "1"; })) << "it shows the old certificate";
+  EXPECT_TRUE(eventually([&] { return shown(nyc3, "k") == "1"; }))
+      << "it shows the old certificate";
   ASSERT_TRUE(nyc3->put("k", "2"));
-  EXPECT_TRUE(soon([&] { return shown(sgp1, "k") == "2"; })) << "it trusts the old authority";
+  EXPECT_TRUE(eventually([&] { return shown(sgp1, "k") == "2"; })) << "it trusts the old authority";
 }
 
 TEST_F(Nodes, the_url_of_a_node_may_have_a_path_and_nothing_more) {
@@ -386,8 +377,9 @@ TEST_F(Nodes, the_url_of_a_node_may_have_a_path_and_nothing_more) {
     const auto status = nyc3->status();
     return std::ranges::find(status->targets, "sgp1", &TargetStatus::name)->last_error;
   };
-  EXPECT_TRUE(soon([&] { return trouble().find(url + "/godwit/documents") != std::string::npos; }))
-      << trouble();
+  EXPECT_TRUE(eventually([&] {
+    return trouble().find(url + "/godwit/documents") != std::string::npos;
+  })) << trouble();
   for (const std::string& wrong :
        {std::string("ftp://example.com"), url + "/godwit?x", url + "#x",
         std::string("https://user:secret@example.com"), std::string("nyc3.example.com:7071")}) {

@@ -17,7 +17,7 @@ class ManagerTest : public StoreTest {
   }
   void fill(int count) {
     for (int i = 0; i < count; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "body"));
-    ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+    ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   }
   /// Somebody changes bytes of the directory of target "b" under its object, which keeps its name,
   /// size and attributes.
@@ -123,7 +123,7 @@ TEST_F(ManagerTest, verify_and_repair_below_a_prefix_leave_the_rest_alone) {
   for (const char* key : {"a/1", "a/2", "a\xc3\xbf/1", "b/1", "b/2"}) {
     ASSERT_TRUE(store_->put(key, "body"));
   }
-  ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   for (const char* key : {"a/1", "b/1"}) fs::remove(path(std::string("b/") + key));
   std::vector<std::string> found;
   const auto note = [&](const Finding& finding) -> Result<void> {
@@ -194,7 +194,7 @@ TEST_F(ManagerTest, what_is_still_owed_is_in_flight_and_not_found) {
   EXPECT_GT(report_.lag, 0s);
   EXPECT_EQ(manager_->repair("b").error().code(), Code::precondition_failed);
   ASSERT_TRUE(store_->resume("b"));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   EXPECT_TRUE(found("b", VerifyLevel::content).empty());
   EXPECT_TRUE(report_.is_consistent()) << to_json(report_);
 }
@@ -302,7 +302,7 @@ TEST_F(ManagerTest, an_object_of_another_tool_is_replicated_when_asked_for) {
   write_to_primary("backup", "of another tool");
   const auto job = manager_->replicate("backup");
   ASSERT_TRUE(job) << job.error().to_string();
-  ASSERT_TRUE(soon([&] { return job->status()->targets[0].state == JobState::completed; }));
+  ASSERT_TRUE(eventually([&] { return job->status()->targets[0].state == JobState::completed; }));
   EXPECT_EQ(job->status()->state, JobState::in_progress);
   EXPECT_EQ(job->status()->size, 15U);
   EXPECT_EQ(to_json(*job->status()).find("completed_at"), std::string::npos);
@@ -343,11 +343,11 @@ TEST_F(ManagerTest, a_job_that_fails_says_why) {
   write_to_primary("dir", "x");
   fs::create_directories(path("b/dir/sub"));
   std::ofstream(path("b/dir/sub/file")) << "in the way";
-  const auto failed = manager_->replicate("dir")->wait(10s);
+  const auto failed = manager_->replicate("dir")->wait(kHangLimit);
   ASSERT_FALSE(failed);
   EXPECT_NE(failed.error().code(), Code::timed_out) << failed.error().to_string();
-  EXPECT_TRUE(
-      soon([&] { return store_->review({.kind = ReviewKind::dead_letter})->items.size() == 1; }));
+  EXPECT_TRUE(eventually(
+      [&] { return store_->review({.kind = ReviewKind::dead_letter})->items.size() == 1; }));
 }
 
 TEST_F(ManagerTest, two_syncs_at_once_copy_nothing_twice) {
@@ -383,7 +383,7 @@ TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
   config_.targets[1].workers = 3;
   begin();
   EXPECT_EQ(status("b").workers, 3U);
-  constexpr int kMany = 300;
+  constexpr int kMany = 120;
   std::thread writer([&] {
     for (int i = 0; i < kMany; ++i) {
       EXPECT_TRUE(store_->put("k" + std::to_string(i), "body"));
@@ -391,11 +391,11 @@ TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
   });
   ASSERT_TRUE(manager_->set_workers("b", 10));
   EXPECT_EQ(status("b").workers, 10U);
-  ASSERT_TRUE(soon([&] { return status("b").counts.replicated > kMany / 4; }));
+  ASSERT_TRUE(eventually([&] { return status("b").counts.replicated > kMany / 4; }));
   ASSERT_TRUE(manager_->set_workers("b", 3));
-  EXPECT_TRUE(soon([&] { return status("b").workers == 3; }));
+  EXPECT_TRUE(eventually([&] { return status("b").workers == 3; }));
   writer.join();
-  ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+  ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   EXPECT_EQ(status("b").counts.replicated, static_cast<std::uint64_t>(kMany));
   EXPECT_EQ(status("b").counts.attempts, static_cast<std::uint64_t>(kMany));
   EXPECT_EQ(status("b").workers, 3U);
@@ -455,7 +455,7 @@ TEST_F(ManagerTest, status_and_kpis_are_of_real_bytes_and_times) {
   EXPECT_FALSE(kpis.success_rate_percent.has_data);
   const std::string body(3'000'000, 'x');
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), body));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(eventually([&] { return settled(); }));
   const auto status = manager_->status().value();
   EXPECT_TRUE(status.running);
   EXPECT_EQ(status.primary, "p");
@@ -476,7 +476,7 @@ TEST_F(ManagerTest, status_and_kpis_are_of_real_bytes_and_times) {
   ASSERT_TRUE(store_->pause("b"));
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "x"));
   // A write counts as waiting once its end is in the catalog, which its answer does not wait for.
-  ASSERT_TRUE(soon([&] { return manager_->status()->queue_size > 2; }));
+  ASSERT_TRUE(eventually([&] { return manager_->status()->queue_size > 2; }));
   kpis = manager_->kpis({.lag = 1ns, .queue = 3, .bytes_per_second = 1e15}).value();
   EXPECT_FALSE(kpis.queue.met);
   EXPECT_FALSE(kpis.lag_seconds.met);

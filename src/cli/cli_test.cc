@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <sstream>
 
 #include "cli/app.h"
@@ -559,8 +560,10 @@ TEST(App, a_verify_that_proves_nothing_is_no_success) {
 }
 
 TEST(App, the_last_line_of_json_is_the_summary) {
-  const Ended ended = run(
-      {"--json", "sync", "--state-dir", testing::TempDir() + "godwit-cli", "memory:a", "memory:b"});
+  std::string state = testing::TempDir() + "godwit-cli-XXXXXX";
+  ASSERT_NE(::mkdtemp(state.data()), nullptr);
+  const Ended ended = run({"--json", "sync", "--state-dir", state, "memory:a", "memory:b"});
+  std::filesystem::remove_all(state);
   EXPECT_EQ(ended.code, kDone) << ended.err;
   EXPECT_TRUE(ended.out.starts_with("{\"event\":\"summary\",\"total\":0,")) << ended.out;
 }

@@ -4,8 +4,6 @@ godwit_add_library(http
   DEPS base world
   TESTS http_test.cc sigv4_test.cc client_test.cc client_fault_test.cc
         pool_test.cc request_parser_test.cc server_test.cc tls_test.cc)
-set_source_files_properties(client_fault_test.cc pool_test.cc server_test.cc tls_test.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(GODWIT_TESTS)
   target_compile_definitions(http_test PRIVATE
     GODWIT_HTTP_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/testdata")

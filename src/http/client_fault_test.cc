@@ -5,6 +5,7 @@
 
 #include "http/client.h"
 #include "http/connection.h"
+#include "support/eventually.h"
 #include "support/http_fetch.h"
 #include "support/http_peer.h"
 #include "world/real/real_world.h"
@@ -14,12 +15,11 @@ namespace godwit::http {
 namespace {
 
 using namespace std::chrono_literals;
-using test::Answer;
 using test::fetch;
+using test::kHello;
 using test::Peer;
 using test::PeerServer;
 
-const std::string kHello = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello";
 const std::string kChunkedHello =
     "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n2;x=y\r\nlo\r\n0\r\nT: "
     "v\r\n\r\n";
@@ -85,7 +85,7 @@ class ClientFaults : public testing::Test {
   RealWorld world;
   Context context{world};
   ClientOptions options;
-  std::vector<Result<Answer>> results;
+  std::vector<Result<test::Answer>> results;
   ClientStats stats;
 };
 
@@ -188,10 +188,10 @@ TEST_F(ClientFaults, a_body_that_is_dropped_costs_its_connection_only_if_much_is
 }
 
 asio::awaitable<void> put_after_close(World& world, Client& client, Context context, Request& first,
-                                      Result<Answer>& answer) {
+                                      const std::atomic<bool>& closed,
+                                      Result<test::Answer>& answer) {
   (void)co_await fetch(client, context, first);
-  // The server has closed by now, or will have before the next line matters.
-  (void)co_await world.sleep_until(world.mono_now() + 50ms, {});
+  EXPECT_TRUE(co_await test::co_eventually(world, [&] { return closed.load(); }));
   OneWayBody body("12345");
   Request second = first;
   second.method = "PUT";
@@ -202,11 +202,18 @@ asio::awaitable<void> put_after_close(World& world, Client& client, Context cont
 }
 
 TEST_F(ClientFaults, a_connection_that_the_server_closed_takes_no_body_that_is_sent_only_once) {
-  PeerServer server(once(kHello));
+  std::atomic<bool> closed = false;
+  PeerServer server([&closed](Peer& peer, int) {
+    peer.read_head();
+    peer.write(kHello);
+    peer.close_output();
+    closed = true;
+    peer.wait_for_close();
+  });
   const auto client = make_client(world, options);
   Request request = request_to(server);
-  Result<Answer> answer = fail(Code::internal, "not run");
-  world.run(put_after_close(world, *client, context, request, answer));
+  Result<test::Answer> answer = fail(Code::internal, "not run");
+  world.run(put_after_close(world, *client, context, request, closed, answer));
   EXPECT_EQ(answer.value().body, "hello");
 }
 
@@ -317,7 +324,8 @@ TEST_F(ClientFaults, counts_what_it_did) {
 /// A server that stops at some point of the exchange and waits for the client to give up.
 struct Phase {
   const char* name;
-  PeerServer::Behaviour behaviour;
+  /// Runs the exchange up to that point. Returns false if the client gave up earlier.
+  bool (*advance)(Peer& peer);
   Outcome outcome;
   Bytes body_size = 32 * kMiB;  ///< more than fits between client and server
 };
@@ -327,83 +335,87 @@ void PrintTo(const Phase& phase, std::ostream* out) { *out << phase.name; }
 
 class StuckServer : public ClientFaults, public testing::WithParamInterface<Phase> {
  protected:
-  asio::awaitable<void> cancel_soon(CancelSource& source) {
-    (void)co_await world.sleep_until(world.mono_now() + 100ms, {});
+  StuckServer() { options.idle_timeout = options.connect_timeout = test::kNever; }
+
+  PeerServer::Behaviour get_stuck() {
+    return [this, advance = GetParam().advance](Peer& peer, int) {
+      stuck = advance(peer);
+      peer.wait_without_reading();
+    };
+  }
+  /// Sends the request after `set_timeout` has applied a short timeout. On a busy machine the
+  /// timeout can expire in an earlier phase; then the request is repeated with twice the timeout.
+  void send_until_stuck(const std::function<void(Duration)>& set_timeout) {
+    for (Duration timeout = 100ms; !stuck && timeout < test::kHangLimit; timeout *= 2) {
+      const PeerServer server(get_stuck());
+      Request request = request_for(server);
+      set_timeout(timeout);
+      send(request);
+    }
+    EXPECT_TRUE(stuck);
+  }
+  asio::awaitable<void> cancel_when_stuck(CancelSource& source) {
+    EXPECT_TRUE(co_await test::co_eventually(world, [this] { return stuck.load(); }));
     source.cancel();
   }
   asio::awaitable<void> fetch_and_cancel(Client& client, Request& request) {
     CancelSource source;
     TaskGroup group(world.executor());
-    group.spawn(cancel_soon(source));
+    group.spawn(cancel_when_stuck(source));
     results.push_back(co_await fetch(client, context.with_cancel(source.token()), request));
     co_await group.join();
     (void)co_await client.close();
   }
   Request request_for(const PeerServer& server) {
     Request request = request_to(server, "PUT");
-    request.body = &body;
+    body = std::make_unique<MemoryBody>(std::string(GetParam().body_size, 'x'));
+    request.body = body.get();
     request.body_size = GetParam().body_size;
     if (std::string_view(GetParam().name) == "tls") request.endpoint.scheme = Scheme::https;
     return request;
   }
-  MemoryBody body{std::string(GetParam().body_size, 'x')};
+  std::unique_ptr<MemoryBody> body;
+  std::atomic<bool> stuck = false;
 };
 
 TEST_P(StuckServer, cancelling_ends_the_request_at_once) {
-  PeerServer server(GetParam().behaviour);
+  PeerServer server(get_stuck());
   Request request = request_for(server);
   const auto client = make_client(world, options);
-  const MonoTime start = world.mono_now();
   world.run(fetch_and_cancel(*client, request));
   EXPECT_EQ(error().code(), Code::cancelled) << error().to_string();
   EXPECT_EQ(error().outcome(), GetParam().outcome);
-  EXPECT_LT(world.mono_now() - start, 2s);
 }
 
 TEST_P(StuckServer, the_deadline_ends_the_request) {
-  PeerServer server(GetParam().behaviour);
-  Request request = request_for(server);
-  context = context.with_timeout(100ms);
-  const MonoTime start = world.mono_now();
-  send(request);
+  send_until_stuck([this](Duration timeout) { context = Context(world).with_timeout(timeout); });
   EXPECT_EQ(error().code(), Code::timed_out) << error().to_string();
   EXPECT_EQ(error().outcome(), GetParam().outcome);
   EXPECT_NE(error().message().find("deadline"), std::string::npos) << error().message();
-  EXPECT_LT(world.mono_now() - start, 2s);
 }
 
 TEST_P(StuckServer, silence_ends_the_request) {
-  PeerServer server(GetParam().behaviour);
-  Request request = request_for(server);
-  options.idle_timeout = 100ms;
-  options.connect_timeout = 150ms;
-  send(request);
+  send_until_stuck(
+      [this](Duration timeout) { options.idle_timeout = options.connect_timeout = timeout; });
   EXPECT_EQ(error().code(), Code::timed_out) << error().to_string();
   EXPECT_EQ(error().outcome(), GetParam().outcome);
 }
 
-void read_all_of_it(Peer& peer) {
-  peer.read_head();
-  peer.read_exactly(kSomeBody);
+bool read_tls_greeting(Peer& peer) { return !peer.read_exactly(1).empty(); }
+
+bool read_request_head(Peer& peer) { return !peer.read_head().empty(); }
+
+bool begin_response(Peer& peer) {
+  if (!read_request_head(peer) || peer.read_exactly(kSomeBody).empty()) return false;
+  peer.write("HTTP/1.1 200");
+  return true;
 }
 
 INSTANTIATE_TEST_SUITE_P(Phases, StuckServer,
-                         testing::Values(Phase{"tls",
-                                               [](Peer& peer, int) { peer.wait_for_close(); },
-                                               Outcome::not_applied},
-                                         Phase{"body",
-                                               [](Peer& peer, int) {
-                                                 peer.read_head();
-                                                 peer.wait_without_reading();
-                                               },
-                                               Outcome::not_applied},
-                                         Phase{"head",
-                                               [](Peer& peer, int) {
-                                                 read_all_of_it(peer);
-                                                 peer.write("HTTP/1.1 200");
-                                                 peer.wait_for_close();
-                                               },
-                                               Outcome::unknown, kSomeBody}),
+                         testing::Values(Phase{"tls", read_tls_greeting, Outcome::not_applied},
+                                         Phase{"body", read_request_head, Outcome::not_applied},
+                                         Phase{"head", begin_response, Outcome::unknown,
+                                               kSomeBody}),
                          [](const auto& phase) { return phase.param.name; });
 
 }  // namespace

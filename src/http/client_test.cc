@@ -4,9 +4,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <thread>
 
 #include "http/client.h"
+#include "support/eventually.h"
+#include "support/http_fetch.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
 
@@ -14,6 +17,8 @@ namespace godwit::http {
 namespace {
 
 using namespace std::chrono_literals;
+using test::fetch;
+using test::kHello;
 
 /// A server that answers the n-th request on each connection with the n-th text, then closes.
 class ScriptedServer {
@@ -39,6 +44,7 @@ class ScriptedServer {
   }
   [[nodiscard]] Endpoint endpoint() const { return {Scheme::http, "127.0.0.1", port_}; }
   std::vector<std::string> requests;
+  std::atomic<bool> hanging = false;
 
  private:
   void serve() {
@@ -50,6 +56,7 @@ class ScriptedServer {
         if (request.empty()) break;
         requests.push_back(request);
         if (answer == "(hang)") {
+          hanging = true;
           char one = 0;
           (void)!::read(peer, &one, 1);
           break;
@@ -87,17 +94,6 @@ class ScriptedServer {
 
 using Script = ScriptedServer::Script;
 
-struct Answer {
-  unsigned status = 0;
-  std::string body;
-};
-
-Task<Answer> fetch(Transport& client, const Context& context, Request& request) {
-  GODWIT_CO_TRY(Response response, co_await client.send(context, request));
-  GODWIT_CO_TRY(std::string body, co_await read_all(*response.body, kMiB));
-  co_return Answer{response.status, std::move(body)};
-}
-
 class ClientTest : public testing::Test {
  protected:
   asio::awaitable<void> fetch_and_close(Client& client, Request& request, int times) {
@@ -120,11 +116,9 @@ class ClientTest : public testing::Test {
   RealWorld world;
   Context context{world};
   ClientOptions options;
-  std::vector<Result<Answer>> results;
+  std::vector<Result<test::Answer>> results;
   ClientStats stats;
 };
-
-const std::string kHello = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello";
 
 TEST_F(ClientTest, keeps_a_connection_for_the_next_request) {
   ScriptedServer server(Script{{kHello, kHello, kHello}});
@@ -179,16 +173,18 @@ TEST_F(ClientTest, a_server_that_hangs_costs_the_idle_timeout) {
   EXPECT_EQ(results[0].error().outcome(), Outcome::unknown);
 }
 
-asio::awaitable<void> cancel_soon(World& world, CancelSource& source) {
-  (void)co_await world.sleep_until(world.mono_now() + 50ms, {});
+asio::awaitable<void> cancel_when(World& world, const std::atomic<bool>& ready,
+                                  CancelSource& source) {
+  EXPECT_TRUE(co_await test::co_eventually(world, [&] { return ready.load(); }));
   source.cancel();
 }
 
 asio::awaitable<void> fetch_cancelled(World& world, Client& client, Request& request,
-                                      std::vector<Result<Answer>>& results) {
+                                      const ScriptedServer& server,
+                                      std::vector<Result<test::Answer>>& results) {
   CancelSource source;
   TaskGroup group(world.executor());
-  group.spawn(cancel_soon(world, source));
+  group.spawn(cancel_when(world, server.hanging, source));
   const Context context = Context(world).with_cancel(source.token());
   results.push_back(co_await fetch(client, context, request));
   co_await group.join();
@@ -199,7 +195,7 @@ TEST_F(ClientTest, cancelling_ends_a_pending_request) {
   ScriptedServer server(Script{{"(hang)"}});
   const auto client = make_client(world, options);
   Request request = get_from(server);
-  world.run(fetch_cancelled(world, *client, request, results));
+  world.run(fetch_cancelled(world, *client, request, server, results));
   EXPECT_EQ(results[0].error().code(), Code::cancelled);
 }
 

@@ -3,6 +3,7 @@
 #include <mutex>
 
 #include "http/connection.h"
+#include "support/eventually.h"
 #include "support/http_fetch.h"
 #include "support/http_peer.h"
 #include "world/real/real_world.h"
@@ -11,7 +12,6 @@ namespace godwit::http {
 namespace {
 
 using namespace std::chrono_literals;
-using test::Answer;
 using test::fetch;
 using test::Peer;
 using test::PeerServer;
@@ -69,7 +69,7 @@ class PoolTest : public testing::Test {
   asio::awaitable<void> ask(Client& client, Context asking, char name, Lane lane = Lane::first) {
     Request request = request_for(name);
     request.lane = lane;
-    const Result<Answer> answer = co_await fetch(client, asking, request);
+    const Result<test::Answer> answer = co_await fetch(client, asking, request);
     answers[name] = answer ? answer->body : std::string(to_string(answer.error().code()));
     EXPECT_TRUE(answer || answer.error().outcome() == Outcome::not_applied);
   }
@@ -84,7 +84,7 @@ class PoolTest : public testing::Test {
   /// Each asks for one thing, and for another before it reads what the first has brought.
   asio::awaitable<void> ask_holding(Client& client, char name) {
     Request request = request_for(name);
-    const Context asking = context.with_timeout(5s);
+    const Context asking = context.with_timeout(test::kHangLimit);
     const Result<Response> held = co_await client.send(asking, request);
     EXPECT_TRUE(held);
     const char other = static_cast<char>(std::toupper(name));
@@ -113,7 +113,7 @@ class PoolTest : public testing::Test {
     TaskGroup group(world.executor());
     group.spawn(ask(client, context.with_cancel(source.token()), 'b'));
     group.spawn(ask(client, context, 'c'));
-    (void)co_await world.sleep_until(world.mono_now() + 20ms, {});
+    // spawn() runs each request up to its first wait, so both requests are queued now.
     if (first == First::cancel) source.cancel();
     held->body.reset();
     source.cancel();
@@ -206,8 +206,7 @@ TEST_F(PoolTest, a_waiter_gives_up_at_its_deadline) {
 asio::awaitable<void> fetch_then_idle(World& world, Client& client, Request& request,
                                       const std::atomic<bool>& closed, bool& closed_while_idle) {
   (void)co_await fetch(client, Context(world), request);
-  (void)co_await world.sleep_until(world.mono_now() + 700ms, {});
-  closed_while_idle = closed;
+  closed_while_idle = co_await test::co_eventually(world, [&] { return closed.load(); });
   (void)co_await client.close();
 }
 

@@ -15,6 +15,7 @@
 #include <thread>
 
 #include "http/client.h"
+#include "support/eventually.h"
 #include "support/http_fetch.h"
 #include "support/run_task.h"
 #include "support/test_certificates.h"
@@ -120,6 +121,12 @@ class ServerTest : public testing::Test {
     client.send(text);
     return client.read_all();
   }
+  /// Returns the response as soon as its head has arrived, without waiting for the server to close.
+  [[nodiscard]] std::string ask_for_head(std::string_view text) const {
+    const RawClient client(port_);
+    client.send(text);
+    return client.read_until("\r\n\r\n");
+  }
 
   RealWorld world_;
   CancelSource stop_;
@@ -220,11 +227,15 @@ TEST_F(ServerTest, bad_requests_are_answered_without_the_handler) {
     return Answer{.status = status, .body = "refused: " + why};
   };
   start(options);
-  EXPECT_TRUE(ask("nonsense\r\n\r\n").starts_with("HTTP/1.1 400 "));
-  EXPECT_NE(ask("nonsense\r\n\r\n").find("refused: not HTTP"), std::string::npos);
+  // A request is repeated if the short head timeout expires before the client sends anything.
+  const auto responds = [this](const std::string& request, std::string_view text) {
+    return test::eventually([&] { return ask(request).contains(text); });
+  };
+  EXPECT_TRUE(responds("nonsense\r\n\r\n", "HTTP/1.1 400 "));
+  EXPECT_TRUE(responds("nonsense\r\n\r\n", "refused: not HTTP"));
   const std::string large = "GET / HTTP/1.1\r\nX: " + std::string(1000, 'x') + "\r\n\r\n";
-  EXPECT_TRUE(ask(large).starts_with("HTTP/1.1 431 "));
-  EXPECT_TRUE(ask("GET / HTTP/1.1\r\nSlow: ").starts_with("HTTP/1.1 408 "));
+  EXPECT_TRUE(responds(large, "HTTP/1.1 431 "));
+  EXPECT_TRUE(responds("GET / HTTP/1.1\r\nSlow: ", "HTTP/1.1 408 "));
 }
 
 /// What was asked of a server that would run the body as a request of its own.
@@ -282,17 +293,18 @@ TEST_F(ServerTest, a_body_of_bad_chunks_is_an_error_of_its_client_and_ends_the_c
 
 TEST_F(ServerTest, what_lies_between_chunks_is_no_longer_than_a_head) {
   std::string stored;
-  start({.idle_timeout = 100ms}, [&stored](Exchange& exchange) { return store(exchange, stored); });
+  start({}, [&stored](Exchange& exchange) { return store(exchange, stored); });
   const std::string head = "PUT /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
   const std::string much(kMiB, 'x');
   for (const std::string& chunks : {"5;" + much, "5\r\nhello\r\n0\r\nTrailer: " + much}) {
-    EXPECT_TRUE(ask(head + chunks).starts_with("HTTP/1.1 400 "));
+    EXPECT_TRUE(ask_for_head(head + chunks).starts_with("HTTP/1.1 400 "));
   }
 }
 
 TEST_F(ServerTest, who_asks_for_nothing_is_sent_away) {
   start({.keep_alive = 100ms});
-  EXPECT_TRUE(ask("GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a "));
+  EXPECT_TRUE(
+      test::eventually([&] { return ask("GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a "); }));
 }
 
 /// Answers `/known` in two parts, the second when it has a byte of the body, to who is known.
@@ -323,24 +335,23 @@ TEST_F(ServerTest, silent_connections_take_no_place_from_those_who_ask) {
 }
 
 TEST_F(ServerTest, a_first_request_does_not_take_as_long_as_a_pause_between_two) {
-  start({.head_timeout = 100ms, .keep_alive = 1h});
+  start({.head_timeout = 100ms, .keep_alive = test::kNever});
   EXPECT_EQ(ask(""), "");
 }
 
 TEST_F(ServerTest, connections_have_their_limit_and_come_back) {
-  start({.max_connections = 1, .idle_timeout = 200ms}, serve_known);
+  start({.max_connections = 1, .idle_timeout = test::kNever}, serve_known);
   {
     const RawClient first(port_);
     first.send("POST /known HTTP/1.1\r\nContent-Length: 1\r\n\r\n");
     EXPECT_NE(first.read_until("begun").find("200"), std::string::npos);
-    EXPECT_TRUE(ask("").starts_with("HTTP/1.1 503 "));
+    EXPECT_TRUE(ask_for_head("").starts_with("HTTP/1.1 503 "));
   }
   std::string answer;
-  for (int i = 0; i < 100 && !answer.starts_with("HTTP/1.1 200"); ++i) {
-    answer = ask("GET /b HTTP/1.0\r\n\r\n");
-    std::this_thread::sleep_for(10ms);
-  }
-  EXPECT_TRUE(answer.starts_with("HTTP/1.1 200 ")) << answer;
+  EXPECT_TRUE(test::eventually([&] {
+    answer = ask_for_head("GET /b HTTP/1.0\r\n\r\n");
+    return answer.starts_with("HTTP/1.1 200 ");
+  })) << answer;
 }
 
 TEST_F(ServerTest, a_client_sends_a_body_whose_size_nobody_knows) {
@@ -364,29 +375,37 @@ TEST_F(ServerTest, a_client_sends_a_body_whose_size_nobody_knows) {
   (void)test::run_task(their_world, client->close());
 }
 
-asio::awaitable<void> slow(Exchange& exchange, World& world) {
-  const Context context(world);
-  (void)co_await context.sleep(300ms);
+/// Sets `begun`, and responds when `released` is set.
+asio::awaitable<void> respond_when_released(Exchange& exchange, World& world,
+                                            std::atomic<bool>& begun,
+                                            const std::atomic<bool>& released) {
+  begun = true;
+  EXPECT_TRUE(co_await test::co_eventually(world, [&] { return released.load(); }));
   Answer answer{.body = "late"};
   (void)co_await exchange.respond(std::move(answer));
 }
 
 TEST_F(ServerTest, a_stop_waits_for_answers_and_ends_who_is_idle) {
-  grace_ = 5s;
-  start({}, [this](Exchange& exchange) { return slow(exchange, world_); });
+  grace_ = test::kNever;
+  std::atomic<bool> begun = false;
+  std::atomic<bool> released = false;
+  start({.head_timeout = test::kNever}, [&](Exchange& exchange) {
+    return respond_when_released(exchange, world_, begun, released);
+  });
   const RawClient idle(port_);
   const RawClient busy(port_);
   busy.send("GET / HTTP/1.1\r\n\r\n");
-  std::this_thread::sleep_for(100ms);
+  EXPECT_TRUE(test::eventually([&] { return begun.load(); }));
   std::thread stopper([this] { stop(); });
   EXPECT_EQ(idle.read_all(), "");
+  released = true;
   const std::string answer = busy.read_all();
   stopper.join();
   EXPECT_TRUE(answer.ends_with("late")) << answer;
   EXPECT_NE(answer.find("Connection: close"), std::string::npos);
 }
 
-asio::awaitable<void> endless(Exchange& exchange) {
+asio::awaitable<void> endless(Exchange& exchange, std::atomic<bool>& aborted) {
   const Answer answer;
   (void)co_await exchange.begin(answer, {});
   const std::string piece(1'000'000, 'x');
@@ -394,13 +413,15 @@ asio::awaitable<void> endless(Exchange& exchange) {
     const Result<void> sent = co_await exchange.send(as_bytes(piece));
     if (!sent) break;
   }
+  aborted = true;
 }
 
 TEST_F(ServerTest, who_reads_nothing_is_given_up_and_a_stop_does_not_wait_for_ever) {
-  start({.idle_timeout = 200ms}, endless);
+  std::atomic<bool> aborted = false;
+  start({.idle_timeout = 200ms}, [&](Exchange& exchange) { return endless(exchange, aborted); });
   const RawClient client(port_);
   client.send("GET / HTTP/1.1\r\n\r\n");
-  std::this_thread::sleep_for(600ms);
+  ASSERT_TRUE(test::eventually([&] { return aborted.load(); }));
   const std::string all = client.read_all();
   EXPECT_LT(all.size(), 50'000'000U);
 }

@@ -15,15 +15,13 @@ namespace godwit::http {
 namespace {
 
 using namespace std::chrono_literals;
-using test::Answer;
 using test::CertificateOptions;
 using test::fetch;
 using test::Identity;
+using test::kHello;
 using test::make_identity;
 using test::Peer;
 using test::PeerServer;
-
-const std::string kHello = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello";
 
 void greet(Peer& peer, int) {
   while (!peer.read_head().empty()) peer.write(kHello);
@@ -71,7 +69,7 @@ class TlsTest : public testing::Test {
   RealWorld world;
   Context context{world};
   ClientOptions options;
-  std::vector<Result<Answer>> results;
+  std::vector<Result<test::Answer>> results;
 };
 
 TEST_F(TlsTest, trusts_the_named_authority_for_names_and_addresses) {

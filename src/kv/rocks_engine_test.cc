@@ -14,6 +14,9 @@
 #include <fstream>
 #include <thread>
 
+#include "support/eventually.h"
+#include "support/random_bytes.h"
+
 namespace godwit::kv {
 namespace {
 
@@ -54,9 +57,8 @@ class RocksFiles : public testing::Test {
   static std::string key(int i) { return std::to_string(1000 + i); }
   static std::string value(int i, std::size_t size) {
     std::string bytes = std::to_string(i) + ":";
-    for (unsigned c = static_cast<unsigned>(i); bytes.size() < size; c = c * 1103515245 + 12345) {
-      bytes += static_cast<char>(c >> 16);
-    }
+    if (bytes.size() < size)
+      bytes += test::random_bytes(size - bytes.size(), static_cast<unsigned>(i));
     return bytes;
   }
 
@@ -394,7 +396,8 @@ TEST_F(RocksTrouble, writers_side_by_side_go_on_after_a_full_disk) {
   for (int time = 0; time < 5; ++time) {
     const int before = refused;
     trouble_.full = true;
-    while (refused == before && database->scan({}).value().size() < 200) std::this_thread::yield();
+    EXPECT_TRUE(test::eventually(
+        [&] { return refused > before || database->scan({}).value().size() == 200; }));
     trouble_.full = false;
   }
   writers.clear();

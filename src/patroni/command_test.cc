@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include "support/eventually.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
 
@@ -14,7 +15,7 @@ namespace {
 using namespace std::chrono_literals;
 using testing::HasSubstr;
 
-Result<std::string> run(const std::string& command, Duration timeout = 1min) {
+Result<std::string> run(const std::string& command, Duration timeout = test::kHangLimit) {
   RealWorld world;
   const Context context = Context(world).with_timeout(timeout);
   return test::run_task(world, run_command(context, command, {"a", "10.0.0.1"}));

@@ -5,10 +5,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <array>
 #include <future>
 #include <thread>
 
 #include "patroni/greeting.h"
+#include "support/eventually.h"
+#include "support/random_bytes.h"
+#include "support/reserved_port.h"
 #include "world/real/real_world.h"
 
 namespace godwit::patroni {
@@ -142,8 +146,6 @@ class ProxyTest : public testing::Test {
   void TearDown() override { stop(); }
 
   void start(ProxyOptions options = {}) {
-    read_write_ = FakeServer("").address().port;
-    read_only_ = FakeServer("").address().port;
     options.read_write = "127.0.0.1:" + std::to_string(read_write_);
     options.read_only = "127.0.0.1:" + std::to_string(read_only_);
     auto proxy = Proxy::listen(world_, leadership_, options);
@@ -188,8 +190,9 @@ class ProxyTest : public testing::Test {
   FakeLeadership leadership_{world_};
   CancelSource stop_;
   std::unique_ptr<Proxy> proxy_;
-  std::uint16_t read_write_ = 0;
-  std::uint16_t read_only_ = 0;
+  std::array<test::ReservedPort, 2> ports_;
+  std::uint16_t read_write_ = ports_[0].number();
+  std::uint16_t read_only_ = ports_[1].number();
   std::thread thread_;
   FakeServer a_{"a"};
   FakeServer b_{"b"};
@@ -247,16 +250,18 @@ TEST_F(ProxyTest, takes_back_what_has_not_reached_a_former_leader) {
   const auto [client, server] = begin(read_write_, a_);
   constexpr std::size_t kMuch = 100'000;
   client.send(std::string(kMuch, 'x'));
-  while (there([&] { return proxy_->counts().bytes; }) < kMuch) std::this_thread::yield();
+  ASSERT_TRUE(
+      test::eventually([&] { return there([&] { return proxy_->counts().bytes; }) >= kMuch; }));
   lead(b_);
   EXPECT_LT(server.read_all().size(), kMuch);
 }
 
 TEST_F(ProxyTest, holds_a_new_session_until_there_is_a_leader) {
-  start({.patience = 60s});
+  start({.patience = test::kNever});
   const Peer client = Peer::connect(read_write_);
   client.send(kStart);
-  while (there([&] { return proxy_->counts().waiting; }) == 0) std::this_thread::yield();
+  ASSERT_TRUE(
+      test::eventually([&] { return there([&] { return proxy_->counts().waiting; }) > 0; }));
   lead(a_);
   const Peer server = a_.accept();
   EXPECT_EQ(server.read(kStart.size()), kStart);
@@ -365,8 +370,7 @@ TEST_F(ProxyTest, holds_back_who_sends_more_than_the_other_takes) {
   leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
-  std::string much;
-  while (much.size() < 30'000'000) much += std::to_string(much.size()) + ",";
+  const std::string much = test::random_bytes(30'000'000, 1);
   for (const auto& [from, to] : {std::pair(&client, &server), std::pair(&server, &client)}) {
     std::thread sender(&Peer::send, from, std::string_view(much));
     const std::string got = to->read(much.size());

@@ -36,7 +36,7 @@ TEST(TrustingLines, below_one_that_decides_for_all_do_not_count) {
 }
 
 TEST(TrustingLines, with_a_name_may_mean_anybody) {
-  EXPECT_THAT(trusting_lines(Json{rule(4, ".example.com", "", "trust")}, {"10.1.2.3"}),
+  EXPECT_THAT(trusting_lines(Json::array({rule(4, ".example.com", "", "trust")}), {"10.1.2.3"}),
               ElementsAre("line 4: host all all .example.com trust"));
 }
 

@@ -28,7 +28,7 @@ godwit_add_library(service
   TESTS api_test.cc attention_test.cc changes_test.cc config_test.cc dashboard_test.cc doctor_test.cc drill_test.cc event_record_test.cc event_webhook_test.cc
         history_test.cc objects_test.cc postgres_attention_test.cc rate_limit_test.cc request_test.cc review_test.cc routes_test.cc s3_events_test.cc service_test.cc
         versions_test.cc)
-set_source_files_properties(${assets_dir}/assets.cc history.cc jobs.cc metrics_text.cc s3_endpoint.cc s3_events.cc rate_limit_test.cc
+set_source_files_properties(${assets_dir}/assets.cc history.cc jobs.cc metrics_text.cc s3_endpoint.cc s3_events.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(GODWIT_TESTS)
   target_compile_definitions(service_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

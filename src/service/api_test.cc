@@ -8,6 +8,7 @@
 #include <sstream>
 #include <thread>
 
+#include "support/random_bytes.h"
 #include "support/service_fixture.h"
 
 namespace godwit::service {
@@ -78,8 +79,7 @@ TEST_F(ApiTest, objects_of_no_byte_and_of_many_pieces_come_back_whole) {
   const Answered empty = ask("GET", kGroup + "/objects/empty");
   EXPECT_EQ(empty.status, 200U);
   EXPECT_EQ(empty.body, "");
-  std::string large;
-  for (std::size_t i = 0; i < 9'000'001; ++i) large += static_cast<char>(i * i >> 3);
+  const std::string large = test::random_bytes(9'000'001, 1);
   ASSERT_EQ(ask("PUT", kGroup + "/objects/large", large).status, 200U);
   EXPECT_TRUE(ask("GET", kGroup + "/objects/large").body == large);
 }
@@ -169,7 +169,8 @@ TEST_F(ApiTest, a_paused_target_waits_and_catches_up_when_resumed) {
   EXPECT_EQ(ask("POST", target + "/pause").status, 204U);
   const Answered put = ask("PUT", kGroup + "/objects/k?mode=sync", "1");
   EXPECT_EQ(put.json()["targets"][0]["ack"], "excluded") << put.body;
-  ASSERT_TRUE(soon(kGroup, [](const Json& json) { return json["targets"][1]["caught_up"]; }));
+  ASSERT_TRUE(eventually_responds(
+      kGroup, [](const Json& json) { return json["targets"][1]["caught_up"]; }));
   const Json status = ask("GET", kGroup).json();
   EXPECT_EQ(status["targets"][0]["state"], "paused");
   EXPECT_EQ(status["targets"][0]["tasks"], 1);
@@ -181,7 +182,8 @@ TEST_F(ApiTest, a_paused_target_waits_and_catches_up_when_resumed) {
   const Answered unknown = ask("POST", kGroup + "/targets/d/pause");
   EXPECT_TRUE(is_error(unknown, 404, "not_found"));
   EXPECT_EQ(ask("PUT", target + "/workers", R"({"workers": 3})").status, 204U);
-  EXPECT_TRUE(soon(kGroup, [](const Json& json) { return json["targets"][0]["workers"] == 3; }));
+  EXPECT_TRUE(eventually_responds(
+      kGroup, [](const Json& json) { return json["targets"][0]["workers"] == 3; }));
   EXPECT_EQ(ask("PUT", target + "/workers", R"({"workers": 0})").status, 400U);
 }
 
@@ -236,7 +238,7 @@ TEST_F(ApiTest, jobs_say_how_far_they_are_and_what_they_found) {
   ASSERT_EQ(started.status, 202U) << started.body;
   const std::string job(started.headers.find("Location").value_or(""));
   const auto ended = [](const Json& json) { return json["state"] != "running"; };
-  ASSERT_TRUE(soon(job, ended));
+  ASSERT_TRUE(eventually_responds(job, ended));
   const Json verified = ask("GET", job).json();
   EXPECT_EQ(verified["state"], "completed");
   EXPECT_FALSE(verified["all_well"]);
@@ -247,16 +249,16 @@ TEST_F(ApiTest, jobs_say_how_far_they_are_and_what_they_found) {
   EXPECT_EQ(verified["percent"], 100);
   EXPECT_FALSE(verified.contains("total_is_estimate"));
   ask("POST", kGroup + "/jobs", R"({"kind": "repair", "target": "b"})");
-  ASSERT_TRUE(soon("/api/v1/jobs/2", ended));
+  ASSERT_TRUE(eventually_responds("/api/v1/jobs/2", ended));
   EXPECT_TRUE(ask("GET", "/api/v1/jobs/2").json()["all_well"]) << ask("GET", "/api/v1/jobs/2").body;
   EXPECT_EQ(contents("b/k"), "1");
   write("a/behind", "our back");
   ask("POST", kGroup + "/jobs", R"({"kind": "sync"})");
-  ASSERT_TRUE(soon("/api/v1/jobs/3", ended));
+  ASSERT_TRUE(eventually_responds("/api/v1/jobs/3", ended));
   EXPECT_EQ(contents("c/behind"), "our back");
   write("a/other", "our back");
   ask("POST", kGroup + "/jobs", R"({"kind": "sync", "target": "b"})");
-  ASSERT_TRUE(soon("/api/v1/jobs/4", ended));
+  ASSERT_TRUE(eventually_responds("/api/v1/jobs/4", ended));
   const Json one = ask("GET", "/api/v1/jobs/4").json()["report"];
   EXPECT_EQ(one["targets"].size(), 1U) << one;
   EXPECT_EQ(one["replicated"], 1) << one;
@@ -283,13 +285,13 @@ TEST_F(ApiTest, a_verify_and_a_repair_may_be_of_what_is_below_a_prefix) {
   for (const char* key : {"in/k", "out/k"}) std::filesystem::remove(path(std::string("b/") + key));
   const auto ended = [](const Json& json) { return json["state"] != "running"; };
   ask("POST", kGroup + "/jobs", R"({"kind": "verify", "target": "b", "prefix": "in/"})");
-  ASSERT_TRUE(soon("/api/v1/jobs/1", ended));
+  ASSERT_TRUE(eventually_responds("/api/v1/jobs/1", ended));
   const Json verified = ask("GET", "/api/v1/jobs/1").json();
   EXPECT_EQ(verified["prefix"], "in/");
   ASSERT_EQ(verified["findings"].size(), 1U) << verified;
   EXPECT_EQ(verified["findings"][0]["key"], "in/k");
   ask("POST", kGroup + "/jobs", R"({"kind": "repair", "target": "b", "prefix": "in/"})");
-  ASSERT_TRUE(soon("/api/v1/jobs/2", ended));
+  ASSERT_TRUE(eventually_responds("/api/v1/jobs/2", ended));
   EXPECT_EQ(contents("b/in/k"), "1");
   EXPECT_FALSE(std::filesystem::exists(path("b/out/k")));
   EXPECT_TRUE(is_error(ask("POST", kGroup + "/jobs", R"({"kind": "sync", "prefix": "in/"})"), 400,
@@ -312,40 +314,38 @@ TEST_F(ApiTest, what_others_wrote_to_the_primary_is_brought_to_all_when_asked) {
   write("a/backup", "theirs");
   const Answered asked = ask("POST", kGroup + "/replicate", R"({"key": "backup"})");
   EXPECT_EQ(asked.status, 202U) << asked.body;
-  EXPECT_TRUE(soon(kGroup + "/replication",
-                   [this](const Json&) { return contents("b/backup") == "theirs"; }));
+  EXPECT_TRUE(eventually_responds(
+      kGroup + "/replication", [this](const Json&) { return contents("b/backup") == "theirs"; }));
   EXPECT_EQ(ask("POST", kGroup + "/replicate", R"({"key": "nothing"})").status, 404U);
 }
 
-Task<std::string> follow(http::Client& client, Context context, http::Request& request,
-                         const std::string& until) {
-  GODWIT_CO_TRY(http::Response response, co_await client.send(context, request));
+/// Reads `body` until the text contains `until` or the body ends.
+Task<std::string> read_until(Body& body, std::string until) {
   std::string all;
   std::string piece(4096, '\0');
   while (all.find(until) == std::string::npos) {
     const MutableByteSpan room = std::as_writable_bytes(std::span(piece));
-    GODWIT_CO_TRY(const std::size_t count, co_await response.body->read(room));
+    GODWIT_CO_TRY(const std::size_t count, co_await body.read(room));
     if (count == 0) break;
     all.append(piece, 0, count);
   }
   co_return all;
 }
 
-asio::awaitable<void> put_later(World& world, http::Client& client, http::Request request) {
-  const Context context(world);
-  (void)co_await context.sleep(std::chrono::milliseconds(100));
-  (void)co_await client.send(context, request);
+Task<std::string> follow(http::Client& client, Context context, http::Request& request,
+                         std::string until) {
+  GODWIT_CO_TRY(http::Response response, co_await client.send(context, request));
+  co_return co_await read_until(*response.body, std::move(until));
 }
 
+/// Subscribes to `events`, then sends `put`, and returns the stream up to the resulting event.
 Task<std::string> follow_a_put(World& world, http::Client& client, http::Request& events,
                                http::Request put) {
-  TaskGroup tasks(world.executor());
-  tasks.spawn(put_later(world, client, std::move(put)));
-  const Context context = Context(world).with_timeout(std::chrono::seconds(10));
-  const std::string until = "write_replicated";
-  auto all = co_await follow(client, context, events, until);
-  co_await tasks.join();
-  co_return all;
+  const Context context = Context(world).with_timeout(test::kHangLimit);
+  GODWIT_CO_TRY(http::Response stream, co_await client.send(context, events));
+  GODWIT_CO_CHECK(co_await read_until(*stream.body, "following"));
+  GODWIT_CO_CHECK(co_await client.send(context, put));
+  co_return co_await read_until(*stream.body, "write_replicated\ndata: {\"group\":\"g\"");
 }
 
 TEST_F(ApiTest, events_are_followed_as_they_happen_and_the_last_can_be_asked_for) {
@@ -376,11 +376,11 @@ TEST_F(ApiTest, who_stops_following_events_leaves_no_warning) {
   client_ = http::make_client(world_);
   http::Request events{
       .method = "GET", .endpoint = service_->endpoint(), .target = "/api/v1/events"};
-  const Context context = Context(world_).with_timeout(std::chrono::seconds(10));
+  const Context context = Context(world_).with_timeout(test::kHangLimit);
   ASSERT_TRUE(test::run_task(world_, follow(*client_, context, events, "following")));
   // It is found out when there is something to tell.
   const std::string line = " target=/api/v1/events status=";
-  ASSERT_TRUE(soon("/healthz", [&](const Json&) {
+  ASSERT_TRUE(eventually_responds("/healthz", [&](const Json&) {
     EXPECT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
     return log_.str().find(line) != std::string::npos;
   })) << log_.str();
@@ -449,7 +449,8 @@ TEST_F(ApiTest, key_figures_come_with_their_limits) {
     ASSERT_EQ(ask("PUT", kGroup + "/objects/" + std::to_string(i) + "?mode=sync", "1").status,
               200U);
   }
-  ASSERT_TRUE(soon(kGroup, [](const Json& json) { return json["targets"][1]["caught_up"]; }));
+  ASSERT_TRUE(eventually_responds(
+      kGroup, [](const Json& json) { return json["targets"][1]["caught_up"]; }));
   const Json after = ask("GET", kGroup + "/kpis").json();
   EXPECT_EQ(after["queue"],
             Json({{"value", 10.0}, {"limit", 10.0}, {"has_data", true}, {"met", false}}))
@@ -478,7 +479,8 @@ TEST_F(ApiTest, what_needs_attention_is_said_in_words) {
 
 TEST_F(ApiTest, the_last_hour_is_known_from_the_start_on) {
   open();
-  ASSERT_TRUE(soon(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
+  ASSERT_TRUE(
+      eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
   const Json history = ask("GET", kGroup + "/history").json();
   EXPECT_EQ(history["at_ms"].size(), 1U);
   ASSERT_EQ(history["targets"].size(), 2U);
@@ -491,7 +493,8 @@ TEST_F(ApiTest, more_calls_than_a_group_takes_may_be_made_later) {
   group = "max_pending_calls = 1\n";
   open();
   // It asks the group too, but only now and then.
-  ASSERT_TRUE(soon(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
+  ASSERT_TRUE(
+      eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
   std::promise<void> begun;
   std::promise<void> go_on;
   ReplicatedStore& store = *service_->groups().find("g").value()->store;
@@ -632,7 +635,7 @@ TEST_F(ApiTest, who_was_primary_is_known_after_a_restart_though_much_was_written
              return event["event"] == "primary_moved" && event["target"] == "b";
            }) == 1;
   };
-  EXPECT_TRUE(soon(kGroup + "/events", has_move));
+  EXPECT_TRUE(eventually_responds(kGroup + "/events", has_move));
   close();
   open();
   EXPECT_TRUE(has_move(ask("GET", kGroup + "/events?writes=false").json()));
@@ -644,7 +647,7 @@ TEST_F(ApiTest, failovers_that_are_paused_stay_so_over_a_restart_and_status_says
   close();
   open();
   const auto is_paused = [](const Json& json) { return json["failover_paused"] == true; };
-  ASSERT_TRUE(soon(kGroup, is_paused));
+  ASSERT_TRUE(eventually_responds(kGroup, is_paused));
   EXPECT_EQ(ask("GET", kGroup).json()["attention"][0]["kind"], "failover_paused");
   ASSERT_EQ(ask("POST", kGroup + "/failover/resume").status, 204U);
   EXPECT_FALSE(is_paused(ask("GET", kGroup).json()));

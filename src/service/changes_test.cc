@@ -35,21 +35,12 @@ class CountingLog : public LogSink {
 
 class ChangesTest : public ServiceTest {
  protected:
-  /// Until that holds, for some seconds.
-  template <class F>
-  bool eventually(F holds) {
-    for (int i = 0; i < 1500; ++i) {
-      if (holds()) return true;
-      (void)test::run_task(world_, Context(world_).sleep(std::chrono::milliseconds(10)));
-    }
-    return false;
-  }
   bool becomes(const std::string& name, const std::string& text) {
-    return eventually([&] { return contents(name) == text; });
+    return test::eventually(world_, [&] { return contents(name) == text; });
   }
   void remove(const std::string& name) const { std::filesystem::remove_all(path(name)); }
   bool logged(const std::string& line, std::size_t times) {
-    return eventually([&] { return lines_->count(line) >= times; });
+    return test::eventually(world_, [&] { return lines_->count(line) >= times; });
   }
   /// What hears of changes in the group, whose service listens to nobody; its scan is over.
   std::unique_ptr<Changes> changes_of(const ServedGroup& served) {
@@ -152,12 +143,12 @@ TEST_F(ChangesTest, that_scans_break_off_is_shown_until_they_do_not) {
   for (int i = 0; i < 600; ++i) too_deep += "/d";
   std::filesystem::create_directories(path(too_deep));
   const auto attention = [this] { return ask("GET", "/api/v1/groups/g").json()["attention"]; };
-  EXPECT_TRUE(eventually([&] { return !attention().empty(); }));
+  EXPECT_TRUE(test::eventually(world_, [&] { return !attention().empty(); }));
   EXPECT_EQ(attention()[0]["kind"], "scan") << attention();
   EXPECT_NE(ask("GET", "/metrics").body.find("godwit_scan_in_trouble{group=\"g\"} 1"),
             std::string::npos);
   remove("a/d");
-  EXPECT_TRUE(eventually([&] { return attention().empty(); }));
+  EXPECT_TRUE(test::eventually(world_, [&] { return attention().empty(); }));
 }
 
 TEST_F(ChangesTest, only_the_second_of_two_scans_that_break_off_is_a_warning) {
@@ -183,7 +174,7 @@ TEST_F(ChangesTest, that_scans_of_several_primaries_break_off_is_shown_too) {
   for (int i = 0; i < 600; ++i) too_deep += "/d";
   std::filesystem::create_directories(path(too_deep));
   std::string got;
-  EXPECT_TRUE(eventually([&] {
+  EXPECT_TRUE(test::eventually(world_, [&] {
     got = ask("GET", "/api/v1/groups/g").json()["attention"].dump();
     return got.find("\"kind\":\"scan\"") != std::string::npos;
   })) << got;
@@ -195,9 +186,12 @@ TEST_F(ChangesTest, our_own_writes_are_delivered_once) {
   group = "detect_changes = \"inotify\"\n";
   open();
   ASSERT_EQ(ask("PUT", "/api/v1/groups/g/objects/k?mode=sync", "ours").status, 200U);
-  (void)test::run_task(world_, Context(world_).sleep(std::chrono::seconds(3)));
+  // Changes are examined in order, so the event for "k" precedes the event for the barrier.
+  write("a/barrier", "theirs");
+  ASSERT_TRUE(becomes("b/barrier", "theirs") && becomes("c/barrier", "theirs"));
+  ASSERT_TRUE(settled());
   const Json json = ask("GET", "/api/v1/groups/g").json();
-  for (const Json& target : json["targets"]) EXPECT_EQ(target["replicated"], 1);
+  for (const Json& target : json["targets"]) EXPECT_EQ(target["replicated"], 2);
 }
 
 TEST_F(ChangesTest, what_the_config_cannot_mean_is_refused) {
@@ -245,8 +239,8 @@ TEST(ChangeQueueTest, a_key_waits_once_for_its_time_and_no_more_than_there_is_ro
   EXPECT_EQ(queue.size(), 2U);
   EXPECT_EQ(queue.take()->key, "a");
   EXPECT_EQ(queue.take()->key, "b");
-  queue.put_back({.key = "c"}, std::chrono::milliseconds(20));
   const MonoTime begun = world.mono_now();
+  queue.put_back({.key = "c"}, std::chrono::milliseconds(20));
   EXPECT_EQ(queue.take()->key, "c");
   EXPECT_GE(world.mono_now() - begun, std::chrono::milliseconds(19));
   std::vector<Change> many;

@@ -264,15 +264,15 @@ TEST_F(DoctorOfService, names_a_store_that_takes_nothing) {
   group = "health_check_timeout = \"300ms\"\n";
   open();
   ASSERT_TRUE(settled());
-  // A probe may make the directory anew in between.
-  while (!std::filesystem::is_regular_file(path("c"))) {
-    std::filesystem::remove_all(path("c"));
-    write("c", "no directory");
-  }
-  const Json tried = ask("POST", "/api/v1/doctor").json();
+  lose("c");
+  // The check is repeated if the healthy store misses the short timeout too.
+  Json tried;
+  EXPECT_TRUE(test::eventually(world_, [&] {
+    tried = ask("POST", "/api/v1/doctor").json();
+    return check(tried, "access", "b")["severity"] == "ok";
+  })) << tried;
   EXPECT_EQ(tried["severity"], "problem");
   EXPECT_EQ(check(tried, "access", "c")["severity"], "problem") << tried;
-  EXPECT_EQ(check(tried, "access", "b")["severity"], "ok");
   EXPECT_TRUE(check(tried, "clock", "c").is_null());
 }
 

@@ -14,9 +14,9 @@ bool has_ended(const Json& job) { return job["state"] != "running"; }
 class DrillTest : public ServiceTest {
  protected:
   /// Of the first drill of a service, when it has ended.
-  Json drill(const std::string& patience = "20s") {
+  Json drill(const std::string& patience = "1h") {
     begin(patience);
-    EXPECT_TRUE(soon(kJob, has_ended));
+    EXPECT_TRUE(eventually_responds(kJob, has_ended));
     return ask("GET", kJob).json();
   }
   void begin(const std::string& patience) {
@@ -134,12 +134,13 @@ TEST_F(DrillTest, a_target_that_takes_nothing_has_failed_when_the_time_is_over) 
   open();
   ASSERT_TRUE(settled());
   lose("c");
-  const Json job = drill("700ms");
+  // One timeout applies to all targets: "b" must meet the timeout that "c" misses.
+  const Json job = drill("3s");
   EXPECT_EQ(job["report"]["result"], "failed");
   EXPECT_EQ(store(job, "b")["result"], "proven");
   const Json lost = store(job, "c");
   EXPECT_EQ(lost["result"], "failed");
-  EXPECT_TRUE(std::string(lost["why"]).starts_with("does not have it after 700ms")) << lost;
+  EXPECT_TRUE(std::string(lost["why"]).starts_with("does not have it after 3.0s")) << lost;
   EXPECT_FALSE(lost.contains("written_ms"));
   EXPECT_EQ(objects_in("a") + objects_in("b"), 0U);
 }
@@ -161,14 +162,15 @@ TEST_F(DrillTest, one_that_is_cancelled_removes_its_object_and_proves_nothing) {
   ASSERT_TRUE(settled());
   lose("c");
   begin("1h");
-  ASSERT_TRUE(soon(kJob, [this](const Json&) { return objects_in("b") == 1; }));
+  ASSERT_TRUE(eventually_responds(kJob, [this](const Json&) { return objects_in("b") == 1; }));
   EXPECT_EQ(ask("POST", kGroup + "/jobs", R"({"kind": "drill"})").status, 409U) << "one at a time";
   EXPECT_EQ(ask("DELETE", kJob).json()["cancelling"], true);
-  ASSERT_TRUE(soon(kJob, has_ended));
+  ASSERT_TRUE(eventually_responds(kJob, has_ended));
   const Json job = ask("GET", kJob).json();
   EXPECT_EQ(job["state"], "cancelled") << job;
   EXPECT_FALSE(job.contains("report"));
-  EXPECT_TRUE(soon(kJob, [this](const Json&) { return objects_in("a") + objects_in("b") == 0; }));
+  EXPECT_TRUE(eventually_responds(
+      kJob, [this](const Json&) { return objects_in("a") + objects_in("b") == 0; }));
   EXPECT_TRUE(ask("GET", kGroup).json()["last_drill"].is_null());
   EXPECT_EQ(ask("DELETE", kJob).status, 409U) << "it has ended";
 }

@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <cstring>
 #include <thread>
 #include <vector>
 
@@ -63,7 +64,7 @@ class CommonBody final : public Body {
       while (start_.awaited > 0) co_await start_.all.wait();
     }
     const std::size_t count = std::min<Bytes>(into.size(), left_);
-    std::fill_n(into.begin(), count, std::byte{'x'});
+    std::memset(into.data(), 'x', count);
     left_ -= count;
     co_return count;
   }
@@ -88,7 +89,7 @@ TEST_F(ObjectsTest, more_uploads_go_on_at_once_than_there_are_threads) {
   constexpr std::size_t kUploads = Calls::kThreads + 4;
   open();
   client_ = http::make_client(world_);
-  const Context context = Context(world_).with_timeout(std::chrono::seconds(60));
+  const Context context = Context(world_).with_timeout(test::kHangLimit);
   CommonBody::Start start{.awaited = kUploads, .all = Signal(world_.executor())};
   std::vector<unsigned> statuses(kUploads);
   TaskGroup uploads(world_.executor());
@@ -115,12 +116,11 @@ class PausedBody final : public Body {
         is_closed_ = true;
       });
     }
-    const Context context(world_);
-    while (closing_.joinable() && !is_closed_) {
-      (void)co_await context.sleep(std::chrono::milliseconds(5));
+    if (closing_.joinable()) {
+      EXPECT_TRUE(co_await test::co_eventually(world_, [this] { return is_closed_.load(); }));
     }
     const std::size_t count = std::min<Bytes>(into.size(), left_);
-    std::fill_n(into.begin(), count, std::byte{'x'});
+    std::memset(into.data(), 'x', count);
     left_ -= count;
     co_return count;
   }
@@ -144,7 +144,7 @@ TEST_F(ObjectsTest, who_still_sends_a_body_when_the_group_closes_is_told) {
                         .target = kGroup + "/objects/k",
                         .body = &body,
                         .body_size = PausedBody::kSize};
-  const Context context = Context(world_).with_timeout(std::chrono::seconds(60));
+  const Context context = Context(world_).with_timeout(test::kHangLimit);
   const auto got = test::run_task(world_, fetch(*client_, context, request));
   ASSERT_TRUE(got) << got.error().to_string();
   EXPECT_EQ(got->status, 503U) << got->body;
@@ -169,7 +169,7 @@ TEST_F(ObjectsTest, who_reads_slowly_keeps_nobody_out) {
   ASSERT_EQ(ask("PUT", kGroup + "/objects/small", "1").status, 200U);
   http::Request request{
       .method = "GET", .endpoint = service_->endpoint(), .target = kGroup + "/objects/large"};
-  const Context context = Context(world_).with_timeout(std::chrono::seconds(20));
+  const Context context = Context(world_).with_timeout(test::kHangLimit);
   const auto slow_ones =
       test::run_task(world_, begin_reads(*client_, context, Calls::kThreads + 4, request));
   ASSERT_TRUE(slow_ones) << slow_ones.error().to_string();

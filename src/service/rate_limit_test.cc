@@ -9,41 +9,42 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr MonoTime kStart = MonoTime(1h);
+constexpr MonoTime kFirstCall = MonoTime(1h);
 
 TEST(RateLimit, lets_a_burst_pass_then_as_many_as_the_rate_says) {
   RateLimit limit({.per_second = 10, .burst = 3});
-  for (int i = 0; i < 3; ++i) EXPECT_FALSE(limit.take("a", kStart));
-  EXPECT_EQ(limit.take("a", kStart), 100ms);
-  EXPECT_EQ(limit.take("a", kStart + 50ms), 50ms);
-  EXPECT_FALSE(limit.take("a", kStart + 100ms));
-  EXPECT_TRUE(limit.take("a", kStart + 100ms));
-  for (int i = 0; i < 3; ++i) EXPECT_FALSE(limit.take("a", kStart + 1h)) << "no more than a burst";
-  EXPECT_TRUE(limit.take("a", kStart + 1h));
+  for (int i = 0; i < 3; ++i) EXPECT_FALSE(limit.take("a", kFirstCall));
+  EXPECT_EQ(limit.take("a", kFirstCall), 100ms);
+  EXPECT_EQ(limit.take("a", kFirstCall + 50ms), 50ms);
+  EXPECT_FALSE(limit.take("a", kFirstCall + 100ms));
+  EXPECT_TRUE(limit.take("a", kFirstCall + 100ms));
+  for (int i = 0; i < 3; ++i)
+    EXPECT_FALSE(limit.take("a", kFirstCall + 1h)) << "no more than a burst";
+  EXPECT_TRUE(limit.take("a", kFirstCall + 1h));
 }
 
 TEST(RateLimit, callers_do_not_spend_what_is_anothers) {
   RateLimit limit({.per_second = 1, .burst = 1});
-  EXPECT_FALSE(limit.take("a", kStart));
-  EXPECT_TRUE(limit.take("a", kStart));
-  EXPECT_FALSE(limit.take("b", kStart));
+  EXPECT_FALSE(limit.take("a", kFirstCall));
+  EXPECT_TRUE(limit.take("a", kFirstCall));
+  EXPECT_FALSE(limit.take("b", kFirstCall));
 }
 
 TEST(RateLimit, none_lets_all_pass_and_remembers_nobody) {
   RateLimit limit({});
-  for (int i = 0; i < 1000; ++i) EXPECT_FALSE(limit.take("a", kStart));
+  for (int i = 0; i < 1000; ++i) EXPECT_FALSE(limit.take("a", kFirstCall));
   EXPECT_EQ(limit.callers(), 0U);
 }
 
 TEST(RateLimit, ever_new_callers_take_no_more_than_its_memory) {
   RateLimit limit({.per_second = 1, .burst = 1});
   for (std::size_t i = 0; i < RateLimit::kMostCallers; ++i) {
-    EXPECT_FALSE(limit.take(std::to_string(i), kStart));
+    EXPECT_FALSE(limit.take(std::to_string(i), kFirstCall));
   }
-  EXPECT_FALSE(limit.take("one more", kStart)) << "of what the rest shares";
-  EXPECT_TRUE(limit.take("yet another", kStart));
+  EXPECT_FALSE(limit.take("one more", kFirstCall)) << "of what the rest shares";
+  EXPECT_TRUE(limit.take("yet another", kFirstCall));
   EXPECT_LE(limit.callers(), RateLimit::kMostCallers + 1);
-  EXPECT_FALSE(limit.take("yet another", kStart + 1min));
+  EXPECT_FALSE(limit.take("yet another", kFirstCall + 1min));
   EXPECT_LE(limit.callers(), 2U) << "those who were away are forgotten";
 }
 
@@ -54,8 +55,10 @@ TEST_F(RateLimitOfService, too_many_calls_are_refused_until_it_is_time_again) {
   open();
   const std::string path = "/api/v1/groups/g";
   Answered got;
-  for (int i = 0; i < 20 && got.status != 429; ++i) got = ask("GET", path);
-  ASSERT_EQ(got.status, 429U);
+  ASSERT_TRUE(test::eventually(world_, [&] {
+    got = ask("GET", path);
+    return got.status == 429;
+  }));
   EXPECT_EQ(got.json()["error"]["code"], "limit_exceeded");
   EXPECT_TRUE(got.json()["error"]["retry"]);
   EXPECT_TRUE(got.json().contains("request_id"));
@@ -63,8 +66,7 @@ TEST_F(RateLimitOfService, too_many_calls_are_refused_until_it_is_time_again) {
   for (const char* open_to_all : {"/healthz", "/readyz", "/metrics", "/"}) {
     EXPECT_EQ(ask("GET", open_to_all).status, 200U) << open_to_all;
   }
-  (void)test::run_task(world_, Context(world_).sleep(700ms));
-  EXPECT_EQ(ask("GET", path).status, 200U);
+  EXPECT_TRUE(test::eventually(world_, [&] { return ask("GET", path).status == 200; }));
 }
 
 TEST_F(RateLimitOfService, each_token_has_its_own_and_a_reload_changes_it) {
@@ -73,13 +75,15 @@ TEST_F(RateLimitOfService, each_token_has_its_own_and_a_reload_changes_it) {
   const std::string path = "/api/v1/role";
   token = "look";
   Answered got;
-  for (int i = 0; i < 20 && got.status != 429; ++i) got = ask("GET", path);
-  ASSERT_EQ(got.status, 429U);
+  ASSERT_TRUE(test::eventually(world_, [&] {
+    got = ask("GET", path);
+    return got.status == 429;
+  }));
   token = "act";
   EXPECT_EQ(ask("GET", path).status, 200U);
-  (void)test::run_task(world_, Context(world_).sleep(1100ms));
   api = "read_token = \"look\"\noperate_token = \"act\"\n";
-  ASSERT_EQ(ask("POST", "/api/v1/reload").status, 200U);
+  ASSERT_TRUE(
+      test::eventually(world_, [&] { return ask("POST", "/api/v1/reload").status == 200; }));
   for (int i = 0; i < 20; ++i) EXPECT_EQ(ask("GET", path).status, 200U);
 }
 

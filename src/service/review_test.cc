@@ -45,11 +45,12 @@ TEST_F(ReviewTest, under_manual_a_conflict_needs_attention_until_it_is_resolved)
   group = "conflict_resolution = \"manual\"\n";
   open();
   make_conflict("b", "k");
-  ASSERT_TRUE(soon(kGroup, [](const Json& json) { return json["conflicts"] == 1; }));
+  ASSERT_TRUE(eventually_responds(kGroup, [](const Json& json) { return json["conflicts"] == 1; }));
   EXPECT_EQ(attention().at(0)["kind"], "conflicts");
   EXPECT_TRUE(has_metric("godwit_conflicts{group=\"g\"} 1"));
   EXPECT_EQ(resolve(review_items(1).at(0), "drop"), 204U);
-  EXPECT_TRUE(soon(kGroup, [](const Json& json) { return json["attention"].empty(); }));
+  EXPECT_TRUE(
+      eventually_responds(kGroup, [](const Json& json) { return json["attention"].empty(); }));
   EXPECT_EQ(contents("b/k"), "ours");
 }
 

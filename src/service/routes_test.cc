@@ -254,7 +254,9 @@ class AnswersTest : public ServiceTest {
         R"({"kind": "sync", "target": "b"})", R"({"kind": "sync"})", R"({"kind": "drill"})"};
     for (const std::string& order : orders) {
       const Answered begun = succeed("POST", at + "/jobs", order);
-      ASSERT_TRUE(soon(std::string(begun.headers.find("Location").value_or("")), ended)) << order;
+      ASSERT_TRUE(
+          eventually_responds(std::string(begun.headers.find("Location").value_or("")), ended))
+          << order;
     }
     look("/api/v1/jobs", {"", "/1"});
   }

@@ -11,7 +11,7 @@ namespace {
 
 /// A message as a sender sends it: of the corpus of the fuzzer.
 std::string example(const std::string& name) {
-  const std::filesystem::path corpus(GODWIT_SOURCE_DIR "/fuzz/corpus/s3_events");
+  const std::filesystem::path corpus(GODWIT_SOURCE_DIR "/tests/fuzz/corpus/s3_events");
   std::ifstream file(corpus / name);
   std::ostringstream text;
   text << file.rdbuf();

@@ -89,12 +89,16 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
   const auto opened = test::run_task(world_, service_->open());
   ASSERT_TRUE(opened) << opened.error().to_string();
   EXPECT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
-  EXPECT_TRUE(soon(kGroup, [](const Json& json) {
+  EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
     return json["targets"][0]["health"] != "healthy" && json["targets"][0]["tasks"] == 1;
   }));
-  const Answered short_of = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
+  // The write is repeated if the primary misses the short timeout too.
+  Answered short_of;
+  EXPECT_TRUE(test::eventually(world_, [&] {
+    short_of = ask("PUT", kGroup + "/objects/k2?mode=sync&timeout=300ms", "1");
+    return short_of.json()["error"]["outcome"] == "applied";
+  })) << short_of.body;
   EXPECT_EQ(short_of.status / 100, 5U) << short_of.body;
-  EXPECT_EQ(short_of.json()["error"]["outcome"], "applied");
   EXPECT_EQ(short_of.json()["receipt"]["targets"][0]["ack"], "pending") << short_of.body;
   close();
   EXPECT_EQ(log_.str().find("HIDDEN"), std::string::npos);
@@ -107,7 +111,7 @@ TEST_F(ServiceTest, a_target_that_was_away_at_the_start_gets_everything_once_it_
   write("b", "no directory");
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
-  EXPECT_TRUE(soon(kGroup, [](const Json& json) {
+  EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
     return json["targets"][0]["health"] == "unhealthy" && json["targets"][0]["tasks"] == 1;
   }));
   EXPECT_NE(log_.str().find("target_unhealthy group=g target=b"), std::string::npos) << log_.str();
@@ -398,7 +402,7 @@ TEST_F(ServiceTest, a_reload_keeps_the_copy_whose_store_has_another_name_now) {
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 2U);
   close();
   open();
-  EXPECT_TRUE(soon(kGroup, [](const Json& json) {
+  EXPECT_TRUE(eventually_responds(kGroup, [](const Json& json) {
     return json["targets"][0]["state"] == "failed";
   })) << "a store keeps its name in the group";
   close();

@@ -21,12 +21,13 @@ class VersionsTest : public ServiceTest {
   Answered restore(const Json& order) { return ask("POST", kGroup + "/restore", order.dump()); }
   /// A time after all writes so far, and before the next one.
   std::string moment() {
-    const auto pause = [this] {
-      (void)test::run_task(world_, Context(world_).sleep(std::chrono::milliseconds(5)));
+    const auto await_next_millisecond = [this] {
+      const WallTime next = world_.wall_now() + std::chrono::milliseconds(1);
+      EXPECT_TRUE(test::eventually(world_, [&] { return world_.wall_now() > next; }));
     };
-    pause();
+    await_next_millisecond();
     std::string now = timestamp(world_.wall_now());
-    pause();
+    await_next_millisecond();
     return now;
   }
 };

@@ -245,7 +245,8 @@ TEST_F(ExternalChanges, stores_that_are_equal_from_the_start_copy_nothing) {
 }
 
 TEST_F(ExternalChanges, a_full_primary_takes_calls_while_it_is_imported) {
-  for (int i = 0; i < 3000; ++i) scribble("sgp1", "k" + std::to_string(i), "old");
+  // More than one page of a listing.
+  for (int i = 0; i < 1100; ++i) scribble("sgp1", "k" + std::to_string(i), "old");
   outages_["sgp1"] = Outage::is_slow;
   open();
   ASSERT_FALSE(stores().home().replica->verifier().is_known());
@@ -255,7 +256,7 @@ TEST_F(ExternalChanges, a_full_primary_takes_calls_while_it_is_imported) {
   EXPECT_THAT(list(), HasSubstr("k0k1"));
   wait(2min);
   EXPECT_EQ(held("k0") + held("k998") + held("k997"), "old|old|oldnew|new|new-|-|-");
-  EXPECT_LT(requests_["sgp1"].heads, 3100U) << "one for each object";
+  EXPECT_LT(requests_["sgp1"].heads, 1200U) << "one for each object";
 }
 
 TEST_F(ExternalChanges, a_repair_removes_what_only_a_target_has_only_when_asked_and_not_too_much) {

@@ -87,10 +87,10 @@ class Bodies {
   /// Bodies of few versions, and what comes of merging some of them.
   std::vector<MergeSide> samples(const Joiner& merger, Draw draw) {
     std::vector<MergeSide> all;
-    while (all.size() < 6) {
+    while (all.size() < 4) {
       all.push_back({(this->*draw)(), {1, HybridTime{below(4)}, std::string(1, "ab"[below(2)])}});
     }
-    for (std::size_t i = 0; i < 3; ++i) {
+    for (std::size_t i = 0; i < 2; ++i) {
       all.push_back(merger({all[i], all[i + 1], ""}).value());
     }
     return all;

@@ -8,11 +8,13 @@
 #include <thread>
 #include <vector>
 
+#include "support/eventually.h"
+
 namespace godwit {
 namespace {
 
 void until_all_rest(BlockingPool& pool) {
-  while (pool.resting() < pool.threads()) std::this_thread::yield();
+  ASSERT_TRUE(test::eventually([&] { return pool.resting() >= pool.threads(); }));
 }
 
 std::thread::id done_by(BlockingPool& pool) {

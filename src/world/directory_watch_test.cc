@@ -26,11 +26,11 @@ class DirectoryWatchTest : public testing::Test {
   void make(const std::string& path) const {
     std::filesystem::create_directories(root() + "/" + path);
   }
-  /// All that is told until nothing is for a while.
+  /// Returns all pending changes. The kernel queues an event before the system call returns.
   DirectoryWatch::Changes seen() {
     DirectoryWatch::Changes all;
     while (true) {
-      const auto some = watch_->wait(100ms).value();
+      const auto some = watch_->wait(0ms).value();
       if (some.paths.empty() && !some.rescan && !some.gone) break;
       all.paths.insert(all.paths.end(), some.paths.begin(), some.paths.end());
       all.rescan = all.rescan || some.rescan;

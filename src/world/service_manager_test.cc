@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstring>
 
+#include "support/eventually.h"
 #include "support/fake_world.h"
 #include "world/context.h"
 #include "world/real/real_world.h"
@@ -46,10 +47,9 @@ TEST(ServiceManager, says_how_often_it_wants_to_hear) {
 }
 
 asio::awaitable<void> raise_and_wait(World& world, int& hangups) {
-  const Context context(world);
   for (const int before : {0, 1}) {
     std::raise(SIGHUP);
-    while (hangups == before) (void)co_await context.sleep(1ms);
+    EXPECT_TRUE(co_await test::co_eventually(world, [&] { return hangups > before; }));
   }
 }
 

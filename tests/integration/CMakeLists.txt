@@ -6,7 +6,9 @@ godwit_add_gtest(conformance_test
           conformance/stores.cc conformance/write_test.cc
   DEPS store_coding store_layers store_memory store_file store_rocksdb store_s3 store_postgres
        store_redis)
-add_test(NAME conformance COMMAND conformance_test --gtest_filter=Local*)
+# The file stores mostly wait for fsync, so a separate entry runs them in parallel to the rest.
+add_test(NAME conformance COMMAND conformance_test --gtest_filter=Local*-*file)
+add_test(NAME conformance_files COMMAND conformance_test --gtest_filter=Local*file)
 
 godwit_add_test(coded_sync_test SOURCES coded_sync_test.cc DEPS transfer store_coding store_memory)
 godwit_add_test(directories_test SOURCES directories_test.cc disks_test.cc

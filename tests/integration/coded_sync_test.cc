@@ -9,6 +9,7 @@
 #include "store/coding/coded_store.h"
 #include "store/memory/memory_store.h"
 #include "support/cut_uploads.h"
+#include "support/random_bytes.h"
 #include "support/run_task.h"
 #include "transfer/sync.h"
 #include "world/real/real_world.h"
@@ -48,15 +49,7 @@ Task<std::string> read_object(Context context, Store& store, std::string key) {
 }
 
 /// Four parts that do not shrink.
-std::string noise(unsigned seed) {
-  std::mt19937_64 random(seed);
-  std::string bytes;
-  while (bytes.size() < 4 * kPart) {
-    const std::uint64_t word = random();
-    bytes.append(reinterpret_cast<const char*>(&word), sizeof word);
-  }
-  return bytes;
-}
+std::string noise(unsigned seed) { return test::random_bytes(4 * kPart, seed); }
 
 class CodedSync : public testing::Test {
  protected:

@@ -8,6 +8,7 @@
 #include "coordination/etcd_coordinator.h"
 #include "coordination/local_coordinator.h"
 #include "http/client.h"
+#include "support/eventually.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
 
@@ -99,10 +100,10 @@ TEST_P(Contract, refuses_names_that_could_lead_elsewhere) {
 TEST_P(Contract, a_lease_lasts_while_it_is_renewed) {
   const LeaseId kept = run(coordinator_->grant_lease(context_, 3s)).value();
   const LeaseId left = run(coordinator_->grant_lease(context_, 3s)).value();
-  for (int i = 0; i < 300 && !has_ended(coordinator_->check_lease(context_, left)); ++i) {
-    ASSERT_TRUE(run(coordinator_->renew_lease(context_, kept)));
-    (void)run(context_.sleep(100ms));
-  }
+  ASSERT_TRUE(test::eventually(world_, [&] {
+    EXPECT_TRUE(run(coordinator_->renew_lease(context_, kept)));
+    return has_ended(coordinator_->check_lease(context_, left));
+  }));
   EXPECT_TRUE(has_ended(coordinator_->renew_lease(context_, left)));
   EXPECT_TRUE(run(coordinator_->check_lease(context_, kept)));
 }

@@ -12,6 +12,7 @@
 #include "store/file/file_store.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
+#include "support/eventually.h"
 #include "support/run_task.h"
 #include "transfer/sync.h"
 #include "transfer/verify.h"
@@ -72,6 +73,10 @@ class Directories : public testing::Test {
   ~Directories() override { fs::remove_all(root_); }
 
   [[nodiscard]] std::string path(const std::string& name) const { return root_ + "/" + name; }
+  [[nodiscard]] WallTime ctime_of(const std::string& name) const {
+    const timespec time = stat(name).st_ctim;
+    return WallTime(std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec));
+  }
   void write(const std::string& name, const std::string& text, mode_t mode = 0644) const {
     fs::create_directories(fs::path(path(name)).parent_path());
     std::ofstream(path(name)) << text;
@@ -168,7 +173,8 @@ TEST_F(Directories, a_file_that_was_changed_at_the_target_is_brought_back) {
 TEST_F(Directories, what_was_not_touched_since_it_was_put_is_not_asked_for) {
   Bucket bucket(make_memory_store(world, "b"));
   write("s/f", "AAAA");
-  std::this_thread::sleep_for(2100ms);
+  // The comparison allows for 2 s of clock skew, and a test cannot backdate the ctime of a file.
+  ASSERT_TRUE(test::eventually([&] { return world.wall_now() > ctime_of("s/f") + 2100ms; }));
   sync_between(*open("s"), bucket);
   bucket.heads = 0;
   EXPECT_EQ(sync_between(*open("s"), bucket).progress.skipped, 1);
@@ -243,9 +249,12 @@ TEST_F(Directories, a_change_of_the_mode_alone_makes_private_but_opens_nothing) 
   write("s/f", "1", 0644);
   write("s/g", "1", 0600);
   sync_now();
-  std::this_thread::sleep_for(20ms);
-  set_mode("s/f", 0600);
-  set_mode("s/g", 0644);
+  // File times are coarse: repeat the change until the source is newer than the copy.
+  ASSERT_TRUE(test::eventually([&] {
+    set_mode("s/f", 0600);
+    set_mode("s/g", 0644);
+    return ctime_of("s/f") > ctime_of("t/f") && ctime_of("s/g") > ctime_of("t/g");
+  }));
   EXPECT_EQ(sync_now().progress.replicated, 1);
   EXPECT_EQ(mode("t/f"), 0600);
   EXPECT_EQ(mode("t/g"), 0600);

@@ -13,6 +13,7 @@
 
 #include "godwit/replicated_store.h"
 #include "http/client.h"
+#include "support/eventually.h"
 #include "support/make_bucket.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
@@ -85,12 +86,6 @@ class Regions : public testing::Test {
     return status && status->in_doubt == 0 &&
            std::ranges::all_of(status->targets, &TargetStatus::caught_up);
   }
-  /// What is not so within a minute will not be.
-  template <class F>
-  static bool soon(const F& holds) {
-    for (int i = 0; i < 1200 && !holds(); ++i) std::this_thread::sleep_for(50ms);
-    return holds();
-  }
   /// Each region, asked by name, says of every key what was written to it.
   void expect_the_same_everywhere() {
     for (const std::string region : {"a", "b", "disk", "base"}) {
@@ -120,13 +115,13 @@ TEST_F(Regions, a_region_that_hangs_is_replaced_and_is_given_all_of_it_when_it_i
   for (int i = 0; i < 100; ++i) put("k/" + std::to_string(i), "1");
   put("large", std::string(kLarge, 'x'));
   for (int i = 0; i < 100; i += 5) remove("k/" + std::to_string(i));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(test::eventually([&] { return settled(); }));
   expect_the_same_everywhere();
 
   signal_region(SIGSTOP);
   const auto lost = std::chrono::steady_clock::now();
   const WriteOptions impatient{.timeout = 1s};
-  bool written = soon([&] { return store_->put("first", "1", impatient).has_value(); });
+  bool written = test::eventually([&] { return store_->put("first", "1", impatient).has_value(); });
   const std::chrono::duration<double> silence = std::chrono::steady_clock::now() - lost;
   std::printf("from the loss to the first write: %.1f s\n", silence.count());
   if (written) truth_["first"] = "1";
@@ -137,7 +132,7 @@ TEST_F(Regions, a_region_that_hangs_is_replaced_and_is_given_all_of_it_when_it_i
   put("large", std::string(kLarge, 'y'));
 
   signal_region(SIGCONT);
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(test::eventually([&] { return settled(); }));
   expect_the_same_everywhere();
   EXPECT_EQ(store_->metrics()->failovers, 1U);
 
@@ -145,22 +140,22 @@ TEST_F(Regions, a_region_that_hangs_is_replaced_and_is_given_all_of_it_when_it_i
   ASSERT_TRUE(back) << back.error().to_string();
   EXPECT_TRUE(back->at_risk.empty());
   put("k/0", "3");
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(test::eventually([&] { return settled(); }));
   expect_the_same_everywhere();
 }
 
 TEST_F(Regions, a_read_replica_that_was_paused_over_a_restart_gets_what_it_missed) {
   ASSERT_TRUE(store_->pause("base"));
   for (int i = 0; i < 50; ++i) put("p/" + std::to_string(i), "1");
-  ASSERT_TRUE(store_->close(10s));
+  ASSERT_TRUE(store_->close(test::kHangLimit));
   auto opened = ReplicatedStore::open(config_);
   ASSERT_TRUE(opened) << opened.error().to_string();
   store_ = *std::move(opened);
   ASSERT_TRUE(store_->resume("base"));
-  ASSERT_TRUE(soon([&] { return settled(); }));
+  ASSERT_TRUE(test::eventually([&] { return settled(); }));
   const ReadOptions nearest{.preference = ReadPreference::nearest, .region = "base"};
   // The bucket may have the marker of another test: then the primary answers alone at first.
-  ASSERT_TRUE(soon([&] {
+  ASSERT_TRUE(test::eventually([&] {
     const auto first = store_->get("p/0", nearest);
     return first && first->head.from == "base";
   }));

@@ -111,9 +111,14 @@ int run(int rounds) {
   for (int round = 0; round < rounds && good; ++round) {
     const test::Child writer =
         test::Child::start("put", directory, static_cast<std::uint64_t>(last) + 1);
+    int version = 0;
+    // Odd rounds wait for the first acknowledged write, so that a slow machine also tests writes.
+    // Even rounds can kill the writer during recovery. The sleep selects the moment of the crash.
+    if (round % 2 == 1 && ::read(writer.output, &version, sizeof version) == sizeof version) {
+      last = version;
+    }
     ::usleep(static_cast<useconds_t>(random() % kLongestRound));
     ::kill(writer.pid, SIGKILL);
-    int version = 0;
     while (::read(writer.output, &version, sizeof version) == sizeof version) last = version;
     good = writer.wait() == -1;
     const test::Child checker =

@@ -7,6 +7,9 @@
 
 namespace godwit::test {
 
+/// A complete response with the body "hello".
+inline const std::string kHello = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello";
+
 struct Answer {
   unsigned status = 0;
   std::string body;

@@ -63,6 +63,8 @@ class Peer {
     pollfd ended{.fd = socket_, .events = POLLRDHUP, .revents = 0};
     ::poll(&ended, 1, -1);
   }
+  /// Sends the end of the stream (FIN) to the client.
+  void close_output() { ::shutdown(socket_, SHUT_WR); }
   /// From here on the connection speaks TLS. False when the client did not want to.
   bool start_tls(SSL_CTX* tls) {
     ssl_ = SSL_new(tls);

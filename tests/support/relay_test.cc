@@ -12,6 +12,8 @@
 #include <thread>
 #include <vector>
 
+#include "support/reserved_port.h"
+
 namespace godwit::testkit {
 namespace {
 
@@ -216,12 +218,8 @@ TEST_F(RelayTest, resets_what_is_open_when_told_and_takes_new_connections) {
 }
 
 TEST_F(RelayTest, resets_a_client_whose_target_refuses) {
-  std::uint16_t closed = 0;
-  {
-    const Echo gone;
-    closed = gone.port();
-  }
-  Relay& relay = start({}, closed);
+  const test::ReservedPort closed;
+  Relay& relay = start({}, closed.number());
   const int fd = connect_to(relay.port());
   char byte = 0;
   EXPECT_EQ(::recv(fd, &byte, 1, 0), -1);

@@ -9,6 +9,7 @@
 #include "http/client.h"
 #include "service/service.h"
 #include "support/answer_check.h"
+#include "support/eventually.h"
 #include "support/fake_world.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
@@ -86,7 +87,7 @@ class ServiceTest : public testing::Test {
       request.body_size = body.size();
     }
     auto got = test::run_task(
-        world_, fetch(*client_, Context(world_).with_timeout(std::chrono::seconds(20)), request));
+        world_, fetch(*client_, Context(world_).with_timeout(test::kHangLimit), request));
     EXPECT_TRUE(got) << got.error().to_string();
     if (!got) return {};
     expect_documented(method, target, *got);
@@ -101,17 +102,13 @@ class ServiceTest : public testing::Test {
                      std::string(got.headers.find("Content-Type").value_or("")), got.body);
     EXPECT_FALSE(breach) << method << " " << target << ": " << *breach;
   }
-  /// Asks until `holds` of the answer, for some seconds.
-  template <class F>
-  bool soon(const std::string& target, F holds) {
-    for (int i = 0; i < 500; ++i) {
-      if (holds(ask("GET", target).json())) return true;
-      (void)test::run_task(world_, Context(world_).sleep(std::chrono::milliseconds(10)));
-    }
-    return false;
+  /// Polls `target` with GET until `condition` is true for the JSON response.
+  template <class Condition>
+  bool eventually_responds(const std::string& target, Condition condition) {
+    return test::eventually(world_, [&] { return condition(ask("GET", target).json()); });
   }
   bool settled() {
-    return soon("/api/v1/groups/g", [](const Json& json) {
+    return eventually_responds("/api/v1/groups/g", [](const Json& json) {
       return std::ranges::all_of(json["targets"], [](const Json& t) { return t["caught_up"]; });
     });
   }
@@ -130,8 +127,9 @@ class ServiceTest : public testing::Test {
   /// The review list, once it has so many items.
   Json review_items(std::size_t count, const std::string& query = "") {
     const std::string target = kGroup + "/review" + query;
-    EXPECT_TRUE(soon(target, [count](const Json& json) { return json["items"].size() == count; }))
-        << ask("GET", target).body;
+    EXPECT_TRUE(eventually_responds(target, [count](const Json& json) {
+      return json["items"].size() == count;
+    })) << ask("GET", target).body;
     return ask("GET", target).json()["items"];
   }
   [[nodiscard]] std::string contents(const std::string& name) const {

@@ -11,21 +11,14 @@
 #include <thread>
 
 #include "godwit/replicated_store.h"
+#include "support/eventually.h"
 
 namespace godwit {
 
 using namespace std::chrono_literals;
 namespace fs = std::filesystem;
-
-/// Waits for what will be true soon.
-template <class F>
-[[nodiscard]] bool soon(F is_true) {
-  for (int i = 0; i < 1000; ++i) {
-    if (is_true()) return true;
-    std::this_thread::sleep_for(10ms);
-  }
-  return false;
-}
+using test::eventually;
+using test::kHangLimit;
 
 class Lines final : public LogSink {
  public:
@@ -49,6 +42,8 @@ class StoreTest : public testing::Test {
     config_.targets = {{.name = "a", .url = "rocksdb://" + path("a"), .region = "there"},
                        {.name = "b", .url = "file://" + path("b"), .region = "far"}};
     config_.log = log_;
+    // A slow machine must not look like an outage.
+    config_.health_check_timeout = kHangLimit;
   }
   ~StoreTest() override {
     store_.reset();
@@ -59,7 +54,7 @@ class StoreTest : public testing::Test {
     auto opened = ReplicatedStore::open(config_);
     if (!opened) throw std::runtime_error(opened.error().to_string());
     store_ = *std::move(opened);
-    ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+    ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   }
   void reopen() {
     ASSERT_TRUE(store_->close());
@@ -68,7 +63,7 @@ class StoreTest : public testing::Test {
   }
   void resume(const std::string& target) {
     ASSERT_TRUE(store_->resume(target));
-    ASSERT_TRUE(soon([&] { return settled(); })) << what_is_known();
+    ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   }
   bool settled() {
     const auto status = store_->status().value();

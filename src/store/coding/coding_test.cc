@@ -9,6 +9,7 @@
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/fake_world.h"
+#include "support/random_bytes.h"
 #include "support/run_task.h"
 
 namespace godwit::coding {
@@ -82,24 +83,22 @@ class Watched final : public ForwardingStore {
   Below& below_;
 };
 
+/// Returns compressible text. Only the first frame is generated, which is slow in an unoptimised
+/// build. The rest repeats with an odd period, so no two frames or chunks are equal.
 std::string text_of(std::size_t size) {
+  constexpr std::size_t kPeriod = kFrameSize + 4099;
   std::mt19937 random(static_cast<unsigned>(size));
   std::string text;
-  while (text.size() < size) text += "line " + std::to_string(random() % 100'000) + " of a log\n";
+  while (text.size() < std::min(size, kPeriod)) {
+    text += "line " + std::to_string(random() % 100'000) + " of a log\n";
+  }
+  text.resize(std::min(size, kPeriod));
+  while (text.size() < size) text.append(text, 0, kPeriod);
   text.resize(size);
   return text;
 }
 
-std::string noise_of(std::size_t size) {
-  std::mt19937_64 random(size);
-  std::string bytes;
-  while (bytes.size() < size) {
-    const std::uint64_t word = random();
-    bytes.append(reinterpret_cast<const char*>(&word), sizeof word);
-  }
-  bytes.resize(size);
-  return bytes;
-}
+std::string noise_of(std::size_t size) { return test::random_bytes(size, size); }
 
 Task<std::string> read_object(Context context, Store& store, std::string key, GetOptions options) {
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
@@ -239,7 +238,7 @@ TEST_F(CodedTest, bodies_of_all_sizes_and_their_ranges_read_as_they_were) {
       const Result<std::string> whole = get(store);
       ASSERT_TRUE(whole) << size << whole.error().to_string();
       EXPECT_TRUE(*whole == plain) << size;
-      for (int i = 0; size > 0 && i < 20; ++i) {
+      for (int i = 0; size > 0 && i < (size < kInHand - 1 ? 20 : 6); ++i) {
         // Near the borders of frames and chunks, too.
         const Bytes near = random() % 3 == 0 ? random() % (size / kChunkSize + 1) * kChunkSize : 0;
         const Bytes offset =

@@ -9,5 +9,3 @@ godwit_add_library(store_s3
         s3_listing_test.cc s3_multipart_test.cc s3_profile_test.cc s3_random_input_test.cc s3_settle_test.cc
         s3_xml_reader_test.cc
   TEST_DEPS store_memory)
-set_source_files_properties(s3_multipart_test.cc s3_random_input_test.cc s3_settle_test.cc
-                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

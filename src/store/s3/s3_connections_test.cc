@@ -2,6 +2,7 @@
 
 #include "http/client.h"
 #include "store/s3/s3_store.h"
+#include "support/eventually.h"
 #include "support/http_peer.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
@@ -54,7 +55,7 @@ TEST(Connections, of_a_relay_do_not_wait_for_each_other_when_there_are_few) {
       "s3://bucket?region=r&anonymous=yes&etag=opaque&endpoint=http://127.0.0.1:" +
       std::to_string(server.port());
   const auto store = s3_scheme(*client).open(world, parse_store_url(url, "/").value()).value();
-  const Context context = Context(world).with_timeout(5s);
+  const Context context = Context(world).with_timeout(test::kHangLimit);
   const auto relayed = test::run_task(world, relay_and_close(context, *store, *client));
   ASSERT_TRUE(relayed) << relayed.error().to_string();
   EXPECT_EQ(relayed->metadata.tags, (std::map<std::string, std::string>{{"a", "b"}}));

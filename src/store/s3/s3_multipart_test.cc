@@ -11,7 +11,7 @@ namespace {
 using test::Asked;
 using test::Said;
 
-const std::string kUrl = "s3://buck/p/?endpoint=http://h:1";
+const std::string kMultipartUrl = "s3://buck/p/?endpoint=http://h:1";
 
 Said xml(const std::string& root, const std::string& inner) {
   return {.body = "<" + root + ">" + inner + "</" + root + ">"};
@@ -20,7 +20,7 @@ Said xml(const std::string& root, const std::string& inner) {
 class MultipartTest : public test::S3Fixture {
  protected:
   /// Answers the calls in this order, the last one again and again.
-  void serve(std::vector<Result<Said>> answers, const std::string& url = kUrl) {
+  void serve(std::vector<Result<Said>> answers, const std::string& url = kMultipartUrl) {
     open(url, [answers = std::move(answers), at = std::size_t{0}](const Asked&) mutable {
       const std::size_t now = std::min(at, answers.size() - 1);
       ++at;
@@ -43,7 +43,7 @@ class MultipartTest : public test::S3Fixture {
 
 TEST_F(MultipartTest, an_upload_begins_with_its_id_or_not_at_all) {
   serve({xml("InitiateMultipartUploadResult", "<UploadId>u/1</UploadId>")},
-        kUrl + "&checksum=crc32c");
+        kMultipartUrl + "&checksum=crc32c");
   const auto begun = run(uploads().create(context, key, {}));
   ASSERT_TRUE(begun) << begun.error().to_string();
   EXPECT_EQ(begun->id, "u/1");
@@ -182,7 +182,7 @@ TEST_F(MultipartTest, an_upload_that_is_gone_is_aborted) {
 
 TEST_F(MultipartTest, the_size_of_parts_is_told_only_where_all_have_it) {
   Bytes first = 5 * kMiB;
-  open(kUrl, [&first](const Asked& asked) -> Result<Said> {
+  open(kMultipartUrl, [&first](const Asked& asked) -> Result<Said> {
     const bool part = asked.target.contains("partNumber=1");
     return Said{.headers = {{"Content-Length", std::to_string(part ? first : 11 * kMiB)},
                             {"ETag", "\"" + std::string(32, 'a') + "-3\""},

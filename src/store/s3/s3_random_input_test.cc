@@ -14,7 +14,7 @@ namespace {
 constexpr int kRounds = 20'000;
 constexpr int kMostDamages = 4;
 
-const std::string kPage =
+const std::string kValidPage =
     "<?xml version=\"1.0\"?><ListBucketResult><EncodingType>url</EncodingType>"
     "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>"
     "<Contents><Key>a%2Fb</Key><LastModified>2026-11-21T05:31:10.125Z</LastModified>"
@@ -22,9 +22,9 @@ const std::string kPage =
     "<Contents><Key>c</Key><LastModified>2026-11-21T05:31:10Z</LastModified>"
     "<Size>18446744073709551615</Size></Contents>"
     "<CommonPrefixes><Prefix>b/</Prefix></CommonPrefixes></ListBucketResult>";
-const std::string kHead =
+const std::string kValidHead =
     "HTTP/1.1 200 OK\r\nContent-Length: 17\r\nConnection: keep-alive\r\nETag: \"x\"\r\n\r\n";
-const std::string kIni =
+const std::string kValidIni =
     "# c\n[default]\naws_access_key_id = A\naws_secret_access_key=B\n\n[profile b]\r\nx=y\r\n";
 
 /// Damages `text`: bytes changed, removed, doubled; ends cut; pieces moved.
@@ -74,7 +74,7 @@ TEST(RandomInput, a_damaged_listing_is_refused_or_has_a_key_for_each_entry) {
   Damager damage;
   Count count;
   for (int round = 0; round < kRounds; ++round) {
-    const std::string xml = damage(kPage);
+    const std::string xml = damage(kValidPage);
     const Result<ListPage> page = parse_list_page(xml);
     ++(page ? count.accepted : count.refused);
     if (!page) {
@@ -104,7 +104,7 @@ TEST(RandomInput, a_damaged_credentials_file_gives_whole_keys_or_none) {
   Damager damage;
   Count count;
   for (int round = 0; round < kRounds; ++round) {
-    const std::string text = damage(kIni);
+    const std::string text = damage(kValidIni);
     const std::vector<std::string> titles = {"default"};
     const auto settings = parse_section(text, titles);
     ASSERT_TRUE(settings || settings.error().code() == Code::invalid_argument) << text;
@@ -126,7 +126,7 @@ TEST(RandomInput, a_damaged_response_head_is_refused_or_framed_in_one_way) {
   Damager damage;
   Count count;
   for (int round = 0; round < kRounds; ++round) {
-    const std::string text = damage(kHead);
+    const std::string text = damage(kValidHead);
     const auto head = http::parse_response_head(text, http::HeadRequest::no);
     ++(head ? count.accepted : count.refused);
     if (!head) {

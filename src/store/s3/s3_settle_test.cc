@@ -12,13 +12,13 @@ using namespace std::chrono_literals;
 using test::Asked;
 using test::Said;
 
-const std::string kUrl = "s3://buck/?endpoint=http://h:1";
+const std::string kSettleUrl = "s3://buck/?endpoint=http://h:1";
 const std::string kNow = "Thu, 01 Jan 2026 12:00:00 GMT";
 const std::string kHourAgo = "Thu, 01 Jan 2026 11:00:00 GMT";
 
 std::string md5_of(const std::string& text) { return to_hex(md5(as_bytes(text))); }
 
-Said object(const std::string& etag, const std::string& modified = kNow) {
+Said stored_object(const std::string& etag, const std::string& modified = kNow) {
   return {.headers = {{"Content-Length", "5"},
                       {"ETag", "\"" + etag + "\""},
                       {"Date", kNow},
@@ -34,7 +34,7 @@ class SettleTest : public test::S3Fixture {
  protected:
   /// Writes are answered by `write`, looks by `look`.
   void serve(Result<Said> write, Result<Said> look) {
-    open(kUrl, [write = std::move(write), look = std::move(look)](const Asked& asked) {
+    open(kSettleUrl, [write = std::move(write), look = std::move(look)](const Asked& asked) {
       return asked.method == "HEAD" ? look : write;
     });
   }
@@ -51,7 +51,7 @@ class SettleTest : public test::S3Fixture {
 };
 
 TEST_F(SettleTest, a_conditional_put_is_done_when_its_bytes_are_there_since) {
-  serve(lost(), object(md5_of("bytes")));
+  serve(lost(), stored_object(md5_of("bytes")));
   const auto stored = put_absent();
   ASSERT_TRUE(stored) << stored.error().to_string();
   EXPECT_EQ(stored->etag, md5_of("bytes"));
@@ -59,9 +59,9 @@ TEST_F(SettleTest, a_conditional_put_is_done_when_its_bytes_are_there_since) {
 
 TEST_F(SettleTest, what_is_not_proven_stays_unknown_and_keeps_its_cause) {
   const std::vector<Result<Said>> looks = {
-      object(md5_of("other")),            // somebody else's, or one that replaced ours
-      object(md5_of("bytes"), kHourAgo),  // the same bytes, but there before
-      Said{.status = 404, .body = ""},    // ours may yet arrive
+      stored_object(md5_of("other")),            // somebody else's, or one that replaced ours
+      stored_object(md5_of("bytes"), kHourAgo),  // the same bytes, but there before
+      Said{.status = 404, .body = ""},           // ours may yet arrive
       lost(), Said{.headers = {{"Content-Length", "5"}, {"ETag", md5_of("bytes")}}, .body = ""}};
   for (const Result<Said>& look : looks) {
     serve(lost(), look);
@@ -75,13 +75,13 @@ TEST_F(SettleTest, what_is_not_proven_stays_unknown_and_keeps_its_cause) {
 
 TEST_F(SettleTest, a_refusal_needs_no_look) {
   serve(Said{.status = 412, .body = "<Error><Code>PreconditionFailed</Code></Error>"},
-        object(md5_of("bytes")));
+        stored_object(md5_of("bytes")));
   EXPECT_EQ(put_absent().error().outcome(), Outcome::not_applied);
   EXPECT_EQ(transport.asked.size(), 1);
 }
 
 TEST_F(SettleTest, a_put_without_condition_is_not_looked_after) {
-  serve(lost(), object(md5_of("bytes")));
+  serve(lost(), stored_object(md5_of("bytes")));
   EXPECT_EQ(put("bytes").error().outcome(), Outcome::unknown);
   EXPECT_EQ(transport.asked.size(), 1);
 }
@@ -93,10 +93,10 @@ TEST_F(SettleTest, a_put_is_done_only_when_the_service_has_the_bytes_that_were_s
   PutOptions absent;
   absent.condition = Condition::absent;
   for (const PutOptions& options : {PutOptions{}, promised, absent}) {
-    serve(object(md5_of("bytes")), lost());
+    serve(stored_object(md5_of("bytes")), lost());
     EXPECT_EQ(put("bytes", options).value().etag, md5_of("bytes"));
     for (const std::string& told : {md5_of(""), std::string()}) {
-      serve(object(told), lost());
+      serve(stored_object(told), lost());
       const auto stored = put("bytes", options);
       ASSERT_FALSE(stored);
       EXPECT_EQ(stored.error().code(), Code::corrupted);
@@ -112,7 +112,7 @@ TEST_F(SettleTest, an_upload_is_complete_when_the_object_of_its_parts_is_there_s
   const Said begun{.body = "  <?xml version=\"1.0\"?>\n<Error><Code>InternalError</Code></Error>"};
   const Said cut{.body = "<CompleteMultipartUp"};
   for (const Result<Said>& answer : {lost(), Result<Said>(begun)}) {
-    serve(answer, object(etag));
+    serve(answer, stored_object(etag));
     const auto stored = complete();
     ASSERT_TRUE(stored) << stored.error().to_string();
     EXPECT_EQ(stored->etag, etag);
@@ -121,18 +121,18 @@ TEST_F(SettleTest, an_upload_is_complete_when_the_object_of_its_parts_is_there_s
     EXPECT_EQ(complete().error().outcome(), Outcome::unknown);
   }
   // Asked again for what an earlier call, or run, has completed.
-  serve(gone, object(etag, kHourAgo));
+  serve(gone, stored_object(etag, kHourAgo));
   EXPECT_TRUE(complete());
-  serve(gone, object(md5_of("other"), kHourAgo));
+  serve(gone, stored_object(md5_of("other"), kHourAgo));
   EXPECT_EQ(complete().error().code(), Code::not_found);
-  serve(cut, object(etag));
+  serve(cut, stored_object(etag));
   EXPECT_TRUE(complete());
 }
 
 // Ceph RGW tells no token. Whoever asks for it, and hears nothing, has completed the upload.
 TEST_F(SettleTest, a_complete_upload_whose_token_is_not_told_is_never_said_to_be_missing) {
   const Said done{.body = "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>"};
-  serve(done, object(md5_of("it")));
+  serve(done, stored_object(md5_of("it")));
   EXPECT_EQ(complete().value().etag, md5_of("it"));
   serve(done, fail(Code::unavailable, "down"));
   ASSERT_FALSE(complete());
@@ -142,7 +142,7 @@ TEST_F(SettleTest, a_complete_upload_whose_token_is_not_told_is_never_said_to_be
 TEST_F(SettleTest, an_error_within_a_success_is_an_error) {
   const std::string etag = compose_etag(std::vector{md5_of("bytes")}).value();
   serve(Said{.body = "<Error><Code>AccessDenied</Code><Message>no</Message></Error>"},
-        object(etag));
+        stored_object(etag));
   const auto stored = complete();
   ASSERT_FALSE(stored);
   EXPECT_EQ(stored.error().code(), Code::permission_denied);

@@ -1,4 +1,6 @@
 // A call that is cancelled, or out of time, ends soon and leaves nothing half done.
+#include <cstring>
+
 #include "integration/conformance/fixture.h"
 
 namespace godwit::conformance {
@@ -56,7 +58,7 @@ class CancellingBody final : public Body {
   Task<std::size_t> read(MutableByteSpan into) override {
     const auto count = static_cast<std::size_t>(std::min<Bytes>(into.size(), kLarge - given_));
     given_ += count;
-    std::ranges::fill(into.first(count), std::byte{'x'});
+    std::memset(into.data(), 'x', count);
     if (given_ > after_) stop_.cancel();
     co_return count;
   }

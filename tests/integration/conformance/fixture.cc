@@ -1,7 +1,6 @@
 #include "integration/conformance/fixture.h"
 
 #include <filesystem>
-#include <random>
 
 namespace godwit::conformance {
 
@@ -38,13 +37,6 @@ Task<PartInfo> put_part_of(Context context, Store& store, UploadId upload, PartP
 
 bool is_passing(const Error& error) {
   return error.retry() == Retry::later && error.outcome() == godwit::Outcome::not_applied;
-}
-
-std::string random_bytes(std::size_t size, unsigned seed) {
-  std::mt19937 random(seed);
-  std::string bytes(size, '\0');
-  for (char& c : bytes) c = static_cast<char>(random());
-  return bytes;
 }
 
 std::string long_key(std::size_t size) {

@@ -9,9 +9,10 @@
 #include <vector>
 
 #include "base/checksum.h"
+#include "http/client.h"
 #include "integration/conformance/deviations.h"
 #include "integration/conformance/stores.h"
-#include "http/client.h"
+#include "support/random_bytes.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
 #include "world/signal.h"
@@ -32,7 +33,7 @@ namespace godwit::conformance {
 /// May the same write be made again because it certainly did nothing?
 [[nodiscard]] bool is_passing(const Error& error);
 
-[[nodiscard]] std::string random_bytes(std::size_t size, unsigned seed);
+using test::random_bytes;
 /// Of `size` bytes, with elements that a file system takes.
 [[nodiscard]] std::string long_key(std::size_t size);
 
