@@ -295,6 +295,7 @@ async def test_missing_bucket_is_not_retried_until_a_timeout(home, cleanup, sgp1
         await store.save_async({"id": "x"})
 
 
+@pytest.mark.slow  # Waits for a built-in timeout.
 async def test_unreachable_primary_raises_network_error(home):
     endpoint = f"http://127.0.0.1:{reserve_port()}"
     clients = (S3Client(endpoint, "key", "secret", name, name) for name in ("sgp1", "nyc3"))
