@@ -10,15 +10,16 @@
 namespace godwit::http {
 namespace {
 
-/// Of an answer to `ask`.
+/// Maximum size of a response to `ask`.
 constexpr Bytes kLongestAnswer = 64 * kMiB;
 constexpr Duration kSign = std::chrono::seconds(1);
-// An answer: any number of signs of life, then one of the others and what it announces.
+// A response is any number of heartbeats (`kStillThere`), followed by `kDone` and the result, or by
+// `kFailed` and the error.
 constexpr char kStillThere = ' ';
 constexpr char kDone = '+';
 constexpr char kFailed = '-';
 
-/// The first line that is not empty, and takes it away.
+/// Removes and returns the first non-empty line.
 std::string_view take_line(std::string_view& lines) {
   constexpr std::string_view kEnds = "\r\n";
   lines.remove_prefix(std::min(lines.find_first_not_of(kEnds), lines.size()));
@@ -103,7 +104,7 @@ Task<std::string> Caller::send(const Context& context, const std::string& call,
   request.headers.set(kArgumentsHeader, to_base64(as_bytes(arguments)));
   GODWIT_CO_TRY(const Response answer, co_await transport_.send(context, request));
   auto taken = co_await check_status(answer, call);
-  // A proxy answers 502 or 504 also where the node has got the call.
+  // A proxy may return 502 or 504 even though the node received the call.
   const Outcome outcome = answer.status < 500 ? Outcome::not_applied : Outcome::unknown;
   if (!taken) co_return fail(std::move(taken).error().with(outcome));
   auto told = co_await read_answer(answer);

@@ -7,50 +7,51 @@
 #include "http/server.h"
 #include "http/transport.h"
 
-/// Calls of one node by another: a POST to PATH + CALL with packed arguments (base/packing.h). The
-/// answer is a packed value, or an error. While it is worked on the node shows each second that it
-/// is there: so whoever asks can give up on one that is silent for some seconds, however long a
-/// call takes.
+/// RPC between nodes. A call is a POST to PATH + CALL with packed arguments (base/packing.h), and
+/// the response is a packed value or an error. The server sends a heartbeat byte every second while
+/// it works, so a caller can detect a dead node within seconds, however long the call takes.
 namespace godwit::http {
 
-/// The header of a call in which its node says who it is.
+/// Header that identifies the calling node.
 inline constexpr const char* kFromHeader = "X-Godwit-From";
 
-/// The header with the arguments, in base64, of a call whose body are other bytes.
+/// Header that carries the base64-encoded arguments when the request body holds other data.
 inline constexpr const char* kArgumentsHeader = "X-Godwit-Arguments";
 
-/// A node, and what it asks callers for.
+/// The address of a remote node and the credentials for calling it.
 struct Node {
   Endpoint endpoint;
-  std::string token;      ///< as of `is_token`; "": nothing
-  std::string from = {};  ///< what callers say of themselves; "": nothing
+  std::string token;  ///< token list (see `is_token`); empty sends no token
+  std::string from = {};  ///< value of `kFromHeader`; empty omits the header
 };
 
-/// Tokens stand one a line, so that an old and a new one are good at the same time while they are
-/// exchanged. Whether `shown` is one of them; of none it never is.
+/// Returns true if `shown` matches one of `tokens`. The list has one token per line, so that the
+/// old and the new token are both valid during rotation. An empty list matches nothing.
 [[nodiscard]] bool is_token(std::string_view shown, std::string_view tokens);
-/// The first of them: whoever has several shows that one.
+/// Returns the first token in the list. Clients authenticate with this token.
 [[nodiscard]] std::string_view first_token(std::string_view tokens);
 
-/// Failure of all calls: what the node has answered; unavailable, timed_out, cancelled;
-/// permission_denied for another token, or a node that knows no such path.
+/// RPC client for one node.
+///
+/// Errors: the error returned by the node; unavailable, timed_out, cancelled; permission_denied if
+/// the node rejects the token or does not serve the path.
 class Caller {
  public:
-  /// `transport` outlives this.
+  /// `transport` must outlive the caller.
   Caller(Transport& transport, Node node, std::string path, Lane lane = Lane::first)
       : transport_(transport), node_(std::move(node)), path_(std::move(path)), lane_(lane) {}
 
+  /// Makes a call and returns its packed result.
   [[nodiscard]] Task<std::string> ask(const Context& context, const std::string& call,
                                       const std::string& arguments) const;
-  /// The same for calls that bring bytes: `size` of them, or kUnknownSize. The outcome of a failure
-  /// is
-  /// unknown where the node may have got all of them.
+  /// Like `ask`, but also uploads `body`, which has `size` bytes (or `kUnknownSize`). A failure has
+  /// an unknown outcome if the node may have received the whole body.
   [[nodiscard]] Task<std::string> send(const Context& context, const std::string& call,
                                        const std::string& arguments, Body& body, Bytes size) const;
-  /// For calls that answer with a body of their own, which is still on its way.
+  /// Makes a call whose response is a byte stream. Returns while the body is still streaming.
   [[nodiscard]] Task<Response> begin(const Context& context, const std::string& call,
                                      const std::string& arguments) const;
-  /// From the next call on.
+  /// Sets the token list for subsequent calls.
   void set_token(std::string token) { node_.token = std::move(token); }
   [[nodiscard]] std::string url() const { return node_.endpoint.to_string() + path_; }
 
@@ -64,20 +65,20 @@ class Caller {
   const Lane lane_;
 };
 
-/// Code, message, hint and retry of an error, as they travel.
+/// Serializes an error's code, message, hint and retry class.
 [[nodiscard]] std::string encode_error(const Error& error);
 [[nodiscard]] Error decode_error(std::string_view text);
 
-/// Whether the caller has shown one of these tokens; "": nobody has to.
+/// Returns true if the request has one of `tokens` as its bearer token, or if `tokens` is empty.
 [[nodiscard]] bool shows_token(const RequestHead& head, const std::string& tokens);
-/// Answers what `Caller::ask` has asked, with what `work` comes to. No sign of life is sent while
-/// `*is_reading` says that `work` still reads the request.
+/// Server side of `Caller::ask`: runs `work` and sends its result. Heartbeats are suppressed while
+/// `*is_reading` is true, which means that `work` is still reading the request body.
 [[nodiscard]] asio::awaitable<void> answer_call(World& world, Exchange& exchange,
                                                 Task<std::string> work,
                                                 const bool* is_reading = nullptr);
-/// Refuses a call that has not been answered yet.
+/// Rejects a call with an HTTP status. REQUIRES: the response has not started.
 [[nodiscard]] asio::awaitable<void> refuse_call(Exchange& exchange, unsigned status);
-/// The same, of one that has a body of its own.
+/// Rejects a streaming call (`Caller::begin`) with `error`, sent as status 500.
 [[nodiscard]] asio::awaitable<void> refuse_call(Exchange& exchange, const Error& error);
 
 }  // namespace godwit::http

@@ -11,14 +11,14 @@
 namespace godwit::http {
 namespace {
 
-/// A line end in a name, a value or a target would be the start of something that nobody meant.
+/// A line break in a header or in the request target would allow header injection.
 bool is_one_line(std::string_view text) {
   return !text.contains('\r') && !text.contains('\n') && !text.contains('\0');
 }
 
 Result<void> check(const Request& request) {
   for (const auto& [name, value] : request.headers.fields()) {
-    // A colon or blank in a name would move its end.
+    // A colon or space would change where the server sees the end of the name.
     if (is_field_name(name)) continue;
     return fail(Code::invalid_argument, "'" + name + "' is not a name that a header can have");
   }
@@ -39,7 +39,7 @@ class AsioClient final : public Client {
 
   Task<Response> send(const Context& context, Request& request) override {
     GODWIT_CO_CHECK(check(request));
-    // Reading changes nothing, however it ends.
+    // GET and HEAD have no side effects, so they are always safe to retry.
     const bool reads = request.method == "GET" || request.method == "HEAD";
     Reuse reuse = Reuse::allowed;
     for (;;) {
@@ -56,7 +56,7 @@ class AsioClient final : public Client {
         co_return response;
       }
       const bool stale = lease->uses > 0 && exchange.unanswered() && !exchange.own_failure();
-      // What may have taken effect, or may yet, is not sent again: the caller has to know of it.
+      // Never resend a request that may have been applied: the caller must see the unknown outcome.
       const bool harmless = reads || head.error().outcome() == Outcome::not_applied;
       const bool again =
           stale && harmless && (request.body == nullptr || request.body->rewind().has_value());

@@ -8,15 +8,15 @@
 namespace godwit::http {
 
 struct ClientOptions {
-  Duration connect_timeout = std::chrono::seconds(10);  ///< name, connection and TLS
-  Duration idle_timeout = std::chrono::seconds(60);     ///< no byte moved in either direction
-  Duration keep_alive = std::chrono::seconds(50);       ///< unused connections are kept so long
-  /// In use at once by each Lane; further requests of that lane wait for one, in order.
+  Duration connect_timeout = std::chrono::seconds(10);  ///< covers DNS, TCP and the TLS handshake
+  Duration idle_timeout = std::chrono::seconds(60);  ///< maximum time without any I/O progress
+  Duration keep_alive = std::chrono::seconds(50);  ///< lifetime of an idle pooled connection
+  /// Maximum number of connections in use per host and `Lane`. Further requests wait in FIFO order.
   std::size_t connections_per_host = 256;
-  TlsOptions tls;  ///< for requests that name none
+  TlsOptions tls;  ///< default for requests without their own TLS options
 };
 
-/// What a client has done since it was made.
+/// Cumulative counters of a client.
 struct ClientStats {
   std::uint64_t requests = 0;
   std::uint64_t connections = 0;
@@ -24,15 +24,15 @@ struct ClientStats {
   Bytes received = 0;
 };
 
-/// HTTP/1.1 over TCP and TLS 1.2 up: keep-alive pool per server, proxies from the environment (read
-/// once per server). Limits are looked at a few times a second, so they end a call up to 0.2 s
-/// late. Await close() before destroying it, and send nothing after.
+/// HTTP/1.1 client over TCP and TLS 1.2 or later, with a keep-alive pool per server. Proxy settings
+/// are read from the environment once per server. Timeouts are polled, so they fire up to 0.2 s
+/// late. Await close() before destroying the client, and send no requests after close().
 class Client : public Transport {
  public:
   [[nodiscard]] virtual const ClientStats& stats() const = 0;
 };
 
-/// Starts no I/O; files of TLS are read at the first https request.
+/// Creates a client without doing I/O. TLS files are loaded on the first https request.
 [[nodiscard]] std::unique_ptr<Client> make_client(World& world, ClientOptions options = {});
 
 }  // namespace godwit::http

@@ -1,4 +1,4 @@
-// How the pool makes a connection: name, TCP, proxy, TLS.
+// Connection setup for `Pool`: DNS lookup, TCP connect, proxy tunnel and TLS handshake.
 #include <netdb.h>
 
 #include <algorithm>
@@ -18,10 +18,10 @@ using namespace std::chrono_literals;
 using asio::ip::tcp;
 using boost::system::error_code;
 
-/// What an address gets at most while there is another one to try.
+/// Connect timeout for one address while other addresses remain to be tried.
 constexpr Duration kHeadStart = 2s;
 
-/// Changes with each file that the options name.
+/// Returns a fingerprint of the modification times of the CA, certificate and key files.
 std::string stamp_of(const TlsOptions& options) {
   std::string stamp;
   for (const std::string& file : {options.ca_file, options.certificate_file, options.key_file}) {
@@ -37,7 +37,7 @@ struct AddressesDeleter {
   void operator()(addrinfo* list) const { ::freeaddrinfo(list); }
 };
 
-/// Blocks; in the order that the system prefers (RFC 6724).
+/// Resolves a host name (blocking). Returns the addresses in the system's order (RFC 6724).
 Result<std::vector<tcp::endpoint>> look_up(const Endpoint& endpoint) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
@@ -63,7 +63,7 @@ Result<std::vector<tcp::endpoint>> look_up(const Endpoint& endpoint) {
   return addresses;
 }
 
-/// A look-up cannot be interrupted, but who asked may stop waiting.
+/// Shared state of a DNS lookup, which cannot be interrupted and may outlive its caller.
 struct Lookup {
   explicit Lookup(asio::any_io_executor executor) : changed(std::move(executor)) {}
   std::optional<Result<std::vector<tcp::endpoint>>> answer;
@@ -145,7 +145,7 @@ Task<tcp::socket> Pool::connect_tcp(const Endpoint& to, Lease& lease) {
   for (std::size_t i = 0; i < addresses.size() && error && !lease->aborted; ++i) {
     const MonoTime now = world_.mono_now();
     const auto left = static_cast<Duration::rep>(addresses.size() - i);
-    // The last one has all the time there is, and the watch to end it.
+    // The last address gets all the remaining time. The pool's watchdog enforces that deadline.
     const MonoTime until =
         left == 1 ? lease->expires + 1s : now + std::min((lease->expires - now) / left, kHeadStart);
     co_await try_address(world_, socket, addresses[i], until, error);
@@ -162,7 +162,7 @@ Task<tcp::socket> Pool::connect_tcp(const Endpoint& to, Lease& lease) {
 
 Task<void> Pool::tunnel(Lease& lease, tcp::socket& socket) {
   Endpoint to = lease->endpoint;
-  to.scheme = Scheme::http;  // so that its authority names the port
+  to.scheme = Scheme::http;  // makes authority() include port 443
   const std::string name = to.port == 80 ? to.authority() + ":80" : to.authority();
   std::string request = "CONNECT " + name + " HTTP/1.1\r\nHost: " + name + "\r\n";
   if (!lease->proxy->authorization.empty()) {
@@ -178,7 +178,7 @@ Task<void> Pool::tunnel(Lease& lease, tcp::socket& socket) {
                              asio::redirect_error(asio::use_awaitable, error));
   std::string answer;
   while (!error && !answer.ends_with("\r\n\r\n") && answer.size() < kLargestHead) {
-    // One byte too many would be a byte of TLS; servers do not speak first there, proxies might.
+    // Read byte by byte, to avoid consuming any of the TLS stream that follows the response.
     std::array<char, 1> byte{};
     co_await socket.async_read_some(asio::buffer(byte),
                                     asio::redirect_error(asio::use_awaitable, error));
@@ -201,7 +201,7 @@ Task<void> Pool::secure(Lease& lease, tcp::socket socket) {
       tls_stream(std::move(socket), *server.tls->context, lease->endpoint.host, server.session);
   TlsStream& tls = *stream;
   lease->stream = std::move(stream);
-  // Aborted while the authorities were read: there was nothing to close then.
+  // An abort while the TLS files were loading found no stream to close, so close it now.
   if (lease->aborted) lease->stream->close();
   const Result<void> shaken = co_await tls.handshake();
   if (lease->aborted) co_return fail(lease.explain("TLS with", {}));
@@ -218,7 +218,7 @@ Task<void> Pool::load_tls(const TlsOptions& asked, TlsContext& tls) {
       co_await run_blocking(world_, std::move(load));
   tls.loading = false;
   tls.loaded.notify_all();
-  // A file that is just being written does no harm: the next connection looks again.
+  // The file may be half written. Keep the old context; the next connection retries the load.
   if (!loaded && tls.context) co_return Result<void>();
   if (!loaded) co_return fail(std::move(loaded).error());
   tls.context = *std::move(loaded);

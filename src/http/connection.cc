@@ -155,7 +155,7 @@ Task<std::unique_ptr<Connection>> Pool::wait_turn(const Context& context, Host& 
   if (--waiting_ == 0) returned_.notify_all();
   if (!waiter.granted) std::erase(waiters, &waiter);
   if (wanted) co_return std::move(waiter.connection);
-  // Granted all the same: the turn must not be lost.
+  // The slot was granted just as the request gave up. Pass the slot on so that it does not leak.
   if (waiter.granted) pass_on(server, lane, std::move(waiter.connection));
   co_return fail(std::move(wanted).error().because_of("waiting for a free connection"));
 }
@@ -182,7 +182,7 @@ void Pool::give_back(std::unique_ptr<Connection> connection, bool keep) {
   in_use_.pop_back();
   Host& server = *connection->host;
   const Lane lane = connection->lane;
-  // Bytes beyond the answer belong to nobody: what follows could not be trusted.
+  // Extra bytes after the response would corrupt the next response, so do not reuse the connection.
   const bool fit =
       keep && connection->stream && !connection->aborted && connection->unread().empty();
   if (fit) {

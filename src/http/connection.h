@@ -18,39 +18,40 @@
 
 namespace godwit::http {
 
-/// What may end the waiting for a server.
+/// The kinds of timeout that can abort a connection.
 enum class Limit : std::uint8_t { deadline, connecting, idle };
 
 struct Host;
 
-/// One TCP connection to a server, with what was read ahead.
+/// A TCP connection to a server, with its read buffer.
 struct Connection {
   Endpoint endpoint;
-  Host* host = nullptr;             ///< the pool's
-  Lane lane = Lane::first;          ///< of the request that it serves
-  const Proxy* proxy = nullptr;     ///< the way to the server, or null: straight; the pool's
-  std::unique_ptr<Stream> stream;   ///< null until it is connected
-  std::function<void()> interrupt;  ///< ends the step of connecting that is under way
-  std::string input;                ///< storage; what is in it is [begin, end)
+  Host* host = nullptr;  ///< owned by the pool
+  Lane lane = Lane::first;  ///< lane of the current request
+  const Proxy* proxy = nullptr;  ///< owned by the pool; null for a direct connection
+  std::unique_ptr<Stream> stream;  ///< null until connected
+  std::function<void()> interrupt;  ///< cancels the current step of connection setup
+  std::string input;  ///< read buffer; the unread bytes are [begin, end)
   std::size_t begin = 0;
   std::size_t end = 0;
   std::uint64_t uses = 0;
   MonoTime idle_since{};
-  MonoTime expires = kNoDeadline;  ///< the watch closes it then
-  Limit limit = Limit::deadline;   ///< which one `expires` stands for
-  std::optional<Error> aborted;    ///< why it was closed under a pending call
+  MonoTime expires = kNoDeadline;  ///< when the pool's watchdog aborts the connection
+  Limit limit = Limit::deadline;  ///< the timeout that `expires` represents
+  std::optional<Error> aborted;  ///< why the connection was closed during an operation
 
   [[nodiscard]] std::string_view unread() const {
     return std::string_view(input).substr(begin, end - begin);
   }
-  /// Free space behind what is unread, at least `least` bytes.
+  /// Returns the free space after the unread bytes, growing the buffer to fit `least` bytes.
   [[nodiscard]] MutableByteSpan space(std::size_t least);
   void abort(Error reason);
 };
 
 class Pool;
 
-/// The right to use a connection; gives it back, or closes it when it is not fit for more.
+/// Exclusive use of a connection. The destructor returns the connection to the pool if keep() was
+/// called, and closes it otherwise.
 class Lease {
  public:
   Lease(std::shared_ptr<Pool> pool, std::unique_ptr<Connection> connection);
@@ -60,13 +61,14 @@ class Lease {
 
   [[nodiscard]] Connection& operator*() const { return *connection_; }
   [[nodiscard]] Connection* operator->() const { return connection_.get(); }
-  /// Closes the connection when `context` is cancelled, until the lease ends.
+  /// Aborts the connection if `context` is cancelled during the lease.
   void watch_cancel(const Context& context);
-  /// Moves the moment at which the watch gives up on it: an idle time from now, or the deadline.
+  /// Restarts the idle timeout, capped at `deadline`.
   void extend(MonoTime deadline);
-  /// From now on the connection may serve another request.
+  /// Marks the connection as reusable.
   void keep() { keep_ = true; }
-  /// What `error` on this connection means, or why it was aborted.
+  /// Converts a socket error to an `Error`. If the connection was aborted, reports the abort
+  /// reason.
   [[nodiscard]] Error explain(std::string_view doing, const boost::system::error_code& error) const;
   [[nodiscard]] ClientStats& stats() const;
   [[nodiscard]] const ClientOptions& options() const;
@@ -79,59 +81,59 @@ class Lease {
   bool keep_ = false;
 };
 
-/// TLS as one set of options has it, for all servers that they hold for. Loaded anew when a file
-/// that they name has changed.
+/// The TLS context shared by all servers with the same `TlsOptions`. Reloaded when the CA,
+/// certificate or key file changes.
 struct TlsContext {
   explicit TlsContext(asio::any_io_executor executor) : loaded(std::move(executor)) {}
   std::unique_ptr<asio::ssl::context> context;
-  std::string stamp;  ///< of the files that it was made of
+  std::string stamp;  ///< modification times of the loaded files
   bool loading = false;
   Signal loaded;
 };
 
-/// Someone who waits for a connection, or for the right to open one.
+/// A request that is waiting for a connection slot.
 struct Waiter {
   Waiter(asio::any_io_executor executor, MonoTime until)
       : woken(std::move(executor)), deadline(until) {}
   Signal woken;
   MonoTime deadline;
   bool granted = false;
-  std::unique_ptr<Connection> connection;  // null: open one
+  std::unique_ptr<Connection> connection;  // null: the waiter must open a new connection
 };
 
-/// What the requests of one lane have of a server.
+/// Connection accounting for one lane of one server.
 struct LaneUse {
-  std::size_t used = 0;         // in use, or promised to a waiter
-  std::deque<Waiter*> waiters;  // the longest first
+  std::size_t used = 0;  // slots in use or granted to a waiter
+  std::deque<Waiter*> waiters;  // oldest first
 };
 
-/// A server, as requests of one kind (TLS options, proxying) see it.
+/// Pool state for one combination of server, TLS options and proxy setting.
 struct Host {
   [[nodiscard]] LaneUse& use(Lane lane) { return lanes[static_cast<std::size_t>(lane)]; }
 
-  TlsOptions asked;  // as the request had it
+  TlsOptions asked;  // the options given in the request
   Proxying proxying = Proxying::as_environment;
   std::optional<Proxy> proxy;
   TlsContext* tls = nullptr;
   TlsSession session;
-  std::vector<std::unique_ptr<Connection>> idle;  // of any lane; the last used last
+  std::vector<std::unique_ptr<Connection>> idle;  // shared by both lanes; most recently used last
   std::array<LaneUse, 2> lanes;
 };
 
 enum class Reuse : std::uint8_t { allowed, never };
 
-/// The connections of a client, by server.
+/// A client's connections, grouped by server.
 ///
-/// A watch looks at the connections in use a few times a second and closes those whose deadline
-/// has passed: no timer per request. Another closes those that were idle too long.
+/// There is no timer per request. A watchdog task (`watch`) polls the active connections a few
+/// times a second and aborts the expired ones. A second task (`reap`) closes old idle connections.
 class Pool : public std::enable_shared_from_this<Pool> {
  public:
   Pool(World& world, ClientOptions options);
   Pool(Pool&&) = delete;
 
-  /// An idle connection, or a new one; waits its turn while the request's lane has its full number.
-  /// Failure: unavailable, timed_out, cancelled, invalid_argument (proxy, TLS files); the outcome
-  /// is not_applied.
+  /// Leases an idle connection or opens a new one. Waits while the request's lane is full.
+  /// Errors: unavailable, timed_out, cancelled, invalid_argument (bad proxy or TLS file). The
+  /// outcome is always not_applied.
   [[nodiscard]] Task<Lease> acquire(const Context& context, const Request& request, Reuse reuse);
   [[nodiscard]] asio::awaitable<void> close();
   [[nodiscard]] ClientStats& stats() { return stats_; }
@@ -143,15 +145,16 @@ class Pool : public std::enable_shared_from_this<Pool> {
 
   [[nodiscard]] Result<Host*> host(const Request& request);
   [[nodiscard]] std::unique_ptr<Connection> take_idle(Host& server);
-  /// Waits until `lane` has one to spare; null: open one.
+  /// Waits for a slot in `lane`. Returns the released connection, or null if it was closed.
   [[nodiscard]] Task<std::unique_ptr<Connection>> wait_turn(const Context& context, Host& server,
                                                             Lane lane);
-  /// Passes a connection, or (null) the right to open one, to who waits longest in `lane`.
+  /// Hands a slot and its connection (may be null) to the oldest waiter in `lane`. Without a
+  /// waiter, frees the slot and moves the connection to the idle list.
   void pass_on(Host& server, Lane lane, std::unique_ptr<Connection> connection);
   void give_back(std::unique_ptr<Connection> connection, bool keep);
   [[nodiscard]] std::string describe(Limit limit) const;
 
-  // These are in connect.cc.
+  // Defined in connect.cc.
   [[nodiscard]] Task<void> connect(const Context& context, Lease& lease);
   [[nodiscard]] Task<std::vector<asio::ip::tcp::endpoint>> resolve(const Endpoint& to,
                                                                    Lease& lease);
@@ -166,14 +169,15 @@ class Pool : public std::enable_shared_from_this<Pool> {
   World& world_;
   ClientOptions options_;
   ClientStats stats_;
-  std::map<TlsOptions, TlsContext> tls_;  // by what requests asked for; outlives the connections
+  // keyed by the request's options; must outlive the connections
+  std::map<TlsOptions, TlsContext> tls_;
   std::map<Endpoint, std::vector<std::unique_ptr<Host>>> hosts_;
   std::vector<Connection*> in_use_;
   std::size_t waiting_ = 0;
   bool watching_ = false;
   bool reaping_ = false;
   CancelSource stop_;
-  TaskGroup helpers_;  // the watches, and look-ups that nobody waits for any more
+  TaskGroup helpers_;  // `watch`, `reap` and DNS lookups, including abandoned ones
   Signal returned_;
 };
 

@@ -11,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 using boost::system::error_code;
 
-/// Bodies up to this size leave together with the head, in one write.
+/// Bodies up to this size are sent in the same write as the request head.
 constexpr Bytes kInlineBody = 64 * kKiB;
 constexpr std::size_t kSendBuffer = 256 * kKiB;
 constexpr std::size_t kLeastSpace = 8 * kKiB;
@@ -64,7 +64,8 @@ std::unexpected<Error> cut_off(const Lease& lease) {
 Task<ResponseHead> ClientExchange::run() {
   const Result<void> sent = co_await send();
   if (!sent && own_failure_) co_return fail(outcome(Error(sent.error())));
-  // A server that refuses in the middle of a body, or TLS, says why before it closes.
+  // Read even if the send failed: a server that rejects the body or the TLS session reports the
+  // reason before it closes the connection.
   Result<ResponseHead> answer = co_await receive();
   if (answer) {
     if (!sent) answer->keep_alive = false;
@@ -74,7 +75,7 @@ Task<ResponseHead> ClientExchange::run() {
   co_return fail(outcome(says_why ? std::move(answer).error() : Error(sent.error())));
 }
 
-/// A request that did not leave whole cannot have been applied.
+/// Sets the error's outcome. A request that was not sent completely cannot have been applied.
 Error ClientExchange::outcome(Error&& error) const {
   return std::move(error).with(whole_ ? Outcome::unknown : Outcome::not_applied);
 }
@@ -141,8 +142,7 @@ Task<void> ClientExchange::send_body() {
     if (!count) co_return source_failed(count.error());
     if (*count == 0) co_return ended_early(sent);
     sent += *count;
-    // The last bytes leave only when the source has said that there were no more, and that
-    // they were right.
+    // Hold back the last bytes until the source confirms that the body is complete and valid.
     if (sent == request_.body_size) {
       GODWIT_CO_CHECK(co_await check_end());
       whole_ = true;
@@ -152,7 +152,7 @@ Task<void> ClientExchange::send_body() {
   co_return Result<void>();
 }
 
-/// A source may find only at its end that its bytes were wrong.
+/// Reads to the end of the body. Some sources detect corruption only at that point.
 Task<void> ClientExchange::check_end() {
   std::array<std::byte, 1> beyond{};
   const Result<std::size_t> more = co_await request_.body->read(beyond);
@@ -183,7 +183,8 @@ Task<void> ClientExchange::write(ByteSpan bytes) {
   co_return Result<void>();
 }
 
-/// True to send the body: the server said so, or nothing for a second (RFC 9110 §10.1.1).
+/// Returns true if the body should be sent: the server responded with 100 Continue, or was silent
+/// for a second (RFC 9110 §10.1.1).
 Task<bool> ClientExchange::await_continue() {
   const MonoTime patience = lease_.world().mono_now() + kContinuePatience;
   lease_.extend(context_.deadline());
@@ -214,7 +215,7 @@ Task<ResponseHead> ClientExchange::receive() {
     GODWIT_CO_TRY(std::optional<ResponseHead> head, take_head());
     if (head && head->status >= 200) co_return *std::move(head);
     if (head) {
-      ++interim;  // such answers precede the real one
+      ++interim;  // skip 1xx responses
       continue;
     }
     GODWIT_CO_TRY(const std::size_t count, co_await read_more(context_, lease_));
@@ -223,7 +224,7 @@ Task<ResponseHead> ClientExchange::receive() {
   co_return fail(Code::corrupted, "the server sends interim answers without end");
 }
 
-/// The head that begins the connection's buffer, once it is whole.
+/// Parses and consumes the response head in the buffer. Returns nullopt if it is incomplete.
 Result<std::optional<ResponseHead>> ClientExchange::take_head() {
   Connection& connection = *lease_;
   const std::string_view text = connection.unread();

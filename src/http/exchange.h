@@ -8,24 +8,24 @@
 
 namespace godwit::http {
 
-/// Reads more into a connection's buffer. 0: the peer has closed.
-/// Failure: unavailable, timed_out, cancelled.
+/// Reads into the connection's buffer. Returns the byte count, or 0 if the peer has closed.
+/// Errors: unavailable, timed_out, cancelled.
 [[nodiscard]] Task<std::size_t> read_more(const Context& context, Lease& lease);
 
-/// What to say when a connection ended where an answer had not.
+/// Returns the error for a connection that closed in the middle of a response.
 [[nodiscard]] std::unexpected<Error> cut_off(const Lease& lease);
 
-/// One request on one connection. Context, lease and request must outlive it.
+/// Sends one request on one connection. The context, lease and request must outlive the exchange.
 class ClientExchange {
  public:
   ClientExchange(const Context& context, Lease& lease, Request& request)
       : context_(context), lease_(lease), request_(request) {}
 
-  /// Sends the request, reads the answer's head. Call once. Failure: as Transport::send.
+  /// Sends the request and reads the response head. Call once. Errors: see `Transport::send`.
   [[nodiscard]] Task<ResponseHead> run();
-  /// Nothing of an answer came: the server may have closed an idle connection.
+  /// Returns true if no response bytes arrived, as when the server has closed an idle connection.
   [[nodiscard]] bool unanswered() const { return !answered_ && !lease_->aborted; }
-  /// The request's own body was the cause.
+  /// Returns true if the failure came from the request body, not from the network.
   [[nodiscard]] bool own_failure() const { return own_failure_; }
 
  private:
@@ -46,7 +46,7 @@ class ClientExchange {
   const Context& context_;
   Lease& lease_;
   Request& request_;
-  std::string out_;  // the head, and a small body behind it
+  std::string out_;  // request head, followed by the body if it is small
   bool whole_ = false;
   bool answered_ = false;
   bool own_failure_ = false;

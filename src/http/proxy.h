@@ -7,19 +7,21 @@
 
 namespace godwit::http {
 
-/// A proxy and what to tell it.
+/// An HTTP proxy and its credentials.
 struct Proxy {
   Endpoint endpoint;
   std::string authorization;  ///< value of Proxy-Authorization, or empty
 };
 
-/// Which proxy the environment names for a server: `HTTPS_PROXY` or `HTTP_PROXY` (lower case
-/// first, as curl; `HTTP_PROXY` in upper case too), but for what `NO_PROXY` lists: host names,
-/// ".suffixes", addresses, CIDR ranges, each with an optional ":port", and "*".
-/// Failure: invalid_argument for a proxy that is no http URL.
+/// Returns the proxy that the environment configures for `endpoint`, if any.
+///
+/// Reads `https_proxy` or `http_proxy`, then the upper-case form (unlike curl, including
+/// `HTTP_PROXY`). `NO_PROXY` lists exceptions: host names, ".suffixes" and addresses, each with an
+/// optional ":port", CIDR ranges, and "*".
+/// Errors: invalid_argument if the proxy is not an http URL.
 [[nodiscard]] Result<std::optional<Proxy>> proxy_for(World& world, const Endpoint& endpoint);
 
-/// The rule of NO_PROXY alone.
+/// Returns true if `endpoint` matches the `NO_PROXY` list.
 [[nodiscard]] bool bypasses_proxy(std::string_view no_proxy, const Endpoint& endpoint);
 
 }  // namespace godwit::http

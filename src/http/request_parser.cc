@@ -15,7 +15,8 @@ namespace beast = boost::beast::http;
 
 namespace {
 
-/// Beast joins the lines of a folded field (RFC 9112, 5.2); a proxy before us may have seen two.
+/// Rejects folded headers (RFC 9112 §5.2). Beast joins the lines, but an upstream proxy may have
+/// parsed them as two headers.
 Result<void> check_unfolded(std::string_view fields) {
   if (!fields.contains("\n ") && !fields.contains("\n\t")) return {};
   return fail(Code::corrupted, "not HTTP: a header goes on in a further line");
@@ -23,7 +24,7 @@ Result<void> check_unfolded(std::string_view fields) {
 
 }  // namespace
 
-/// Beast's own `parser` would keep each field in a tree, from which we would copy it.
+/// Uses `basic_parser` because Beast's `parser` stores the fields in a tree, costing an extra copy.
 struct RequestParser::Impl final : beast::basic_parser<true> {
   using Text = boost::beast::string_view;
   using Failure = boost::system::error_code;
@@ -35,7 +36,7 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
     is_1_1 = version >= 11;
   }
   void on_field_impl(beast::field field, Text name, Text value, Failure& /*error*/) override {
-    if (is_header_done()) return;  // a trailer
+    if (is_header_done()) return;  // ignore trailers
     head.headers.add(std::string_view(name), std::string(value));
     lengths += field == beast::field::content_length ? 1 : 0;
     codings += field == beast::field::transfer_encoding ? 1 : 0;
@@ -60,8 +61,8 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
                             Failure& /*error*/) override {}
   void on_finish_impl(Failure& /*error*/) override {}
 
-  /// Where the body ends must be plain to every server on the way: one that reads the head in
-  /// another way takes the rest of the body for the next request.
+  /// Rejects an ambiguous body length. If two servers on the path disagree about the length, one of
+  /// them parses the rest of the body as a new request (request smuggling).
   [[nodiscard]] Result<void> check_framing() const {
     if (lengths > 1) return fail(Code::corrupted, "not HTTP: the length of the body is told twice");
     if (codings == 0) return {};
@@ -76,16 +77,16 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
   RequestHead head;
   bool is_1_1 = false;
   bool expects = false;
-  int lengths = 0;  // fields of that kind
+  int lengths = 0;  // number of Content-Length headers
   int codings = 0;
   MutableByteSpan room;
-  std::size_t count = 0;  // of bytes in it
+  std::size_t count = 0;  // bytes written to `room`
 };
 
 RequestParser::RequestParser(Bytes max_head) : impl_(std::make_unique<Impl>()) {
   impl_->header_limit(static_cast<std::uint32_t>(
       std::min<Bytes>(max_head, std::numeric_limits<std::uint32_t>::max())));
-  // The reader of a body knows how much it wants.
+  // The handler that reads the body enforces its own limit.
   impl_->body_limit(boost::none);
 }
 

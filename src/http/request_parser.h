@@ -9,7 +9,7 @@
 
 namespace godwit::http {
 
-/// What a client asks, but for the body.
+/// The request line and headers of an incoming request.
 struct RequestHead {
   std::string method;
   std::string target;  ///< path and query, still encoded
@@ -17,36 +17,36 @@ struct RequestHead {
   std::string peer;  ///< the client's address
 };
 
-/// One request of HTTP/1.0 or 1.1 on its way out of a stream of bytes. Pure: reads nothing itself.
+/// Incremental parser for one HTTP/1.0 or HTTP/1.1 request. Does no I/O.
 class RequestParser {
  public:
-  /// Heads of more than `max_head` bytes are refused.
+  /// Rejects a request head larger than `max_head` bytes.
   explicit RequestParser(Bytes max_head);
   RequestParser(RequestParser&&) = delete;
   ~RequestParser();
 
-  /// Takes what it can use of `bytes`, and says how much; stops behind the head, at a full
-  /// `body_into`, and behind the body. 0: more bytes are needed, or room for the body.
-  /// Failure: corrupted for what is not HTTP, and for a body whose length is told in two ways;
-  /// unsupported for one in another Transfer-Encoding than `chunked`; limit_exceeded for a head
-  /// that is too large.
+  /// Parses a prefix of `bytes` and returns its length. Stops at the end of the head, at the end of
+  /// the body, or when the `body_into` buffer is full. Returns 0 if it needs more input or more
+  /// buffer space.
+  /// Errors: corrupted (malformed HTTP or ambiguous body length), unsupported (a Transfer-Encoding
+  /// other than `chunked`), limit_exceeded (head too large).
   [[nodiscard]] Result<std::size_t> put(ByteSpan bytes);
   [[nodiscard]] bool has_head() const;
-  /// All of the body has been taken.
+  /// Returns true once the whole request, including the body, has been parsed.
   [[nodiscard]] bool is_done() const;
-  /// Once, when there is a head. `peer` is empty.
+  /// Moves the head out, with `peer` empty. Call once. REQUIRES: has_head().
   [[nodiscard]] RequestHead take_head();
-  /// Whether the client wants to go on with this connection. Never in HTTP/1.0.
+  /// Returns true if the client wants to reuse the connection. Always false for HTTP/1.0.
   [[nodiscard]] bool keep_alive() const;
-  /// Whether it waits for "100 Continue".
+  /// Returns true if the client is waiting for "100 Continue".
   [[nodiscard]] bool expects_continue() const;
-  /// Whether it can read an answer in chunks.
+  /// Returns true if the client supports chunked responses.
   [[nodiscard]] bool knows_chunks() const;
-  /// Of the body, where the head tells.
+  /// Returns the Content-Length, if present.
   [[nodiscard]] std::optional<Bytes> length() const;
-  /// Where the next bytes of the body go.
+  /// Sets the buffer that receives the next body bytes.
   void body_into(MutableByteSpan room);
-  /// How many have come there.
+  /// Returns the number of bytes written to the `body_into` buffer.
   [[nodiscard]] std::size_t body_count() const;
 
  private:

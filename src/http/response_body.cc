@@ -18,7 +18,7 @@ class EmptyBody final : public Body {
   Task<std::size_t> read(MutableByteSpan) override { co_return std::size_t{0}; }
 };
 
-/// A response's body as it comes in; owns the connection meanwhile.
+/// Streams a response body and holds the connection until the body ends.
 class ResponseBody final : public Body {
  public:
   ResponseBody(Context context, Lease lease, const ResponseHead& head, Outcome if_cut)
@@ -29,7 +29,7 @@ class ResponseBody final : public Body {
         keep_alive_(head.keep_alive),
         if_cut_(if_cut) {}
 
-  /// What is there already costs nothing to skip, and saves a connection.
+  /// If the rest of the body is already buffered, skips it so that the connection can be reused.
   ~ResponseBody() override {
     if (!lease_ || framing_ != Framing::length) return;
     Connection& connection = **lease_;
@@ -61,7 +61,7 @@ class ResponseBody final : public Body {
     lease_.reset();
   }
 
-  /// From the buffer, or, when it is empty, from the wire right into the caller's memory.
+  /// Reads from the buffer or, if the buffer is empty, from the socket directly into `into`.
   Task<std::size_t> read_some(MutableByteSpan into) {
     Connection& connection = **lease_;
     const std::string_view ready = connection.unread();
@@ -135,7 +135,7 @@ class ResponseBody final : public Body {
   Context context_;
   std::optional<Lease> lease_;
   Framing framing_;
-  Bytes left_;  // of the body, or of the chunk
+  Bytes left_;  // bytes remaining in the body or the current chunk
   bool keep_alive_;
   Outcome if_cut_;
 };

@@ -7,9 +7,9 @@
 
 namespace godwit::http {
 
-/// The body that follows `head` on the leased connection, which goes back to the pool at the
-/// body's end, or is closed when the body is destroyed before with much of it still to come.
-/// `if_cut`: what a failure of the body says about the request that it answers.
+/// Returns a stream for the body that follows `head`. The connection returns to the pool at the end
+/// of the body, or is closed if the stream is destroyed before the whole body has arrived. Read
+/// errors get the outcome `if_cut`.
 [[nodiscard]] std::unique_ptr<Body> make_response_body(const Context& context, Lease lease,
                                                        const ResponseHead& head, Outcome if_cut);
 

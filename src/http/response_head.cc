@@ -35,7 +35,7 @@ struct FramingFields {
   bool chunked = false;
 };
 
-/// A list of options; "close" outweighs all others.
+/// Applies the options of a Connection header. "close" takes precedence.
 void note_connection(std::string_view value, ResponseHead& head) {
   while (!value.empty()) {
     const std::string_view option = take_until(value, ',');

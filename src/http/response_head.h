@@ -8,7 +8,7 @@
 
 namespace godwit::http {
 
-/// How the length of a response's body is told (RFC 9112 §6.3).
+/// How a response body is delimited (RFC 9112 §6.3).
 enum class Framing : std::uint8_t { none, length, chunked, until_close };
 
 struct ResponseHead {
@@ -16,21 +16,22 @@ struct ResponseHead {
   Headers headers;
   Framing framing = Framing::none;
   Bytes length = 0;         ///< for Framing::length
-  bool keep_alive = false;  ///< the connection may serve another request
+  bool keep_alive = false;  ///< the connection is reusable
 };
 
 inline constexpr std::size_t kLargestHead = 64 * kKiB;
 
-/// The answer to a HEAD has no body, whatever its fields say.
+/// A response to HEAD has no body, regardless of its headers.
 enum class HeadRequest : std::uint8_t { no, yes };
 
-/// Reads the head of an HTTP/1.x response from `text`, which ends with its empty line.
-/// Strict, since a lenient reader is how requests are smuggled: a bad length, two that differ, a
-/// length beside chunked, folded lines, control characters, a change of protocol are refused.
-/// Failure: corrupted.
+/// Parses an HTTP/1.x response head. `text` must end with the empty line.
+///
+/// The parser is strict to prevent request smuggling. It rejects invalid or conflicting lengths, a
+/// length combined with chunked encoding, folded lines, control characters and protocol upgrades.
+/// Errors: corrupted.
 [[nodiscard]] Result<ResponseHead> parse_response_head(std::string_view text, HeadRequest request);
 
-/// The size in a chunk's first line, without its line end. Failure: corrupted.
+/// Parses a chunk-size line, given without its CRLF. Errors: corrupted.
 [[nodiscard]] Result<Bytes> parse_chunk_size(std::string_view line);
 
 }  // namespace godwit::http

@@ -26,8 +26,8 @@ Answer plain_refusal(unsigned status, const std::string& why) {
   return answer;
 }
 
-/// Who goes first where places run out: strangers, of those the addresses with the most
-/// connections, of those whoever waits longest.
+/// Eviction order at the connection limit: unauthenticated clients first, then the address with the
+/// most connections, then the connection that has waited longest.
 bool goes_before(const Wire& one, const Wire& other) {
   const auto rank = [](const Wire& wire) {
     return std::tuple(wire.is_known, -static_cast<std::int64_t>(*wire.neighbours),
@@ -72,11 +72,11 @@ class AsioServer final : public Server {
   Endpoint endpoint_;
   tcp::acceptor acceptor_;
   std::set<Wire*> wires_;
-  std::map<std::string, std::size_t> addresses_;  // of those wires, and how many each has
+  std::map<std::string, std::size_t> addresses_;  // connection count per client address
   CancelSource stopping_;
   TaskGroup tasks_;
-  CancelSource ended_;  // no connection is left, and none will come
-  TaskGroup watching_;  // while there are connections
+  CancelSource ended_;  // cancelled when stop() has drained all connections
+  TaskGroup watching_;  // runs `watch` while there are connections
 };
 
 Error cannot_listen(const std::string& where, const error_code& error) {
@@ -146,17 +146,17 @@ asio::awaitable<void> AsioServer::accept_all(AsioServer& server) {
         peer, asio::redirect_error(asio::use_awaitable, error));
     if (error == asio::error::operation_aborted) break;
     if (error) {
-      // No file descriptor is left, say: those in use will come back.
+      // For example, out of file descriptors. Retry after other connections have had time to close.
       (void)co_await context.sleep(kAcceptPause);
       continue;
     }
-    // Twice as many are held, for those that are told so; whoever comes then is told nothing.
+    // Accept up to twice the limit so that excess clients can get a 503. Drop any beyond that.
     if (server.wires_.size() >= 2 * server.options_.max_connections) continue;
     server.tasks_.spawn(serve(server, server.make_wire(std::move(socket), peer)));
   }
 }
 
-/// Whether there is a place for one more; if need be, who has the least claim to his goes.
+/// Returns true if a connection slot is available, evicting a connection if necessary.
 bool AsioServer::make_room() {
   if (wires_.size() < options_.max_connections) return true;
   std::size_t taken = 0;
@@ -203,7 +203,7 @@ asio::awaitable<void> AsioServer::watch(AsioServer& server) {
     const MonoTime next = server.world_.mono_now() + until_next(server.world_, pause);
     (void)co_await server.world_.sleep_until(next, server.ended_.token());
     const MonoTime now = server.world_.mono_now();
-    // This process has stood still: what clients have sent meanwhile is read first.
+    // The process was stalled. Read what clients sent in the meantime before timing them out.
     if (now - next > std::chrono::seconds(1)) continue;
     for (Wire* wire : server.wires_) wire->look(now);
   }
@@ -216,7 +216,7 @@ asio::awaitable<void> AsioServer::answer_all(Wire& wire) {
   }
 }
 
-/// Whether another request may follow.
+/// Serves one request. Returns true if the connection can be reused.
 asio::awaitable<bool> AsioServer::answer_one(Wire& wire) {
   RequestParser parser(options_.max_head);
   const Result<bool> asked = co_await wire.read_head(parser);

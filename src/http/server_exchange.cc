@@ -13,17 +13,17 @@ namespace {
 using boost::system::error_code;
 
 constexpr std::size_t kReadSize = 64 * kKiB;
-/// All that an idle connection holds: room for a head and a small body.
+/// Buffer size of an idle connection: enough for a request head and a small body.
 constexpr std::size_t kHeadRoom = 8 * kKiB;
-/// Together with its head an answer up to this size leaves in one piece.
+/// Response bodies up to this size are sent in the same write as the head.
 constexpr std::size_t kOnePiece = 64 * kKiB;
-/// Of a body that nobody wanted.
+/// Maximum amount of unread request data to discard.
 constexpr Bytes kMostDrained = 16 * kMiB;
 constexpr Duration kLongestDrain = std::chrono::seconds(2);
 
 constexpr std::size_t kUsualAnswerHead = 512;
 
-/// No answer may hold a line end where none belongs, whoever made its value.
+/// Appends `text` with control characters replaced by spaces, to prevent header injection.
 void append_clean(std::string& to, std::string_view text) {
   const auto is_control = [](unsigned char c) { return c < 0x20 || c == 0x7f; };
   const std::size_t at = to.size();
@@ -32,7 +32,6 @@ void append_clean(std::string& to, std::string_view text) {
 
 }  // namespace
 
-// Wire.
 
 asio::awaitable<bool> Wire::shake_hands() {
   expires = world.mono_now() + options.head_timeout;
@@ -42,18 +41,18 @@ asio::awaitable<bool> Wire::shake_hands() {
   co_return shaken.has_value() && !was_late;
 }
 
-/// Of the read or write that has ended with `error`.
+/// Clears the deadline after an I/O operation. Returns false if the operation timed out.
 bool Wire::had_time(const error_code& error) {
   expires = kNoDeadline;
   const bool was_late = std::exchange(is_late, false);
-  // One that has ended well at the same moment counts.
+  // An operation that succeeded just as its deadline passed counts as a success.
   const bool was_cut = was_late && error;
   return !was_cut;
 }
 
 void Wire::look(MonoTime now) {
   if (expires <= now) {
-    // Once more at the next look, if need be: a write has several steps.
+    // `expires` stays set, so the next poll interrupts again: a write can take several steps.
     is_late = true;
     stream->interrupt();
   }
@@ -120,7 +119,6 @@ asio::awaitable<void> Wire::drain() {
   }
 }
 
-// Answers.
 
 std::string write_head(const Answer& answer, AnswerSize size, Next next) {
   const auto reason =
@@ -144,7 +142,8 @@ std::string write_head(const Answer& answer, AnswerSize size, Next next) {
   return text;
 }
 
-/// Little of a body that nobody has read is read away behind the answer; else the connection ends.
+/// Decides whether to keep the connection. A small unread request body is discarded after the
+/// response; a large one closes the connection.
 Next ServerExchange::next() const {
   const bool little = parser_.length().value_or(kOnePiece + 1) <= kOnePiece;
   const bool comes = !parser_.expects_continue() || continued_;
@@ -161,11 +160,11 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
   parser_.body_into(into);
   while (!parser_.is_done() && parser_.body_count() == 0) {
     const Result<std::size_t> used = parser_.put(wire_.unread());
-    // It is the client's mistake, not that of a store.
+    // Report a client error, so that callers do not blame a store.
     if (!used) co_return fail(Code::invalid_argument, used.error().message());
     wire_.begin += *used;
     if (*used > 0) continue;
-    // The parser needs a whole chunk line, or trailer, in the buffer: that must not grow for ever.
+    // The parser buffers a whole chunk-size line or trailer, so limit their size.
     if (wire_.unread().size() > wire_.options.max_head) {
       co_return fail(Code::invalid_argument, "the line of a chunk, or the trailer, is too long");
     }
@@ -182,7 +181,7 @@ Task<void> ServerExchange::send_continue() {
   return wire_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
-/// Without a 100 for an empty body, botocore hangs on its next request.
+/// Without a "100 Continue" for an empty body, botocore hangs on its next request.
 asio::awaitable<void> ServerExchange::continue_empty_body() {
   if (parser_.is_done() && parser_.expects_continue()) (void)co_await send_continue();
 }
@@ -237,7 +236,7 @@ Task<void> ServerExchange::begin(Answer answer, AnswerSize size) {
   co_return Result<void>();
 }
 
-/// In pieces, each of which has its limit in time.
+/// Writes `bytes` in pieces, so that the idle timeout applies to each piece.
 Task<void> ServerExchange::pass(ByteSpan bytes) {
   constexpr std::size_t kPiece = 256 * kKiB;
   while (!bytes.empty()) {
@@ -279,7 +278,7 @@ asio::awaitable<void> ServerExchange::discard_body() {
   for (Bytes discarded = 0; !parser_.is_done() && discarded < kMostDrained;) {
     const Duration left = deadline - wire_.world.mono_now();
     const Result<std::size_t> count = co_await read_piece(room, left);
-    // Behind a chunk that is none nobody knows where the body ends.
+    // After a malformed chunk the end of the body is unknown, so drain the socket instead.
     if (!count && count.error().code() == Code::invalid_argument) co_await wire_.drain();
     if (!count) break;
     discarded += *count;
@@ -288,7 +287,7 @@ asio::awaitable<void> ServerExchange::discard_body() {
 
 asio::awaitable<bool> ServerExchange::finish() {
   if (state_ != State::ended) co_return false;
-  // Whoever waits for a "100 Continue" that did not come sends nothing.
+  // A client that is still waiting for "100 Continue" sends no body.
   if (!parser_.expects_continue() || continued_) co_await discard_body();
   const bool may_follow = next_ == Next::keep && parser_.is_done();
   co_return may_follow;

@@ -9,23 +9,24 @@
 
 namespace godwit::http {
 
-/// A connection, as the server has it: every read and write has its limit in time.
+/// A server-side connection. Every read and write has a timeout.
 struct Wire {
   Wire(World& where, const ServerOptions& limits) : world(where), options(limits) {}
 
-  /// False: TLS failed.
+  /// Performs the TLS handshake. Returns false on failure or timeout.
   [[nodiscard]] asio::awaitable<bool> shake_hands();
-  /// False: the client has gone, or asked for nothing in time.
-  /// Failure: as RequestParser::put; timed_out.
+  /// Reads a request head. Returns false if the client disconnected or never started a request.
+  /// Errors: timed_out, and the errors of `RequestParser::put`.
   [[nodiscard]] Task<bool> read_head(RequestParser& parser);
-  /// Reads more behind what is unread, into about `room` bytes. 0: the client has ended its side.
+  /// Appends up to about `room` bytes to the input buffer. Returns 0 at end of stream.
   [[nodiscard]] Task<std::size_t> read_more(MonoTime deadline, std::size_t room);
   [[nodiscard]] Task<void> write(ByteSpan bytes);
-  /// Reads what the client still sends, for a while: an answer is lost when its connection is
-  /// closed over unread bytes.
+  /// Discards incoming data for a limited time. Closing a socket with unread data resets the
+  /// connection, and the client could lose the response.
   [[nodiscard]] asio::awaitable<void> drain();
-  /// Ends what has had its time, and cancels what a client that has gone has asked for. The server
-  /// calls it now and then: no timer for each read and write.
+  /// Interrupts I/O that has timed out, and cancels `unwanted` if the client has disconnected or
+  /// `answer_due` has passed. The server calls this periodically instead of using per-operation
+  /// timers.
   void look(MonoTime now);
 
   [[nodiscard]] ByteSpan unread() const {
@@ -35,23 +36,23 @@ struct Wire {
   World& world;
   const ServerOptions& options;
   std::unique_ptr<Stream> stream;
-  TlsStream* secured = nullptr;  ///< `stream`, where it is TLS
+  TlsStream* secured = nullptr;  ///< same object as `stream` if TLS is used
   std::string peer;
-  bool idle = false;          ///< between two requests, or before the first
-  bool has_asked = false;     ///< a whole head has come
-  bool is_known = false;      ///< its client has shown who it is
-  bool is_leaving = false;    ///< it holds no place any more
-  MonoTime waits_since{};     ///< for a request; of one under way: since before that
-  std::size_t* neighbours{};  ///< connections of this address
+  bool idle = false;  ///< waiting for a request to start
+  bool has_asked = false;  ///< a complete request head has been received
+  bool is_known = false;  ///< the client has authenticated
+  bool is_leaving = false;  ///< evicted or rejected; not counted against the limit
+  MonoTime waits_since{};  ///< when the wait for the current or next request began
+  std::size_t* neighbours{};  ///< number of connections from the same address
 
-  // What `look` looks at.
-  MonoTime expires = kNoDeadline;     ///< the read or write under way has time until then
-  bool is_late = false;               ///< it was ended
-  bool is_asked = false;              ///< a handler has not begun its answer
-  MonoTime answer_due = kNoDeadline;  ///< as of Exchange::answer_by
-  CancelSource unwanted;              ///< that answer
+  // State checked by `look`.
+  MonoTime expires = kNoDeadline;  ///< deadline of the pending read or write
+  bool is_late = false;  ///< the pending read or write timed out
+  bool is_asked = false;  ///< a handler is running and has not started streaming
+  MonoTime answer_due = kNoDeadline;  ///< set by `Exchange::answer_by`
+  CancelSource unwanted;  ///< source of `Exchange::unwanted`
 
-  std::vector<char> input;  ///< what is unread is [begin, end)
+  std::vector<char> input;  ///< the unread bytes are [begin, end)
   std::size_t begin = 0;
   std::size_t end = 0;
 
@@ -59,10 +60,10 @@ struct Wire {
   [[nodiscard]] bool had_time(const boost::system::error_code& error);
 };
 
-/// What becomes of the connection after an answer.
+/// Whether the connection stays open after a response.
 enum class Next : std::uint8_t { keep, close };
 
-/// The head of an answer, with the empty line.
+/// Serializes a response head, including the final empty line.
 [[nodiscard]] std::string write_head(const Answer& answer, AnswerSize size, Next next);
 
 class ServerExchange final : public Exchange {
@@ -96,19 +97,18 @@ class ServerExchange final : public Exchange {
     wire_.stream->interrupt();
   }
 
-  /// Before the handler.
+  /// Sends "100 Continue" if the client expects it for an empty body. Call before the handler.
   [[nodiscard]] asio::awaitable<void> continue_empty_body();
-  /// After the handler. Whether the connection can serve another request.
+  /// Call after the handler. Returns true if the connection can be reused.
   [[nodiscard]] asio::awaitable<bool> finish();
 
  private:
   enum class State : std::uint8_t { waiting, streaming, ended, broken };
   [[nodiscard]] Task<void> pass(ByteSpan bytes);
   [[nodiscard]] Task<void> send_continue();
-  /// 0: the body has ended.
+  /// Reads part of the body, waiting at most `most`. Returns 0 at the end of the body.
   [[nodiscard]] Task<std::size_t> read_piece(MutableByteSpan into, Duration most);
-  /// Reads what is left of a body that nobody wants, for a while: an answer is lost when its
-  /// connection is closed over unread bytes.
+  /// Discards the unread request body, within time and size limits. See `Wire::drain`.
   [[nodiscard]] asio::awaitable<void> discard_body();
   [[nodiscard]] Next next() const;
   [[nodiscard]] bool has_body(unsigned status) const;
@@ -119,11 +119,11 @@ class ServerExchange final : public Exchange {
   CancelToken stopping_;
   State state_ = State::waiting;
   Next next_ = Next::close;
-  bool silent_ = false;     // the answer has no body, whatever is sent
-  bool chunked_ = false;    // the answer
-  Bytes left_ = 0;          // of an answer whose size is known
-  bool continued_ = false;  // the client was told to send its body
-  bool refused_ = false;    // the body
+  bool silent_ = false;  // the response has no body (HEAD, 204, 304)
+  bool chunked_ = false;  // the response uses chunked encoding
+  Bytes left_ = 0;  // unsent bytes of a response with a known length
+  bool continued_ = false;  // "100 Continue" was sent
+  bool refused_ = false;  // refuse_body() was called
 };
 
 }  // namespace godwit::http

@@ -11,11 +11,11 @@ namespace {
 
 using Pair = std::pair<std::string_view, std::string_view>;
 
-/// Of the day, in what `amz_date` writes.
+/// Length of the YYYYMMDD prefix of an `amz_date`.
 constexpr std::size_t kDateSize = 8;
 constexpr std::size_t kUsualText = 512;
 
-/// Spaces around a value go, runs of spaces inside become one.
+/// Appends `value` without leading and trailing spaces, collapsing inner runs of spaces.
 void append_trimmed(std::string& to, std::string_view value) {
   value.remove_prefix(std::min(value.find_first_not_of(' '), value.size()));
   while (!value.empty()) {
@@ -58,7 +58,7 @@ std::string canonical_request(const SigningInput& input, std::string& signed_hea
   }
   signed_headers.reserve(kUsualText);
   for (std::size_t i = 0; i < headers.size(); ++i) {
-    // Fields of one name are one line, in their order.
+    // Repeated headers are joined into one line, in their original order.
     const bool again = i > 0 && headers[i].first == headers[i - 1].first;
     if (again) {
       text.back() = ',';
@@ -90,7 +90,7 @@ std::string& Signer::append_scope(std::string& to, std::string_view time) const 
   return to.append("/").append(service_).append("/aws4_request");
 }
 
-/// Of a canonical request, at a time as `amz_date` writes it.
+/// Signs a canonical request. `time` is in `amz_date` format.
 std::string Signer::signature(const Credentials& credentials, std::string_view request,
                               std::string_view time) {
   std::string to_sign;

@@ -14,7 +14,7 @@ namespace godwit::http {
 struct Credentials {
   std::string access_key;
   std::string secret_key;
-  std::string session_token;  ///< empty: long-lived keys
+  std::string session_token;  ///< empty for long-lived keys
 
   [[nodiscard]] bool anonymous() const { return access_key.empty(); }
   bool operator==(const Credentials&) const = default;
@@ -22,37 +22,39 @@ struct Credentials {
 
 inline constexpr std::string_view kUnsignedPayload = "UNSIGNED-PAYLOAD";
 
-/// What a signature covers. All views live during the call only.
+/// The parts of a request that a signature covers. The views need only be valid during the call.
 struct SigningInput {
   std::string_view method;
-  std::string_view path;   ///< encoded once, as it is sent
-  std::string_view query;  ///< "a=1&b", encoded as it is sent, in any order
-  /// Lower-case names; in any order; Host among them.
+  std::string_view path;  ///< URI-encoded once, as sent
+  std::string_view query;  ///< "a=1&b", encoded as sent, in any order
+  /// Headers with lower-case names, in any order. Must include `host`.
   const std::vector<std::pair<std::string_view, std::string_view>>& headers;
   std::string_view payload_hash;  ///< hex SHA-256 of the body, or kUnsignedPayload
   WallTime time{};
 };
 
-/// What a chunked body that is signed as it goes says in place of its hash; with trailing headers.
+/// Values of `x-amz-content-sha256` for a body with signed chunks, without and with a trailer.
 inline constexpr std::string_view kSignedChunks = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD";
 inline constexpr std::string_view kSignedChunksTrailer =
     "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER";
-/// The same without signatures: for trailing headers alone.
+/// Value of `x-amz-content-sha256` for unsigned chunks followed by a trailer.
 inline constexpr std::string_view kUnsignedChunksTrailer = "STREAMING-UNSIGNED-PAYLOAD-TRAILER";
 
-/// Signs the chunks of a body, each over the signature before it, the first over the request's.
+/// Signs the chunks of a body. Each signature covers the previous one, starting with the request's
+/// signature. A copy of the signer continues from the same position.
 /// Source: docs.aws.amazon.com, Amazon S3, "Signature Calculations … Transferring Payload in
-/// Multiple Chunks". A value: a copy starts where the original is.
+/// Multiple Chunks".
 class ChunkSigner {
  public:
   ChunkSigner(const Sha256Digest& key, std::string time, std::string scope, std::string seed)
       : key_(key), time_(std::move(time)), scope_(std::move(scope)), previous_(std::move(seed)) {}
 
-  /// The signature of the next chunk; of an empty one at the end.
+  /// Returns the signature of the next chunk. The last chunk must be empty.
   [[nodiscard]] std::string sign(ByteSpan chunk);
-  /// The same of a chunk that has this SHA-256.
+  /// Like `sign`, but takes the chunk's SHA-256.
   [[nodiscard]] std::string sign_digest(ByteSpan digest);
-  /// Of the trailing headers, written "name:value\n" each, after the empty chunk.
+  /// Signs the trailer: one "name:value" line per header, each ending in LF. Call after the last
+  /// chunk.
   [[nodiscard]] std::string sign_trailer(std::string_view trailer);
 
  private:
@@ -64,25 +66,24 @@ class ChunkSigner {
   std::string previous_;
 };
 
-/// AWS Signature Version 4 for one region and service.
+/// Computes AWS Signature Version 4 for one region and service. Caches the daily signing key, so a
+/// signature takes a few microseconds. Not thread-safe.
 /// Source: docs.aws.amazon.com, "Create a signed AWS API request".
-/// Keeps the signing key of a day, so that a signature costs one hash and one HMAC (some µs).
-/// Not thread-safe.
 class Signer {
  public:
   Signer(std::string region, std::string service)
       : region_(std::move(region)), service_(std::move(service)) {}
 
-  /// In hexadecimal.
+  /// Returns the signature in hexadecimal.
   [[nodiscard]] std::string signature(const Credentials& credentials, const SigningInput& input);
-  /// The value of the Authorization header, which ends with that.
+  /// Returns the value of the Authorization header, which ends with the signature.
   [[nodiscard]] std::string authorization(const Credentials& credentials,
                                           const SigningInput& input);
-  /// The query with which anybody can make the request, for `lifetime` from `input.time` on; it
-  /// holds the access key and the session token. Of headers Host alone is covered.
+  /// Returns the query string of a presigned URL, valid for `lifetime` from `input.time`. The query
+  /// contains the access key ID and the session token. Host is the only signed header.
   [[nodiscard]] std::string presigned_query(const Credentials& credentials, SigningInput input,
                                             std::chrono::seconds lifetime);
-  /// For the body of the request that has this signature, or Authorization header.
+  /// Returns a signer for a request's body, seeded with its signature or Authorization header.
   [[nodiscard]] ChunkSigner chunks(const Credentials& credentials, WallTime time,
                                    std::string_view authorization);
   [[nodiscard]] const std::string& region() const { return region_; }
@@ -100,10 +101,10 @@ class Signer {
   Sha256Digest key_{};
 };
 
-/// "20130524T000000Z", as `X-Amz-Date` wants it.
+/// Formats a time for `X-Amz-Date`: "20130524T000000Z".
 [[nodiscard]] std::string amz_date(WallTime time);
 
-/// Steps 1 and 2 of the signature, apart for tests.
+/// Builds the canonical request and its list of signed headers. Exposed for tests.
 [[nodiscard]] std::string canonical_request(const SigningInput& input, std::string& signed_headers);
 
 }  // namespace godwit::http

@@ -30,7 +30,7 @@ class AsioStream : public Base {
     const asio::mutable_buffer buffer(into.data(), into.size());
     const std::size_t count =
         co_await socket_.async_read_some(buffer, asio::redirect_error(asio::use_awaitable, error));
-    // An end without TLS's own farewell stays an error: someone may have cut the stream.
+    // EOF without a TLS close_notify has another code and stays an error: it may be a truncation.
     if (error == asio::error::eof) error.clear();
     co_return count;
   }
@@ -48,12 +48,12 @@ class AsioStream : public Base {
 
   asio::awaitable<void> write(ByteSpan bytes, error_code& error) override {
     if constexpr (std::is_same_v<S, tcp::socket>) {
-      // Most writes fit the socket's buffer, and need not wait. The loop below reports errors.
+      // Fast path: most writes fit in the socket buffer. The loop below reports errors.
       const auto count =
           ::send(socket_.native_handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
       if (count > 0) bytes = bytes.subspan(static_cast<std::size_t>(count));
     }
-    // Not asio::async_write: it hands the kernel no more than 64 KiB at a time.
+    // Avoid asio::async_write, which passes at most 64 KiB to the kernel at a time.
     while (!bytes.empty() && !error) {
       const asio::const_buffer buffer(bytes.data(), bytes.size());
       const std::size_t count = co_await socket_.async_write_some(
@@ -88,7 +88,7 @@ class AsioStream : public Base {
   S socket_;
 };
 
-/// What a person can do about a certificate that was not accepted.
+/// Returns the remedy for a certificate verification error.
 const char* hint_for(long verified) {
   switch (verified) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
@@ -101,14 +101,14 @@ const char* hint_for(long verified) {
   }
 }
 
-/// Where a connection keeps the address of its server's session.
+/// Returns the index of the SSL ex_data slot that points to the connection's `TlsSession`.
 int session_index() {
   static const int index = SSL_get_ex_new_index(0, nullptr, nullptr, nullptr, nullptr);
   return index;
 }
 
-/// Called by OpenSSL when the server hands out a session. A copy is kept: OpenSSL takes the
-/// original for spoiled when its connection ends without a farewell.
+/// OpenSSL callback for a new session. Stores a copy, because OpenSSL invalidates the original if
+/// its connection ends without a close_notify.
 int keep_session(SSL* ssl, SSL_SESSION* given) {
   auto* session = static_cast<TlsSession*>(SSL_get_ex_data(ssl, session_index()));
   if (session != nullptr) session->set(SSL_SESSION_dup(given));
@@ -147,7 +147,7 @@ class AsioTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, Tl
   }
 
  private:
-  /// OpenSSL itself compares the names, so that its verdict says when they do not match.
+  /// Makes OpenSSL check the host name, so that a mismatch appears in the verification result.
   void expect_name() {
     SSL* ssl = socket_.native_handle();
     error_code not_an_address;
@@ -158,7 +158,7 @@ class AsioTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, Tl
     }
     SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
     SSL_set1_host(ssl, host_.c_str());
-    // A macro with a C cast. RFC 6066 §3: names only, never addresses.
+    // Set SNI without OpenSSL's macro, which has a C cast. RFC 6066 §3 allows only host names.
     SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, host_.data());
   }
 
@@ -200,7 +200,7 @@ Result<void> trust(asio::ssl::context& tls, const TlsOptions& options) {
     if (error) return bad_file(options.ca_file, error);
   }
   if (options.ca_directory.empty()) return {};
-  // OpenSSL looks into it only when it needs an authority, and says nothing when it is not there.
+  // OpenSSL reads the directory lazily and reports no error if it is missing.
   if (!std::filesystem::is_directory(options.ca_directory)) {
     return fail(
         Error(Code::invalid_argument, "TLS directory " + options.ca_directory + " is no directory")
@@ -210,7 +210,7 @@ Result<void> trust(asio::ssl::context& tls, const TlsOptions& options) {
   return {};
 }
 
-/// Takes the certificate that the options name, if they do.
+/// Loads the certificate and private key, if `options` specifies a certificate.
 Result<void> show(asio::ssl::context& tls, const TlsOptions& options) {
   if (options.certificate_file.empty()) return {};
   const std::string& key = options.key_file.empty() ? options.certificate_file : options.key_file;
@@ -219,7 +219,7 @@ Result<void> show(asio::ssl::context& tls, const TlsOptions& options) {
   if (error) return bad_file(key, error);
   tls.use_certificate_chain_file(options.certificate_file, error);
   if (error) return bad_file(options.certificate_file, error);
-  // A key that is not the certificate's was dropped for it without a word.
+  // OpenSSL silently drops a key that does not match the certificate.
   if (SSL_CTX_check_private_key(tls.native_handle()) == 1) return {};
   return fail(Error(Code::invalid_argument,
                     "TLS file " + key + ": it is not the key of " + options.certificate_file)

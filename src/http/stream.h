@@ -14,11 +14,11 @@ struct ssl_session_st;
 
 namespace godwit::http {
 
-/// Calls `action` at `deadline`, unless it is stopped before. Stop it before it is destroyed.
+/// Calls `action` at `deadline` unless stopped first. Await stop() before destroying the alarm.
 class Alarm {
  public:
   Alarm(World& world, MonoTime deadline, std::function<void()> action);
-  /// True when it has rung.
+  /// Cancels the alarm. Returns true if it had already fired.
   [[nodiscard]] asio::awaitable<bool> stop();
 
  private:
@@ -30,33 +30,33 @@ class Alarm {
   TaskGroup timer_;
 };
 
-/// Bytes both ways, plain or TLS. Errors of the system come back as codes.
+/// A bidirectional byte stream, plain or TLS. System errors are returned as error codes.
 class Stream {
  public:
   virtual ~Stream() = default;
-  /// 0: the peer has ended its side.
+  /// Returns the number of bytes read, or 0 at end of stream.
   [[nodiscard]] virtual asio::awaitable<std::size_t> read(MutableByteSpan into,
                                                           boost::system::error_code& error) = 0;
-  /// As read, but nothing when nothing came until `deadline`.
+  /// Like `read`, but returns nullopt if no data arrives before `deadline`.
   [[nodiscard]] virtual asio::awaitable<std::optional<std::size_t>> read_before(
       World& world, MonoTime deadline, MutableByteSpan into, boost::system::error_code& error) = 0;
-  /// Sends all of it.
+  /// Writes all of `bytes`.
   [[nodiscard]] virtual asio::awaitable<void> write(ByteSpan bytes,
                                                     boost::system::error_code& error) = 0;
-  /// Of an idle connection: the peer has neither closed it nor said what nobody asked for.
-  /// Cost: one system call.
+  /// Returns true if the peer has neither closed this idle connection nor sent unexpected data.
+  /// Costs one system call.
   [[nodiscard]] virtual bool quiet() = 0;
-  /// The peer has closed its side, whether or not all that it sent has been read.
-  /// Cost: one system call.
+  /// Returns true if the peer has closed its side, even if unread data remains. Costs one system
+  /// call.
   [[nodiscard]] virtual bool has_left() = 0;
-  /// Pending calls end with an error; others may follow.
+  /// Fails pending operations. The stream stays open.
   virtual void interrupt() = 0;
-  /// Pending calls end with an error.
+  /// Closes the stream and fails pending operations.
   virtual void close() = 0;
 };
 
-/// The last session with a server, so that the next connection to it need not show and check
-/// certificates again. Outlives the streams that know it.
+/// The latest TLS session with a server, cached so that the next connection can resume it and skip
+/// certificate verification. Must outlive the streams that use it.
 class TlsSession {
  public:
   TlsSession() = default;
@@ -64,42 +64,43 @@ class TlsSession {
   ~TlsSession() { set(nullptr); }
 
   [[nodiscard]] ssl_session_st* get() const { return session_; }
-  /// Takes over one reference.
+  /// Takes ownership of one reference to `session`.
   void set(ssl_session_st* session);
 
  private:
   ssl_session_st* session_ = nullptr;
 };
 
-/// A stream that becomes usable with its handshake.
+/// A TLS stream. Call handshake() before reading or writing.
 class TlsStream : public Stream {
  public:
-  /// Shakes hands; a client checks the server's certificate against its name.
-  /// Failure: unavailable; never retried when a certificate or the protocol is the cause: says
-  /// which check failed and what to do.
+  /// Performs the handshake. A client verifies the server's certificate against the host name.
+  /// Errors: unavailable. Certificate and protocol errors are not retryable, and name the failed
+  /// check and the remedy.
   [[nodiscard]] virtual Task<void> handshake() = 0;
 };
 
 [[nodiscard]] std::unique_ptr<Stream> plain_stream(asio::ip::tcp::socket socket);
 
-/// Loads the authorities of both, and the certificate of `own` or else that of `all`.
-/// Failure: invalid_argument naming the file.
+/// Creates a client TLS context that trusts the CAs of both `all` (client-wide options) and `own`
+/// (per-request options). Uses the client certificate of `own` if set, otherwise that of `all`.
+/// Errors: invalid_argument naming the file.
 [[nodiscard]] Result<std::unique_ptr<asio::ssl::context>> make_tls(const TlsOptions& all,
                                                                    const TlsOptions& own);
 
-/// For a server known as `host`, a name or an address. `session` must outlive it.
+/// Creates the client end of a stream to `host` (name or address). `session` must outlive it.
 [[nodiscard]] std::unique_ptr<TlsStream> tls_stream(asio::ip::tcp::socket socket,
                                                     asio::ssl::context& tls, std::string host,
                                                     TlsSession& session);
 
-/// TLS 1.2 up for servers, with the certificate of `own`. Failure: invalid_argument naming the
-/// file.
+/// Creates a server context for TLS 1.2 or later, with the certificate in `own`.
+/// Errors: invalid_argument naming the file.
 [[nodiscard]] Result<std::unique_ptr<asio::ssl::context>> make_server_tls(const TlsOptions& own);
-/// The server's end; its handshake asks the client for no certificate. `tls` may go before it.
+/// Creates the server end of a stream. Requests no client certificate. May outlive `tls`.
 [[nodiscard]] std::unique_ptr<TlsStream> server_tls_stream(asio::ip::tcp::socket socket,
                                                            asio::ssl::context& tls);
 
-/// What TLS has to say about a failed read or write: the peer refused us by an alert, say.
+/// Returns true if `error` comes from the TLS layer, for example an alert from the peer.
 [[nodiscard]] bool is_tls_error(const boost::system::error_code& error);
 
 }  // namespace godwit::http

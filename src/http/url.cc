@@ -13,7 +13,7 @@ constexpr std::uint16_t kHttpsPort = 443;
 
 constexpr std::string_view kNameCharacters =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~";
-/// Of IPv6, with a zone.
+/// Characters allowed in an IPv6 address, including its zone ID.
 constexpr std::string_view kAddressCharacters =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789:.%";
 

@@ -11,7 +11,7 @@ enum class Slash : std::uint8_t { keep, encode };
 
 /// Percent-encodes all but unreserved characters (RFC 3986 §2.3), as SigV4 demands.
 [[nodiscard]] std::string uri_encode(std::string_view text, Slash slash);
-/// Failure: invalid_argument for a '%' that begins no escape. '+' stays '+'.
+/// Decodes percent escapes and leaves '+' unchanged. Errors: invalid_argument for a bad escape.
 [[nodiscard]] Result<std::string> uri_decode(std::string_view text);
 
 }  // namespace godwit::http
