@@ -17,12 +17,12 @@ constexpr std::string_view kLinkSignature = "X-Amz-Signature";
 constexpr Duration kMostSkew = std::chrono::minutes(15);
 constexpr std::chrono::seconds kLongestLink = std::chrono::days(7);
 
-/// The parameters that a signature of version 2 covers, beside those that begin with "response-".
-/// Others that it would cover are refused as not built.
+/// Query parameters that SigV2 covers, in addition to "response-*". The other SigV2 subresources
+/// are rejected as not implemented.
 constexpr std::array<std::string_view, 7> kSubresources = {
     "delete", "location", "partNumber", "tagging", "uploadId", "uploads", "versioning"};
 
-/// "20130524T000000Z".
+/// Parses "20130524T000000Z".
 std::optional<WallTime> parse_amz_date(std::string_view text) {
   if (text.size() != 16) return std::nullopt;
   std::string written(text);
@@ -30,7 +30,7 @@ std::optional<WallTime> parse_amz_date(std::string_view text) {
   return s3::parse_timestamp(written);
 }
 
-/// Of "NAME=VALUE, NAME=VALUE".
+/// Returns one value from "NAME=VALUE, NAME=VALUE". `name` includes the '='.
 std::string_view field_of(std::string_view header, std::string_view name) {
   const std::size_t at = header.find(name);
   if (at == std::string_view::npos) return {};
@@ -49,7 +49,7 @@ std::string canonical_query(const Query& query) {
   return text;
 }
 
-/// Whether a header is one of the query, all of which is signed.
+/// Returns true if `header` also appears in the query string, which is always signed.
 bool is_of_query(const Request& request, const http::Headers::Field& header) {
   return std::ranges::any_of(request.query, [&](const auto& each) {
     return each.second == header.second && lower(each.first) == header.first;
@@ -58,7 +58,8 @@ bool is_of_query(const Request& request, const http::Headers::Field& header) {
 
 using SignedHeaders = std::vector<std::pair<std::string_view, std::string_view>>;
 
-/// Whoever has a link, or has seen a request, must not add what it does.
+/// Collects the signed headers. Rejects unsigned `x-amz-` headers, so that the holder of a
+/// presigned URL or of a captured request cannot change what the request does.
 OrRefused<SignedHeaders> signed_headers(const Request& request, std::string_view list) {
   const std::vector<std::string_view> names = split(list, ';');
   if (!std::ranges::count(names, "host")) return refuse(kAccessDenied, "Host is not signed");
@@ -74,7 +75,7 @@ OrRefused<SignedHeaders> signed_headers(const Request& request, std::string_view
       return refuse(kAccessDenied, "the header '" + name + "' is not signed");
     }
   }
-  // A proxy answers it, and does not pass it on.
+  // A proxy may handle Expect itself and strip the header.
   if (std::ranges::count(names, "expect") > 0 && !request.headers.find("expect")) {
     headers.emplace_back("expect", "100-continue");
   }
@@ -114,7 +115,7 @@ std::string text_to_sign_v2(const Request& request, std::string_view expires) {
 
 }  // namespace
 
-/// What a request says of its signature of version 4.
+/// The unverified SigV4 fields of a request.
 struct Authenticator::Claim {
   std::string_view credential;  ///< "KEY/DATE/REGION/s3/aws4_request"
   std::string_view headers;     ///< "host;x-amz-date"
@@ -205,7 +206,7 @@ OrRefused<Signed> Authenticator::check_v4(const Request& request, const Claim& c
         credentials, {request.method, path, query, headers, claim.payload, claim.time});
   };
   std::string expected = sign(request.raw_path);
-  // A browser or a proxy may have escaped the path otherwise than who signed it.
+  // A browser or proxy may have re-encoded the path. Retry with the canonical encoding.
   if (!is_same_secret(claim.signature, expected)) {
     expected =
         sign(http::uri_encode(http::uri_decode(request.raw_path).value_or(""), http::Slash::keep));

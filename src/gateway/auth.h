@@ -11,30 +11,30 @@
 
 namespace godwit::gateway {
 
-/// A request whose signature holds.
+/// The result of a successful signature check.
 struct Signed {
   std::shared_ptr<const AccessKey> key;
-  /// What the signature says of the body: its SHA-256 in hexadecimal, or a word of sigv4.h.
+  /// The signed payload hash: a hex SHA-256, or one of the keywords in http/sigv4.h.
   std::string payload;
-  std::optional<http::ChunkSigner> chunks = {};  ///< where those are signed
+  std::optional<http::ChunkSigner> chunks = {};  ///< set if the body has signed chunks
 };
 
-/// Checks signatures: of version 4 in headers and links, of version 2 in links.
+/// Verifies SigV4 in headers and presigned URLs, and SigV2 in presigned URLs. A check takes a few
+/// microseconds because the daily signing key is cached. Not thread-safe.
 /// Source: docs.aws.amazon.com, Amazon S3 API Reference, "Authenticating Requests".
-/// Cost: some µs; the signing key of a day is kept. Not thread-safe.
 class Authenticator {
  public:
   explicit Authenticator(const std::vector<AccessKey>& keys);
 
-  /// Refused with 403: no signature, an unknown key, another signature, an `x-amz-` header that is
-  /// not signed, a link that has expired, a time that is off by over 15 minutes. With 400: what is
-  /// no signature.
+  /// Authenticates a request. Fails with 403 for a missing or wrong signature, an unknown key, an
+  /// unsigned `x-amz-` header, an expired URL or clock skew over 15 minutes. Fails with 400 for a
+  /// malformed signature.
   [[nodiscard]] OrRefused<Signed> check(const Request& request, WallTime now);
 
  private:
   struct Known {
     std::shared_ptr<const AccessKey> key;
-    std::optional<http::Signer> signer;  ///< of the region that was signed for last
+    std::optional<http::Signer> signer;  ///< cached for the most recently used region
   };
   struct Claim;
 

@@ -36,7 +36,7 @@ OrRefused<PageQuery> page_query_of(const Request& request) {
   return query;
 }
 
-/// Where the page began, and where the next one does.
+/// Adds the pagination fields for the current page and the next page.
 void add_markers(XmlWriter& xml, const Request& request, const Page& page) {
   const std::string last = page.entries.empty() ? "" : page.entries.back().key;
   if (!is_second_version(request)) {
@@ -95,7 +95,7 @@ Reply list_buckets(const Call& call) {
 }
 
 Reply create_bucket(const Call& call) {
-  // It may name a region. A bucket is in all of its group's.
+  // Ignore the requested region: a bucket exists in every region of its group.
   GODWIT_CO_CHECK(co_await call.payload.read_text());
   GODWIT_CO_CHECK(co_await call.buckets.create(call.request.bucket, call.id));
   http::Answer answer = answer_of(call.world, call.id);
@@ -118,12 +118,12 @@ Reply delete_bucket(const Call& call) {
 Reply get_location(const Call& call) {
   GODWIT_CO_CHECK(co_await call.buckets.find(call.request.bucket, call.id));
   XmlWriter xml("LocationConstraint");
-  // S3 has no word for its first region.
+  // S3 reports us-east-1 as an empty location.
   if (call.config.region != "us-east-1") xml.text(call.config.region);
   co_return with_document(answer_of(call.world, call.id), xml.finish());
 }
 
-/// As of a bucket that never had versions: those of `keep_versions` are not shown here.
+/// Always reports an unversioned bucket. Versions retained by `keep_versions` are not exposed.
 Reply get_versioning(const Call& call) {
   GODWIT_CO_CHECK(co_await call.buckets.find(call.request.bucket, call.id));
   co_return with_document(answer_of(call.world, call.id),

@@ -9,10 +9,11 @@
 namespace godwit::gateway {
 namespace {
 
-/// No bucket has such a name.
+/// Prefix of the marker objects. Cannot collide with a bucket, since '_' is illegal in bucket
+/// names.
 constexpr const char* kMarkers = "_buckets/";
 constexpr Duration kSeenFor = std::chrono::seconds(10);
-/// Bytes a second: nobody waits for a body that is slower.
+/// Minimum transfer rate in bytes per second, used to compute deadlines.
 constexpr Bytes kSlowest = 16 * kKiB;
 
 std::unexpected<S3Error> no_bucket(const std::string& name) {
@@ -44,7 +45,7 @@ Task<Page> Bucket::list(PageQuery query) const {
   const Context limited = patient();
   GODWIT_CO_TRY(Page page, co_await list_page(limited, open, query));
   for (ListEntry& entry : page.entries) entry.key.erase(0, prefix.size());
-  // Others may have put an object there that is named like the prefix itself.
+  // Another tool may have created an object whose key equals the bucket's prefix.
   std::erase_if(page.entries, [](const ListEntry& each) { return each.key.empty(); });
   co_return page;
 }

@@ -15,46 +15,47 @@ namespace godwit::gateway {
 /// An open group on the gateway's event loop.
 struct Group {
   topology::ReplicaGroup* replicas = nullptr;
-  Context context;     ///< without a deadline
-  std::string region;  ///< of this node
-  Duration timeout{};  ///< of a call, beside the time that its body takes; 0: none
+  Context context;  ///< has no deadline
+  std::string region;  ///< this node's region
+  Duration timeout{};  ///< per operation, excluding body transfer time; 0 disables it
 };
 using Groups = std::map<std::string, Group>;
 
-/// A bucket, for one request.
+/// A bucket resolved to its group and key prefix, for the duration of one request.
 struct Bucket {
   topology::ReplicaGroup* group = nullptr;
   std::string prefix;
-  Context context;  ///< without a deadline
+  Context context;  ///< has no deadline
   Duration timeout{};
   ReadOptions reads;
 
-  /// The name of an object in the group. Refused: what no store can hold.
+  /// Maps an S3 key to its key in the group. Rejects invalid, reserved and overlong keys.
   [[nodiscard]] OrRefused<std::string> key_of(const std::string& key) const;
-  /// For a call that moves so many bytes.
+  /// Returns a context whose deadline allows for transferring `size` bytes.
   [[nodiscard]] Context patient(Bytes size = 0) const;
-  /// As `list_page`; names are those of the bucket.
+  /// Like `list_page`, with keys relative to the bucket.
   [[nodiscard]] Task<Page> list(PageQuery query) const;
 };
 
-/// Which buckets there are: those of the config, and those that clients have made.
+/// The set of buckets: those in the config and those created by clients.
 ///
-/// One that a client has made is the prefix NAME/ of the group `new_buckets_in`, and the empty
-/// object `_buckets/NAME` says that it is there: so it is replicated like its objects. That is
-/// looked at every few seconds, so another node may serve a deleted bucket that much longer.
-/// Concurrency: the groups' executor.
+/// A client-created bucket is the prefix NAME/ in the group `new_buckets_in`. The empty marker
+/// object `_buckets/NAME` records its existence, so the bucket replicates like any object. Markers
+/// are cached for a few seconds, during which another node may still serve a deleted bucket.
+/// Use only on the groups' executor.
 class Buckets {
  public:
-  /// `config` outlives this. `groups`: those that are open. `stop` ends all that is under way.
+  /// `config` must outlive this object. `groups` are the open groups. `stop` cancels all
+  /// operations.
   Buckets(const Config& config, Groups groups, const CancelToken& stop);
 
-  /// Refused: NoSuchBucket; 503 where its group is not served.
+  /// Resolves a bucket. Errors: NoSuchBucket; 503 if the bucket's group is not open.
   [[nodiscard]] Step<Bucket> find(const std::string& name, const std::string& request_id);
-  /// By name; `modified`: when a client has made it.
+  /// Lists all buckets by name. `modified` is the creation time of a client-created bucket.
   [[nodiscard]] Step<std::vector<ListEntry>> all(const std::string& request_id) const;
-  /// One that is there is a success, as in S3's first region.
+  /// Creates a bucket. Succeeds if the bucket already exists, as S3 does in us-east-1.
   [[nodiscard]] Step<void> create(const std::string& name, const std::string& request_id);
-  /// Refused: one that has objects, or is of the config.
+  /// Deletes a bucket. Fails if the bucket is not empty or is defined in the config.
   [[nodiscard]] Step<void> remove(const std::string& name, const std::string& request_id);
 
  private:
@@ -63,7 +64,8 @@ class Buckets {
 
   const Config& config_;
   Groups groups_;
-  std::map<std::string, MonoTime> seen_;  ///< buckets of clients, and when they were there last
+  /// when each client-created bucket's marker was last seen
+  std::map<std::string, MonoTime> seen_;
 };
 
 }  // namespace godwit::gateway

@@ -8,7 +8,7 @@
 namespace godwit::gateway {
 namespace {
 
-/// Clients wait a minute for a byte.
+/// Keep-alive interval. Clients time out after a minute without data.
 constexpr Duration kSignOfLife = std::chrono::seconds(10);
 
 asio::awaitable<void> show_life(const Call& call, Context context) {

@@ -8,10 +8,10 @@
 #include "gateway/room.h"
 #include "gateway/xml.h"
 
-/// The operations of S3. Source: docs.aws.amazon.com, Amazon S3 API Reference, "Actions".
+/// The S3 operations. Source: docs.aws.amazon.com, Amazon S3 API Reference, "Actions".
 namespace godwit::gateway {
 
-/// A request that is signed, and allowed at its bucket.
+/// The state of a request that has been authenticated and authorized for its bucket.
 struct Call {
   World& world;
   const Config& config;
@@ -24,35 +24,36 @@ struct Call {
   Payload& payload;
 };
 
-/// With the headers that every answer has.
+/// Returns a response with the common headers: Date, Server and the request ID.
 [[nodiscard]] http::Answer answer_of(World& world, const std::string& id, unsigned status = 200);
 [[nodiscard]] http::Answer with_document(http::Answer answer, const std::string& document);
 
-/// What an operation answers. One that has answered by itself yields any.
+/// The result of an operation. The response is not sent if the operation already streamed its own.
 using Reply = Step<http::Answer>;
 
-/// The document that `work` yields. Where that takes long, the answer begins with 200 and a blank
-/// now and then, so that no client gives up; an error follows in the body then, as in S3.
+/// Responds with the XML document that `work` produces. If `work` is slow, sends status 200 early
+/// and then periodic spaces to keep the client from timing out. An error is then reported in the
+/// body, as S3 does.
 [[nodiscard]] Reply reply_when_done(const Call& call, Step<std::string> work);
 
-/// An object of a call.
+/// The object that a request addresses.
 struct Object {
   Bucket bucket;
-  std::string key;  ///< in its group
+  std::string key;  ///< includes the bucket's prefix
 };
 [[nodiscard]] Step<Object> object_of(const Call& call);
 
-/// What `If-Match` or `If-None-Match` of a write expects. Cost: the former a HEAD.
+/// Converts a write's `If-Match` or `If-None-Match` to a precondition. `If-Match` costs a HEAD.
 [[nodiscard]] Step<std::optional<Expected>> expected_of(const Call& call, const Object& object);
-/// Puts an object; refused with PreconditionFailed where `options.expected` does not hold.
+/// Writes an object. Fails with PreconditionFailed if `options.expected` is not met.
 [[nodiscard]] Step<Receipt> put_into(const Object& object, const transfer::Incoming& body,
                                      const WriteOptions& options);
-/// What `x-amz-copy-source` names.
+/// The opened source object of a copy.
 struct OpenSource {
   GetResult object;
   Room::Share stream;
 };
-/// Opens it, if the signer may read it and its conditions hold.
+/// Opens the object in `x-amz-copy-source`, checking read permission and the copy conditions.
 [[nodiscard]] Step<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range);
 
 // bucket_calls.cc
@@ -63,7 +64,7 @@ struct OpenSource {
 [[nodiscard]] Reply get_location(const Call& call);
 [[nodiscard]] Reply get_versioning(const Call& call);
 [[nodiscard]] Reply list_objects(const Call& call);
-/// A name in a list, as `encoding-type` wants it.
+/// Encodes a key or prefix for a listing, according to `encoding-type`.
 [[nodiscard]] std::string listed_name(const Request& request, std::string_view name);
 
 // object_calls.cc

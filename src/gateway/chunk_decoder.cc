@@ -12,7 +12,7 @@ namespace godwit::gateway {
 namespace {
 
 constexpr std::size_t kLongestLine = 256;
-/// Clients differ in how many empty ones they send.
+/// Includes empty lines, whose number varies between clients.
 constexpr std::size_t kMostTrailerLines = 8;
 
 std::unexpected<S3Error> no_frames(const char* why) {

@@ -9,24 +9,24 @@
 
 namespace godwit::gateway {
 
-/// Takes a body out of S3's frames ("aws-chunked"), as its bytes come. Pure; holds one line.
+/// Incremental decoder for the "aws-chunked" encoding. Does no I/O and buffers at most one line.
 ///
-///   SIZE[;chunk-signature=HEX] CRLF BYTES CRLF     for each chunk, the last one of no bytes
-///   NAME:VALUE CRLF                                a trailing checksum, perhaps
-///   x-amz-trailer-signature:HEX CRLF               of that, where chunks are signed
+///   SIZE[;chunk-signature=HEX] CRLF BYTES CRLF     for each chunk; the last chunk is empty
+///   NAME:VALUE CRLF                                optional trailing checksum
+///   x-amz-trailer-signature:HEX CRLF               signature of the trailer, if chunks are signed
 ///
-/// Bytes pass before the signature of their chunk is checked: nothing is to be kept of a body
-/// before `finish` has succeeded.
+/// Data is returned before its chunk signature is verified, so the caller must not commit the body
+/// until `finish` succeeds.
 /// Source: docs.aws.amazon.com, Amazon S3, "Transferring Payload in Multiple Chunks".
 class ChunkDecoder {
  public:
-  /// `signer`: absent where chunks are not signed.
+  /// `signer` is absent if the chunks are unsigned.
   explicit ChunkDecoder(std::optional<http::ChunkSigner> signer) : signer_(std::move(signer)) {}
 
-  /// Moves what belongs to the body to the front of `bytes`, and says how much that is.
-  /// Refused with 400: what are no such frames, and signatures that do not hold.
+  /// Decodes in place: moves the payload to the front of `bytes` and returns its length. Fails with
+  /// 400 for malformed framing or a wrong signature.
   [[nodiscard]] OrRefused<std::size_t> decode(MutableByteSpan bytes);
-  /// After the last bytes. Yields the trailing header: its name in lower case, or "".
+  /// Call at the end of the input. Returns the trailer with a lower-case name, or an empty field.
   [[nodiscard]] OrRefused<http::Headers::Field> finish() const;
 
  private:
@@ -40,8 +40,8 @@ class ChunkDecoder {
   std::optional<http::ChunkSigner> signer_;
   State state_ = State::size;
   std::string line_;
-  Bytes left_ = 0;         ///< of the chunk
-  std::string signature_;  ///< that it is said to have
+  Bytes left_ = 0;  ///< bytes remaining in the current chunk
+  std::string signature_;  ///< claimed signature of the current chunk
   Sha hash_{Sha::Kind::sha256};
   http::Headers::Field trailer_;
   std::size_t trailer_lines_ = 0;

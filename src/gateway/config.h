@@ -10,14 +10,14 @@
 
 namespace godwit::gateway {
 
-/// What an operation needs.
+/// The permission that an operation requires.
 enum class Right : std::uint8_t { read, write, remove, list, any };
 
-/// What clients sign with, and what that lets them do.
+/// An S3 access key and its permissions.
 struct AccessKey {
   std::string id;
   std::string secret;  ///< never printed
-  // Names of buckets. A '*' at the end stands for any rest.
+  // Bucket name patterns for each permission. A trailing '*' matches any suffix.
   std::vector<std::string> read = {};
   std::vector<std::string> write = {};
   std::vector<std::string> remove = {};
@@ -26,27 +26,27 @@ struct AccessKey {
   [[nodiscard]] bool may(Right right, std::string_view bucket) const;
 };
 
-/// Where the objects of a bucket lie.
+/// The group and key prefix that hold a bucket's objects.
 struct BucketPlace {
   std::string group;
-  std::string prefix = {};  ///< of all its keys in the group
+  std::string prefix = {};  ///< prepended to every key
 };
 
 struct Config {
-  std::string region = "us-east-1";  ///< what clients are told; they may sign for any
-  std::string domain = {};  ///< of `BUCKET.DOMAIN`; "": buckets are named in the path alone
+  std::string region = "us-east-1";  ///< reported to clients, which may sign for any region
+  std::string domain = {};  ///< for `BUCKET.DOMAIN` hosts; empty allows only path-style URLs
   std::vector<AccessKey> keys = {};
   std::map<std::string, BucketPlace, std::less<>> buckets = {};
   std::string new_buckets_in =
-      {};  ///< the group of the buckets that clients make; "": they may not
+      {};  ///< group for client-created buckets; empty disables CreateBucket
 
   [[nodiscard]] bool uses(const std::string& group) const;
 };
 
-/// S3's rules: 3 to 63 small letters, digits, dots and hyphens, a letter or digit at both ends.
-/// Failure: invalid_argument.
+/// Validates a bucket name: 3 to 63 lower-case letters, digits, dots and hyphens, starting and
+/// ending with a letter or digit. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_bucket_name(std::string_view name);
-/// Whether an entry of AccessKey::read and the like names a bucket.
+/// Returns true if `bucket` matches a permission pattern of an `AccessKey`.
 [[nodiscard]] bool names_bucket(std::string_view pattern, std::string_view bucket);
 
 }  // namespace godwit::gateway

@@ -9,24 +9,25 @@
 
 namespace godwit::gateway {
 
-/// Answers S3 clients from groups. A request takes no thread, and its body streams to or from one
-/// store. What is not built is answered with NotImplemented.
+/// Serves the S3 API on top of groups. Requests run as coroutines, and each body streams to or from
+/// one store. Unsupported features return NotImplemented.
 ///
-/// Concurrency: the executor of the groups, all of which share one. Await `stop` before they are
-/// closed, and before this is destroyed.
+/// Use only on the executor that all groups share. Await `stop` before closing the groups or
+/// destroying the gateway.
 class Gateway {
  public:
-  /// `groups`: those that `config` names and that are open. They and `log` outlive this.
+  /// `groups` are the open groups that `config` uses. The groups and `log` must outlive the
+  /// gateway.
   Gateway(World& world, Config config, Groups groups, LogSink& log);
   Gateway(Gateway&&) = delete;
 
-  /// Once. Failure: as http::listen.
+  /// Starts the server. Call once. Errors: see `http::listen`.
   [[nodiscard]] Result<void> listen(http::ServerOptions options);
-  /// After `listen`.
+  /// REQUIRES: `listen` has succeeded.
   [[nodiscard]] http::Server& server() { return *server_; }
-  /// For requests from now on.
+  /// Replaces the access keys for subsequent requests.
   void set_keys(const std::vector<AccessKey>& keys) { authenticator_ = Authenticator(keys); }
-  /// Takes no more requests, and cancels those that have not ended after `grace`.
+  /// Stops accepting requests and cancels any that are still running after `grace`.
   [[nodiscard]] asio::awaitable<void> stop(Duration grace);
 
  private:

@@ -6,16 +6,16 @@
 namespace godwit::gateway {
 namespace {
 
-/// U+10FFFF, the last character: hardly a key goes on behind it, and services take only UTF-8.
+/// U+10FFFF, the highest code point. Used as an upper bound because S3 services accept only UTF-8.
 constexpr std::string_view kLastCharacter = "\xf4\x8f\xbf\xbf";
 
-/// Where a walk through all keys goes on behind `key`: behind all of its common prefix.
+/// Returns the position at which a flat listing resumes after `key`, skipping its common prefix.
 std::string behind(const PageQuery& query, const std::string& key) {
   const std::string_view common = query.common_prefix(key);
   return common.empty() ? key : std::max(key, std::string(common).append(kLastCharacter));
 }
 
-/// False when the page is full, and `entry` is left out for that.
+/// Adds `entry` or its common prefix to the page. Returns false if it does not fit.
 bool add_entry(const PageQuery& query, ListEntry entry, Page& page) {
   const std::string_view common = query.common_prefix(entry.key);
   if (!common.empty()) entry = {.key = std::string(common), .is_prefix = true};
@@ -36,7 +36,7 @@ std::string_view PageQuery::common_prefix(std::string_view key) const {
 Task<Page> list_page(const Context& context, const OpenListing& open, const PageQuery& query) {
   Page page;
   if (query.most == 0) co_return page;
-  // Stores skip what lies below a '/' by themselves.
+  // Stores support the delimiter '/' natively.
   const bool is_by_level = query.delimiter == "/";
   ListOptions range{.prefix = query.prefix,
                     .start_after = is_by_level ? query.after : behind(query, query.after),

@@ -10,7 +10,7 @@
 namespace godwit::gateway {
 namespace {
 
-/// Of a body that is sent. One that is smaller leaves together with its head.
+/// Buffer size for response bodies. A smaller body is buffered whole instead of streamed.
 constexpr std::size_t kPiece = 256 * kKiB;
 constexpr std::size_t kDeletionsAtOnce = 32;
 constexpr Bytes kLargestCopy = 5 * kGiB;
@@ -20,7 +20,7 @@ OrRefused<T> found(Result<T> result) {
   return where(std::move(result), Code::not_found, kNoSuchKey);
 }
 
-/// That a client has gone is no failure of ours.
+/// Maps a send failure to a client error, since a disconnect is not a server fault.
 OrRefused<void> sent(const Result<void>& result) {
   if (result) return {};
   return refuse(kRequestTimeout, result.error().message());
@@ -32,8 +32,8 @@ Step<GetResult> head_of(const Context& context, const Object& object) {
   co_return GetResult{std::move(head.info), nullptr};
 }
 
-/// It has no body where no byte of it is in the range. One request at a store; the last bytes of an
-/// object take two, for a store must be told where they begin.
+/// Opens an object for reading. The body is null if the range is unsatisfiable or the object
+/// changed while it was opened. A suffix range costs an extra HEAD, since stores need an offset.
 Step<GetResult> open_object(const Context& context, const Object& object,
                             const std::optional<WantedRange>& wanted) {
   ReadOptions options = object.bucket.reads;
@@ -55,8 +55,8 @@ Step<GetResult> open_object(const Context& context, const Object& object,
   co_return found<GetResult>(fail(std::move(got).error()));
 }
 
-/// The last bytes leave only when the store has said that all were right: a client that has as many
-/// as were announced takes them for the object.
+/// Sends the body, holding back the last bytes until the store has verified the whole object. A
+/// client that receives Content-Length bytes assumes that they are correct.
 Reply send_body(const Call& call, http::Answer answer, Body& body, Bytes size) {
   if (size < kPiece) {
     answer.body.resize(size + 1);
@@ -89,20 +89,20 @@ Reply send_head(const Call& call, http::Answer answer, Bytes size) {
   co_return answer;
 }
 
-/// `If-Range` wants the range of one version, and all of any other (RFC 9110, 13.1.5).
+/// Returns true if `If-Range` does not match, so the whole object must be sent (RFC 9110 §13.1.5).
 bool is_other_version(const Request& request, const ObjectInfo& object) {
   const auto version = request.headers.find("if-range");
   return version && *version != quoted(object.etag) && *version != http::http_date(object.modified);
 }
 
-/// Whether a copy takes something from its request, and not from its source.
+/// Returns true if `directive` is REPLACE: the copy takes its metadata or tags from the request.
 OrRefused<bool> replaces(const Request& request, const std::string& directive) {
   const std::string_view said = request.headers.find(directive).value_or("COPY");
   if (said == "COPY" || said == "REPLACE") return said == "REPLACE";
   return refuse(kInvalidArgument, directive + " is COPY or REPLACE");
 }
 
-/// The bytes pass through this node: source and copy may be of different groups.
+/// Streams the data through this node, because source and destination may be in different groups.
 Step<std::string> copy_object(const Call& call, const Object& object, WriteOptions options) {
   GODWIT_CO_TRY(const bool has_metadata, replaces(call.request, "x-amz-metadata-directive"));
   GODWIT_CO_TRY(const bool has_tags, replaces(call.request, "x-amz-tagging-directive"));
@@ -133,7 +133,7 @@ Step<void> remove_object(const Bucket& bucket, const std::string& name,
   co_return OrRefused<void>();
 }
 
-/// Keys that several coroutines remove, each the next one that nobody has taken.
+/// Work queue shared by the coroutines of one DeleteObjects request.
 struct Removals {
   const Bucket& bucket;
   const std::vector<std::string>& keys;
@@ -172,7 +172,7 @@ Step<std::string> remove_all(const Call& call, const Bucket& bucket, const Delet
 Reply get_object(const Call& call) {
   const Request& request = call.request;
   GODWIT_CO_TRY(const Object object, co_await object_of(call));
-  // The limit is of the first byte: a body takes as long as its reader likes.
+  // The deadline applies only to the first byte. The client may read the body at its own pace.
   const CancelScope wanted_scope(object.bucket.context, call.exchange.unwanted());
   const Context& context = wanted_scope.context();
   call.exchange.answer_by(object.bucket.patient().deadline());

@@ -15,10 +15,10 @@ namespace {
 
 constexpr Bytes kMostMetadata = 2 * kKiB;
 constexpr std::size_t kMostTags = 10;
-/// No object is larger.
+/// Larger than any object.
 constexpr Bytes kToTheEnd = Bytes{1} << 62;
 
-/// The frames are gone when the body is stored.
+/// Removes "aws-chunked" from a Content-Encoding, because the body is stored decoded.
 std::string without_frames(std::string_view codings) {
   if (!codings.contains("aws-chunked")) return std::string(codings);
   std::string left;
@@ -37,7 +37,7 @@ OrRefused<void> add_user_metadata(const Request& request, Metadata& metadata) {
     if (name.starts_with("godwit-")) {
       return refuse(kInvalidArgument, "metadata that begin with 'godwit-' are godwit's own");
     }
-    // What a link has in its query need not be fit for the headers of the next store.
+    // Metadata from a presigned URL's query may contain characters that are illegal in headers.
     if (!http::is_field_name(name) || !http::is_field_value(value)) {
       return refuse(kInvalidArgument, "'" + header + "' cannot be sent as a header");
     }
@@ -56,7 +56,7 @@ OrRefused<Metadata> metadata_of(const Request& request) {
   for (const auto& [name, field] : s3::kFields) {
     metadata.*field = request.headers.find(name).value_or("");
   }
-  metadata.storage_class.clear();  // each store has its own
+  metadata.storage_class.clear();  // each store uses its own storage class
   metadata.content_encoding = without_frames(metadata.content_encoding);
   GODWIT_CHECK(add_user_metadata(request, metadata));
   GODWIT_TRY(const Query tags, parse_query(request.headers.find("x-amz-tagging").value_or("")));

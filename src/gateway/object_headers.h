@@ -7,31 +7,33 @@
 #include "gateway/request.h"
 #include "godwit/object.h"
 
-/// What headers say of an object, and ask of it. Pure.
+/// Conversion between HTTP headers and object metadata, ranges and conditions. Does no I/O.
 namespace godwit::gateway {
 
-/// What a new object is to have. Refused: over 2 KiB of the user's own; names that are godwit's.
+/// Extracts a new object's metadata. Rejects user metadata over 2 KiB and reserved "godwit-" names.
 [[nodiscard]] OrRefused<Metadata> metadata_of(const Request& request);
 
-/// Adds what the answer to a GET or HEAD tells; `response-` parameters replace it.
+/// Adds the object's headers to a GET or HEAD response, applying `response-*` query overrides.
 void describe(const ObjectInfo& object, const Request& request, http::Headers& answer);
 
-/// One range of `Range` (RFC 9110, 14.1.2).
+/// A single byte range from a `Range` header (RFC 9110 §14.1.2).
 struct WantedRange {
-  std::optional<Bytes> first;  ///< absent: the last `size` bytes
+  std::optional<Bytes> first;  ///< absent for a suffix range (the last `size` bytes)
   Bytes size = 0;
 
-  /// Absent: no byte of such an object is in it.
+  /// Clamps the range to an object of `object` bytes. Returns nullopt if it is unsatisfiable.
   [[nodiscard]] std::optional<ByteRange> within(Bytes object) const;
 };
-/// Absent for anything else, several ranges too: then the whole object is sent, as S3 does.
+/// Parses a `Range` header. Returns nullopt for invalid or multiple ranges; the whole object is
+/// then sent, as in S3.
 [[nodiscard]] std::optional<WantedRange> parse_range(std::string_view text);
 
-/// Whether `If-Match` or `If-None-Match` names this ETag.
+/// Returns true if an `If-Match` or `If-None-Match` value matches `etag`.
 [[nodiscard]] bool names_etag(std::string_view list, std::string_view etag);
 
 enum class Verdict : std::uint8_t { holds, not_modified, failed };
-/// Of `If-Match`, `If-None-Match` and those of times (RFC 9110, 13.2.2), each behind `before`.
+/// Evaluates the ETag and date preconditions (RFC 9110 §13.2.2). `before` is a prefix for the
+/// header names, such as "x-amz-copy-source-".
 [[nodiscard]] Verdict judge_conditions(const http::Headers& request, std::string_view before,
                                        const ObjectInfo& object);
 

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kChecksum = "x-amz-checksum-";
 constexpr Bytes kLargestPut = 5 * kGiB;
-/// A thousand keys of 1,024 bytes, some of them escaped; 10,000 parts with their checksums.
+/// Fits 1,000 partly escaped keys of 1,024 bytes, or 10,000 parts with checksums.
 constexpr Bytes kLargestDocument = 4 * kMiB;
 
 /// CRC-32 of ISO 3309, as in gzip.
@@ -31,7 +31,7 @@ class Crc32 {
 
 std::string digest_of(Sha& hash) { return hash.finish(); }
 
-/// Big-endian.
+/// Returns the CRC in big-endian byte order.
 std::string digest_of(const auto& crc) {
   const auto value = crc.value();
   std::string bytes;
@@ -39,7 +39,7 @@ std::string digest_of(const auto& crc) {
   return bytes;
 }
 
-/// Others with this beginning say how checksums are to be made.
+/// Returns true if `header` carries a checksum value, not a checksum setting.
 bool is_checksum(std::string_view header) {
   if (!header.starts_with(kChecksum)) return false;
   const std::string_view kind = header.substr(kChecksum.size());
@@ -53,7 +53,7 @@ class Payload::Checksum {
   using Hash = std::variant<Crc32, Crc32c, Crc64Nvme, Sha>;
   explicit Checksum(Hash hash) : hash_(std::move(hash)) {}
 
-  /// Null for a header that names none.
+  /// Returns null if `header` does not name a supported checksum.
   static std::unique_ptr<Checksum> of(std::string_view header) {
     const std::string_view kind = is_checksum(header) ? header.substr(kChecksum.size()) : "";
     if (kind == "crc32") return std::make_unique<Checksum>(Crc32());
@@ -198,7 +198,7 @@ OrRefused<void> Payload::finish() {
   return {};
 }
 
-/// To a group it is the caller's mistake, and no reason to distrust a store.
+/// Uses invalid_argument so that the group blames the caller and does not mark a store as failing.
 std::unexpected<Error> Payload::failed(S3Error why) {
   refusal_ = std::move(why);
   return fail(Code::invalid_argument, refusal_->message);

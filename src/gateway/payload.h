@@ -10,30 +10,32 @@
 
 namespace godwit::gateway {
 
-/// The body of a request, without its frames. It refuses to end unless it is all that the client
-/// has said of it: length, Content-MD5, SHA-256, `x-amz-checksum-*`, signatures of chunks. Stores
-/// commit only at the end of a body, so they never keep another one.
+/// A decoded and verified request body. `read` reports the end of the body only if the length,
+/// Content-MD5, SHA-256, `x-amz-checksum-*` and chunk signatures all match. Stores commit only at
+/// the end of a body, so they never keep corrupt data.
 ///
-/// Failure of `read`: invalid_argument, and `refusal` says why in S3's words.
-/// Cost: the hashes that the client has asked for. Concurrency: that of the Exchange.
+/// `read` fails with invalid_argument; `refusal` then holds the S3 error. Computes only the hashes
+/// that the client sent. Same threading rules as `http::Exchange`.
 class Payload final : public Body {
  public:
-  /// Reads nothing yet. Refused: what is said of the body makes no sense, or is not built.
+  /// Checks the headers that describe the body, without reading it. Fails if they are invalid or
+  /// unsupported.
   [[nodiscard]] static OrRefused<std::unique_ptr<Payload>> open(http::Exchange& exchange,
                                                                 const Request& request,
                                                                 const Signed& by);
   ~Payload() override;
 
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
-  /// All of a body that is a document.
+  /// Reads a whole XML request body.
   [[nodiscard]] Step<std::string> read_text();
 
-  /// Of an object or a part. Refused: it is not told, or over 5 GiB.
+  /// Returns the declared size of an object or part. Fails if it is missing or over 5 GiB.
   [[nodiscard]] OrRefused<Bytes> size() const;
-  /// What Content-MD5 says, in hexadecimal; "": nothing.
+  /// Returns the Content-MD5 in hexadecimal, or "" if the client sent none.
   [[nodiscard]] std::string md5() const;
   [[nodiscard]] bool has_checksum() const { return checksum_ != nullptr; }
-  /// After its end: adds the checksum that was checked, which clients send again with their parts.
+  /// Adds the verified checksum to a response; clients repeat it when they complete a multipart
+  /// upload. REQUIRES: the body has been read to its end.
   void tell_checksum(http::Headers& answer) const;
   [[nodiscard]] const std::optional<S3Error>& refusal() const { return refusal_; }
 
@@ -51,14 +53,14 @@ class Payload final : public Body {
   std::optional<ChunkDecoder> frames_;
   std::optional<Bytes> size_;
   Bytes so_far_ = 0;
-  // Hashes, each with the digest that must come out.
+  // Running hashes, each with its expected digest.
   std::optional<Md5> md5_;
   std::string told_md5_;
   std::optional<Sha> sha256_;
   std::string told_sha256_;
   std::unique_ptr<Checksum> checksum_;
   http::Headers::Field told_checksum_;
-  bool has_trailer_ = false;  ///< the value of that follows the body
+  bool has_trailer_ = false;  ///< the expected checksum arrives in a trailer
   bool has_ended_ = false;
   std::optional<S3Error> refusal_;
 };

@@ -17,9 +17,9 @@ enum class Level : std::uint8_t { service, bucket, object };
 struct Route {
   std::string_view method;
   Level level;
-  std::string_view selector;  ///< the parameter that asks for it; "": none does
+  std::string_view selector;  ///< query parameter that selects this route, if any
   Asked asked;
-  std::string_view parameters = {};  ///< further ones that it knows, a blank behind each
+  std::string_view parameters = {};  ///< other allowed parameters, each followed by a space
 };
 
 constexpr std::string_view kOfLists =
@@ -30,10 +30,10 @@ constexpr std::string_view kOfUploadLists =
 constexpr std::string_view kOfReads =
     "response-content-type response-cache-control response-content-disposition "
     "response-content-encoding response-content-language response-expires ";
-/// Of links of version 2, and the name of the operation that SDKs add.
+/// Allowed on every route: the SigV2 parameters, and the operation name that SDKs add.
 constexpr std::string_view kOfAll = "AWSAccessKeyId Expires Signature x-id ";
 
-/// The first one that fits counts.
+/// The first matching route wins.
 constexpr std::array kRoutes = std::to_array<Route>({
     {"GET", Level::service, "", {Operation::list_buckets, Right::any}},
     {"PUT", Level::bucket, "", {Operation::create_bucket, Right::write}},
@@ -60,10 +60,10 @@ constexpr std::array kRoutes = std::to_array<Route>({
     {"DELETE", Level::object, "", {Operation::delete_object, Right::remove}},
 });
 
-/// A header that asks for what is not built, unless it has one of these values.
+/// The prefix of a header that requests an unsupported feature.
 struct Unbuilt {
   std::string_view begins;
-  std::string_view harmless = {};  ///< a blank behind each
+  std::string_view harmless = {};  ///< values to accept anyway, each followed by a space
 };
 constexpr std::array kUnbuilt = std::to_array<Unbuilt>({
     {"x-amz-acl", "private bucket-owner-full-control "},
@@ -95,7 +95,7 @@ OrRefused<std::string> decoded(std::string_view text, Plus plus) {
   return refuse(kInvalidUri, "a '%' begins no escape");
 }
 
-/// "" where the host is none below the domain.
+/// Returns the bucket of a virtual-hosted request, or "" if `host` is not under `domain`.
 std::string bucket_of_host(std::string_view host, std::string_view domain) {
   if (domain.empty()) return {};
   const std::string name = lower(host.substr(0, host.rfind(':')));
@@ -103,7 +103,7 @@ std::string bucket_of_host(std::string_view host, std::string_view domain) {
   return name.ends_with(rest) ? name.substr(0, name.size() - rest.size()) : "";
 }
 
-/// "BUCKET/KEY".
+/// Splits "BUCKET/KEY".
 ObjectName split_name(std::string_view path) {
   const std::size_t slash = std::min(path.find('/'), path.size());
   return {std::string(path.substr(0, slash)),

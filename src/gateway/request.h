@@ -10,30 +10,30 @@
 #include "gateway/s3_error.h"
 #include "http/request_parser.h"
 
-/// From the head of a request to an operation of S3. Pure.
+/// Parses HTTP request heads and routes them to S3 operations. Does no I/O.
 namespace godwit::gateway {
 
 using Query = std::map<std::string, std::string, std::less<>>;
 
 struct Request {
   std::string method;
-  std::string host;      ///< as the client has named it
-  std::string raw_path;  ///< as it was sent
+  std::string host;  ///< the host that the client addressed
+  std::string raw_path;  ///< still percent-encoded
   bool is_bucket_in_host = false;
-  std::string bucket;  ///< "": the request is about all buckets
-  std::string key;     ///< "": it is about the bucket
+  std::string bucket;  ///< empty for service-level requests
+  std::string key;  ///< empty for bucket-level requests
   Query query;         ///< decoded
-  /// Names in lower case. Also the `x-amz-` parameters of the query, where links have them.
+  /// Headers with lower-case names, including the `x-amz-` query parameters of presigned URLs.
   http::Headers headers;
 
   [[nodiscard]] std::optional<std::string_view> parameter(std::string_view name) const;
 };
 
-/// `host` names the bucket where it is BUCKET.`domain`; else the path does.
-/// Refused: broken escapes, a parameter that is there twice.
+/// Parses a request. The bucket comes from `host` if that is BUCKET.`domain`, otherwise from the
+/// path. Rejects invalid escapes and duplicate parameters.
 [[nodiscard]] OrRefused<Request> parse_request(const http::RequestHead& head, std::string_view host,
                                                std::string_view domain);
-/// "a=1&b". Refused: as above.
+/// Parses "a=1&b". Rejects invalid escapes and duplicate parameters.
 [[nodiscard]] OrRefused<Query> parse_query(std::string_view text);
 
 enum class Operation : std::uint8_t {
@@ -46,12 +46,12 @@ enum class Operation : std::uint8_t {
   list_objects,
   delete_objects,
   list_uploads,
-  get_object,  ///< or its head
+  get_object,  ///< also HeadObject
   get_tags,
-  put_object,  ///< or a copy
+  put_object,  ///< also CopyObject
   delete_object,
   create_upload,
-  put_part,  ///< or a copy
+  put_part,  ///< also UploadPartCopy
   list_parts,
   complete_upload,
   abort_upload
@@ -59,24 +59,24 @@ enum class Operation : std::uint8_t {
 
 struct Asked {
   Operation operation{};
-  Right right{};  ///< at the bucket
+  Right right{};  ///< required permission on the bucket
 };
 
-/// Refused with NotImplemented: an operation, parameter or header that asks for what is not built.
+/// Routes a request. Fails with NotImplemented for an unsupported operation, parameter or header.
 [[nodiscard]] OrRefused<Asked> operation_of(const Request& request);
 
-/// What `x-amz-copy-source` names.
+/// A bucket and key, as given in `x-amz-copy-source`.
 struct ObjectName {
   std::string bucket;
   std::string key;
 };
 [[nodiscard]] OrRefused<ObjectName> parse_copy_source(std::string_view text);
 
-/// A parameter that counts something; `otherwise` where it is not there.
+/// Returns a non-negative integer query parameter, or `otherwise` if it is absent.
 [[nodiscard]] OrRefused<Bytes> count_of(const Request& request, std::string_view name,
                                         Bytes otherwise);
 
-/// What `to_hex` has made of a token that a client brings back; nothing for any other text.
+/// Decodes hexadecimal text, such as a continuation token. Returns nullopt if it is invalid.
 [[nodiscard]] std::optional<std::string> from_hex(std::string_view text);
 
 }  // namespace godwit::gateway

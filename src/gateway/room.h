@@ -8,24 +8,24 @@
 
 namespace godwit::gateway {
 
-/// What bodies take while their clients send or read them, each at its own pace.
+/// Admission control for request and response bodies, which move at the client's pace.
 ///
-/// One that streams holds a connection to a store. There are 256 to each for reads, and as many for
-/// writes: slow clients must leave some for the small bodies of others, for copies, and for health
-/// checks, whose failure would move the primary.
-/// Concurrency: the groups' executor.
+/// Each streaming body holds a store connection, and a store has 256 for reads and 256 for writes.
+/// Slow clients must leave some free for small requests, replication and health checks; a failed
+/// health check could trigger a failover. Use only on the groups' executor.
 class Room {
  public:
   using Share = std::unique_ptr<Budget::Share>;
   static constexpr Bytes kMostStreams = 160;
   static constexpr Bytes kMostHeld = 256 * kMiB;
-  /// No larger one waits for anything: `max_connections` bounds those.
+  /// Bodies up to this size skip admission. `max_connections` bounds their total memory.
   static constexpr Bytes kSmall = 64 * kKiB;
 
   explicit Room(World& world) : world_(world) {}
 
-  /// For the body of an object: memory where it is small enough and there is some, for a group can
-  /// put what it holds at another store; else it streams. Refused: SlowDown.
+  /// Admits a PUT body. Reserves memory if the body is small enough and memory is available,
+  /// because a buffered body can be retried on another store. Otherwise reserves a stream. Errors:
+  /// SlowDown.
   [[nodiscard]] Step<Share> for_put(transfer::Incoming& body) {
     const Bytes size = body.size.value_or(transfer::kHeldBody);
     if (size <= kSmall) co_return Share();
@@ -34,12 +34,12 @@ class Room {
     body.may_be_held = false;
     co_return co_await for_upload();
   }
-  /// For a body that streams to a store. Waits some seconds for its turn. Refused: SlowDown.
+  /// Reserves an upload stream, waiting a few seconds if necessary. Errors: SlowDown.
   [[nodiscard]] Step<Share> for_upload() {
     GODWIT_CO_TRY(Share stream, co_await uploads_.take(world_, 1, kMostStreams));
     co_return stream;
   }
-  /// For one that streams from a store. It has its connection already, so it cannot wait.
+  /// Reserves a download stream. Never waits, because the caller already holds a store connection.
   [[nodiscard]] OrRefused<Share> for_download() {
     if (Share stream = downloads_.take_now(1, kMostStreams)) return stream;
     return refuse(kSlowDown, "too many large objects are being read");

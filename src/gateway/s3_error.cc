@@ -11,7 +11,7 @@ S3Code s3_code_of(Code code) {
     case Code::throttled: return kSlowDown;
     case Code::corrupted:
     case Code::internal: return kInternalError;
-    // The first three speak of a store here, and not of the client's key or rights.
+    // The first three codes describe a store here, not the client's object or permissions.
     case Code::not_found:
     case Code::precondition_failed:
     case Code::permission_denied:

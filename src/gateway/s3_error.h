@@ -9,7 +9,7 @@
 
 namespace godwit::gateway {
 
-/// An error of S3: its status, and the code by which clients know it.
+/// An S3 error code and its HTTP status.
 /// Source: docs.aws.amazon.com, Amazon S3 API Reference, "Error responses".
 struct S3Code {
   unsigned status = 0;
@@ -50,21 +50,21 @@ inline constexpr S3Code kSignatureMismatch{403, "SignatureDoesNotMatch"};
 inline constexpr S3Code kSlowDown{503, "SlowDown"};
 inline constexpr S3Code kTimeSkewed{403, "RequestTimeTooSkewed"};
 inline constexpr S3Code kUnavailable{503, "ServiceUnavailable"};
-/// S3 has it for the signature of a chunk too, with 403; this is a fault of the body.
+/// S3 uses 403 for a wrong chunk signature. We use 400 because the fault is in the body.
 inline constexpr S3Code kChunkSignatureMismatch{400, "SignatureDoesNotMatch"};
 
-/// Why a request is refused.
+/// An error to return to an S3 client.
 struct S3Error {
   S3Error(S3Code what, std::string why) : code(what), message(std::move(why)) {}
-  /// What a failure of a group is to a client, where the operation has nothing of its own to say:
-  /// all that is no fault of the request asks for a later try.
+  /// Default mapping from a group error. Errors that the request did not cause become retryable 5xx
+  /// responses.
   S3Error(const Error& error);  // NOLINT(google-explicit-constructor): GODWIT_TRY converts
 
   S3Code code;
   std::string message;
 };
 
-/// What a step of a request yields, or why the request is refused.
+/// A value or an S3 error. `Step` is the coroutine form.
 template <class T>
 using OrRefused = std::expected<T, S3Error>;
 template <class T>
@@ -74,7 +74,7 @@ using Step = asio::awaitable<OrRefused<T>>;
   return std::unexpected<S3Error>(std::in_place, code, std::move(why));
 }
 
-/// `result`, where a failure with `code` means `meaning`.
+/// Converts `result`, mapping the error `code` to `meaning` and other errors by the default rules.
 template <class T>
 [[nodiscard]] OrRefused<T> where(Result<T> result, Code code, S3Code meaning) {
   if (!result && result.error().code() == code) return refuse(meaning, result.error().message());

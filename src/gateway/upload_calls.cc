@@ -1,5 +1,5 @@
-// Uploads in parts. They are those of the store that takes the writes, and the gateway keeps
-// nothing of them: the id that a client has names that store, and the upload there.
+// Multipart uploads. The gateway keeps no state: each upload is a native upload on the store that
+// accepts writes, and the client's upload ID encodes that store's name and its own upload ID.
 #include <algorithm>
 #include <set>
 #include <tuple>
@@ -14,7 +14,8 @@
 namespace godwit::gateway {
 namespace {
 
-/// Of all parts but the last. Also where the first store takes smaller ones: copies are cut alike.
+/// Minimum size of every part except the last. Enforced even if the receiving store allows smaller
+/// parts, because replication uses the same part sizes on the other stores.
 constexpr Bytes kLeastPart = 5 * kMiB;
 constexpr Bytes kLargestPart = 5 * kGiB;
 
@@ -85,7 +86,7 @@ Step<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uin
   co_return xml.finish();
 }
 
-/// Gives each part that is wanted the size that it has arrived with.
+/// Validates the client's part list against the uploaded parts and fills in the sizes.
 OrRefused<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<PartInfo>& arrived) {
   for (PartInfo& part : wanted) {
     const std::string name = "part " + std::to_string(part.number);
@@ -120,7 +121,7 @@ Step<std::string> complete(const Call& call, const OpenUpload& upload,
   co_return xml.finish();
 }
 
-/// The uploads behind the markers of a request, in its order, with the keys and ids of clients.
+/// Returns the uploads after the request's markers, sorted, with client-visible keys and IDs.
 std::vector<UploadId> uploads_behind(const Request& request, const Bucket& bucket,
                                      const std::string& store, std::vector<UploadId> uploads) {
   const std::string_view key_marker = request.parameter("key-marker").value_or("");
@@ -211,7 +212,7 @@ Reply list_parts(const Call& call) {
   xml.flag("IsTruncated", parts.size() > most);
   if (parts.size() > most) parts.resize(most);
   xml.add("NextPartNumberMarker", parts.empty() ? after : parts.back().number);
-  // Stores do not tell when a part has come, and clients want a time.
+  // Stores do not report a part's upload time, but clients require one.
   const std::string now = timestamp(call.world.wall_now());
   for (const PartInfo& part : parts) {
     xml.open("Part").add("PartNumber", part.number).add("LastModified", now);
@@ -234,7 +235,7 @@ Reply complete_upload(const Call& call) {
 
 Reply abort_upload(const Call& call) {
   GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
-  // To a store an upload that is gone, or of another key, is as good as aborted.
+  // Check that the upload exists: a store's abort succeeds for a missing upload or a wrong key.
   GODWIT_CO_CHECK(co_await parts_of(upload));
   const Context context = upload.object.bucket.patient();
   GODWIT_CO_CHECK(co_await upload.at.multipart->abort(context, upload.id));

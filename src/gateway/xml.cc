@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t kMostDeletions = 1000;
 
-/// An element that has ended: a child of the root, or a child of that.
+/// A parsed child of the root element, or a grandchild if `is_inner` is set.
 struct Element {
   std::string_view name;
   bool is_inner = false;
@@ -44,7 +44,7 @@ OrRefused<void> read_elements(std::string_view xml, const std::string& root,
 
 XmlWriter::XmlWriter(std::string_view root) : open_{root} {
   text_.append("<").append(root);
-  // Clients know an error by the bare name of its root.
+  // Clients recognize an error only if the root element has no namespace.
   text_ += root == "Error" ? ">" : " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">";
 }
 
@@ -87,7 +87,7 @@ std::string XmlWriter::finish() {
 }
 
 std::string error_document(const S3Error& error, std::string_view request_id) {
-  // It may quote what the client has sent, and must stay readable.
+  // The message may quote client input, so replace bytes that are invalid in XML.
   std::string message = error.message;
   const bool is_text = is_utf8(message);
   for (char& c : message) {
@@ -126,7 +126,8 @@ OrRefused<Deletions> parse_deletions(std::string_view xml) {
 OrRefused<std::vector<PartInfo>> parse_completion(std::string_view xml) {
   std::vector<PartInfo> parts;
   PartInfo part;
-  // Checksums were checked when their parts came, and an ETag names those very bytes.
+  // Ignore checksums: each was verified when its part was uploaded, and the ETag identifies the
+  // data.
   const auto take = [&](const Element& element) -> OrRefused<void> {
     if (element.name == "ETag") part.etag = s3::unquote(element.text);
     if (element.name == "PartNumber") {

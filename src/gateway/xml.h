@@ -7,25 +7,25 @@
 #include "gateway/s3_error.h"
 #include "store/store.h"
 
-/// The documents of S3's API. Pure.
+/// Reads and writes the XML documents of the S3 API. Does no I/O.
 namespace godwit::gateway {
 
 inline constexpr std::string_view kXmlDeclaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
 
-/// Writes a document, but for its declaration. Names of elements must outlive it.
+/// Builds an XML document without the declaration. Element names must outlive the writer.
 class XmlWriter {
  public:
   explicit XmlWriter(std::string_view root);
 
   XmlWriter& open(std::string_view name);
-  /// The element that was opened last.
+  /// Closes the innermost open element.
   XmlWriter& close();
   XmlWriter& text(std::string_view text);
-  /// An element with that text in it.
+  /// Adds an element that contains `text`.
   XmlWriter& add(std::string_view name, std::string_view text);
   XmlWriter& add(std::string_view name, Bytes number) { return add(name, std::to_string(number)); }
   XmlWriter& flag(std::string_view name, bool holds) { return add(name, holds ? "true" : "false"); }
-  /// Closes all that is open.
+  /// Closes all open elements and returns the document.
   [[nodiscard]] std::string finish();
 
  private:
@@ -34,19 +34,20 @@ class XmlWriter {
 };
 
 [[nodiscard]] std::string error_document(const S3Error& error, std::string_view request_id);
-/// As headers and documents have it.
+/// Quotes an ETag for use in headers and XML.
 [[nodiscard]] inline std::string quoted(const std::string& etag) { return '"' + etag + '"'; }
 
-/// Of DeleteObjects.
+/// The body of a DeleteObjects request.
 struct Deletions {
   std::vector<std::string> keys;  ///< 1 to 1,000
   bool is_quiet = false;
 };
-/// Refused: MalformedXML; NotImplemented for versions and conditions.
+/// Parses a DeleteObjects body. Errors: MalformedXML; NotImplemented for versions and conditions.
 [[nodiscard]] OrRefused<Deletions> parse_deletions(std::string_view xml);
 
 inline constexpr std::uint32_t kMostParts = 10'000;
-/// Of CompleteMultipartUpload: numbers and ETags. Refused: MalformedXML; InvalidPartOrder.
+/// Parses a CompleteMultipartUpload body into part numbers and ETags.
+/// Errors: MalformedXML, InvalidPartOrder.
 [[nodiscard]] OrRefused<std::vector<PartInfo>> parse_completion(std::string_view xml);
 
 }  // namespace godwit::gateway
