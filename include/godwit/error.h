@@ -10,37 +10,37 @@
 
 namespace godwit {
 
-/// What went wrong, told apart by what a caller does about it (never by who said it).
+/// Error categories, chosen by how a caller should react, not by which component failed.
 enum class Code : std::uint8_t {
-  invalid_argument,     ///< The call cannot succeed as made: fix the input, the URL, the config.
-  not_found,            ///< The object, bucket or upload is not there. An answer, not a failure.
-  precondition_failed,  ///< A condition did not hold: exists already, changed, paused, closed.
-  permission_denied,    ///< Credentials are missing, wrong, expired or not enough.
-  throttled,            ///< The service asks to slow down (429, 503 SlowDown).
-  unavailable,          ///< The service or the way to it is down: refused, reset, 5xx, DNS.
-  timed_out,            ///< A deadline or an idle limit passed.
-  cancelled,            ///< The caller asked to stop.
-  corrupted,            ///< Bytes do not match their proof, or a peer broke its protocol.
-  no_space,             ///< Disk or quota is full.
-  unsupported,          ///< The store cannot do this (see its Capabilities).
-  limit_exceeded,       ///< A bound that we set ourselves was reached (`--max-delete`, a queue).
-  internal,             ///< A bug of ours. Please report.
+  invalid_argument,  ///< The call can never succeed: fix the input, the URL or the config.
+  not_found,  ///< The object, bucket or upload does not exist. Often an expected result.
+  precondition_failed,  ///< A condition failed: already exists, changed, paused or closed.
+  permission_denied,  ///< Credentials are missing, wrong, expired or insufficient.
+  throttled,  ///< The service asked the client to slow down (429, 503 SlowDown).
+  unavailable,  ///< The service or the network is down: refused, reset, 5xx, DNS.
+  timed_out,  ///< A deadline or an idle timeout expired.
+  cancelled,  ///< The caller cancelled the operation.
+  corrupted,  ///< Data does not match its checksum, or a peer violated the protocol.
+  no_space,  ///< The disk is full or a quota is exhausted.
+  unsupported,  ///< The store lacks this feature (see its Capabilities).
+  limit_exceeded,  ///< One of godwit's own limits was reached (`--max-delete`, a queue).
+  internal,  ///< A bug in godwit. Please report it.
 };
 
-/// May the same call be made again, unchanged? Of a write ask `outcome()` first.
+/// Whether repeating the same call can succeed. Check `outcome()` before retrying a write.
 enum class Retry : std::uint8_t {
-  never,  ///< It will fail again.
-  later,  ///< It may succeed after a pause.
+  never,  ///< The call will fail again.
+  later,  ///< The call may succeed after a delay.
 };
 
-/// Did the operation take effect at the store?
+/// Whether a failed operation took effect at the store.
 enum class Outcome : std::uint8_t {
-  not_applied,  ///< Certainly not.
-  applied,      ///< It did, and the error is about what came after.
-  unknown,      ///< It may have, or may yet. Never retried blindly.
+  not_applied,  ///< The operation certainly had no effect.
+  applied,  ///< The operation took effect; a later step failed.
+  unknown,  ///< The operation may have taken effect, or still may. Do not retry blindly.
 };
 
-/// The place that an error speaks of. Empty fields are unknown.
+/// The location of an error. Empty fields are unknown.
 struct Where {
   std::string region;
   std::string store;  ///< the store's printable URL, without secrets
@@ -48,10 +48,11 @@ struct Where {
   std::string key;
 };
 
-/// One failure: what, where, may I retry, did it take effect, what to do next.
+/// An error: its code, message and location, whether a retry can help, whether the operation took
+/// effect, and a suggested remedy.
 ///
-/// A value of two words; the details live on the heap, so that a `Result` stays small.
-/// Thread-safety: as a value.
+/// The object is two words long. The details are on the heap, so that a `Result` stays small.
+/// Thread safety: concurrent const access is safe.
 class Error {
  public:
   Error(Code code, std::string message);
@@ -62,26 +63,26 @@ class Error {
   ~Error();
 
   [[nodiscard]] Code code() const { return code_; }
-  /// Unless it was told otherwise: `later` for throttled, unavailable and timed_out.
+  /// Returns the retry class. The default is `later` for throttled, unavailable and timed_out.
   [[nodiscard]] Retry retry() const { return retry_; }
   [[nodiscard]] Outcome outcome() const { return outcome_; }
   [[nodiscard]] const std::string& message() const;
   [[nodiscard]] const Where& where() const;
-  [[nodiscard]] const std::string& hint() const;  ///< what to do about it; may be ""
-  /// The least pause that the service asked for (`Retry-After`), if it did.
+  [[nodiscard]] const std::string& hint() const;  ///< suggested remedy; may be empty
+  /// Returns the minimum retry delay that the service requested (`Retry-After`), if any.
   [[nodiscard]] std::optional<std::chrono::milliseconds> retry_after() const;
 
-  // Builders: each returns *this, so that an error is made in one expression.
+  // Builders. Each returns *this, so that calls can be chained.
   Error&& with(Retry retry) &&;
   Error&& with(Outcome outcome) &&;
   Error&& with_hint(std::string hint) &&;
   Error&& with_retry_after(std::chrono::milliseconds pause) &&;
-  /// Fills the fields of `where()` that are still empty: the innermost place wins.
+  /// Fills in the fields of `where()` that are still empty, so the innermost location wins.
   Error&& at(Where where) &&;
-  /// Puts "`context`: " before the message.
+  /// Prepends "`context`: " to the message.
   Error&& because_of(std::string_view context) &&;
 
-  /// One line for people: "STORE: OPERATION KEY: message (hint)".
+  /// Formats the error as one line: "STORE: OPERATION KEY: message (hint)".
   [[nodiscard]] std::string to_string() const;
 
  private:
@@ -92,11 +93,11 @@ class Error {
   Outcome outcome_ = Outcome::not_applied;
 };
 
-/// The name used in logs, `--json` and docs: "not_found".
+/// Returns the name used in logs, `--json` and docs, such as "not_found".
 [[nodiscard]] std::string_view to_string(Code code);
 [[nodiscard]] std::string_view to_string(Outcome outcome);
 
-/// What a call yields, or why not.
+/// A value or an error.
 template <class T>
 using Result = std::expected<T, Error>;
 

@@ -4,12 +4,12 @@
 
 namespace godwit {
 
-/// A thread that stores do their work on, but for what blocks. One that is not given any has one of
-/// its own. Many stores that have little to do take less memory and fewer wake-ups on one loop than
-/// each on its own; those that are busy get in each other's way there.
+/// A thread that runs the non-blocking work of one or more stores. By default each store creates
+/// its own. Sharing a loop among mostly idle stores saves memory and wake-ups; busy stores on one
+/// loop slow each other down.
 class EventLoop;
 
-/// Begins the thread; it ends with the last who has the loop: stores, or the caller.
+/// Starts an event loop. The thread exits when the last reference to the loop is released.
 [[nodiscard]] std::shared_ptr<EventLoop> make_event_loop();
 
 }  // namespace godwit

@@ -9,11 +9,11 @@
 
 namespace godwit {
 
-/// How many durations fell into each of some ranges, so that percentiles can be told. Exact to a
-/// range; adding costs a search among 18 numbers.
+/// A fixed-bucket histogram of durations, for estimating percentiles. Estimates are accurate to one
+/// bucket. Adding a sample costs a binary search over 18 bounds.
 class DurationHistogram {
  public:
-  /// The upper ends of the ranges, inclusive. Longer ones are in one range more.
+  /// Inclusive upper bounds of the buckets. One extra bucket holds all longer durations.
   static constexpr std::array<Duration, 18> kBounds = {
       std::chrono::microseconds(1000), std::chrono::microseconds(2500),
       std::chrono::milliseconds(5),    std::chrono::milliseconds(10),
@@ -39,14 +39,14 @@ class DurationHistogram {
     return *this;
   }
 
-  [[nodiscard]] const Counts& counts() const { return counts_; }  ///< of each range
+  [[nodiscard]] const Counts& counts() const { return counts_; }  ///< per bucket
   [[nodiscard]] std::uint64_t count() const { return count_; }
   [[nodiscard]] Duration sum() const { return sum_; }
   [[nodiscard]] Duration mean() const {
     return count_ == 0 ? Duration::zero() : sum_ / static_cast<Duration::rep>(count_);
   }
-  /// At most so long are that share of them (0.99: 99 of 100), taking those of a range for evenly
-  /// spread over it; of the last range its lower end. 0 when there is none.
+  /// Returns the quantile `share` (0.99 for p99), interpolating linearly within a bucket. Returns
+  /// the lower bound if the quantile is in the overflow bucket, and 0 if the histogram is empty.
   [[nodiscard]] Duration percentile(double share) const {
     const double wanted = share * static_cast<double>(count_);
     double before = 0;

@@ -11,7 +11,7 @@ namespace godwit {
 
 enum class LogLevel : std::uint8_t { debug, info, warning, error };
 
-/// One named value of a log line.
+/// A named value in a structured log line.
 struct LogField {
   LogField(std::string_view called, std::string text) : name(called), value(std::move(text)) {}
   LogField(std::string_view called, std::integral auto number)
@@ -19,22 +19,24 @@ struct LogField {
 
   std::string_view name;
   std::string value;
-  bool is_number = false;  ///< `value` is the text of a whole number
+  bool is_number = false;  ///< `value` is a formatted integer
 };
 
-/// Where log lines go. The engine knows only this face; the program decides on format and place.
-/// Thread-safety: both are called from any thread, also at once, and must not throw. Who is slow
-/// holds up the engine.
+/// The destination of log lines. The application implements this interface and chooses the format
+/// and the output.
+/// Thread safety: both methods are called concurrently from any thread and must not throw. A slow
+/// sink blocks the engine.
 class LogSink {
  public:
   virtual ~LogSink() = default;
-  /// Cheap test, so that a line which nobody wants is never formatted.
+  /// Returns true if lines of `level` are logged. Must be cheap: it runs before a line is
+  /// formatted.
   [[nodiscard]] virtual bool wants(LogLevel level) const = 0;
   virtual void write(LogLevel level, std::string_view message,
                      std::initializer_list<LogField> fields) = 0;
 };
 
-/// The sink that drops every line.
+/// Returns a sink that discards every line.
 [[nodiscard]] LogSink& null_log();
 
 }  // namespace godwit

@@ -12,11 +12,11 @@
 
 namespace godwit {
 
-/// One of two bodies of a key that neither writer had seen the other's of.
+/// One of two concurrently written versions of a key.
 struct MergeSide {
   std::string body;
   Version version;
-  std::string note = {};  ///< of the built-in mergers, about a merged body; yours need none
+  std::string note = {};  ///< bookkeeping of the built-in mergers; custom mergers can ignore it
 };
 
 struct MergeInput {
@@ -25,34 +25,34 @@ struct MergeInput {
   std::string content_type;
 };
 
-/// Makes one body of two; it then carries the newer version of both.
+/// Merges two concurrent bodies into one. The result gets the newer of the two versions.
 ///
-/// Regions merge in different orders, and what was merged meets its parts again. They end with one
-/// body only if a merger keeps three laws, up to the byte: commutative (the sides may change
-/// places), associative (it does not matter which two are merged first), idempotent (what is
-/// already in changes nothing). Time, chance and the node that it runs on must play no part.
-/// Failure: invalid_argument for bodies that it cannot merge; the caller then keeps both, as under
-/// the policy `manual`.
+/// Regions merge in different orders, and a result may be merged with its own inputs again. The
+/// regions converge only if the merger is commutative, associative and idempotent, byte for byte.
+/// The result must not depend on the time, on randomness or on the node.
+/// Errors: return invalid_argument for bodies that cannot be merged. Both versions are then kept,
+/// as under the `manual` policy.
 using Merger = std::function<Result<std::string>(const MergeInput&)>;
 
 enum class MergeLaw : std::uint8_t { commutative, associative, idempotent };
 [[nodiscard]] std::string_view to_string(MergeLaw law);
 
-/// A proof that a merger does not keep a law.
+/// A counterexample that shows a merger violating a law.
 struct BrokenLaw {
   MergeLaw law = MergeLaw::commutative;
-  std::vector<MergeSide> on;  ///< commutative, idempotent: two; associative: three
-  std::string one;            ///< what came out one way: a body, or an error
-  std::string other;          ///< what came out the other way
+  std::vector<MergeSide> on;  ///< the inputs: three for associativity, otherwise two
+  std::string one;  ///< the first result: a body or an error message
+  std::string other;  ///< the second result, which should have been equal
 };
 
-/// More samples than these are not looked at.
+/// `check_merger` ignores samples beyond this number.
 inline constexpr std::size_t kMostMergeSamples = 24;
 
-/// Looks for a law that `merger` breaks on all pairs and triples of `samples`: bodies as the
-/// application writes them, of different versions and, some, of one. Nothing found is no proof.
-/// A refusal is held to the laws too: who refuses one way must not accept the other way.
-/// Cost: about six calls of the merger for each triple.
+/// Tests `merger` on all pairs and triples of `samples` and returns the first violation found. Use
+/// realistic bodies, some with different versions and some with the same version. Passing does not
+/// prove the merger correct. Errors must obey the laws too: a merge that fails in one order must
+/// fail in the other.
+/// Cost: about six merger calls per triple.
 [[nodiscard]] std::optional<BrokenLaw> check_merger(const Merger& merger,
                                                     const std::vector<MergeSide>& samples,
                                                     const std::string& content_type);

@@ -10,24 +10,24 @@
 
 namespace godwit {
 
-/// What a writer says of an object besides its bytes. Empty strings are absent fields.
+/// The metadata that a writer attaches to an object. An empty string means an absent field.
 struct Metadata {
   std::string content_type;
   std::string cache_control;
   std::string content_disposition;
   std::string content_encoding;
   std::string content_language;
-  std::string expires;                      ///< an HTTP date, kept as it was written
-  std::string storage_class;                ///< as the store names it; not compared between stores
+  std::string expires;  ///< an HTTP date, stored verbatim
+  std::string storage_class;  ///< store-specific; not compared between stores
   std::map<std::string, std::string> user;  ///< names in lower case
   std::map<std::string, std::string> tags;
 
   bool operator==(const Metadata&) const = default;
 };
 
-/// Who may do what with a file, in the words of Unix.
+/// The Unix permissions and ownership of a file.
 struct Permissions {
-  std::uint32_t mode = 0;  ///< 0640
+  std::uint32_t mode = 0;  ///< for example 0640
   std::uint32_t owner = 0;
   std::uint32_t group = 0;
 
@@ -39,35 +39,35 @@ struct ByteRange {
   Bytes size = 0;  ///< > 0
 };
 
-/// One row of a listing: what a store tells of an object without being asked for it alone.
+/// One entry of a listing: the attributes that a store returns without a per-object request.
 struct ListEntry {
   std::string key;
   Bytes size = 0;
-  std::string etag;  ///< unquoted; empty if the listing does not tell
+  std::string etag;  ///< unquoted; empty if the listing has no ETags
   WallTime modified{};
-  /// A common prefix of a one-level listing: `key` ends in '/', the rest is empty.
+  /// True for a common prefix in a delimited listing: `key` ends in '/' and the rest is empty.
   bool is_prefix = false;
-  /// When anything of it was changed last, by a clock that nobody sets. 0: not told, and told only
-  /// where anybody may set `modified`.
+  /// The time of the last change to content or attributes, which users cannot set (like ctime).
+  /// Reported only by stores where users can set `modified`; otherwise 0.
   WallTime changed{};
 
   bool operator==(const ListEntry&) const = default;
 };
 
-/// All that a store knows of one object.
+/// All attributes of one object.
 struct ObjectInfo {
   std::string key;
   Bytes size = 0;
-  /// Opaque version token, unquoted: equal tokens of one key mean equal bytes. Where the store's
-  /// `etag_is_md5` holds, one of the form of an MD5 is that of the bytes, and one of the form
-  /// "MD5-PARTS" that of the part MD5s.
+  /// Opaque version token, unquoted. For one key, equal ETags imply equal bytes. If the store has
+  /// `etag_is_md5`, an ETag in MD5 format is the MD5 of the body, and one in "MD5-PARTS" format is
+  /// the MD5 of the parts' MD5s.
   std::string etag;
   WallTime modified{};
   Metadata metadata;
-  std::optional<Permissions> permissions;  ///< of a file
-  std::optional<std::uint32_t> parts;      ///< of a multipart object, where the store tells
-  /// Size of all parts but the last; 0: they differ. `head` fills it for a multipart object where
-  /// the store tells; it may cost one more request.
+  std::optional<Permissions> permissions;  ///< files only
+  std::optional<std::uint32_t> parts;  ///< part count of a multipart object, if reported
+  /// The size of every part except the last, or 0 if the sizes differ. `head` sets this field for a
+  /// multipart object if the store reports part sizes, which may cost an extra request.
   std::optional<Bytes> part_size;
 };
 

@@ -13,45 +13,48 @@
 #include "godwit/types.h"
 #include "godwit/units.h"
 
-/// A cluster of PostgreSQL servers, whoever manages it: finds the primary, spreads reads over the
-/// standbys, and never shows a client less than it has written. Link `godwit::postgres`.
+/// A client for a PostgreSQL cluster, independent of the cluster manager. Finds the primary,
+/// spreads reads over the standbys, and provides read-your-writes consistency. Link against
+/// `godwit::postgres`.
 namespace godwit::postgres {
 
-/// Where a write stands in the history of its cluster. Small; give it to whoever reads next, in a
-/// session or a cookie: a read with it is no older than the write.
+/// A session token: the position of a write in the cluster's history. A read that passes the token
+/// sees that write. Small enough to keep in a session or a cookie.
 struct Token {
   std::uint64_t cluster = 0;   ///< PostgreSQL's system identifier
-  std::uint32_t timeline = 0;  ///< grows with each promotion
-  std::uint64_t position = 0;  ///< in the WAL, in bytes
+  std::uint32_t timeline = 0;  ///< increases with each promotion
+  std::uint64_t position = 0;  ///< WAL position (LSN), in bytes
 
-  /// "7722298771963005989-1-40262A8": fit for URLs and cookies.
+  /// Returns a form that is safe in URLs and cookies: "7722298771963005989-1-40262A8".
   [[nodiscard]] std::string to_string() const;
-  /// Failure: invalid_argument for anything else.
+  /// Parses the output of `to_string`. Errors: invalid_argument for any other text.
   [[nodiscard]] static Result<Token> parse(std::string_view text);
   friend bool operator==(const Token&, const Token&) = default;
 };
 
-/// One value, as PostgreSQL writes it in text. Absent: NULL.
+/// A value in PostgreSQL's text format; nullopt is NULL.
 using Value = std::optional<std::string>;
 using Values = std::vector<Value>;
 
-/// What a statement yielded. Cheap to copy; copies share the memory. Thread-safety: as a value.
+/// The result of a statement. Copies are cheap and share memory.
+/// Thread safety: concurrent const access is safe.
 class Rows {
  public:
   Rows() = default;
-  /// `result`: a PGresult of libpq.
+  /// `result` is a libpq PGresult.
   explicit Rows(std::shared_ptr<void> result) : result_(std::move(result)) {}
 
   [[nodiscard]] std::size_t size() const;
   [[nodiscard]] std::size_t columns() const;
   [[nodiscard]] std::string_view column_name(std::size_t column) const;
-  /// The OID of its type, as in `pg_type`.
+  /// Returns the OID of the column's type, as in `pg_type`.
   [[nodiscard]] std::uint32_t column_type(std::size_t column) const;
-  /// Absent: NULL. Valid as long as a copy of these rows lives. Precondition: both are in range.
+  /// Returns a field, or nullopt for NULL. The view is valid while any copy of this object exists.
+  /// REQUIRES: `row` and `column` are in range.
   [[nodiscard]] std::optional<std::string_view> at(std::size_t row, std::size_t column) const;
-  /// How many rows an INSERT, UPDATE, DELETE or SELECT has touched.
+  /// Returns the number of rows that an INSERT, UPDATE, DELETE or SELECT processed.
   [[nodiscard]] std::uint64_t affected() const;
-  /// What was done, as PostgreSQL calls it: "INSERT 0 1".
+  /// Returns PostgreSQL's command tag, such as "INSERT 0 1".
   [[nodiscard]] std::string_view command() const;
 
  private:
@@ -59,66 +62,67 @@ class Rows {
 };
 
 struct ClusterOptions {
-  /// Each a connection string or URL of libpq, such as "host=a dbname=orders" or
-  /// "postgres://a,b,c/orders": several hosts in one are several servers. What is not said there
-  /// comes from PGUSER, PGPASSFILE and the like.
+  /// libpq connection strings or URLs, such as "host=a dbname=orders" or "postgres://a,b,c/orders".
+  /// Each host in a string is a separate server. Omitted settings come from PGUSER, PGPASSFILE and
+  /// the other libpq variables.
   std::vector<std::string> servers;
-  /// A standby that lags more answers no reads, until it lags half of it.
+  /// A standby whose lag exceeds this limit serves no reads until the lag falls to half the limit.
   Duration max_lag = std::chrono::seconds(5);
-  Duration timeout = std::chrono::seconds(30);  ///< of a call that names none
+  Duration timeout = std::chrono::seconds(30);  ///< default per-call timeout
   Duration connect_timeout = std::chrono::seconds(3);
-  /// Between two looks at each server, which cost it about 50 microseconds.
+  /// Interval between status polls of each server. A poll costs the server about 50 microseconds.
   Duration check_interval = std::chrono::milliseconds(100);
-  std::size_t max_connections = 16;  ///< to each server, beside the one that looks
+  std::size_t max_connections = 16;  ///< per server, excluding the polling connection
 };
 
 struct WriteOptions {
-  Duration timeout{};  ///< of the whole call; 0: `ClusterOptions::timeout`
+  Duration timeout{};  ///< for the whole call; 0: `ClusterOptions::timeout`
 };
 
 struct ReadOptions {
-  std::optional<Token> token;       ///< the answer has this write, and all before it
-  std::optional<Duration> max_lag;  ///< of the standby that answers; absent: the cluster's
-  Duration timeout{};               ///< of the whole call; 0: `ClusterOptions::timeout`
+  std::optional<Token> token;  ///< the read sees this write and all earlier writes
+  std::optional<Duration> max_lag;  ///< maximum standby lag; default: `ClusterOptions::max_lag`
+  Duration timeout{};  ///< for the whole call; 0: `ClusterOptions::timeout`
 };
 
 struct Written {
-  Rows rows;  ///< of RETURNING
+  Rows rows;  ///< the output of RETURNING
   Token token;
 };
 
 enum class ServerRole : std::uint8_t { unknown, primary, standby };
-/// The name used in JSON: "standby".
+/// Returns the name used in JSON, such as "standby".
 [[nodiscard]] std::string_view to_string(ServerRole role);
 
 struct ServerStatus {
   std::string name;  ///< "HOST:PORT"
   ServerRole role = ServerRole::unknown;
-  /// healthy: it answers; degraded: it answers, but cannot be used; unhealthy: it does not answer.
+  /// healthy: usable; degraded: reachable but not usable; unhealthy: unreachable.
   Health health = Health::unknown;
-  std::string why;  ///< it is not healthy; PostgreSQL's own words where it has said some
+  std::string why;  ///< why the server is not healthy; PostgreSQL's message if there is one
   std::uint32_t timeline = 0;
-  std::uint64_t position = 0;  ///< written by a primary, replayed by a standby
-  /// How long ago the primary stood where this standby is now. 0 for one that has everything.
-  /// Absent: of a primary, and where nobody knows.
+  std::uint64_t position = 0;  ///< WAL position written (primary) or replayed (standby)
+  /// How long ago the primary was at this standby's current position; 0 if the standby is caught
+  /// up. Absent for a primary, and if the lag is unknown.
   std::optional<Duration> lag;
   std::optional<Bytes> lag_bytes;
 };
 
 struct ClusterStatus {
-  std::uint64_t cluster = 0;  ///< PostgreSQL's system identifier; 0: no server has answered yet
-  std::string primary;        ///< who takes the writes; "": nobody
+  std::uint64_t cluster = 0;  ///< PostgreSQL's system identifier; 0 until a server responds
+  std::string primary;  ///< name of the current primary; empty if there is none
   std::vector<ServerStatus> servers;
-  std::vector<std::string> alarms;  ///< such as two servers that both are primary
+  std::vector<std::string> alarms;  ///< for example, two servers that both claim to be primary
 };
 
-/// One JSON object in one line; durations in milliseconds.
+/// Serializes the status as a single-line JSON object, with durations in milliseconds.
 [[nodiscard]] std::string to_json(const ClusterStatus& status);
 
-/// The statements of one transaction. Valid only during the call that was given it.
+/// Runs statements within one transaction. Valid only inside the `Cluster::transaction` callback.
 class Transaction {
  public:
-  /// Failure: as `Cluster::write`; after one of an SQL statement all others fail too.
+  /// Runs one statement. Errors: as for `Cluster::write`. After an SQL error, all later statements
+  /// of the transaction fail too.
   [[nodiscard]] Result<Rows> run(std::string_view sql, const Values& parameters = {});
 
  private:
@@ -128,59 +132,60 @@ class Transaction {
   Session& session_;
 };
 
-/// A cluster of servers: one primary that takes the writes, and standbys that follow it.
+/// A connection to a PostgreSQL cluster of one primary and its standbys.
 ///
-/// Who is who it finds out by itself, and again after a failover. Statements are sent as they are,
-/// one to a call, with `$1`, `$2` for parameters.
+/// The class discovers the servers' roles, and does so again after a failover. Each call sends one
+/// statement unmodified, with `$1`, `$2`, ... as parameter placeholders.
 ///
-/// Failure of calls that ask a server:
-/// - what PostgreSQL says, in its own words, with the SQLSTATE at the end: invalid_argument for SQL
-///   that cannot succeed, precondition_failed for a broken constraint or a serialization failure,
-///   permission_denied, no_space;
-/// - unavailable when no server can take the call in time; the message names each and its role;
-/// - timed_out when there was no answer in time;
-/// - precondition_failed for writes while two servers say that they are primary.
-/// What became of a write says `Error::outcome()`. It is unknown when the connection was lost
-/// before the answer, and when the wait for a synchronous standby was cancelled, though PostgreSQL
-/// calls that a success. Nothing is sent again whose outcome is unknown.
+/// Errors of calls that contact a server:
+/// - PostgreSQL's own message, followed by the SQLSTATE: invalid_argument for invalid SQL,
+///   precondition_failed for a constraint violation or a serialization failure, permission_denied,
+///   no_space;
+/// - unavailable if no server can accept the call in time; the message lists each server's role;
+/// - timed_out if the response did not arrive in time;
+/// - precondition_failed for writes while two servers claim to be primary.
+/// `Error::outcome()` reports whether a failed write took effect. The outcome is unknown if the
+/// connection was lost before the response, or if the wait for a synchronous standby was cancelled
+/// (which PostgreSQL reports as success). A write with an unknown outcome is never retried.
 ///
-/// Threads: one for each server, which looks how it is. All members may be called from any thread.
-/// Cost: a call has one of `max_connections` to a server for its time; connections are kept.
+/// Thread safety: all methods are thread-safe. The class runs one polling thread per server.
+/// Cost: each call occupies one of a server's `max_connections` pooled connections.
 class Cluster {
  public:
-  /// Asks each server who it is; takes up to `connect_timeout` for those that do not answer.
-  /// Failure: invalid_argument for no server, for a connection string that is none, and for
-  /// servers of different clusters, with their names. A server that cannot be reached is none.
+  /// Connects and queries the role of each server. Waits up to `connect_timeout` for unreachable
+  /// servers, which are not an error.
+  /// Errors: invalid_argument for an empty server list, a malformed connection string, or servers
+  /// that belong to different clusters (the message names them).
   [[nodiscard]] static Result<std::unique_ptr<Cluster>> open(const ClusterOptions& options);
   Cluster(Cluster&&) = delete;
-  /// No call may be under way.
+  /// REQUIRES: no call is in flight.
   ~Cluster();
 
-  /// Runs one statement on the primary, as a transaction of its own. Waits for a new primary when
-  /// the one that it knew is gone.
+  /// Runs one statement on the primary in its own transaction. If the primary is down, waits for a
+  /// new primary.
   [[nodiscard]] Result<Written> write(std::string_view sql, const Values& parameters = {},
                                       const WriteOptions& options = {});
-  /// Runs `work` in one transaction on the primary, and commits it when `work` succeeds; else, or
-  /// when it throws, everything is undone. `work` is called at most once.
-  /// Failure also: that of `work`; precondition_failed when a statement had failed and `work` did
-  /// not say so.
+  /// Runs `work` in one transaction on the primary. Commits if `work` succeeds, and rolls back if
+  /// it fails or throws. `work` is called at most once.
+  /// Additional errors: the error of `work`; precondition_failed if a statement failed but `work`
+  /// returned success.
   [[nodiscard]] Result<Token> transaction(const std::function<Result<void>(Transaction&)>& work,
                                           const WriteOptions& options = {});
-  /// Runs one statement that changes nothing, on the standbys in turn. Where none is fresh enough,
-  /// or has the token's write within a few milliseconds, the primary answers. A standby that fails
-  /// is passed over.
-  /// Failure also: invalid_argument for a statement that writes, which no server has then run, and
-  /// for a token of another cluster; precondition_failed for a token whose write may have
-  /// been lost in a failover.
+  /// Runs one read-only statement on a standby, chosen round-robin and skipping standbys that fail.
+  /// Falls back to the primary if no standby is fresh enough, or if none replays the token's write
+  /// within a few milliseconds.
+  /// Additional errors: invalid_argument for a statement that writes (no server executes it) or a
+  /// token from another cluster; precondition_failed if the token's write may have been lost in a
+  /// failover.
   [[nodiscard]] Result<Rows> read(std::string_view sql, const Values& parameters = {},
                                   const ReadOptions& options = {});
 
-  // What was seen last; no server is asked.
+  // The following methods return the last polled state and contact no server.
 
   [[nodiscard]] ClusterStatus health() const;
-  /// The largest lag of a standby. Absent: there is none, or nobody knows that of one.
+  /// Returns the largest standby lag, or nullopt if there is no standby or any lag is unknown.
   [[nodiscard]] std::optional<Duration> lag() const;
-  /// Whether there are standbys, and all of them answer and lag no more than that.
+  /// Returns true if there is at least one standby and all are reachable and within `max_lag`.
   [[nodiscard]] bool is_synchronized(Duration max_lag) const;
 
  private:

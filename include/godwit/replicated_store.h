@@ -29,52 +29,55 @@ class ObjectCalls;
 
 struct WriteOptions {
   Metadata metadata;
-  /// Compare and set: refused with precondition_failed where the primary holds anything else.
-  /// Costs a look at it.
+  /// Compare-and-set: the write fails with precondition_failed unless the primary holds the
+  /// expected version. Costs one extra request to the primary.
   std::optional<Expected> expected;
-  std::optional<Mode> mode;  ///< absent: the group's
-  std::string region = {};   ///< of several primaries: whose; "": this node's
-  /// Of several primaries: when the put was made, if that was earlier; absent: now. Where the key
-  /// has a version of that time or later, that one stays, and the receipt says `superseded`. A
-  /// removal leaves no time behind: what is put after it counts. Failure: invalid_argument for a
-  /// time that is more than `max_clock_drift` ahead; unsupported for a removal, or one primary.
+  std::optional<Mode> mode;  ///< default: the group's mode
+  std::string region = {};  ///< multi-primary: the region to write to; empty: this node's
+  /// Multi-primary only: backdates the put to this time. If the key already has a version with the
+  /// same or a later time, that version stays and the receipt reports `superseded`. Deletes keep no
+  /// timestamp, so a put after a delete always applies.
+  /// Errors: invalid_argument if the time is more than `max_clock_drift` in the future; unsupported
+  /// for a delete, or in a primary-replica group.
   std::optional<WallTime> time = {};
-  /// Of groups without a primary that merge conflicts: the merger makes one body of what is put and
-  /// what the store has, instead of one replacing the other. So no change that others make at the
-  /// same time is lost. Failure: unsupported; invalid_argument for bodies that it refuses.
+  /// Merges the body with the stored object instead of replacing it, so that no concurrent update
+  /// is lost. Requires a group without a primary that uses ConflictPolicy::merge.
+  /// Errors: unsupported in other groups; invalid_argument if the merger rejects the bodies.
   bool merge = false;
   Priority priority = Priority::normal;
-  /// Of the whole call, acks included. 0: `ReplicationConfig::call_timeout`.
+  /// Timeout for the whole call, including acknowledgements. 0: `ReplicationConfig::call_timeout`.
   Duration timeout{};
-  /// Filled when the write is known to have taken effect, also when the call fails for want of
-  /// acks. Must live until the call has returned, or its callback has been called.
+  /// Optional output. Filled in if the write is known to have taken effect, even if the call fails
+  /// for lack of acknowledgements. Must stay valid until the call returns or its callback runs.
   Receipt* receipt = nullptr;
-  /// The caller's name for this call, which log lines of slow calls to stores carry.
+  /// A caller-chosen ID that appears in the log lines of slow store calls.
   std::string request_id = {};
 };
 
 struct ReadOptions {
-  std::optional<ReadPreference> preference;  ///< absent: the group's
-  /// A session token, from a receipt: an older object is no answer, and `unavailable` where no
-  /// store has another. Needed only where the write went through another process.
+  std::optional<ReadPreference> preference;  ///< default: the group's read preference
+  /// A session token from a receipt. The read returns this version or a newer one, and fails with
+  /// `unavailable` if no store has either. Needed only if another process made the write.
   std::optional<Version> at_least;
-  /// This store and no other, by its name, as it stands there: it may be older than what was
-  /// acknowledged. "": where `preference` leads. Failure also: invalid_argument for a name that is
-  /// none, for not_found speaks of the object; precondition_failed for a target that is paused.
+  /// Reads only from the store with this name, even if its copy is older than an acknowledged
+  /// write. Empty: choose a store by `preference`.
+  /// Additional errors: invalid_argument for an unknown store (not_found always refers to the
+  /// object); precondition_failed for a paused target.
   std::string from;
-  std::string region;  ///< the reader's; "": `ReplicationConfig::region`
-  /// Of bodies; it may reach beyond the end. Failure also: invalid_argument where no byte is in it.
+  std::string region;  ///< the reader's region; empty: `ReplicationConfig::region`
+  /// The part of the body to read. May extend past the end of the object.
+  /// Additional errors: invalid_argument if the range contains no byte of the object.
   std::optional<ByteRange> range;
-  Bytes max_bytes = Bytes{256} << 20;  ///< of a body that is read as a whole
+  Bytes max_bytes = Bytes{256} << 20;  ///< size limit for a body that is read into memory
   Duration timeout{};                  ///< 0: `ReplicationConfig::call_timeout`
-  std::string request_id = {};         ///< as of WriteOptions
+  std::string request_id = {};  ///< see `WriteOptions::request_id`
 };
 
-/// An object but for its body.
+/// An object's attributes and version, without its body.
 struct Head {
   ObjectInfo info;
   Version version;
-  std::string from;  ///< the store that answered
+  std::string from;  ///< the store that served the read
 };
 
 struct Object {
@@ -83,151 +86,152 @@ struct Object {
 };
 
 struct ListRange {
-  std::string prefix;       ///< of the keys; "": all
-  std::string start_after;  ///< exclusive; "": from the start
+  std::string prefix;  ///< key prefix; empty: all keys
+  std::string start_after;  ///< exclusive; empty: start at the first key
 };
 
-/// What `full_sync` did. Deliveries of other writes meanwhile are counted too.
+/// The result of `full_sync`. The counts include other writes replicated during the sync.
 struct SyncReport {
-  std::uint64_t items_synced = 0;  ///< that were copied, or removed
-  std::uint64_t items_failed = 0;  ///< that are dead letters now
+  std::uint64_t items_synced = 0;  ///< objects copied or deleted
+  std::uint64_t items_failed = 0;  ///< objects that became dead letters
   Duration duration{};
 };
 
-/// What one target lacks.
+/// The writes that one target has not yet received.
 struct TargetBacklog {
   std::string target;
   std::uint64_t tasks = 0;
   std::uint64_t dead_letters = 0;
 };
 
-/// What was left when a store was closed. It is kept, and goes on when the store is opened again.
+/// The work outstanding when a store was closed. The work is durable and resumes at the next open.
 struct CloseReport {
-  bool drained = false;                 ///< nothing is left
+  bool drained = false;  ///< true if no work is outstanding
   std::uint64_t in_doubt = 0;           ///< see GroupStatus
-  std::vector<TargetBacklog> backlogs;  ///< of targets that lack something
+  std::vector<TargetBacklog> backlogs;  ///< only targets that have a backlog
 };
 
-/// One replicated store: a primary that takes the writes and targets that get all of them, or
-/// several stores that all take writes (Topology).
+/// A replicated object store: either a primary with targets that receive all its writes, or several
+/// stores that all accept writes (see Topology).
 ///
-/// A write is in the catalog before it is acknowledged, so that every store gets it, also after a
-/// crash (docs/how-it-works.md). Reads are never older than what was acknowledged before them,
-/// unless `ReadOptions::from` asks for that.
+/// A write is recorded in the catalog (a store's local index) before it is acknowledged, so it
+/// reaches every store even after a crash (docs/how-it-works.md). A read sees all writes
+/// acknowledged before it, unless `ReadOptions::from` is set.
 ///
-/// Effect, failure and cost are those of the stores, and in common:
-/// - invalid_argument for keys under ".godwit/", bad names and bad options, with the nearest match;
-/// - timed_out with Outcome::applied when too few targets have acknowledged a write in time
-///   (cancelled, when the store is closed first): it stays, and will be delivered;
-/// - what the catalog said (no_space) when a write could not be recorded: then nothing was written;
-/// - unavailable for a write of which nobody knows whether a primary that was lost has taken it.
-///   One that it certainly has not taken waits for the next primary, unless its body is larger than
-///   8 MiB: then it fails too;
-/// - precondition_failed, from then on, once another node serves the group (`taken_over`), and once
-///   the store is closed; and for blocking calls on the engine's thread (in a callback, a merger),
-///   which could never end;
-/// - limit_exceeded beyond `max_pending_calls`.
-/// Whether a write that failed took effect says `outcome()`, whatever the code. Where it is
-/// unknown, as with precondition_failed when another node took over meanwhile, read before you
-/// decide. The next write of the key waits until that is known: hardly longer than
-/// `late_write_window`, if the primary answers.
+/// Calls have the effects, errors and costs of the underlying stores. Errors common to all calls:
+/// - invalid_argument for keys under ".godwit/", bad names and bad options, with a suggestion;
+/// - timed_out with Outcome::applied if too few targets acknowledged a write in time (cancelled if
+///   the store is closed first). The write is kept and will still be replicated;
+/// - the catalog's error (no_space) if a write could not be recorded. Nothing was written;
+/// - unavailable if the primary failed and may have applied the write. A write that the primary
+///   certainly did not apply waits for the next primary, or fails if its body exceeds 8 MiB;
+/// - precondition_failed after another node has taken over the group (`taken_over`), after `close`,
+///   and for blocking calls on the engine thread (in a callback or merger), which would deadlock;
+/// - limit_exceeded if more than `max_pending_calls` calls are in flight.
+/// For every error code, `outcome()` reports whether a failed write took effect. If the outcome is
+/// unknown, for example after a concurrent takeover, read the key before deciding what to do. The
+/// next write of the key waits until the outcome is known, which takes about `late_write_window` at
+/// most while the primary is reachable.
 ///
-/// Waiting: a call gives up at its timeout; where it takes none, or 0, at
-/// `ReplicationConfig::call_timeout`, unless it says otherwise. A disk that hangs is waited for.
+/// Timeouts: unless documented otherwise, a call without a timeout, or with a timeout of 0, uses
+/// `ReplicationConfig::call_timeout`. Calls blocked on a hung local disk do not time out.
 ///
-/// Threads: the store has an engine thread, a few for files, and one for handlers of events once
-/// there is one. All members may be called from any thread at once. It ignores SIGPIPE for the
-/// process and touches no other signal. It does not survive a fork.
-/// Ownership: arguments are copied, or used only until the call returns. Callbacks and mergers run
-/// on the engine's thread: while one runs nothing else does, so hand long work to other threads.
-/// What a callback throws is caught, logged as an error, counted (`GroupStatus::handler_errors`).
-/// Cost of a blocking call: that of the operation and two changes of threads.
+/// Thread safety: all methods are thread-safe. The store runs one engine thread, a few threads for
+/// file I/O, and one thread for event handlers once a handler is registered. It ignores SIGPIPE
+/// process-wide, changes no other signal, and cannot be used after a fork.
+/// Ownership: arguments are copied, or used only until the call returns.
+/// Callbacks and mergers run on the engine thread and block all other work, so move long work to
+/// another thread. Their exceptions are caught, logged and counted (`GroupStatus::handler_errors`).
+/// Cost: a blocking call adds two thread switches to the operation.
 class ReplicatedStore {
  public:
-  /// Opens the stores, their catalogs in `config.data_dir` and who is primary there; what was not
-  /// delivered before is from now on. A directory or database that does not exist is made, unless
-  /// the group has used it before: it would be a lost one. A store that cannot be reached is no
-  /// failure: it is unhealthy.
+  /// Opens the stores, their catalogs and the record of the current primary in `config.data_dir`,
+  /// and resumes outstanding replication. Creates a missing directory or database, unless the group
+  /// has used it before, in which case it is treated as lost. An unreachable store is not an error;
+  /// it starts as unhealthy.
   ///
-  /// Takes up to `health_check_timeout` where a store does not answer. Where a process with another
-  /// data_dir has served the group, it waits some seconds for that one's answer; the log tells.
+  /// Waits up to `health_check_timeout` for unreachable stores. If a process with a different
+  /// data_dir served the group before, also waits a few seconds for that process to respond, and
+  /// logs the wait.
   ///
-  /// Failure: invalid_argument as `ReplicationConfig::validate`, and for two stores that are one
-  /// place, or of which one lies inside the other, or a store that keeps no user metadata;
-  /// not_found when the config does not name the store that is primary by now; what the disk fails
-  /// with; unsupported for what a newer release has left; corrupted; precondition_failed, with what
-  /// to do, when another process has the data_dir, or serves the group.
+  /// Errors: invalid_argument as for `ReplicationConfig::validate`, if two stores have equal or
+  /// nested locations, or if a store cannot keep user metadata; not_found if the config omits the
+  /// current primary; disk errors; unsupported for state written by a newer release; corrupted;
+  /// precondition_failed if another process holds the data_dir or serves the group.
   [[nodiscard]] static Result<std::unique_ptr<ReplicatedStore>> open(ReplicationConfig config);
 
   ReplicatedStore(ReplicatedStore&&) = delete;
-  /// As `close` with no time to drain; waits for a handler of events that is running. Not on the
-  /// engine's thread, nor in such a handler.
+  /// Closes the store without draining, and waits for a running event handler.
+  /// REQUIRES: not called on the engine thread or from an event handler.
   ~ReplicatedStore();
 
-  /// Refuses further calls, waits up to `drain_for` until those under way have ended and every
-  /// target that is not paused and answers has everything, cancels the rest, and lets go of stores
-  /// and data_dir. What is not delivered is in the report, and goes on after the next opening.
-  /// Failure: precondition_failed when it was closed already; the catalog's: then perhaps work of
-  /// before is done twice after the next opening. Either way the store is closed.
+  /// Rejects new calls, then waits up to `drain_for` until in-flight calls have finished and every
+  /// reachable, unpaused target has caught up. Cancels the remaining work and releases the stores
+  /// and the data_dir. The report lists unreplicated writes, which resume at the next open.
+  /// Errors: precondition_failed if already closed; a catalog error, after which the next open may
+  /// repeat some work. The store is closed in either case.
   [[nodiscard]] Result<CloseReport> close(Duration drain_for = {});
 
-  // Objects. Calls return when they are done.
+  // Blocking object operations.
 
-  /// Stores an object; durable at the primary and promised to every target when it returns, and
-  /// acknowledged by as many as the mode wants.
+  /// Stores an object. On return, the object is durable at the primary, durably queued for every
+  /// target, and acknowledged by as many targets as the mode requires.
   [[nodiscard]] Result<Receipt> put(std::string_view key, std::string_view body,
                                     const WriteOptions& options = {});
-  /// Puts the next bytes of a body into `into`, and says how many; 0 is the end. An error ends the
-  /// put.
+  /// Writes the next bytes of a body to `into` and returns their count, or 0 at the end of the
+  /// body. An error aborts the put.
   using Source = std::function<Result<std::size_t>(std::span<std::byte> into)>;
-  /// The same of a body that is made piece by piece, on the caller's thread and at its pace; it may
-  /// be of any size. Without `options.timeout` it may take as long as it likes; beyond 8 MiB other
-  /// writes of the key wait for it. What `source` throws comes out here.
-  /// `size`: of the body, where it is known; then another one is refused (invalid_argument), and
-  /// the body may be of up to 10,000 parts of 64 MiB in S3, else of 16 MiB.
-  /// Failure also: that of `source`; unavailable when the primary moved meanwhile. Nothing was
-  /// written then. Memory: five parts of 8 MiB (of 16 MiB where the size is not known), fewer
-  /// of each when there are many such puts.
+  /// Stores an object of any size, streamed from `source` on the calling thread. Has no timeout
+  /// unless `options.timeout` is set. If the body exceeds 8 MiB, other writes of the key wait for
+  /// this call. Exceptions from `source` propagate to the caller.
+  /// If `size` is given, a body of a different size fails with invalid_argument. On S3 the limit is
+  /// 10,000 parts, of 64 MiB each if `size` is given and 16 MiB otherwise.
+  /// Additional errors: the error of `source`; unavailable if the primary changed during the call.
+  /// Nothing is written in either case.
+  /// Memory: five parts of 8 MiB (16 MiB if the size is unknown), and fewer when many streaming
+  /// puts run concurrently.
   [[nodiscard]] Result<Receipt> put(std::string_view key, const Source& source,
                                     std::optional<Bytes> size = {},
                                     const WriteOptions& options = {});
-  /// An absent key is a success, and is removed from every target too.
+  /// Deletes an object. Succeeds if the key is absent, and still deletes it from every target.
   [[nodiscard]] Result<Receipt> remove(std::string_view key, const WriteOptions& options = {});
-  /// Failure: not_found; limit_exceeded for a body over `options.max_bytes`.
+  /// Reads an object into memory.
+  /// Errors: not_found; limit_exceeded if the body exceeds `options.max_bytes`.
   [[nodiscard]] Result<Object> get(std::string_view key, const ReadOptions& options = {});
 
-  /// Takes the next bytes of a body. An error ends the read.
+  /// Receives the next bytes of a body. An error aborts the read.
   using Sink = std::function<Result<void>(std::span<const std::byte>)>;
-  /// Gives the body to `sink` piece by piece, on the caller's thread and at its pace; memory: one
-  /// piece (256 KiB). Without `options.timeout` it may take as long as bytes move. What `sink`
-  /// throws comes out here.
-  /// Failure: not_found; that of `sink`. Then what it got is a part of one version's bytes.
+  /// Streams the body to `sink` on the calling thread, buffering one 256 KiB chunk. Without
+  /// `options.timeout`, runs as long as data keeps flowing. Exceptions from `sink` propagate to the
+  /// caller.
+  /// Errors: not_found; the error of `sink`. After an error, `sink` has received part of a single
+  /// version of the object.
   [[nodiscard]] Result<Head> get(std::string_view key, const Sink& sink,
                                  const ReadOptions& options = {});
-  /// From where `get` would read. Failure: not_found.
+  /// Returns an object's attributes from the store that `get` would use. Errors: not_found.
   [[nodiscard]] Result<Head> head(std::string_view key, const ReadOptions& options = {});
-  /// As `head`; false where that says not_found.
+  /// Like `head`, but returns false instead of not_found.
   [[nodiscard]] Result<bool> exists(std::string_view key, const ReadOptions& options = {});
 
-  /// Whether to go on.
+  /// Receives one listing entry. Returns false to stop the listing.
   using ListSink = std::function<bool(const ListEntry&)>;
-  /// Calls `sink`, on the caller's thread, for all objects in the order of the bytes of their keys,
-  /// until it says false. What is written meanwhile may be in it or not. They are those of one
-  /// store: of a target only where that has all that was acknowledged before; when it fails another
-  /// one goes on. May take as long as it likes; each page (about 1000 keys) has `options.timeout`.
-  /// Failure: invalid_argument for `at_least` and `range`, which are of one object.
+  /// Calls `sink` on the calling thread for each object, in bytewise key order. Concurrent writes
+  /// may or may not appear. The listing comes from one store, and continues on another if that
+  /// store fails. A target is used only if it holds every write acknowledged before the call.
+  /// `options.timeout` applies to each page of about 1000 keys, not to the whole listing.
+  /// Errors: invalid_argument if `options.at_least` or `options.range` is set.
   [[nodiscard]] Result<void> list(const ListRange& range, const ListSink& sink,
                                   const ReadOptions& options = {});
 
-  // The same with a callback, which is called once, on the engine's thread, if and only if the call
-  // succeeds. They never wait, and may be made in callbacks. Failure: limit_exceeded,
-  // precondition_failed (closed); else the callback is told.
+  // Asynchronous object operations. These never block and may be called from callbacks. They fail
+  // immediately with limit_exceeded or precondition_failed (closed), without invoking the callback.
+  // Otherwise the callback runs exactly once, on the engine thread, with the result.
 
   template <class T>
   using Callback = std::move_only_function<void(Result<T>)>;
   [[nodiscard]] Result<void> put_async(std::string key, std::string body, WriteOptions options,
                                        Callback<Receipt> callback);
-  /// The same of bytes that stay the caller's: they must live until the callback has been called.
+  /// Does not copy `body`, which must stay valid until the callback has run.
   [[nodiscard]] Result<void> put_async(std::string key, std::span<const std::byte> body,
                                        WriteOptions options, Callback<Receipt> callback);
   [[nodiscard]] Result<void> get_async(std::string key, ReadOptions options,
@@ -237,117 +241,123 @@ class ReplicatedStore {
   [[nodiscard]] Result<void> remove_async(std::string key, WriteOptions options,
                                           Callback<Receipt> callback);
 
-  // What others write to the primary without us; see Detection.
+  // External changes: writes made to the primary without godwit. See Detection.
 
-  /// Looks at a key of the primary, or of each of several, and makes what is new there a write of
-  /// the group, durably. For whoever hears of a change; may be called any number of times, in any
-  /// order, also for keys that have not changed. The object is not touched. A change of metadata
-  /// alone is not found. At a node that serves only a target it does nothing.
-  /// Failure: unavailable while a write of that key is in doubt, for what is younger than
-  /// `Detection::settle`, or when the store does not answer: call it again later.
+  /// Checks `key` at the primary (or at each primary) and durably records any external change as a
+  /// write of the group. Intended for change notifications: calls may be repeated, reordered, or
+  /// made for unchanged keys. Does not modify the object, and does not detect metadata-only
+  /// changes. Does nothing on a node that serves only a target.
+  /// Errors: unavailable if a write of the key is in doubt, the object is younger than
+  /// `Detection::settle`, or the store is unreachable. Retry later.
   [[nodiscard]] Result<ExternalChange> import_change(std::string_view key,
                                                      const ChangeHint& hint = {});
-  /// The same with a callback, as those of objects.
+  /// Asynchronous form of `import_change`. Same callback rules as `put_async`.
   [[nodiscard]] Result<void> import_change_async(std::string key, const ChangeHint& hint,
                                                  Callback<ExternalChange> callback);
-  /// The same for all keys, for what nobody has heard of: each store of this node is compared with
-  /// its catalog, and a target gets back what it has lost. Cost: a listing of each, and a HEAD of
-  /// what differs. What breaks it off, timed_out after `timeout` too, is in the report.
+  /// Finds external changes of all keys by comparing each store of this node with its catalog, and
+  /// restores objects that a target has lost. An error that aborts the scan, including timed_out,
+  /// is returned in the report.
+  /// Cost: one listing per store, and a HEAD for each object that differs.
   [[nodiscard]] Result<ScanReport> scan(Duration timeout = std::chrono::hours(1));
 
-  // Targets. All fail with not_found for a name that is none, with the nearest one.
+  // Target management. An unknown target name fails with not_found and a suggestion.
 
-  /// A target more, from now on: it is filled while writes go on. Name it in the config too, for
-  /// the next opening. Failure: as `open`, of this target; precondition_failed while the primary is
-  /// being moved, and for a name that was removed with another URL since the opening; unsupported
-  /// where several nodes serve the group, or it has no primary.
+  /// Adds a target and starts its initial sync while writes continue. Also add the target to the
+  /// config for the next open.
+  /// Errors: as for `open`; precondition_failed during a switchover or failover, or if a target
+  /// with the same name and a different URL was removed since the open; unsupported if several
+  /// nodes serve the group or the group has no primary.
   [[nodiscard]] Result<void> add_target(const ReplicaTarget& target);
-  /// A target less: what waits for it is forgotten, its objects stay. Take it out of the config
-  /// too.
-  /// Failure: precondition_failed while the primary is being moved; invalid_argument where those
-  /// that remain are too few for `min_sync_replicas`.
+  /// Removes a target and discards its backlog. Its objects are not deleted. Also remove the target
+  /// from the config.
+  /// Errors: precondition_failed during a switchover or failover; invalid_argument if too few
+  /// targets would remain for `min_sync_replicas`.
   [[nodiscard]] Result<void> remove_target(std::string_view target);
-  /// Nothing is sent to it, nor read from it; what it
-  /// misses waits. Also after a restart. Failure: the catalog's, and it is not paused.
+  /// Stops replicating to the target and reading from it. Writes queue up until `resume`. The pause
+  /// survives restarts. Errors: a catalog error, in which case the target is not paused.
   [[nodiscard]] Result<void> pause(std::string_view target);
-  /// Failure: the same.
+  /// Resumes a paused target. Errors: as for `pause`.
   [[nodiscard]] Result<void> resume(std::string_view target);
-  /// Scans the primary and a target, and waits until that has everything. Objects that others put
-  /// there stay. Live writes go on beside it.
-  /// Failure: precondition_failed while it is paused, or another node serves it; unavailable when
-  /// it does not answer, timed_out after `timeout`, cancelled when `stop` asks for it: what was
-  /// found by then is delivered by itself.
-  /// `progress` is called on this thread. Cost: two listings, and what differs.
+  /// Scans the primary and the target, and waits until the target has caught up. Unmanaged objects
+  /// at the target are kept, and writes continue during the sync. Calls `progress` on this thread.
+  /// Errors: precondition_failed if the target is paused or served by another node; unavailable if
+  /// it is unreachable; timed_out after `timeout`; cancelled by `stop`. Differences found before
+  /// the error are still replicated in the background.
+  /// Cost: two listings, plus copying the differences.
   [[nodiscard]] Result<SyncReport> full_sync(std::string_view target,
                                              Duration timeout = std::chrono::hours(1),
                                              const std::stop_token& stop = {},
                                              const ProgressSink& progress = {});
-  /// Of a group without a primary: takes another `token`, and reads the files of the certificate
-  /// anew; where it listens stays. Of other groups it does nothing. Failure: invalid_argument
-  /// naming the file; precondition_failed for a certificate where there was none. Then all is as
-  /// before.
+  /// Replaces the peer `token` and reloads the certificate files. The listen address does not
+  /// change. Does nothing in a primary-replica group.
+  /// Errors: invalid_argument, which names the bad file; precondition_failed if a certificate is
+  /// given but the group was opened without one. Nothing changes on error.
   [[nodiscard]] Result<void> renew_nodes(const NodeLink& nodes);
 
-  // What a person should look at: godwit/review.h.
+  // The review list: items that need an operator's attention. See godwit/review.h.
 
-  /// One page of it, of the stores that this node serves. Cost: a listing of each conflict archive,
-  /// and a HEAD for each conflict. Failure: not_found for a store that is none.
+  /// Returns one page of the review list for the stores that this node serves.
+  /// Errors: not_found for an unknown store.
+  /// Cost: a listing of each conflict archive, and a HEAD per conflict.
   [[nodiscard]] Result<ReviewPage> review(const ReviewQuery& query = {});
-  /// Takes one item off that list. What a restored version replaces is kept as a conflict in its
-  /// turn. It may take as long as bytes move.
-  /// Failure: not_found where it is not on the list, or no more; invalid_argument for an action
-  /// that is not of its kind; those of `put`; why a retry has failed too.
+  /// Applies `action` to a review item and removes the item from the list. A version that a restore
+  /// replaces is archived as a new conflict. Runs as long as data keeps flowing.
+  /// Errors: not_found if the item is not on the list; invalid_argument if the action does not
+  /// apply to the item's kind; the errors of `put`; the error of a failed retry.
   [[nodiscard]] Result<void> resolve(std::string_view id, ReviewAction action);
 
   // Older versions: godwit/versions.h.
 
-  /// All that are kept of a key, the newest first; the current one too, if there is one. Asks this
-  /// node's catalog, and no store: with several nodes it may lag as that node's store does.
+  /// Returns all retained versions of a key, newest first, including the current version if any.
+  /// Reads only this node's catalog, so with several nodes the result can lag like this node's
+  /// store.
   [[nodiscard]] Result<std::vector<ObjectVersion>> versions(std::string_view key);
-  /// Makes keys what they were, each by a new write: what they have now is kept in its turn. Call
-  /// it again with the report's `next` until that is empty. It may take as long as bytes move.
-  /// Failure: invalid_argument for the options, and for `remove_newer` with a time that is longer
-  /// ago than versions are kept; not_found where one key is named that has no such version, or had
-  /// no object then; unsupported without `keep_versions`. That of a single step is in the report.
+  /// Restores keys to an earlier state. Each restore is a new write, and the replaced version is
+  /// retained. Repeat the call with the report's `next` until `next` is empty. Runs as long as data
+  /// keeps flowing.
+  /// Errors: invalid_argument for bad options, including `remove_newer` with a time before the
+  /// retention period; not_found if a single named key has no such version or did not exist at that
+  /// time; unsupported without `keep_versions`. Errors of individual steps are in the report.
   [[nodiscard]] Result<RestoreReport> restore(const RestoreOptions& options);
 
-  // The primary.
+  // Switchover and failover.
 
-  /// Makes `options.to` (or the best target, if it is empty) the primary, planned
-  /// (MoveKind::switchover: waits until it has everything) or not (MoveKind::failover: what it
-  /// lacks and nobody can give it is named in the report). Writes wait while the roles change. With
-  /// `dry_run` nothing changes.
-  /// Gives up after twice `options.patience` and `call_timeout`.
-  /// Failure: not_found, precondition_failed, unavailable for a target that cannot be primary, or
-  /// while another move is under way; timed_out where it did not catch up. Then nothing has
-  /// changed, unless the outcome is unknown: then writes wait until a later call has found out.
+  /// Promotes `options.to`, or the best target if `to` is empty. A switchover waits until the
+  /// target has caught up. A failover does not, and reports the writes that neither the new primary
+  /// nor another target holds. Writes block while the roles change. A `dry_run` changes nothing.
+  /// Times out after twice `options.patience` plus `call_timeout`.
+  /// Errors: not_found, precondition_failed or unavailable if the target cannot be promoted or
+  /// another role change is in progress; timed_out if the target did not catch up. Nothing changes
+  /// on error, unless the outcome is unknown; writes then block until a later call determines the
+  /// outcome.
   [[nodiscard]] Result<MoveReport> move_primary(const MoveOptions& options);
-  /// Until `resume_failover`, also after a restart, the primary moves only when somebody asks for
-  /// it: for work on its region. `status` says so. Failure: unsupported in a group without a
-  /// primary; precondition_failed while it is being moved.
+  /// Disables automatic failover until `resume_failover`, for example during maintenance of the
+  /// primary's region. The setting survives restarts and appears in `status`.
+  /// Errors: unsupported in a group without a primary; precondition_failed during a role change.
   [[nodiscard]] Result<void> pause_failover();
   [[nodiscard]] Result<void> resume_failover();
 
-  // What there is to see. But for `probe`, no store is asked: what was seen last is told at once.
+  // Monitoring. Except for `probe`, these calls return cached state and contact no store.
 
-  /// How the group and its targets stand now.
+  /// Returns the current status of the group and its targets.
   [[nodiscard]] Result<GroupStatus> status();
-  /// Writes a small object under ".godwit/" to each store, looks at it and removes it again. What
-  /// fails at a store is in its part; the primary's is the first. Takes up to two
+  /// Writes, HEADs and deletes a small object under ".godwit/" in each store. Returns one result
+  /// per store, including any error, with the primary first. Takes up to twice
   /// `health_check_timeout`.
   [[nodiscard]] Result<std::vector<StoreProbe>> probe();
-  /// Counts and times since the store was opened.
+  /// Returns counters and latencies since the store was opened.
   [[nodiscard]] Result<ReplicationMetrics> metrics();
-  /// The last 1000 of `write_replicated` and the last 1000 of all others, in their order.
+  /// Returns the last 1000 `write_replicated` events and the last 1000 other events, oldest first.
   [[nodiscard]] Result<std::vector<Event>> events();
-  /// Calls `handler` for each event from now on, one after the other, on a thread for handlers: a
-  /// slow one delays others and blocks nothing else. Beyond 10,000 that wait the oldest are dropped
-  /// and counted (`GroupStatus::events_dropped`). What it throws is caught, logged, counted. It may
-  /// call the store. Returns its name for `remove_handler`. Failure: invalid_argument for an empty
-  /// one; precondition_failed (closed).
+  /// Registers `handler` for all future events and returns an ID for `remove_handler`. Handlers run
+  /// sequentially on a dedicated thread and may call the store. A slow handler delays only other
+  /// handlers. If more than 10,000 events are queued, the oldest are dropped and counted
+  /// (`GroupStatus::events_dropped`). Exceptions are caught, logged and counted.
+  /// Errors: invalid_argument for an empty handler; precondition_failed if the store is closed.
   [[nodiscard]] Result<std::uint64_t> on_event(EventHandler handler);
-  /// It is not called any more when this returns, which waits for a call that is under way; from
-  /// within it, after this call of it. Not on the engine's thread.
+  /// Unregisters a handler and waits for a running invocation to finish. If called from the handler
+  /// itself, the current invocation is the last.
+  /// REQUIRES: not called on the engine thread.
   void remove_handler(std::uint64_t handler);
 
  private:

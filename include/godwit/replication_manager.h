@@ -14,38 +14,37 @@
 
 namespace godwit {
 
-/// What a manager sees of all targets together. Numbers are of writes and real times, each write
-/// once for each target, since the store was opened.
+/// Replication totals over all targets since the store was opened. A write counts once per target.
 struct ReplicationStatus {
-  bool running = false;  ///< false once the store is closed; then the rest is empty
+  bool running = false;  ///< false after the store is closed; the other fields are then empty
   std::string primary;
-  std::string primary_region;                  ///< of the store that is primary now
-  std::vector<std::string> secondary_regions;  ///< of the targets, in order, each once
-  std::uint64_t queue_size = 0;                ///< tasks of all targets, those under way included
-  std::uint64_t active_replications = 0;       ///< deliveries under way
-  std::uint64_t workers = 0;                   ///< of all targets
+  std::string primary_region;  ///< region of the current primary
+  std::vector<std::string> secondary_regions;  ///< distinct target regions, in order
+  std::uint64_t queue_size = 0;  ///< queued and in-flight tasks of all targets
+  std::uint64_t active_replications = 0;  ///< copies in flight
+  std::uint64_t workers = 0;  ///< sum over all targets
   std::uint64_t total_replicated = 0;
-  std::uint64_t total_failed = 0;  ///< that became dead letters
+  std::uint64_t total_failed = 0;  ///< writes that became dead letters
   Bytes total_bytes = 0;
-  Duration average_duration{};        ///< from acknowledgement to arrival; 0 while none has arrived
-  Duration replication_lag{};         ///< of the target that lags most
-  std::uint64_t healthy_count = 0;    ///< targets that are healthy
+  Duration average_duration{};  ///< from acknowledgement to arrival; 0 without samples
+  Duration replication_lag{};  ///< the largest lag of any target
+  std::uint64_t healthy_count = 0;  ///< number of healthy targets
   std::optional<WallTime> last_sync;  ///< see GroupStatus::last_sync_time
 };
 
-/// What a group is measured by.
+/// Thresholds for a group's key performance indicators (KPIs).
 struct KpiLimits {
-  Duration lag = std::chrono::seconds(300);  ///< at every target: less
-  double success_rate_percent = 99.9;        ///< of writes that ended: more
-  std::uint64_t queue = 10;                  ///< tasks of all targets: fewer
-  double bytes_per_second = 10e6;            ///< to all targets, while bodies move: more
+  Duration lag = std::chrono::seconds(300);  ///< upper limit for the lag of each target
+  double success_rate_percent = 99.9;  ///< lower limit, as a share of finished writes
+  std::uint64_t queue = 10;  ///< upper limit for the tasks of all targets
+  double bytes_per_second = 10e6;  ///< lower limit for total copy throughput
 };
 
-/// One measured value and what it should be.
+/// A measured value and its threshold.
 struct Kpi {
   double value = 0;
   double limit = 0;
-  bool has_data = false;  ///< false: nothing was measured yet, or nobody knows it now
+  bool has_data = false;  ///< false if nothing was measured yet, or the value is unknown
   bool met = true;
 };
 
@@ -53,9 +52,9 @@ struct KpiReport {
   Kpi lag_seconds;
   Kpi success_rate_percent;
   Kpi queue;
-  /// Bytes that arrived by the time in which at least one body was on its way, tries that failed
-  /// included. Small objects cost requests rather than bandwidth, and keep it low: it is missed
-  /// only where the queue is too long, or bodies have a megabyte on average.
+  /// Bytes replicated, divided by the time during which at least one copy was in flight (including
+  /// failed attempts). Small objects are limited by requests rather than bandwidth, so this KPI
+  /// counts as missed only if the queue is too long or objects average at least one megabyte.
   Kpi bytes_per_second;
 
   [[nodiscard]] bool all_met() const {
@@ -63,24 +62,25 @@ struct KpiReport {
   }
 };
 
-// Pure: of what a store tells.
+// Pure functions of a store's status and metrics.
 [[nodiscard]] ReplicationStatus make_replication_status(const GroupStatus& group,
                                                         const ReplicationMetrics& metrics);
 [[nodiscard]] KpiReport make_kpis(const GroupStatus& group, const ReplicationMetrics& metrics,
                                   const KpiLimits& limits);
-// One JSON object in one line; durations in milliseconds.
+// Serialize as a single-line JSON object, with durations in milliseconds.
 [[nodiscard]] std::string to_json(const ReplicationStatus& status);
 [[nodiscard]] std::string to_json(const KpiReport& report);
 
-/// An object on its way to all targets. A value, which may outlive what it asked for, but not the
-/// store.
-/// Concurrency: any thread but the engine's.
+/// A handle for the replication of one object to all targets. Copyable. May outlive the
+/// ReplicationManager, but not the store.
+/// Thread safety: callable from any thread except the engine thread.
 class ReplicationJob {
  public:
-  /// Failure: not_found once it is forgotten: when 10,000 more were asked for.
+  /// Returns the job's status. Errors: not_found after 10,000 newer jobs have displaced this job.
   [[nodiscard]] Result<JobStatus> status() const;
-  /// Waits until all targets have ended it. Failure: why it is a dead letter of one; timed_out:
-  /// then it goes on by itself; not_found as `status`.
+  /// Waits until the job has finished at all targets.
+  /// Errors: the cause, if the write became a dead letter at a target; timed_out, in which case the
+  /// job continues in the background; not_found as for `status`.
   [[nodiscard]] Result<JobStatus> wait(Duration timeout = std::chrono::minutes(5)) const;
 
  private:
@@ -91,72 +91,72 @@ class ReplicationJob {
   std::uint64_t number_;
 };
 
-/// Looks after what a ReplicatedStore holds at its targets: compares, repairs, brings over what
-/// others have written to the primary, and measures. For backups, mirrors and whoever came with a
-/// list of duties rather than with writes.
+/// Maintenance operations on a ReplicatedStore: verify and repair targets, replicate objects that
+/// other tools wrote to the primary, and report KPIs. Intended for backups and mirrors.
 ///
-/// It has no state of its own: any number of them may stand on one store, and all they do goes the
-/// way of the store's own deliveries.
-/// Failure of all calls: as those of ReplicatedStore; not_found for a name that is no target's;
-/// precondition_failed for a target that another node serves: ask that one. Where all stores take
-/// writes, the first other one of this node stands for the primary.
-/// Concurrency: any thread but the engine's (see ReplicatedStore). The store outlives it.
+/// The class is stateless, so any number of managers can share one store. All copies use the
+/// store's normal replication path. In a group without a primary, the first other store of this
+/// node acts as the primary.
+/// Errors of all calls: those of ReplicatedStore; not_found for an unknown target;
+/// precondition_failed for a target that another node serves (call that node instead).
+/// Thread safety: callable from any thread except the engine thread (see ReplicatedStore).
+/// REQUIRES: the store outlives the manager.
 class ReplicationManager {
  public:
   explicit ReplicationManager(ReplicatedStore& store) : store_(store) {}
 
-  /// Takes a finding, on the caller's thread and at its pace. An error ends the comparison.
+  /// Receives one finding on the calling thread. An error aborts the comparison.
   using FindingSink = std::function<Result<void>(const Finding&)>;
 
-  /// Compares a target with the primary, and gives `sink` all that differs and that nothing on its
-  /// way will mend: what is being written, or what the feed still brings, counts as `in_flight`.
-  /// Changes nothing; also of a target that is paused. Objects under ".godwit/" take no part.
-  /// Memory: some pages of listings, whatever the number of objects.
-  /// Cost by level: listing: LIST only. checksum: and a HEAD of both sides per object, and a read
-  /// of sides whose content has no stored checksum that compares. content: and a GET of both sides.
-  /// Failure: that of `sink`; of a primary that does not answer; precondition_failed for one that
-  /// was emptied, or whose identity does not match. What breaks a comparison off later, timed_out
-  /// and cancelled too, is in the report.
+  /// Compares a target with the primary and passes each difference to `sink`. Keys that are being
+  /// written or still await replication count as `in_flight` instead. Changes nothing, works on
+  /// paused targets, and ignores objects under ".godwit/".
+  /// Memory: a few listing pages, regardless of the number of objects.
+  /// Cost: level `listing` only lists. `checksum` adds a HEAD of both copies of each object, and
+  /// reads copies that have no comparable stored checksum. `content` adds a GET of both copies.
+  /// Errors: the error of `sink`; the error of an unreachable primary; precondition_failed if the
+  /// primary was emptied or its identity does not match. An error that aborts a running comparison,
+  /// including timed_out and cancelled, is returned in the report.
   [[nodiscard]] Result<VerifyReport> verify(std::string_view target,
                                             const VerifyOptions& options = {},
                                             const FindingSink& sink = {});
-  /// Verifies, and delivers anew just what was found; the primary's object is believed. One of the
-  /// target's that is replaced though it carried the right version is kept in its
-  /// conflict archive (godwit/review.h), since nobody knows which of both was damaged.
-  /// Failure: as `verify`; precondition_failed for a target that is paused;
-  /// unavailable for one that does not answer. What breaks it off later is in the report.
+  /// Verifies a target and copies the objects that differ again, treating the primary as correct. A
+  /// replaced object that carried the right version is saved in the target's conflict archive
+  /// (godwit/review.h), because either copy could be the damaged one.
+  /// Errors: as for `verify`; precondition_failed if the target is paused; unavailable if it is
+  /// unreachable. An error that aborts a running repair is returned in the report.
   [[nodiscard]] Result<RepairReport> repair(std::string_view target,
                                             const RepairOptions& options = {},
                                             const FindingSink& sink = {});
-  /// Compares all targets with the primary, or just `target` if it is named, and delivers what they
-  /// lack, whoever wrote it; returns when that is done. Two of them at once share the deliveries.
-  /// `progress` is called on this thread; its total is known once that of each target is.
-  /// Cost: a listing of each store, and what differs.
-  /// Failure: none of a single target's: that is in its part of the report, `cancelled` too where
-  /// `stop` asked for it.
+  /// Compares every target (or only `target`) with the primary, copies what is missing, including
+  /// external changes, and waits for completion. Concurrent calls share the copies. Calls
+  /// `progress` on this thread; the total is known once every target's total is known.
+  /// Errors of individual targets, including cancellation by `stop`, are returned in the report.
+  /// Cost: one listing per store, plus copying the differences.
   [[nodiscard]] Result<SyncAllReport> sync_all(Duration timeout = std::chrono::hours(1),
                                                const std::stop_token& stop = {},
                                                const ProgressSink& progress = {},
                                                std::string_view target = {});
 
-  /// Brings an object that is in the primary to all targets, whoever wrote it there: a backup tool,
-  /// say, which knows nothing of us. The promise is durable when this returns, and goes on after a
-  /// restart; the job is then "pending". Targets that have it already are compared, not written.
-  /// Failure: not_found where the primary has no such object; limit_exceeded beyond 10,000 jobs
-  /// that have not ended; as a write that cannot be promised.
+  /// Replicates an object that is already in the primary, for example one written by a backup tool.
+  /// On return, the job is pending and the request is durable across restarts. Targets that already
+  /// hold the object are compared, not rewritten.
+  /// Errors: not_found if the primary has no such object; limit_exceeded if 10,000 jobs are
+  /// unfinished; the errors of a write that cannot be recorded.
   [[nodiscard]] Result<ReplicationJob> replicate(std::string_view key,
                                                  Priority priority = Priority::normal);
 
-  /// So many copies at once, from now on and until the store is closed. Who is under way goes
-  /// on until it is done. Failure: invalid_argument, as `ReplicaTarget::workers`.
+  /// Sets the maximum number of concurrent copies to `target` until the store is closed. Copies in
+  /// flight are not interrupted. Errors: invalid_argument, see `ReplicaTarget::workers`.
   [[nodiscard]] Result<void> set_workers(std::string_view target, std::size_t workers);
-  /// From now on and until the store is closed. Failure: invalid_argument.
+  /// Sets the alert thresholds until the store is closed. Errors: invalid_argument.
   [[nodiscard]] Result<void> set_alerts(const AlertLimits& alerts);
 
-  /// How all targets together stand now; no store is asked. A closed store is no failure: `running`
-  /// is false then.
+  /// Returns the totals over all targets without contacting a store. If the store is closed,
+  /// succeeds with `running` set to false.
   [[nodiscard]] Result<ReplicationStatus> status();
-  /// The same, held against `limits`. Failure: precondition_failed for a closed store.
+  /// Evaluates the current totals against `limits`. Errors: precondition_failed if the store is
+  /// closed.
   [[nodiscard]] Result<KpiReport> kpis(const KpiLimits& limits = {});
 
  private:

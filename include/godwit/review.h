@@ -12,59 +12,60 @@
 
 namespace godwit {
 
-/// Why a person should look at an object.
+/// The reason why an object needs an operator's attention.
 enum class ReviewKind : std::uint8_t {
-  /// A version has lost a conflict, or was replaced by a repair. It is in the conflict archive for
-  /// `ReplicationConfig::conflict_retention`; under ConflictPolicy::manual until it is resolved.
+  /// A version lost a conflict or was replaced by a repair. The conflict archive keeps the version
+  /// for `ReplicationConfig::conflict_retention`, or until resolved under ConflictPolicy::manual.
   conflict,
-  /// A store does not take a write: it cannot hold the key, or `max_retry_attempts` have failed.
+  /// A store rejects a write: it cannot hold the key, or `max_retry_attempts` attempts failed.
   dead_letter,
-  /// Others have removed it from one store, beyond `Detection::most_removals`. The rest keep it.
+  /// The object was deleted externally from one store after `Detection::most_removals` was
+  /// exceeded. The other stores still hold the object.
   removal
 };
 
-/// What a person can do about it.
+/// The ways in which an operator can resolve a review item.
 enum class ReviewAction : std::uint8_t {
-  retry,    ///< of a dead letter: it is tried again now
-  restore,  ///< the loser of a conflict becomes a new write; what was removed is put back
-  drop      ///< the loser of a conflict goes for good; the removal is made in all stores
+  retry,  ///< retry a dead letter now
+  restore,  ///< write a conflict's loser as a new version, or restore a deleted object
+  drop  ///< discard a conflict's loser permanently, or apply a delete to all stores
 };
 
-// The names used in JSON and on the command line: "dead_letter".
+// Return the names used in JSON and on the command line, such as "dead_letter".
 [[nodiscard]] std::string_view to_string(ReviewKind kind);
 [[nodiscard]] std::string_view to_string(ReviewAction action);
-// Failure: invalid_argument, with the nearest name.
+// Errors: invalid_argument, with the closest valid name.
 [[nodiscard]] Result<ReviewKind> parse_review_kind(std::string_view name);
 [[nodiscard]] Result<ReviewAction> parse_review_action(std::string_view name);
 
-/// An object that a person should look at.
+/// An object that needs an operator's attention.
 struct ReviewItem {
-  /// For `ReplicatedStore::resolve`: "conflict/WRITE/KEY", "dead_letter/STORE/KEY" or
+  /// The ID to pass to `ReplicatedStore::resolve`: "conflict/WRITE/KEY", "dead_letter/STORE/KEY" or
   /// "removal/STORE/KEY".
   std::string id;
   ReviewKind kind = ReviewKind::conflict;
   std::string key;
-  std::string store;        ///< where it is so; of a conflict the first one that keeps the loser
-  std::string region;       ///< of a conflict: where the loser was written; "": by others
-  std::string reason;       ///< in words: the error of a dead letter
-  Bytes size = 0;           ///< of the version that it is about; 0 also where that is not known
-  WallTime written{};       ///< of that version
-  WallTime since{};         ///< it is on the list
-  std::uint32_t tries = 0;  ///< of a dead letter, since the process began
-  std::optional<WallTime> next_try = {};  ///< of one that is tried again by itself
+  std::string store;  ///< the affected store; for a conflict, the first that has the loser
+  std::string region;  ///< conflicts: where the loser was written; empty if external
+  std::string reason;  ///< human-readable; for a dead letter, the error
+  Bytes size = 0;  ///< size of the affected version; 0 if unknown
+  WallTime written{};  ///< when the affected version was written
+  WallTime since{};  ///< when the item was added to the list
+  std::uint32_t tries = 0;  ///< dead letters: attempts since the process started
+  std::optional<WallTime> next_try = {};  ///< time of the next automatic retry, if any
 };
 
-/// Which of them are wanted.
+/// Filters and pagination for `ReplicatedStore::review`.
 struct ReviewQuery {
-  std::optional<ReviewKind> kind = {};  ///< absent: all
-  std::string store = {};               ///< "": all that this node serves
-  std::string start_after = {};         ///< an id; "": from the start
+  std::optional<ReviewKind> kind = {};  ///< absent: all kinds
+  std::string store = {};  ///< empty: all stores that this node serves
+  std::string start_after = {};  ///< an item ID; empty: start at the first item
   std::size_t most = 1000;
 };
 
 struct ReviewPage {
-  std::vector<ReviewItem> items;     ///< in the order of their ids; fewer than `most`: the last
-  std::vector<std::string> skipped;  ///< stores that did not answer: their conflicts are missing
+  std::vector<ReviewItem> items;  ///< sorted by ID; fewer than `most` on the last page
+  std::vector<std::string> skipped;  ///< unreachable stores, whose conflicts are omitted
 };
 
 }  // namespace godwit

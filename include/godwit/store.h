@@ -15,74 +15,75 @@
 
 namespace godwit {
 
-/// What opens a store besides its URL: `access_key`, `secret_key` and `session_token` of S3. Empty:
-/// from the environment, files or the instance. Never printed.
+/// Credentials of a store: `access_key`, `secret_key` and `session_token` for S3. If empty, they
+/// come from the environment, credential files or instance metadata. Never printed.
 using StoreSecrets = std::map<std::string, std::string>;
 
-/// A store that a program brings along: items of bytes, by their ids. As `store` of a PrimaryStore
-/// or a ReplicaTarget it is a store like any other.
+/// An application-defined store that maps IDs to byte strings. Assign an implementation to
+/// `PrimaryStore::store` or `ReplicaTarget::store` to use it like any other store.
 ///
-/// What godwit keeps beside the bytes (versions, metadata, whose store it is) becomes further items
-/// under ".godwit/". Each read and each listing reads the items as a whole: it is meant for many
-/// small ones, not for large files.
-/// Concurrency: several threads call at once. A call that takes longer than a minute is given up,
-/// and counts as unanswered. What it throws is an error of the store.
+/// godwit keeps its own data (versions, metadata, the store's identity) in additional items under
+/// ".godwit/". Every read and listing loads whole items, so the interface suits many small items
+/// rather than large files.
+/// Thread safety: the methods are called concurrently from several threads. A call that takes more
+/// than a minute is abandoned and treated as a timeout. Exceptions become store errors.
 class ItemStore {
  public:
   virtual ~ItemStore() = default;
-  /// Names it in messages. Two that say the same are taken for one place.
+  /// Returns the name used in messages. Stores with equal URLs are treated as the same location.
   [[nodiscard]] virtual std::string url() const = 0;
-  /// Replaces what is there. Durable when it returns.
+  /// Creates or replaces an item. The item must be durable on return.
   [[nodiscard]] virtual Result<void> put(const std::string& id, const std::string& body) = 0;
-  /// Nothing where there is none.
+  /// Returns the item, or nullopt if it does not exist.
   [[nodiscard]] virtual Result<std::optional<std::string>> get(const std::string& id) = 0;
-  /// An absent one is a success.
+  /// Deletes an item. Succeeds if the item does not exist.
   [[nodiscard]] virtual Result<void> remove(const std::string& id) = 0;
-  /// All of them, in any order.
+  /// Returns the IDs of all items, in any order.
   [[nodiscard]] virtual Result<std::vector<std::string>> ids() = 0;
 };
 
-/// An object and its bytes.
+/// An object's attributes and body.
 struct StoredObject {
   ObjectInfo info;
   std::string body;
 };
 
-/// One store by its URL, without replication. Calls return when they are done.
+/// A blocking client for a single store, without replication.
 ///
-/// Failure: not_found, permission_denied, unavailable and the others of godwit/error.h, each with
-/// what to do. Concurrency: any thread.
+/// Errors: not_found, permission_denied, unavailable and the other codes in godwit/error.h, each
+/// with a suggested remedy.
+/// Thread safety: all methods are thread-safe.
 class ObjectStore {
  public:
-  /// Starts no I/O. Failure: invalid_argument for the URL, with the nearest match.
+  /// Opens the store at `url` without performing I/O.
+  /// Errors: invalid_argument for a bad URL, with a suggestion.
   [[nodiscard]] static Result<std::unique_ptr<ObjectStore>> open(const std::string& url,
                                                                  StoreSecrets secrets = {});
   ObjectStore(ObjectStore&&) = delete;
-  /// Waits for calls that are under way.
+  /// Waits for in-flight calls.
   ~ObjectStore();
 
   [[nodiscard]] const std::string& url() const;  ///< without secrets
-  /// Durable when it returns. For bodies that fit into memory.
+  /// Stores an object from memory. The object is durable on return.
   [[nodiscard]] Result<void> put(const std::string& key, std::string_view body,
                                  const Metadata& metadata = {});
   [[nodiscard]] Result<StoredObject> get(const std::string& key);
   [[nodiscard]] Result<ObjectInfo> head(const std::string& key);
-  /// An absent key is a success.
+  /// Deletes an object. Succeeds if the key does not exist.
   [[nodiscard]] Result<void> remove(const std::string& key);
 
-  /// Takes how many bytes have been moved, a few times a second and at the end, on the caller's
-  /// thread. What it throws ends the copy.
+  /// Receives the number of bytes transferred so far. Called on the calling thread a few times per
+  /// second and at the end. An exception aborts the transfer.
   using BytesSink = std::function<void(Bytes)>;
-  /// Copies a file of this machine to the store, in parts where it is large. Proven by checksums
-  /// before it returns.
+  /// Uploads a local file, in parts if the file is large, and verifies checksums before returning.
   [[nodiscard]] Result<void> upload(const std::string& path, const std::string& key,
                                     const Metadata& metadata = {}, const BytesSink& progress = {});
-  /// Copies an object to a file of this machine, which is replaced as a whole or not at all.
+  /// Downloads an object to a local file, which is replaced atomically.
   [[nodiscard]] Result<void> download(const std::string& key, const std::string& path,
                                       const BytesSink& progress = {});
 
-  /// The first `most` objects behind `start_after` whose keys begin with `prefix`, in the order of
-  /// their bytes.
+  /// Returns up to `most` objects whose keys start with `prefix` and sort after `start_after`, in
+  /// bytewise key order.
   [[nodiscard]] Result<std::vector<ListEntry>> list(const std::string& prefix = {},
                                                     const std::string& start_after = {},
                                                     std::size_t most = 1000);

@@ -13,163 +13,166 @@
 
 namespace godwit {
 
-/// Which stores of a group take writes.
+/// Which stores of a group accept writes.
 enum class Topology : std::uint8_t {
-  primary_replica,  ///< one, the primary; the others are its targets
-  multi_primary,    ///< all: each follows the others, and conflicts are settled by the policy
-  leaderless        ///< all; several must have a write, and several must answer a read
+  primary_replica,  ///< only the primary; the other stores are its targets
+  multi_primary,  ///< all stores; they replicate to each other and resolve conflicts by policy
+  leaderless  ///< all stores; reads and writes use quorums
 };
 
-/// When a write is acknowledged. For no target longer is waited than its `sync_timeout`.
+/// When a write is acknowledged. The wait for each target is limited by its `sync_timeout`.
 enum class Mode : std::uint8_t {
-  sync,       ///< when every target has it, but those that the operator paused
-  semi_sync,  ///< when `min_sync_replicas` targets have it; read replicas do not count
-  async       ///< when the primary has it; the others follow its feed
+  sync,  ///< when every target that is not paused holds the write
+  semi_sync,  ///< when `min_sync_replicas` targets hold the write; read replicas do not count
+  async  ///< when the primary holds the write; targets catch up in the background
 };
 
-/// What becomes of a write that too few targets have acknowledged in time. It stays, and will be
-/// delivered, either way.
+/// What a write call returns if too few targets acknowledge it in time. In both cases the write is
+/// kept and will be replicated.
 enum class OnInsufficientAcks : std::uint8_t {
   fail,    ///< the call fails with timed_out, Outcome::applied
-  degrade  ///< it succeeds, and is counted; nobody waits for a target that is not State::active
+  degrade  ///< the call succeeds and is counted; only State::active targets are awaited
 };
 
-/// From where a read is answered. Whoever lacks the key's newest write, or lags too much, is
-/// skipped.
+/// Which store serves a read. A store is skipped if it lacks the key's latest write or lags too
+/// much.
 enum class ReadPreference : std::uint8_t {
   primary,    ///< the primary
-  secondary,  ///< targets in turn; the primary when none can
-  nearest,    ///< the caller's region, then by measured round trips
-  /// Whoever answers: the nearest is asked, by measured round trips, and another one too when it
-  /// takes three times as long as its reads usually do. The first answer counts.
+  secondary,  ///< the targets, round-robin; the primary if no target qualifies
+  nearest,  ///< the caller's region, then the lowest measured latency
+  /// A hedged read: query the store with the lowest measured latency, and a second store if the
+  /// first takes three times its usual time. The first response wins.
   any,
-  /// As `secondary`, but never the primary: unavailable when no target can. What others call
-  /// `secondary`, and ours `secondaryPreferred`.
+  /// Like `secondary`, but fails with unavailable instead of using the primary. In MongoDB's terms
+  /// this is `secondary`, and godwit's `secondary` is `secondaryPreferred`.
   secondary_only
 };
 
-/// What we observe of a store, by probes and by what is done there.
+/// The observed health of a store, from health checks and regular requests.
 enum class Health : std::uint8_t {
-  unknown,   ///< not asked yet
-  healthy,   ///< it answers
-  degraded,  ///< it failed the last time, or the last two
-  unhealthy  ///< it failed three times in a row, and has not answered twice in a row since; or it
-             ///< has never answered
+  unknown,  ///< not checked yet
+  healthy,  ///< the store responds
+  degraded,  ///< the last one or two requests failed
+  /// never responded, or failed three times in a row and has not recovered (two consecutive
+  /// successes)
+  unhealthy
 };
 
-/// What we do with a target.
+/// The replication state of a target.
 enum class State : std::uint8_t {
-  active,   ///< it gets all writes, and may be read
-  paused,   ///< by the operator: it gets nothing and is not read; what it misses waits
-  syncing,  ///< it is new, was emptied or set back, and is compared with its catalog
-  failed,   ///< it belongs to another group or process, and gets nothing: see `why_failed`
-  removed   ///< it is no target any more, and in no status
+  active,  ///< receives all writes and may serve reads
+  paused,  ///< paused by an operator: no writes or reads; missed writes are queued
+  syncing,  ///< new, emptied or restored from a backup; being compared with its catalog
+  failed,  ///< belongs to another group or process and receives no writes; see `why_failed`
+  removed  ///< no longer a target; never appears in a status
 };
 
-/// What happens to two states of one key of which neither writer had seen the other.
+/// How concurrent writes of one key are resolved.
 enum class ConflictPolicy : std::uint8_t {
-  last_write_wins,   ///< the newer version stays
-  first_write_wins,  ///< the one of the earlier time stays, whichever arrived first
-  primary_wins,      ///< the version of the later primary stays; of one primary the newer one
-  merge,             ///< both bodies become one (godwit/merge.h); a write outlives a deletion
-  manual             ///< the newer one is read; the other waits for a person (godwit/review.h)
+  last_write_wins,  ///< the newer version wins
+  first_write_wins,  ///< the older version wins, regardless of arrival order
+  primary_wins,  ///< the version with the higher epoch wins, then the newer version
+  merge,  ///< the bodies are merged (godwit/merge.h); a put wins over a delete
+  manual  ///< reads return the newer version; the other awaits review (godwit/review.h)
 };
 
-/// When a write goes to the other stores.
+/// The replication priority of a write.
 enum class Priority : std::uint8_t {
-  urgent,  ///< at once, ahead of all that waits
-  normal   ///< in the order of the writes
+  urgent,  ///< replicated immediately, ahead of the backlog
+  normal  ///< replicated in write order
 };
 
-// The names used in config, logs and JSON: "semi_sync".
+// Return the names used in the config, logs and JSON, such as "semi_sync".
 [[nodiscard]] std::string_view to_string(Topology topology);
 [[nodiscard]] std::string_view to_string(Mode mode);
 [[nodiscard]] std::string_view to_string(ReadPreference preference);
 [[nodiscard]] std::string_view to_string(Health health);
 [[nodiscard]] std::string_view to_string(State state);
 [[nodiscard]] std::string_view to_string(ConflictPolicy policy);
-// Failure: invalid_argument, with the nearest name.
+// Errors: invalid_argument, with the closest valid name.
 [[nodiscard]] Result<Topology> parse_topology(std::string_view name);
 [[nodiscard]] Result<Mode> parse_mode(std::string_view name);
 [[nodiscard]] Result<ReadPreference> parse_read_preference(std::string_view name);
 [[nodiscard]] Result<ConflictPolicy> parse_conflict_policy(std::string_view name);
 
-/// How closely two stores are compared.
+/// How thoroughly two stores are compared.
 enum class VerifyLevel : std::uint8_t {
-  listing,   ///< what two listings can prove
-  checksum,  ///< and metadata, and stored checksums; reads only what has none
-  content    ///< and every byte of both sides
+  listing,  ///< listings only
+  checksum,  ///< also metadata and stored checksums; reads only objects without a checksum
+  content  ///< also every byte of both copies
 };
 
-/// What happens to objects that only the target has.
+/// What a repair does with objects that exist only at the target.
 enum class Extra : std::uint8_t { keep, remove };
 
-/// A target that lags more, or for which more waits, is told of once (`lag_exceeded`,
-/// `queue_exceeded`), and again only after it has come down to half of that.
+/// Thresholds for the `lag_exceeded` and `queue_exceeded` events. An event fires once per target,
+/// and fires again only after the value has dropped to half the threshold.
 struct AlertLimits {
-  std::optional<Duration> lag;   ///< absent: `max_replication_lag`
-  std::uint64_t queue = 10'000;  ///< writes that wait for the target
+  std::optional<Duration> lag;  ///< default: `max_replication_lag`
+  std::uint64_t queue = 10'000;  ///< writes queued for one target
 };
 
-/// When the group moves its primary by itself.
+/// Settings for automatic failover.
 struct FailoverConfig {
-  bool automatic = true;  ///< false: only `ReplicatedStore::move_primary` does
-  /// Between looks at the primary; a quarter of it while it is written, or after one that failed.
+  bool automatic = true;  ///< false: only `ReplicatedStore::move_primary` changes the primary
+  /// Interval between health checks of the primary. A quarter of this interval is used while the
+  /// primary is receiving writes, and after a failed check.
   Duration check_interval = std::chrono::seconds(1);
-  /// Of one look: one round trip.
+  /// Timeout of one health check, which takes one round trip.
   Duration check_timeout = std::chrono::seconds(1);
-  /// The primary is lost when nothing was heard of it for so long, in at least three checks.
+  /// The primary is declared down after this long without a response, and at least three checks.
   Duration detection_window = std::chrono::milliseconds(1500);
-  // Failovers that somebody asked for count too, and are not held up.
-  Duration cooldown = std::chrono::minutes(5);  ///< after one, until the next
-  std::uint32_t most_per_day = 5;               ///< by the UTC day
+  // Rate limits for automatic failover. Manual failovers count toward them but are never blocked.
+  Duration cooldown = std::chrono::minutes(5);  ///< minimum time between failovers
+  std::uint32_t most_per_day = 5;  ///< maximum failovers per UTC day
 };
 
-/// What others do at the primary without us, or at one of several primaries, and how far it counts.
-/// What they write there becomes a write of the group in any case, once it is found.
+/// How to treat external changes: writes and deletes that other programs make directly at a
+/// primary. An external write always becomes a write of the group once it is detected.
 struct Detection {
-  /// Others are meant to write there. What they remove stays away there, and stays at the targets.
-  /// Without this, and with several primaries, it is put back.
+  /// True if other programs are expected to write to the primary. An object that they delete stays
+  /// deleted at the primary and is kept at the targets. If false, or in a multi-primary group, the
+  /// object is restored.
   bool others_write = false;
-  /// Instead: what they remove there is removed from all stores.
+  /// Applies external deletes to all stores, instead of keeping or restoring the object.
   bool propagate_removals = false;
-  /// Of those removals so many are believed at once, and as many again within an hour. Further ones
-  /// wait for a person (ReviewKind::removal): who has emptied one store by mistake does not empty
-  /// the others.
+  /// Rate limit for propagated deletes: this many in a burst, and this many more per hour. Further
+  /// deletes await review (ReviewKind::removal), so that emptying one store by mistake does not
+  /// empty the others.
   std::uint64_t most_removals = 1000;
-  /// What was written less than so long ago is imported later: it may be half of a file.
+  /// An object modified less than this long ago is imported later, because it may be incomplete.
   Duration settle{};
-  /// But no longer than this after it was first seen: what is written all the time is taken as it
-  /// is then.
+  /// The maximum delay that `settle` can cause. An object that keeps changing is imported this long
+  /// after it was first seen.
   Duration longest_settle = std::chrono::minutes(5);
 };
 
-/// What came of looking at a key that others may have changed.
+/// The result of checking a key for an external change.
 enum class ExternalChange : std::uint8_t {
-  none,       ///< it stands as the catalog knows it
-  own_write,  ///< the hint is of the group's last write: the store was not asked
-  written,    ///< it is a write of the group now
-  removed,    ///< it is gone, which is a removal of the group now
-  kept,       ///< it is not there, and stays in the other stores: see Detection
-  held        ///< it is gone, and so are too many others: see Detection::most_removals
+  none,  ///< the object matches the catalog
+  own_write,  ///< the hint describes the group's own last write; the store was not queried
+  written,  ///< an external write was imported
+  removed,  ///< an external delete was imported
+  kept,  ///< the object is missing here, and is kept in the other stores; see Detection
+  held  ///< the delete awaits review; see Detection::most_removals
 };
 
-/// The name used in logs and JSON: "own_write".
+/// Returns the name used in logs and JSON, such as "own_write".
 [[nodiscard]] std::string_view to_string(ExternalChange change);
 
-/// What is heard of a change, for ReplicatedStore::import_change.
+/// The details of a change notification, for ReplicatedStore::import_change.
 struct ChangeHint {
-  bool may_be_removed = true;  ///< false: that the store does not have the key says nothing
-  /// The etag of what the store is said to hold, "" if that is nothing; absent: nobody has said.
-  /// Who hears of all writes hears of the group's own too: those cost no request.
+  bool may_be_removed = true;  ///< false: do not treat a missing object as a delete
+  /// The ETag from the notification: empty for a delete, absent if unknown. Lets godwit recognize
+  /// notifications of its own writes without a request to the store.
   std::optional<std::string> etag = std::nullopt;
 };
 
-/// What one target has of a write when it is answered.
+/// The state of a write at one target when the write call returns.
 enum class Ack : std::uint8_t {
-  acknowledged,  ///< it has it, or a newer one
-  pending,       ///< it gets it by the feed
-  excluded       ///< the operator has paused the target; delivered when it is resumed
+  acknowledged,  ///< the target holds this write or a newer one
+  pending,  ///< the write will be replicated in the background
+  excluded  ///< the target is paused and receives the write when resumed
 };
 
 struct TargetAck {
@@ -177,46 +180,46 @@ struct TargetAck {
   Ack ack = Ack::pending;
 };
 
-/// What a write tells its writer: what is durable where.
+/// The result of a write: its version and the targets that hold it.
 struct Receipt {
-  Version version;   ///< also a session token: reads that carry it see this write or a newer one
-  std::string etag;  ///< at the primary; "" for a removal
-  /// A write that overlapped this one came after it: this one was overwritten at once.
+  Version version;  ///< also a session token: reads that pass it see this write or a newer one
+  std::string etag;  ///< the ETag at the primary; empty for a delete
+  /// True if a concurrent write was ordered after this write and overwrote it immediately.
   bool superseded = false;
   std::vector<TargetAck> targets;
 };
 
-/// What the primary must hold for a write to take effect.
+/// The precondition of a compare-and-set write.
 struct Expected {
-  std::optional<Version> version;  ///< absent: no object
+  std::optional<Version> version;  ///< the primary's version; absent: the key must not exist
 };
 
 enum class MoveKind : std::uint8_t {
-  switchover,  ///< planned: writes wait until the new primary has everything; nothing is at risk
-  failover     ///< the primary does not answer: what nobody else has stays behind, and is reported
+  switchover,  ///< planned: writes block until the new primary has caught up; no write is lost
+  failover  ///< unplanned: writes that only the old primary holds are reported as at risk
 };
 
 struct MoveOptions {
   MoveKind kind = MoveKind::switchover;
-  std::string to;        ///< empty: the best candidate
-  bool dry_run = false;  ///< only say what would be
-  /// Nobody asked for it: it is given up where too few of the others answer.
+  std::string to;  ///< the target to promote; empty: the best candidate
+  bool dry_run = false;  ///< report the result without changing anything
+  /// True if godwit initiated the change. It is then abandoned if too few other stores respond.
   bool automatic = false;
-  /// That a switchover waits for the new primary to come near; and once more, while writes wait,
-  /// for the rest.
+  /// How long a switchover waits for the new primary to nearly catch up. The same timeout applies
+  /// again to the final catch-up, during which writes block.
   Duration patience = std::chrono::seconds(30);
-  std::string request_id = {};  ///< as of WriteOptions
+  std::string request_id = {};  ///< see `WriteOptions::request_id`
 };
 
-/// A write that was acknowledged, or of which nobody knows whether it was, that the new primary
-/// lacks, and that no target could give it.
+/// A write that was or may have been acknowledged, but that neither the new primary nor any target
+/// holds.
 struct WriteAtRisk {
   std::string key;
   Version version;
   bool removal = false;
 };
 
-/// What a move did, or would do.
+/// The result of a switchover or failover, or of a dry run.
 struct MoveReport {
   std::string from;
   std::string to;
@@ -224,12 +227,13 @@ struct MoveReport {
   MoveKind kind = MoveKind::switchover;
   bool automatic = false;
   std::uint64_t lacking = 0;     ///< keys that the new primary lacked at the start
-  std::uint64_t backfilled = 0;  ///< of those, the ones that other targets give it
-  /// The rest, each by its name. They are still at the former primary; when it comes back the
-  /// conflict policy settles them.
+  std::uint64_t backfilled = 0;  ///< how many of those keys other targets supply
+  /// The remaining writes. The former primary still holds them, and the conflict policy resolves
+  /// them when it returns.
   std::vector<WriteAtRisk> at_risk;
-  /// False: there was no time to ask the other targets, and `at_risk` names what they may have; or
-  /// the names are lost with the primary's node, and it names none.
+  /// False if `at_risk` is inaccurate: either there was no time to query the other targets, so the
+  /// list may include writes that they hold, or the keys were lost with the primary's node, so the
+  /// list is empty.
   bool exact = true;
 };
 

@@ -5,7 +5,7 @@
 
 namespace godwit {
 
-/// A number of bytes: sizes, offsets, limits. Never -1: what is unknown is a `std::optional`.
+/// A size, offset or limit in bytes. Use `std::optional`, never -1, for an unknown value.
 using Bytes = std::uint64_t;
 
 inline constexpr Bytes kKiB = 1024;
@@ -15,7 +15,7 @@ inline constexpr Bytes kTiB = 1024 * kGiB;
 
 using Duration = std::chrono::nanoseconds;
 
-/// A moment on the calendar, UTC. What stores and people speak of; may step.
+/// A UTC wall-clock time, as used by stores and in output. Not monotonic.
 using WallTime = std::chrono::sys_time<Duration>;
 
 }  // namespace godwit

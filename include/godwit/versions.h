@@ -12,44 +12,46 @@
 
 namespace godwit {
 
-/// One version of a key: the current one, or one that `ReplicationConfig::keep_versions` keeps.
+/// One version of a key: the current version, or an older version retained by
+/// `ReplicationConfig::keep_versions`.
 ///
-/// An older one is an object of the group like any other, under `.godwit/versions/KEY/~ID` in each
-/// store.
+/// An older version is an ordinary replicated object, stored under `.godwit/versions/KEY/~ID`.
 struct ObjectVersion {
   std::string key;
-  std::string id;  ///< the same in every region; ids of one key sort by `written`
+  std::string id;  ///< identical in every region; the IDs of one key sort by `written`
   Bytes size = 0;
   WallTime written{};
-  std::optional<WallTime> replaced;  ///< when it was overwritten or removed; absent: it is current
+  /// when overwritten or deleted; absent for the current version
+  std::optional<WallTime> replaced;
 };
 
-/// What is to be as it was. One of `at` and `version` is set.
+/// Selects the keys and the state to restore. Set exactly one of `at` and `version`.
 struct RestoreOptions {
-  std::string key;         ///< or, with `is_prefix`, how the keys begin; then "" is all
-  bool is_prefix = false;  ///< needs `at`
+  std::string key;  ///< the key, or with `is_prefix` a key prefix (empty: all keys)
+  bool is_prefix = false;  ///< requires `at`
   std::optional<WallTime> at = {};
   std::string version = {};  ///< ObjectVersion::id
-  /// Keys that had no object at `at` are removed too; they are kept as older versions in turn.
+  /// Also deletes keys that did not exist at `at`. The deleted objects are retained as versions.
   bool remove_newer = false;
-  bool dry_run = false;  ///< only say what would be done
-  /// `RestoreReport::next` of the call before, with which this one goes on; "": from the start.
+  bool dry_run = false;  ///< report the steps without changing anything
+  /// `RestoreReport::next` from the previous call; empty for the first call.
   std::string start_after = {};
-  std::size_t most = 1000;  ///< steps of one call; one call also looks at 100 times as many at most
+  /// maximum steps per call; a call examines up to 100 times as many keys
+  std::size_t most = 1000;
 };
 
-/// What a restore does about one key.
+/// The action that a restore takes for one key.
 struct RestoreStep {
   std::string key;
-  std::optional<ObjectVersion> version;  ///< that becomes a new write; absent: the key is removed
-  /// Why that has failed. Also in a dry run: not_found where the key had an object then that was
-  /// not kept; `version` names only the key then.
+  std::optional<ObjectVersion> version;  ///< the version to write again; absent: delete the key
+  /// Why the step failed. not_found, reported in dry runs too, means that the key existed at that
+  /// time but the version was not retained; only the `key` field of `version` is then set.
   std::optional<Error> error = {};
 };
 
 struct RestoreReport {
-  std::vector<RestoreStep> steps;  ///< none for keys that have not changed since
-  std::string next;                ///< "": that was all. Else see RestoreOptions::start_after
+  std::vector<RestoreStep> steps;  ///< omits keys that have not changed
+  std::string next;  ///< empty when done; otherwise pass as `start_after`
 };
 
 }  // namespace godwit
