@@ -39,9 +39,9 @@ Result<Json> read_counter(const std::string& body) {
   return counter;
 }
 
-// States.
+// CRDT states.
 
-/// Each kind of JSON before those that win over it.
+/// Returns the precedence of a JSON type in a join. The higher rank wins.
 int rank_of(const Json& value) {
   if (value.is_null()) return 0;
   if (value.is_boolean()) return value.get<bool>() ? 2 : 1;
@@ -52,7 +52,7 @@ int rank_of(const Json& value) {
 
 Json join(const Json& one, const Json& other);
 
-/// In its one form: what is joined with itself stays as it is.
+/// Returns the canonical form of `value`, which a join with itself leaves unchanged.
 Json settled(const Json& value) {
   if (!value.is_structured()) return value;
   return join(value, value.is_array() ? Json::array() : Json::object());
@@ -82,13 +82,13 @@ Json join_objects(const Json& one, const Json& other) {
   return all;
 }
 
-/// The least that is no less than both.
+/// Returns the least upper bound of two JSON values.
 Json join(const Json& one, const Json& other) {
   const int rank = rank_of(one);
   if (rank != rank_of(other)) return settled(rank > rank_of(other) ? one : other);
   if (one.is_object()) return join_objects(one, other);
   if (one.is_array()) return join_arrays(one, other);
-  // Exact for integers of 64 bits and doubles alike. 1 and 1.0 are told apart by their texts.
+  // A long double holds 64-bit integers and doubles exactly. The text orders 1 and 1.0.
   const auto key = [](const Json& value) {
     return std::pair(value.is_number() ? value.get<long double>() : 0, value.dump());
   };
@@ -115,7 +115,7 @@ bool all_digits(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-/// A number in its one form: no zeros in front of `whole`, none at the end of `fraction`.
+/// A number in canonical form: no leading zeros in `whole`, no trailing zeros in `fraction`.
 struct Decimal {
   bool negative = false;
   std::string whole;
@@ -162,7 +162,7 @@ Result<Decimal> read_decimal(std::string_view body) {
   return decimal;
 }
 
-/// The smaller number, then the greater one.
+/// Parses both bodies and returns the smaller number first.
 Result<std::pair<Decimal, Decimal>> in_order(const MergeInput& input) {
   GODWIT_TRY(Decimal ours, read_decimal(input.ours.body));
   GODWIT_TRY(Decimal theirs, read_decimal(input.theirs.body));

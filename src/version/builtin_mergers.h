@@ -5,49 +5,48 @@
 #include "base/result.h"
 #include "version/merge.h"
 
-/// The mergers that are there without a callback. All keep the laws of `Merger`. JSON that they
-/// make is compact, its names in the order of bytes.
-/// Failure: invalid_argument for a body that is not what the merger is for.
-/// Concurrency: pure. Cost: linear in the bodies (times the logarithm of their members).
+/// The built-in mergers. All obey the laws of `Merger`. Their JSON output is compact, with object
+/// members in bytewise order.
+/// Errors: invalid_argument for a body in the wrong format.
+/// The functions are pure. Cost: linear in the body size, times the logarithm of the member count.
 namespace godwit {
 
-/// `json`: two JSON objects become one, name by name and level by level.
+/// The `json` merger: recursively merges two JSON objects, member by member.
 ///
-/// - A name that only one side has is taken; nothing is ever removed by merging.
-/// - Two objects are merged in turn. An object wins over what is none.
-/// - Everything else (texts, numbers, true, false, null, and arrays, which are taken as a whole) is
-///   of the side with the newer version; of equal versions, the one whose JSON text is greater.
+/// - A member present on only one side is kept. Merging never deletes a member.
+/// - Two objects are merged recursively. An object wins over any other type.
+/// - For all other values, including whole arrays, the newer version wins. If the versions are
+///   equal, the greater JSON text wins.
 ///
-/// Where three regions write, the newer side is not known by the versions of the bodies alone: of
-/// {x:1} at version 1 and {y:1} at 3 comes {x:1,y:1} at 3, and an {x:2} at 2 is newer than its x.
-/// So the note of a result tells which of its values are older than itself: {VERSION: [FIRST,
-/// COUNT,
-/// ...]}, by their places among all values in the order of the text. "": none is.
-/// Failure also: limit_exceeded when the note is over kLongestNote, for it has to travel with the
-/// object. It grows with the gaps between values that only the older side has.
+/// With three writers, the version of a body does not determine the age of each value: merging
+/// {x:1} at version 1 with {y:1} at version 3 gives {x:1,y:1} at version 3, yet {x:2} at version 2
+/// has the newer x. The result's `note` therefore lists the values that are older than the result,
+/// as {VERSION: [FIRST, COUNT, ...]}: runs of value indexes in document order. The note is empty if
+/// there are no such values.
+/// Additional errors: limit_exceeded if the note exceeds kLongestNote, because the note is stored
+/// in the object's metadata. The note grows with the number of runs.
 [[nodiscard]] Result<MergeSide> merge_json(const MergeInput& input);
-/// S3 has 2 KiB for all that a user says of an object.
+/// Maximum size of a merge note. S3 limits an object's user metadata to 2 KiB.
 inline constexpr std::size_t kLongestNote = 1536;
 
-/// `counter`: {"p": {NODE: COUNT}, "n": {NODE: COUNT}}, counts that each node only ever raises in
-/// its own place (Shapiro et al., "A comprehensive study of CRDTs", 2011: G-counter, and with "n"
-/// PN-counter). The greater count of each node stays. The value is the sum of p less that of n.
-/// Negative counts are refused, and those over 64 bits.
+/// The `counter` merger, for {"p": {NODE: COUNT}, "n": {NODE: COUNT}}. Each node increments only
+/// its own counts, and the merge keeps the greater count per node. The counter's value is the sum
+/// of "p" minus the sum of "n". Rejects counts that are negative or exceed 64 bits.
+/// Source: G-counter and PN-counter in Shapiro et al., "A comprehensive study of CRDTs", 2011.
 [[nodiscard]] Result<std::string> merge_counters(const MergeInput& input);
 
-/// `join`: any JSON that only ever grows, as states of CRDTs do (`godwit.crdt` in Python makes
-/// some). Objects are joined name by name, arrays are sets, of two numbers the greater one stays,
-/// and of two texts the one that comes later. Where the kinds differ: null, false, true, numbers,
-/// texts, arrays, objects, the last of these.
+/// The `join` merger, for any grow-only JSON, such as the CRDT states of Python's `godwit.crdt`.
+/// Objects are joined member by member and arrays as sets. Of two numbers or two strings the
+/// greater wins. Different types rank as null < false < true < number < string < array < object.
 [[nodiscard]] Result<std::string> merge_states(const MergeInput& input);
 
-/// `set`: an array of texts, numbers, true, false and null; the union, without repetition, in the
-/// order of the bytes of the elements' JSON texts (1 and 1.0 are two). Only ever grows: what one
-/// side has removed comes back.
+/// The `set` merger: the union of two arrays of JSON scalars, without duplicates, sorted bytewise
+/// by JSON text (1 and 1.0 are distinct). The set only grows: an element that one side removed
+/// reappears.
 [[nodiscard]] Result<std::string> merge_sets(const MergeInput& input);
 
-/// `max`, `min`: a decimal number of any length as text (-12.50), white space around it; the
-/// greater or the smaller one, without needless zeros. No exponents.
+/// The `max` and `min` mergers. Each body is a decimal number of any length (-12.50), without an
+/// exponent and with optional surrounding white space. The result has no redundant zeros.
 [[nodiscard]] Result<std::string> merge_max(const MergeInput& input);
 [[nodiscard]] Result<std::string> merge_min(const MergeInput& input);
 

@@ -14,14 +14,14 @@ WallTime HybridTime::wall() const {
   return WallTime(std::chrono::milliseconds(value >> kCounterBits));
 }
 
-// One more than the last carries from the counter into the milliseconds by itself.
+// A counter overflow carries into the milliseconds.
 HybridTime HybridClock::tick(WallTime now) {
   last_ = std::max(HybridTime::at(now), HybridTime{last_.value + 1});
   return last_;
 }
 
 Result<void> HybridClock::observe(HybridTime remote, WallTime now) {
-  // It may be our own word, from before the wall clock was set right.
+  // Skip the drift check: this may be a local timestamp from before the wall clock was corrected.
   if (remote <= last_) return {};
   if (remote.wall() > now + max_drift_) {
     return fail(Error(Code::precondition_failed, "a time that is " +

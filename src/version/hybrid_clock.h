@@ -11,24 +11,23 @@ namespace godwit {
 
 /// A hybrid logical clock (Kulkarni et al., "Logical Physical Clocks", 2014).
 ///
-/// Each `tick` is later than every one before it and than everything observed, whatever the
-/// wall clock does meanwhile. It stays within `max_drift` of the furthest wall clock that was
-/// believed, since times further ahead are refused: one bad clock must not win for ever.
-/// Restarts: begin with the bound that was made durable before the stop. Who owns the clock makes
-/// a bound durable before it lets a tick above the last one out; see `tick`.
-/// Concurrency: one executor.
+/// Each `tick` is later than all earlier ticks and all observed timestamps, even if the wall clock
+/// steps back. Timestamps more than `max_drift` in the future are rejected, so that one bad clock
+/// cannot win every conflict. To stay monotonic across restarts, the owner must persist an upper
+/// bound before publishing a tick above the previous bound, and pass that bound to the constructor.
+/// Thread safety: use from a single executor.
 class HybridClock {
  public:
-  /// Ticks come after `floor`: the durable bound of the process before.
+  /// All ticks will be later than `floor`, the bound that the previous process persisted.
   HybridClock(Duration max_drift, HybridTime floor) : max_drift_(max_drift), last_(floor) {}
 
-  /// The next moment. Compare it with the durable bound before it is shown to anyone.
+  /// Returns the next timestamp. Check it against the persisted bound before publishing it.
   [[nodiscard]] HybridTime tick(WallTime now);
-  /// Takes in a moment of another clock, so that later ticks come after it.
-  /// Failure: precondition_failed when it is more than `max_drift` ahead of `now`, and later than
-  /// all that this clock has said or believed: what is no news leads nobody astray.
+  /// Advances the clock so that later ticks follow `remote`, a timestamp from another clock.
+  /// Errors: precondition_failed if `remote` is more than `max_drift` ahead of `now` and also later
+  /// than `last()`. An earlier timestamp cannot move the clock and is always accepted.
   [[nodiscard]] Result<void> observe(HybridTime remote, WallTime now);
-  /// Later ticks come after `floor`, a durable bound of our own, however far ahead that is.
+  /// Advances the clock to `floor`, a locally persisted bound, without the drift check.
   void raise(HybridTime floor) { last_ = std::max(last_, floor); }
   [[nodiscard]] HybridTime last() const { return last_; }
 

@@ -12,10 +12,10 @@ namespace {
 
 using Json = nlohmann::json;
 using Pointer = Json::json_pointer;
-/// By JSON pointer: the versions of values that are older than their document.
+/// The versions of the values that are older than their document, by JSON pointer.
 using Stamps = std::map<std::string, Version>;
 
-/// Calls `see` with the place of each value that is no object, in the order of the text.
+/// Calls `see` with the JSON pointer of each non-object value, in document order.
 template <class See>
 void each_value(const Json& object, const Pointer& place, See& see) {
   for (const auto& [name, value] : object.items()) {
@@ -46,7 +46,7 @@ std::string to_note(const Json& members, const Stamps& older) {
   return runs.empty() ? "" : Json(runs).dump();
 }
 
-/// What is no note of ours throws, as a callback may: then nothing is merged.
+/// Parses a merge note. Throws if the note is malformed, which `call_merger` turns into an error.
 Result<Stamps> read_note(const Json& members, const std::string& note) {
   Stamps stamps;
   if (note.empty()) return stamps;
@@ -66,7 +66,7 @@ Result<Stamps> read_note(const Json& members, const std::string& note) {
   return stamps;
 }
 
-/// One side: its members, and of which version each value is.
+/// One input of a merge: a JSON object and the version of each of its values.
 class Document {
  public:
   [[nodiscard]] static Result<Document> read(const MergeSide& side);
@@ -94,7 +94,7 @@ Result<Document> Document::read(const MergeSide& side) {
   return document;
 }
 
-/// Merges two documents, and notes what is older than the newer one.
+/// Merges two documents and records the values that are older than the newer document.
 class Join {
  public:
   Join(const Document& ours, const Document& theirs)
@@ -128,7 +128,7 @@ class Join {
     return ours_wins ? taken(ours_, ours, place) : taken(theirs_, theirs, place);
   }
 
-  /// `value` of one side as it is.
+  /// Returns `value` unchanged, and records its version in `older_` if needed.
   Json taken(const Document& side, const Json& value, const Pointer& place) {
     if (value.is_object()) {
       for (const auto& [name, member] : value.items()) (void)taken(side, member, place / name);

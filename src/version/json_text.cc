@@ -6,7 +6,7 @@ namespace godwit {
 
 Result<nlohmann::json> parse_json(std::string_view text) {
   bool too_deep = false;
-  // The parser itself needs no stack for depth; what it skips is never built.
+  // The parser is iterative, and never builds the values that this callback rejects.
   const auto keep = [&too_deep](int depth, nlohmann::json::parse_event_t, nlohmann::json&) {
     too_deep = too_deep || depth > kDeepestJson;
     return depth <= kDeepestJson;

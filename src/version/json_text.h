@@ -8,12 +8,12 @@
 
 namespace godwit {
 
-/// Deeper nesting is refused: who walks a document walks it by recursion.
+/// Maximum nesting depth. Bounds the stack use of code that walks a document recursively.
 inline constexpr int kDeepestJson = 64;
 
-/// A JSON text (RFC 8259). Of names that an object has twice the last one counts. Numbers keep what
-/// 64-bit integers and doubles hold.
-/// Failure: invalid_argument when it is none, or nested deeper than kDeepestJson.
+/// Parses JSON text (RFC 8259). For duplicate member names the last value wins. Numbers have the
+/// precision of 64-bit integers and doubles.
+/// Errors: invalid_argument for invalid JSON, or nesting deeper than kDeepestJson.
 [[nodiscard]] Result<nlohmann::json> parse_json(std::string_view text);
 
 }  // namespace godwit

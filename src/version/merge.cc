@@ -20,7 +20,7 @@ Result<void> check_size(const std::string& body, std::string_view whose) {
                                         " are merged");
 }
 
-/// What was made of some samples: a body with its version, or nothing more once it was refused.
+/// The result of a trial merge. `side` is absent if the merger failed.
 struct Made {
   std::optional<MergeSide> side;
   std::string text;  // the body, or the error
@@ -30,7 +30,7 @@ struct Made {
   }
 };
 
-/// Tries a merger's laws on samples.
+/// Checks the merge laws on sample inputs.
 class Trial {
  public:
   Trial(const Joiner& merger, const std::string& content_type)
@@ -86,7 +86,7 @@ Joiner joiner_of(Merger merger) {
 Result<MergeSide> call_merger(const Joiner& merger, const MergeInput& input) {
   GODWIT_CHECK(check_size(input.ours.body, "our body"));
   GODWIT_CHECK(check_size(input.theirs.body, "their body"));
-  // A callback is the user's: its exceptions end here, as a refusal.
+  // The merger may be user code, so convert its exceptions to errors.
   try {
     GODWIT_TRY(MergeSide merged, merger(input));
     GODWIT_CHECK(check_size(merged.body, "what was merged"));
@@ -161,7 +161,7 @@ std::optional<BrokenLaw> check_joiner(const Joiner& merger, const std::vector<Me
   return std::nullopt;
 }
 
-// "CHECKSUM VERSION", and " NOTE" where there is one.
+// The format is "CHECKSUM VERSION", followed by " NOTE" if there is a note.
 
 std::string to_record(const MergeSide& merged) {
   const std::string note = merged.note.empty() ? "" : " " + merged.note;

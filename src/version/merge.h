@@ -14,28 +14,30 @@
 
 namespace godwit {
 
-/// The largest body that is merged, and the largest that merging may make.
+/// Maximum size of each input and of the result of a merge.
 inline constexpr Bytes kLargestMergeBody = 4 * kMiB;
 
-/// A merger whose result can be merged again: a body, the newer version of both, and its note.
+/// A merger that returns a complete MergeSide (body, newer version and note), so that the result
+/// can be merged again.
 using Joiner = std::function<Result<MergeSide>(const MergeInput&)>;
 [[nodiscard]] Joiner joiner_of(Merger merger);
 
-/// Calls `merger` as all mergers are called.
-/// Failure: its own; invalid_argument when it throws; limit_exceeded when a body or the result is
-/// over kLargestMergeBody. Nothing is lost by any of them: both bodies are still there.
+/// Invokes `merger` with size limits and exception handling. Every merge goes through here.
+/// Errors: the merger's error; invalid_argument if the merger throws; limit_exceeded if an input or
+/// the result exceeds kLargestMergeBody. An error loses no data, because both inputs remain.
 [[nodiscard]] Result<MergeSide> call_merger(const Joiner& merger, const MergeInput& input);
 
-/// Mergers by name, the built-in ones to begin with (version/builtin_mergers.h says what each
-/// does): `json`, `join`, `counter`, `set`, `max`, `min`. Concurrency: as a value.
+/// A registry of mergers by name. Initially holds `json`, `join`, `counter`, `set`, `max` and `min`
+/// (see version/builtin_mergers.h). Thread safety: concurrent const access is safe.
 class Mergers {
  public:
   Mergers();
 
-  /// Failure: invalid_argument without a name or a merger; precondition_failed if it is taken.
+  /// Registers a merger. Errors: invalid_argument if `name` or `merger` is empty;
+  /// precondition_failed if the name is already registered.
   [[nodiscard]] Result<void> add(const std::string& name, Merger merger);
-  /// The merger, within the bounds of `call_merger`. Failure: invalid_argument, with the nearest
-  /// name.
+  /// Returns the named merger, wrapped in `call_merger`.
+  /// Errors: invalid_argument, with the closest valid name.
   [[nodiscard]] Result<Joiner> find(std::string_view name) const;
   [[nodiscard]] std::vector<std::string> names() const;
 
@@ -43,18 +45,19 @@ class Mergers {
   std::map<std::string, Joiner, std::less<>> mergers_;
 };
 
-/// `check_merger` of one that makes notes.
+/// Like `check_merger`, for a Joiner. Also compares the notes of the results.
 [[nodiscard]] std::optional<BrokenLaw> check_joiner(const Joiner& merger,
                                                     const std::vector<MergeSide>& samples,
                                                     const std::string& content_type);
 
-/// User metadata name of what merging must know of an object that it has made: see `to_record`.
+/// The user metadata key that holds a merged object's merge record. See `to_record`.
 inline constexpr const char* kMergedMetadata = "godwit-merged";
-/// What a merged object says of itself, so that it is merged again as what it was made of: its
-/// write is newer than that, which decides nothing. The writes of a group are in any order.
+/// Encodes the merge record of a result: its body checksum, version and note. The write that stores
+/// the result gets a newer version than the inputs, but later merges must use the recorded version,
+/// or the outcome would depend on the order in which replicas merge.
 [[nodiscard]] std::string to_record(const MergeSide& merged);
-/// `side`, an object with that record, as it was merged; as it is, where the record is of another
-/// body: somebody has written since.
+/// Returns `side` with the version and note from its merge `record`. Returns `side` unchanged if
+/// the record belongs to a different body, which means that the object was overwritten since.
 [[nodiscard]] MergeSide as_merged(MergeSide side, std::string_view record);
 
 }  // namespace godwit

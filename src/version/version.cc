@@ -16,7 +16,7 @@ std::unexpected<Error> no_version(std::string_view text) {
   return fail(Code::invalid_argument, "'" + std::string(text) + "' is not a version");
 }
 
-/// All of `text`, in lower-case hexadecimal.
+/// Parses all of `text` as lower-case hexadecimal. Returns false on failure.
 template <class T>
 bool read_hex(std::string_view text, T& value) {
   const bool lower = std::ranges::none_of(text, [](char c) { return c >= 'A' && c <= 'F'; });

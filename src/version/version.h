@@ -8,11 +8,12 @@
 
 namespace godwit {
 
-/// Region names: 1 to 64 of a-z, 0-9, '-', '_' and '.'; "" stands for nobody we know.
+/// Validates a region name: 1 to 64 characters from a-z, 0-9, '-', '_' and '.'. The empty name is
+/// reserved for external writes and is rejected.
 [[nodiscard]] Result<void> check_region(std::string_view region);
 
-/// The version of an object that carries none: of epoch 0, so that whatever was written through us
-/// is newer, and of the time that its store tells.
+/// Returns the version of an object that has no version metadata: the store's modification time
+/// with epoch 0, so that every write made through godwit is newer.
 [[nodiscard]] Version derived_version(WallTime modified);
 
 }  // namespace godwit
