@@ -11,16 +11,16 @@ constexpr unsigned kIdBits = 48;
 
 ReplicaId random_id(World& world) { return 1 + (world.random() >> (64 - kIdBits)); }
 
-/// What is committed together.
+/// The steps and reads of one group commit.
 struct Catalog::Batch {
   explicit Batch(const asio::any_io_executor& executor) : done(executor) {}
   std::vector<Step> steps;
   std::vector<Ended> ended;
-  std::vector<Read> reads;  ///< once the steps are on stable storage
+  std::vector<Read> reads;  ///< run after the steps are on stable storage
   kv::Durability durability = kv::Durability::later;
   Result<void> result;
-  ReplicaState self;       ///< after it
-  bool is_loaded = false;  ///< `pending` is of all intents
+  ReplicaState self;  ///< the state after the commit
+  bool is_loaded = false;  ///< the tables were reloaded, so `pending` lists all intents
   std::vector<PendingWrite> pending;
   bool is_done = false;
   Signal done;
@@ -44,7 +44,7 @@ Task<std::unique_ptr<Catalog>> Catalog::open(World& world, kv::Engine& engine,
   GODWIT_CO_TRY(auto database, co_await run_blocking(world, std::move(work)));
   auto catalog = std::unique_ptr<Catalog>(new Catalog(world, std::move(database)));
   catalog->tasks_.spawn(catalog->work());
-  // A new one tells its id to nobody before that is durable.
+  // Make a new replica's ID durable before any peer can see it.
   Step nothing = [](CatalogTables& /*tables*/, Changes& /*changes*/) -> Result<void> { return {}; };
   auto opened = co_await catalog->commit(std::move(nothing), kv::Durability::now);
   if (!opened) {
@@ -110,7 +110,7 @@ Task<Offer> Catalog::read_key(const std::string& key) {
 }
 
 Task<Known> Catalog::find(const std::string& key) const {
-  // What it was told first: if that ends meanwhile, the record is that of after it.
+  // Read the intent first: if it ends concurrently, the record read below includes its result.
   const auto pending = pending_.find(key);
   Known known;
   if (pending != pending_.end()) {
@@ -224,7 +224,8 @@ Result<void> Catalog::carry_out(Batch& batch) {
   if (!tables_) {
     GODWIT_TRY(tables_, CatalogTables::load(*database_, fresh_id_));
   }
-  // What fails on the way may have changed the state: then the rows tell what it is.
+  // A failed step may leave the tables half updated. Take them out, so that an error forces a
+  // reload from the database.
   auto tables = std::exchange(tables_, std::nullopt);
   if (!batch.reads.empty() && !is_synced_) batch.durability = kv::Durability::now;
   if (!batch.steps.empty() || batch.durability == kv::Durability::now) {

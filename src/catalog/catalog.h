@@ -16,39 +16,41 @@
 
 namespace godwit::catalog {
 
-/// Shorter than random numbers are: each row names some.
+/// Returns a random, nonzero replica ID. IDs have only 48 bits because every row stores several.
 [[nodiscard]] ReplicaId random_id(World& world);
 
-/// What is known of one key.
+/// The catalog's state for one key, including any write in flight.
 struct Known {
   Record record;
   StoredObject stored;
-  std::optional<Dot> pending;  ///< a write of this version was sent, and has not ended yet
-  Record change = {};          ///< see PendingWrite
-  StoredObject foreseen = {};  ///< the same
+  std::optional<Dot> pending;  ///< the version that an unfinished write is storing, if any
+  Record change = {};  ///< see PendingWrite
+  StoredObject foreseen = {};  ///< see PendingWrite
 };
-/// A key and what is known of it.
+/// A key and its catalog entry.
 struct Row {
   std::string key;
   Entry entry;
-  HybridTime gap_since = {};  ///< only from Catalog::gaps
+  HybridTime gap_since = {};  ///< when the gap arose; set only by Catalog::gaps
 };
 
-/// A CatalogTables that many coroutines use at once, durable in a database: what they ask for
-/// meanwhile becomes one batch, so that one sync serves all of them.
+/// The durable, asynchronous interface to CatalogTables. Concurrent calls are batched so that they
+/// share one fsync (group commit).
 ///
-/// Failure of all: the database's; then nothing of the call is known, but an intent that `finish`
-/// was to end stays. Concurrency: engine executor.
+/// Errors: all calls can fail with a database error. The call then has no effect; in particular, an
+/// intent that a failed `finish` should have ended remains.
+/// Thread safety: engine executor only.
 class Catalog {
  public:
-  /// One process at a time. Failure also: precondition_failed when another one has it open.
+  /// Opens or creates the catalog in `directory`.
+  /// Additional errors: precondition_failed if another process has the catalog open.
   [[nodiscard]] static Task<std::unique_ptr<Catalog>> open(World& world, kv::Engine& engine,
                                                            const std::string& directory);
   Catalog(Catalog&&) = delete;
   ~Catalog();
 
-  /// Runs `step` on the blocking pool, after all that were asked for before, and returns what it
-  /// yields once its changes are committed. `step`: Result<T>(CatalogTables&, Changes&).
+  /// `write` runs `step` on the blocking pool after all earlier steps, and returns its result once
+  /// the changes are committed. `step` has the signature Result<T>(CatalogTables&, Changes&).
   using Step = std::move_only_function<Result<void>(CatalogTables&, Changes&)>;
   template <class F, class R = std::invoke_result_t<F&, CatalogTables&, Changes&>>
   [[nodiscard]] asio::awaitable<R> write(F step, kv::Durability durability) {
@@ -63,41 +65,42 @@ class Catalog {
     co_return *std::move(result);
   }
   [[nodiscard]] Task<void> set(CatalogTables::Flag flag, bool value, kv::Durability durability);
-  /// As `write`, where nobody waits: `ended` is told on the executor whether it was committed.
+  /// `write_behind` is like `write`, but does not wait. It calls `ended` on the executor with the
+  /// result of the commit.
   using Ended = std::move_only_function<void(const Result<void>&)>;
   void write_behind(Step step, Ended ended);
-  /// What peers are told: it is durable when this returns. Rows after `after`, at most `most`.
+  /// Returns up to `most` feed rows after position `after`. Syncs first, so that peers only ever
+  /// see durable state.
   [[nodiscard]] Task<Page> read_feed(FeedPosition after, std::size_t most);
-  /// The same of one key.
+  /// Like `read_feed`, for a single key.
   [[nodiscard]] Task<Offer> read_key(const std::string& key);
-  /// Reads only what has been committed; waits for no write.
+  /// Returns the committed state of `key` without waiting for queued writes.
   [[nodiscard]] Task<Known> find(const std::string& key) const;
 
-  /// The same once the writes have ended that nobody waits for (`write_behind`).
+  /// Returns the entry of `key` after all queued writes, including those from `write_behind`.
   [[nodiscard]] Task<Entry> find_latest(const std::string& key);
 
-  /// Some keys that begin with `prefix` and of which something is known, behind `after`, in their
-  /// order; none: there are no more.
+  /// Returns the next batch of rows whose keys start with `prefix` and sort after `after`, in key
+  /// order. An empty result marks the end.
   [[nodiscard]] Task<std::vector<Row>> rows(const std::string& prefix,
                                             const std::string& after) const;
-  /// The keys of Gap::refused, or of Gap::held, behind `after`: at most `most`.
+  /// Returns up to `most` rows after `after` that have `gap`, which is Gap::refused or Gap::held.
   [[nodiscard]] Task<std::vector<Row>> gaps(Gap gap, const std::string& after,
                                             std::size_t most) const;
   [[nodiscard]] Task<std::optional<LastComparison>> last_comparison() const;
-  /// Keys with an intent, and what the store was told to show: after a restart, those of which
-  /// nobody knows what became of them.
+  /// Returns the unfinished intents by key. After a restart, these are the in-doubt writes.
   [[nodiscard]] const std::unordered_map<std::string, PendingWrite>& pending() const {
     return pending_;
   }
-  /// As of the last commit.
+  /// Returns the replica's state as of the last commit.
   [[nodiscard]] const ReplicaState& self() const { return self_; }
-  /// Returns after the next commit.
+  /// Waits for the next commit.
   [[nodiscard]] asio::awaitable<void> changed() { co_await changed_.wait(); }
-  /// Is cancelled then: for who waits for it no longer than so long.
+  /// Returns a token that is cancelled at the next commit, for use in a wait with a timeout.
   [[nodiscard]] CancelToken next_change();
-  /// Wakes all who wait for either.
+  /// Wakes all waiters of `changed` and `next_change`.
   void wake();
-  /// Ends what is in the background. No call may follow.
+  /// Commits queued work and stops the background task. No call may follow.
   [[nodiscard]] Task<void> close();
 
  private:
@@ -115,8 +118,8 @@ class Catalog {
   World& world_;
   std::unique_ptr<kv::Database> database_;
   ReplicaId fresh_id_;
-  std::optional<CatalogTables> tables_;  ///< on the blocking pool; none: to be loaded
-  bool is_synced_ = true;                ///< the same; all that was written is on stable storage
+  std::optional<CatalogTables> tables_;  ///< blocking pool only; empty: must be reloaded
+  bool is_synced_ = true;  ///< blocking pool only; all writes are on stable storage
   ReplicaState self_;
   std::unordered_map<std::string, PendingWrite> pending_;
   std::shared_ptr<Batch> next_;

@@ -3,7 +3,7 @@
 #include "base/described.h"
 #include "catalog/rules.h"
 
-/// How dots and clocks are packed, in rows and between nodes.
+/// The binary encoding of dots and clocks, for catalog rows and for the peer protocol.
 namespace godwit {
 
 namespace catalog {

@@ -37,7 +37,8 @@ bool read_versions(Unpacker& row, std::vector<Version>& versions) {
   return !row.is_broken();
 }
 
-// Rows end where the rest is as usual: most have no gap and no epoch, and were written once.
+// Trailing fields with default values are omitted. Most rows have no gap or epoch, and their key
+// was written only once.
 
 bool has_epochs(const std::vector<Version>& versions) {
   return std::ranges::any_of(versions, [](const Version& each) { return each.epoch != 1; });
@@ -70,7 +71,7 @@ std::string encode(const ReplicaState& self) {
 
 std::string encode(const Entry& entry) {
   const Record& record = entry.record;
-  // The context of a record covers its versions: their dots need not be said twice.
+  // A record's context always covers its versions, so omit their dots.
   std::vector<Dot> beyond;
   std::ranges::copy_if(record.context.dots(), std::back_inserter(beyond), [&](const Dot& dot) {
     return std::ranges::find(record.versions, dot, &Version::dot) == record.versions.end();
@@ -165,7 +166,7 @@ std::string gap_key(Gap gap, std::string_view key) {
 }
 
 kv::Range rows_below(const std::string& prefix, const std::string& after) {
-  // No key has this byte: they are UTF-8.
+  // Keys are UTF-8, which never contains the byte 0xff.
   return {.first = std::max(prefix, after + '\0'), .end = prefix + '\xff'};
 }
 
@@ -187,7 +188,7 @@ void Changes::erase_once(const std::string& key) {
   const auto known = rows_.find(key);
   const bool is_new = known != rows_.end() && known->second.is_changed;
   if (is_new) {
-    rows_.erase(known);  // of this very batch
+    rows_.erase(known);  // the put is in this batch
   } else {
     rows_[key] = {.value = std::nullopt, .is_changed = true, .is_once = true};
   }

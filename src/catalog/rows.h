@@ -11,30 +11,29 @@
 #include "godwit/status.h"
 #include "kv/database.h"
 
-/// What the catalog keeps in its database, row by row. Numbers in keys are big-endian, so that rows
-/// come in their order.
+/// The catalog's database schema. Numbers in keys are big-endian, so rows sort numerically.
 ///
-///   s              what the replica knows of itself and its peers: ReplicaState
-///   r KEY          what it knows of a key: Entry
-///   f POSITION     the feed: the key that has this position
-///   t POSITION     the key of that position was removed: to be collected when all peers have heard
-///   i NUMBER       a write on its way to the store: Intent
-///   x KEY          since when the store cannot hold its object: Gap::refused
-///   h KEY          since when its removal by others waits for a person: Gap::held
-///   c              what the last comparison of the store has found: LastComparison
+///   s              the state of the replica and its peers: ReplicaState
+///   r KEY          the state of a key: Entry
+///   f POSITION     the change feed: the key that changed at this position
+///   t POSITION     a tombstone, collected once all peers have read past this position
+///   i NUMBER       an unfinished write to the store: Intent
+///   x KEY          since when the store has rejected the object: Gap::refused
+///   h KEY          since when an external delete has awaited review: Gap::held
+///   c              the result of the store's last comparison: LastComparison
 namespace godwit::catalog {
 
-/// Changes whenever rows of an older program would be misread.
+/// The schema version. Increment it whenever rows written by an older release would be misread.
 inline constexpr std::uint32_t kFormat = 2;
 
-/// A position in the feed. Its upper 48 bits are the time at which the key came there (HybridTime),
-/// so that a position tells how old a change is.
+/// A position in the change feed. The upper 48 bits are the time of the change (HybridTime), so a
+/// position also gives the change's age.
 using FeedPosition = std::uint64_t;
 
-/// Behind all rows: a page from here on tells where the feed ends.
+/// A position after all rows. Reading a page from here returns the feed's end position.
 inline constexpr FeedPosition kEndOfFeed = ~FeedPosition{0} - 1;
 
-/// Of `ReplicaState::read_from` or `read_by`; 0 for a peer that is not there.
+/// Returns the position of `peer` in `ReplicaState::read_from` or `read_by`, or 0 if absent.
 [[nodiscard]] inline FeedPosition position_of(const std::map<ReplicaId, FeedPosition>& positions,
                                               ReplicaId peer) {
   const auto found = positions.find(peer);
@@ -43,40 +42,39 @@ inline constexpr FeedPosition kEndOfFeed = ~FeedPosition{0} - 1;
 
 struct ReplicaState {
   ReplicaId id = 0;
-  std::uint64_t counter = 0;  ///< of the last write that was begun
+  std::uint64_t counter = 0;  ///< counter of the last local write that was begun
   Clock clock;
-  Clock seen_in_records;  ///< covers the dots of all records, which may know more than `clock`
-  FeedPosition last = 0;  ///< the newest position
-  std::map<ReplicaId, FeedPosition> read_from;  ///< how far it has read the feeds of its peers
-  std::map<ReplicaId, FeedPosition> read_by;    ///< how far they have read its own
-  bool is_paused = false;    ///< it takes writes, and exchanges nothing with its peers
-  bool is_complete = false;  ///< it knows all that the store had when they met first
-  /// It has read the feeds of all others since it is new: see replica/newcomer.h.
+  Clock seen_in_records;  ///< covers the dots of all records, and so may be ahead of `clock`
+  FeedPosition last = 0;  ///< the newest feed position
+  std::map<ReplicaId, FeedPosition> read_from;  ///< how far this replica has read each peer's feed
+  std::map<ReplicaId, FeedPosition> read_by;  ///< how far each peer has read this replica's feed
+  bool is_paused = false;  ///< accepts local writes, but does not replicate
+  bool is_complete = false;  ///< the store's pre-existing objects have all been recorded
+  /// True once a new replica has read the feeds of all its peers. See replica/newcomer.h.
   bool may_vote = false;
-  /// Of each peer in `read_by` that lacks something: the position of the oldest change that it has
-  /// not read. Not in the row.
+  /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
-  std::uint64_t refused = 0;  ///< keys of Gap::refused. Not in the row
-  std::uint64_t held = 0;     ///< the same of Gap::held
+  std::uint64_t refused = 0;  ///< number of keys with Gap::refused; not persisted
+  std::uint64_t held = 0;  ///< number of keys with Gap::held; not persisted
   bool operator==(const ReplicaState&) const = default;
 };
 
-/// Why a store shows no object, although the record has a version.
+/// Why a store has no object for a key although the key's record has a version.
 enum class Gap : std::uint8_t {
-  none,     ///< it shows it
-  refused,  ///< it cannot hold it under this key
-  kept,     ///< others have removed it there, and it stays in the other stores
-  held      ///< the same, until a person has said whether it goes everywhere
+  none,  ///< no gap: the store holds the object
+  refused,  ///< the store cannot hold an object under this key
+  kept,  ///< deleted externally from this store, and kept in the other stores
+  held  ///< like `kept`, until an operator decides whether to propagate the delete
 };
 
-/// The object of a key, as its store has told it last.
+/// The attributes of a key's object, as last reported by the store.
 struct StoredObject {
   Bytes size = 0;
-  std::string etag;  ///< "": not known, or there is none
+  std::string etag;  ///< empty if unknown, or if there is no object
   Gap gap = Gap::none;
-  std::string refusal = {};  ///< of Gap::refused: what the store has said
-  /// The part sizes that an S3 client used (transfer::cuts_of). Copies use them too, and so get the
-  /// same ETag. Empty: not known.
+  std::string refusal = {};  ///< for Gap::refused: the store's error message
+  /// The part sizes of the client's multipart upload (transfer::cuts_of), or empty if unknown.
+  /// Copies use the same sizes, so that they get the same ETag.
   std::vector<Bytes> cuts = {};
   [[nodiscard]] bool is_removed() const { return gap == Gap::kept || gap == Gap::held; }
   bool operator==(const StoredObject&) const = default;
@@ -85,24 +83,25 @@ struct StoredObject {
 struct Entry {
   Record record;
   FeedPosition position = 0;
-  StoredObject stored;  ///< for the version that readers get
-  /// The key has had a version here, one or another, at least since it had this position.
+  StoredObject stored;  ///< describes the version that readers get
+  /// The key has existed here without interruption at least since this feed position.
   FeedPosition exists_since = 0;
 };
 
-/// What will be known of a key once the store has carried out what it was told.
+/// A write-ahead record of a store write: the change to apply to the catalog if the write succeeds.
 struct Intent {
   std::string key;
-  std::uint64_t number = 0;  ///< of its row
-  /// Of a write of this replica. Absent: the store gets what a peer has offered.
+  std::uint64_t number = 0;  ///< the number in the row's key
+  /// The dot of a local write. Absent if the write copies a version from a peer.
   std::optional<Dot> own;
-  /// Own: the version that is put, if it is no removal, and what it replaces. Else: the offer.
+  /// For a local write: the new version (none for a delete) and the context that it replaces. For a
+  /// copy: the peer's record.
   Record change;
-  Dot shows;  ///< what the store shows then; of counter 0: no object
-  /// The cuts of an S3 client's object; of an upload also its ETag, since S3 stores it unstamped.
+  Dot shows;  ///< the version in the store after the write; counter 0 means no object
+  /// The expected part sizes of an S3 client's object. For a multipart upload also the expected
+  /// ETag, because S3 stores that object without version metadata.
   StoredObject foreseen = {};
-  /// What is known of the key, which stays as it is until then. Not in the row: absent after a
-  /// restart.
+  /// A cache of the key's entry, which cannot change while the intent exists. Not persisted.
   std::optional<Entry> entry = {};
 };
 
@@ -110,7 +109,7 @@ struct Intent {
 [[nodiscard]] std::string encode(const Entry& entry);
 [[nodiscard]] std::string encode(const Intent& intent);
 [[nodiscard]] std::string encode(const LastComparison& comparison);
-/// Failure: corrupted; unsupported for the rows of another program.
+/// Errors: corrupted; unsupported if the row has a different schema version.
 [[nodiscard]] Result<ReplicaState> decode_self(std::string_view row);
 [[nodiscard]] Result<Entry> decode_entry(std::string_view text);
 [[nodiscard]] Result<Intent> decode_intent(std::string_view text);
@@ -122,14 +121,14 @@ inline const std::string kComparisonKey = "c";
 [[nodiscard]] std::string intent_key(std::uint64_t number);
 [[nodiscard]] std::string feed_key(FeedPosition position);
 [[nodiscard]] std::string removed_key(FeedPosition position);
-/// Of Gap::refused and Gap::held.
+/// REQUIRES: `gap` is Gap::refused or Gap::held.
 [[nodiscard]] std::string gap_key(Gap gap, std::string_view key);
-/// The rows that begin with `prefix`, behind `after`.
+/// Returns the range of rows whose keys start with `prefix` and sort after `after`.
 [[nodiscard]] kv::Range rows_below(const std::string& prefix, const std::string& after);
-/// The number in a key of the kinds i, f and t.
+/// Returns the number in the key of an i, f or t row.
 [[nodiscard]] std::uint64_t number_of(std::string_view row_key);
 
-/// Changes of one atomic batch, which reads what it has written. Blocks: on the blocking pool.
+/// An atomic write batch that can read its own writes. Reads block, so use the blocking pool.
 class Changes {
  public:
   explicit Changes(kv::Database& database) : database_(database) {}
@@ -137,20 +136,21 @@ class Changes {
   [[nodiscard]] Result<std::optional<std::string>> get(const std::string& key) const;
   void put(const std::string& key, std::string value) { rows_[key] = {std::move(value), true}; }
   void erase(const std::string& key) { rows_[key] = {std::nullopt, true}; }
-  /// Of a row that is put once and never again: nothing is left of both as soon as they meet.
+  /// Deletes a row that was put exactly once. The put and the delete cancel out without leaving a
+  /// tombstone (RocksDB's SingleDelete).
   void erase_once(const std::string& key);
-  /// All of them. None may follow.
+  /// Returns all changes as a database batch. The object must not be used afterwards.
   [[nodiscard]] kv::Batch take_batch();
 
  private:
   struct Row {
-    std::optional<std::string> value;  ///< absent: there is none
+    std::optional<std::string> value;  ///< absent: the row does not exist
     bool is_changed = false;
     bool is_once = false;  ///< see kv::Batch::erase_once
   };
 
   kv::Database& database_;
-  /// What was read is not read again. In order: rows that are neighbours are written faster.
+  /// Changed rows and cached reads. Sorted, because adjacent rows are written faster.
   mutable std::map<std::string, Row> rows_;
 };
 

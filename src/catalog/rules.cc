@@ -65,7 +65,7 @@ Merged merge(const Record& old, const Clock& known, const Record& offer) {
   for (const Version& each : offer.versions) {
     if (holds(old.versions, each.dot)) continue;
     if (known.covers(each.dot)) {
-      merged.is_stale = true;  // known here, and not held any more
+      merged.is_stale = true;  // seen here before, and since replaced
     } else {
       merged.versions.push_back(each);
     }

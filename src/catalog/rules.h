@@ -9,39 +9,39 @@
 #include "godwit/types.h"
 #include "godwit/version.h"
 
-/// How replicas that all take writes agree, removals included, without tombstones that must be
-/// kept. These are the rules alone, as pure functions; tests/model/catalog.py is the same with a
-/// checker, and docs/how-it-works.md ("How the stores agree") explains them with a timeline.
+/// The rules by which writable replicas converge, deletes included, without permanent tombstones.
+/// All functions are pure. tests/model/catalog.py has the same rules with a model checker, and
+/// docs/how-it-works.md explains them with a timeline.
 ///
-/// Each write has a unique id, its Dot. A replica's catalog is a durable table of one Record for
-/// each key, and one Clock, a version vector. The one invariant: if the clock covers a dot, the
-/// replica holds that write, or one that has replaced it.
+/// Each write has a unique ID, its Dot. A replica's catalog durably stores one Record per key and
+/// one Clock, a version vector. The invariant: if the clock covers a dot, the replica holds that
+/// write or a write that replaced it.
 /// Source: Goncalves, Almeida, Baquero, Fonte: "DottedDB: Anti-Entropy without Merkle Trees,
 /// Deletes without Tombstones", SRDS 2017.
 namespace godwit::catalog {
 
-/// Random, so that no two are alike, and a restored backup of a replica gets another one.
+/// A random, unique replica ID. A replica that is restored from a backup gets a new ID.
 using ReplicaId = std::uint64_t;
 
-/// The name of one write: the `counter`th of a replica, from 1.
+/// The ID of a write: the originating replica and its write counter, which starts at 1.
 struct Dot {
   ReplicaId replica = 0;
   std::uint64_t counter = 0;
   auto operator<=>(const Dot&) const = default;
 };
 
-/// One number for each replica: all its dots up to there are covered.
+/// A version vector. For each replica, it covers all dots up to one counter.
 class Clock {
  public:
   [[nodiscard]] std::uint64_t of(ReplicaId replica) const;
   [[nodiscard]] bool covers(const Dot& dot) const { return dot.counter <= of(dot.replica); }
   [[nodiscard]] bool covers(const Clock& other) const;
-  /// How many dots of `other` this one does not cover.
+  /// Returns the number of dots that `other` covers and this clock does not.
   [[nodiscard]] std::uint64_t lacks_of(const Clock& other) const;
-  /// Covers `dot` and all before it from now on, beside what it covers.
+  /// Extends the clock to cover `dot` and all earlier dots of the same replica.
   void raise(const Dot& dot);
   void join(const Clock& other);
-  /// The last dot of each replica, ordered by replica.
+  /// Returns the highest covered dot of each replica, sorted by replica.
   [[nodiscard]] std::span<const Dot> dots() const { return dots_; }
   [[nodiscard]] bool empty() const { return dots_.empty(); }
   bool operator==(const Clock&) const = default;
@@ -50,49 +50,51 @@ class Clock {
   std::vector<Dot> dots_;
 };
 
-/// What a write has put: a version of its key.
+/// A version of a key, created by one put.
 struct Version {
   Dot dot;
   HybridTime time;
-  std::uint32_t epoch = 1;  ///< of the primary that took it, under primary_wins; else always 1
+  std::uint32_t epoch = 1;  ///< under primary_wins, the epoch of the accepting primary; otherwise 1
   auto operator<=>(const Version&) const = default;
 };
 
-/// What a replica knows of a key.
+/// A replica's causal state for one key.
 struct Record {
-  std::vector<Version> versions;  ///< that no write has replaced, ordered by dot
-  /// What was replaced, or is in `versions`, beyond what the replica's clock tells.
+  std::vector<Version> versions;  ///< concurrent versions that no write has replaced, sorted by dot
+  /// The causal context: covers the current and replaced versions that the replica's clock does
+  /// not.
   Clock context;
   bool operator==(const Record&) const = default;
 };
 
-/// All dots of a key that a replica with `clock` knows, whether held or replaced.
+/// Returns all dots of the key, current or replaced, that a replica with `clock` has seen.
 [[nodiscard]] Clock seen(const Record& record, const Clock& clock);
 
-/// The record once a write has taken effect, which replaces all that `context` covers.
-/// `time`: absent for a removal.
+/// Returns the record after a write that replaces all versions covered by `context`. `time` is
+/// absent for a delete.
 [[nodiscard]] Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> time,
                                  const Clock& context, std::uint32_t epoch = 1);
 
 struct Merged {
   std::vector<Version> versions;
-  /// The other side offers what was replaced here: it must hear of that.
+  /// True if the peer offered a version that was already replaced here. The peer must be notified.
   bool is_stale = false;
 };
-/// What stays of both sides' versions. `known`: `seen` of the own side. `offer.context`: that of
-/// the other one.
+/// Returns the versions that survive merging a peer's `offer` into the local record `old`. `known`
+/// is `seen()` of the local record, and `offer.context` is `seen()` of the peer's record.
 [[nodiscard]] Merged merge(const Record& old, const Clock& known, const Record& offer);
 
-/// What two replicas know of a key together. Each `context` is all that is known there.
+/// Merges two replicas' records of a key. Each `context` must be complete, as from `seen()`.
 [[nodiscard]] Record join(const Record& one, const Record& other);
-/// Whether `offer` changes the versions of a replica that has `known`. Contexts: as of `join`.
+/// Returns true if merging `offer` would change the versions of `known`. Contexts as for `join`.
 [[nodiscard]] bool is_news(const Record& offer, const Record& known);
 
-/// The version that readers get, the same at every replica; null where there is none.
-/// last_write_wins: the latest, of equal times the greater dot. first_write_wins: the other end of
-/// that order. primary_wins: the latest of the highest epoch. `merge` and `manual` show the latest.
-/// A rule for reading only: losers stay in the record. A write that has seen only the winner may
-/// replace it, and then the loser is all that is left of the key.
+/// Returns the version that readers get, which is the same at every replica, or null if `versions`
+/// is empty. last_write_wins, merge and manual pick the latest time, with the greater dot breaking
+/// ties. first_write_wins picks the opposite end of that order. primary_wins picks the latest
+/// version of the highest epoch.
+/// The choice affects only reads, and the losers stay in the record. If a write that saw only the
+/// winner replaces it, a loser can become the key's only version.
 [[nodiscard]] const Version* chosen(ConflictPolicy policy, std::span<const Version> versions);
 
 }  // namespace godwit::catalog

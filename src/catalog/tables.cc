@@ -8,13 +8,13 @@
 namespace godwit::catalog {
 namespace {
 
-/// Of the feed: more than a position and the longest key.
+/// An upper bound on the size of a feed row: a position plus the longest key.
 constexpr Bytes kLongestRow = 2 * kKiB;
 
-/// The first key behind all that begin with `kind`.
+/// Returns the first key after all keys that start with `kind`.
 std::string end_of(char kind) { return {static_cast<char>(kind + 1)}; }
 
-/// `visit`: Result<void>(const kv::Row&).
+/// `visit` has the signature Result<void>(const kv::Row&).
 template <class Visit>
 Result<void> for_each_row(kv::Database& database, kv::Range range, const Visit& visit) {
   while (true) {
@@ -113,7 +113,7 @@ Result<void> CatalogTables::finish(Changes& changes, const std::string& key,
     return note_stored(changes, key, *stored);
   }
   if (intent.own->replica == self_.id) under_way_.erase(intent.own->counter);
-  // One that the store has not taken was told to nobody: its dot names nothing.
+  // The clock may cover the dot even if the write failed, because no peer has seen that dot.
   know(*intent.own);
   if (!stored) return {};
   return finish_applied(changes, intent, *stored);
@@ -168,15 +168,15 @@ Result<void> CatalogTables::note_read_by(ReplicaId peer, FeedPosition position) 
   return find_missing(peer);
 }
 
-/// The first row of the feed that a peer has not read. From then on until it reads further, a key
-/// that is written again has been missing there since that row all the same.
+/// Records the first feed position that `peer` has not read. The position is kept until the peer
+/// reads further, so that rewriting a key does not reduce the reported lag.
 Result<void> CatalogTables::find_missing(ReplicaId peer) {
   self_.missing.erase(peer);
   const FeedPosition read_by = self_.read_by[peer];
   if (read_by >= self_.last) return {};
   const kv::Range next{.first = feed_key(read_by + 1), .end = end_of('f'), .most = 1};
   GODWIT_TRY(const auto rows, database_->scan(next));
-  // A row that is not written yet is of this moment.
+  // If no row is found, the row is still uncommitted and so has the newest position.
   self_.missing[peer] = rows.empty() ? self_.last : number_of(rows.front().key);
   return {};
 }
@@ -234,8 +234,8 @@ Result<Entry> CatalogTables::find(const Changes& changes, const std::string& key
   return row ? decode_entry(*row) : Entry{};
 }
 
-/// Own dots are known below the oldest write that is under way; those of others one after the
-/// other, or by their clock.
+/// Advances the clock for `dot`. Local dots are covered up to the oldest write in flight. A remote
+/// dot is covered only if it is the next in sequence; gaps close when the peer's clock is joined.
 void CatalogTables::know(const Dot& dot) {
   if (dot.replica != self_.id) {
     if (dot.counter == self_.clock.of(dot.replica) + 1) self_.clock.raise(dot);
@@ -251,7 +251,7 @@ Result<void> CatalogTables::keep(Changes& changes, const std::string& key, Recor
   return {};
 }
 
-/// Keeps the rows of the gaps that wait for a person, and their numbers.
+/// Updates the rows and counts of the gaps that await review.
 void CatalogTables::note_gap(Changes& changes, const std::string& key, const StoredObject& before,
                              const StoredObject& now) {
   if (before.gap == now.gap) return;
@@ -277,7 +277,7 @@ void CatalogTables::replace(Changes& changes, const std::string& key, const Entr
   }
   note_gap(changes, key, old.stored, stored);
   self_.seen_in_records.join(record.context);
-  // What the clock says anyway need not be said again.
+  // Omit the dots that the replica's clock already covers.
   Clock beyond;
   for (const Dot& dot : record.context.dots()) {
     if (!self_.clock.covers(dot)) beyond.raise(dot);

@@ -11,90 +11,94 @@
 
 namespace godwit::catalog {
 
-/// A key of a feed, as its replica knows it.
+/// One row of a change feed: a key and its state at the replica that offers it to peers.
 struct Offer {
   std::string key;
-  Record record;  ///< `context`: all that is known of the key; in a Page, beyond its clock
+  Record record;  ///< `context` is complete, except in a Page, where it omits the page's `clock`
   FeedPosition position = 0;
   StoredObject stored;
 };
 
-/// Some rows of a feed, and what the replica knew when they were read.
+/// A page of a change feed, with the replica's clock at the time of the read.
 struct Page {
   std::vector<Offer> offers;
-  FeedPosition end = 0;  ///< whoever has taken all of them has read the feed up to here
-  bool is_last = false;  ///< the feed ends here: only then `clock` may be joined
+  FeedPosition end = 0;  ///< the reader's feed position after applying all `offers`
+  bool is_last = false;  ///< the feed ends here; only then may the reader join `clock`
   Clock clock;
 };
 
-/// A write that was sent to the store. `shows`: the version there afterwards; absent: it has ended.
+/// A write that was sent to the store. `shows` is the version that the store holds after the write,
+/// or absent if the intent has ended.
 struct PendingWrite {
   std::string key;
   std::optional<Dot> shows;
-  Record change = {};  ///< what else is known of the key where it has landed, as a peer's offer
+  Record change = {};  ///< the catalog change if the write is applied, in the form of an offer
   StoredObject foreseen = {};  ///< see Intent
 };
 
-/// What a replica knows, and how it changes: the class `Node` of tests/model/catalog.py over rows
-/// of a database. Each call changes `self` and adds its rows to `changes`; whoever calls it writes
-/// them (see Catalog). After a write that failed, `load` it anew.
+/// The state and the transitions of a replica's catalog: the class `Node` of tests/model/catalog.py
+/// on top of a database. Each call updates `self` and adds rows to `changes`, which the caller
+/// commits (see Catalog). After a failed commit, `load` the tables again.
 ///
-/// Failure of all: what the database says; corrupted. All calls block, one at a time.
+/// Errors of all calls: database errors; corrupted. Calls block and must not run concurrently.
 class CatalogTables {
  public:
-  /// Of an empty database: a new replica, `fresh_id`.
+  /// Loads the tables. An empty database becomes a new replica with the ID `fresh_id`.
   [[nodiscard]] static Result<CatalogTables> load(kv::Database& database, ReplicaId fresh_id);
 
-  /// Begins a write of the key, which has no intent yet: this one must be durable before the store
-  /// hears of it. `time`: absent for a removal. `context`: what the writer has read; absent: all
-  /// that is known here. `epoch`: see Version; it is raised to that of the versions that it finds.
+  /// Creates the intent for a local write. Make the intent durable before writing to the store.
+  /// `time` is absent for a delete. `context` is what the writer has read, and defaults to
+  /// everything that this replica has seen. `epoch` is raised to the highest epoch of the key's
+  /// versions.
+  /// REQUIRES: the key has no intent.
   [[nodiscard]] Result<Intent> begin(Changes& changes, const std::string& key,
                                      std::optional<HybridTime> time, std::optional<Clock> context,
                                      std::uint32_t epoch = 1, StoredObject foreseen = {});
-  /// The same of bringing the store what a peer has offered; it will show `shows`.
+  /// Creates the intent for copying version `shows` of a peer's `offer` to the store.
   void begin_copy(Changes& changes, const std::string& key, Record offer, const Dot& shows);
-  /// The intent of the key has ended: the store shows `stored` since; absent: it certainly never
-  /// carries it out.
+  /// Ends the key's intent. `stored` describes the object that the store now holds, or is absent if
+  /// the write was not applied and never will be.
   [[nodiscard]] Result<void> finish(Changes& changes, const std::string& key,
                                     const std::optional<StoredObject>& stored);
-  /// Takes in what a peer knows of a key that has no intent. `offer.context`: all that it knows of
-  /// the key.
+  /// Merges a peer's record into the key's record.
+  /// REQUIRES: the key has no intent, and `offer.context` is complete.
   [[nodiscard]] Result<void> take(Changes& changes, const std::string& key, const Record& offer);
-  /// The store shows the same version as before, and tells it so now.
+  /// Updates the stored attributes of the key without changing its version.
   [[nodiscard]] Result<void> note_stored(Changes& changes, const std::string& key,
                                          const StoredObject& stored);
-  /// The feed of `peer` has been read up to there. `clock`: of a page that reached its end.
+  /// Records that the feed of `peer` was read up to `position`. Pass the page's `clock` only if the
+  /// page was the last of the feed.
   void advance(ReplicaId peer, FeedPosition position, const Clock* clock);
-  /// `peer` has this feed up to there.
+  /// Records that `peer` has read this replica's feed up to `position`.
   [[nodiscard]] Result<void> note_read_by(ReplicaId peer, FeedPosition position);
-  /// What is known is out of date, so that counters would be used twice: from now on this is
-  /// another replica, whose feed all peers read from the start. What it missed meanwhile, and they
-  /// have forgotten since, they tell it then.
+  /// Gives the replica a new ID, because its catalog is outdated and would reuse counters. Peers
+  /// then read its feed from the start, and respond to stale offers with the deletes that they have
+  /// already garbage-collected.
   void renew(ReplicaId id);
   using Flag = bool ReplicaState::*;
   void set(Flag flag, bool value) { self_.*flag = value; }
-  /// A peer that has left the group: if it returns, its feed is read from the start.
+  /// Forgets a peer that left the group. If the peer returns, its feed is read from the start.
   void forget(ReplicaId peer);
-  /// Drops what is known of removed keys that all `peers` have heard of.
+  /// Garbage-collects the tombstones that all `peers` have read.
   [[nodiscard]] Result<void> collect(Changes& changes, const std::vector<ReplicaId>& peers);
 
-  // What was written before: none of these sees `changes` that are still to be written.
+  // The following readers see only committed rows, not uncommitted `changes`.
 
-  /// Rows of the feed after `after`, at most `most` of them.
+  /// Returns up to `most` feed rows after position `after`.
   [[nodiscard]] Result<Page> page(FeedPosition after, std::size_t most) const;
 
   [[nodiscard]] const ReplicaState& self() const { return self_; }
   [[nodiscard]] const std::map<std::string, Intent>& intents() const { return intents_; }
-  /// What has become of them since this was called last, or since `load`, in order.
+  /// Returns, in order, the intents that began or ended since the last call or since `load`.
   [[nodiscard]] std::vector<PendingWrite> take_pending() { return std::exchange(pending_, {}); }
-  /// Positions that are given out from now on are not before this.
+  /// Sets the lower bound for new feed positions.
   void set_time(HybridTime now) { now_ = now; }
-  /// Adds the row of `self`, which belongs into each batch.
+  /// Adds the row for `self`. Call this for every batch.
   void save(Changes& changes) const { changes.put(kSelfKey, encode(self_)); }
 
-  /// What is known of a key, `changes` included.
+  /// Returns the entry of `key`, including uncommitted `changes`.
   [[nodiscard]] static Result<Entry> find(const Changes& changes, const std::string& key);
-  /// Makes the record of a key what it is told to be, and the key the newest of the feed.
+  /// Overwrites the record of `key` and moves the key to the end of the feed.
   [[nodiscard]] Result<void> keep(Changes& changes, const std::string& key, Record record);
 
  private:
@@ -116,7 +120,7 @@ class CatalogTables {
   std::map<std::string, Intent> intents_;  ///< by key
   std::uint64_t last_intent_ = 0;
   std::vector<PendingWrite> pending_;
-  std::set<std::uint64_t> under_way_;  ///< counters of own writes among `intents_`
+  std::set<std::uint64_t> under_way_;  ///< counters of the local writes in `intents_`
   HybridTime now_;
 };
 
