@@ -7,7 +7,7 @@ namespace {
 
 constexpr std::string_view kFolder = ".godwit/conflicts/";
 constexpr std::string_view kResolved = "-resolved";
-/// User metadata name of the key of an archived object whose name is cut.
+/// The user metadata key that holds the full key of an entry whose name was truncated.
 constexpr const char* kKeyMetadata = "godwit-key";
 
 std::string place_of_name(const std::string& name) { return std::string(kFolder) + name; }
@@ -47,7 +47,7 @@ std::string place_of(const catalog::Dot& dot, std::string_view mark, const std::
   std::string place = place_of_name(folder + std::string(mark) + "/" + key);
   if (place.size() <= kLongestKey) return place;
   place.resize(kLongestKey);
-  // Between two characters.
+  // Do not end in the middle of a UTF-8 character.
   while ((static_cast<unsigned char>(place.back()) & 0x80U) != 0) place.pop_back();
   return place;
 }
@@ -67,7 +67,7 @@ bool is_resolved(std::string_view name) {
 }
 
 void note_key(const std::string& key, PutOptions& copy) {
-  copy.modified.reset();  // a listing tells since when it is kept
+  copy.modified.reset();  // so that listings show when the entry was archived
   if (is_cut(key)) copy.metadata.user[kKeyMetadata] = key;
 }
 

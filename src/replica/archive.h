@@ -7,48 +7,49 @@
 #include "godwit/types.h"
 #include "replica/replica.h"
 
-/// The conflict archive: versions that have lost a conflict, each in a store that had it, as
-/// `.godwit/conflicts/DOT/KEY`, until somebody restores or drops it.
+/// The conflict archive. A store keeps each version that lost a conflict under
+/// `.godwit/conflicts/DOT/KEY` until the version is restored or dropped.
 namespace godwit::replica {
 
-/// One object in it.
+/// An entry of the conflict archive.
 struct Archived {
-  std::string name;  ///< "DOT/KEY"; a long one is cut
+  std::string name;  ///< "DOT/KEY"; truncated if too long
   std::string key;
-  Version version;  ///< of epoch 0 where others have written it
+  Version version;  ///< epoch 0 for an external write
   Bytes size = 0;
   WallTime kept_since{};
 };
 
-/// Where the body of a version is kept. A key that would be too long so is cut.
+/// Returns the archive key for version `dot` of `key`, truncated to the maximum key length.
 [[nodiscard]] std::string archive_key(const catalog::Dot& dot, const std::string& key);
-/// The same of one that a person has had replaced: it is kept, and waits for nobody.
+/// Like `archive_key`, for a version that an operator's action replaced. Such a version is kept but
+/// needs no review.
 [[nodiscard]] std::string resolved_key(const catalog::Dot& dot, const std::string& key);
 [[nodiscard]] bool is_resolved(std::string_view name);
-/// Makes an archived copy tell its key, where its name cannot.
+/// Prepares the options of an archive copy. Saves `key` in the metadata if the name is truncated.
 void note_key(const std::string& key, PutOptions& copy);
 
-/// What the store of a replica keeps beyond the name `start_after`, in the order of names. Cost: a
-/// listing, and a look at each.
+/// Returns up to `most` archive entries after the name `start_after`, in name order.
+/// Cost: a listing, and a HEAD per entry.
 [[nodiscard]] Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
                                                        const std::string& start_after,
                                                        std::size_t most);
-/// The first names alone, but for those that are resolved. Cost: a page of a listing.
+/// Returns the names of the unresolved entries on the first page of the archive. Cost: one LIST.
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
-/// The key of what is kept as `name`. Failure: not_found.
+/// Returns the original key of the entry `name`. Errors: not_found.
 [[nodiscard]] Task<std::string> archived_key(const Context& context, Store& store,
                                              const std::string& name);
-/// Has `writer` write what `store` keeps as `name`, as the newest version of its key. It is kept no
-/// longer, but what it replaces is. `replaced`: as PutRequest. Failure: not_found; those of
-/// `Replica::put`.
+/// Writes the entry `name` of `store` through `writer` as the newest version of its key, and
+/// deletes the entry. The replaced object is archived in turn. For `replaced`, see PutRequest.
+/// Errors: not_found; the errors of `Replica::put`.
 [[nodiscard]] Task<Written> restore_archived(const Context& context, Store& store, Replica& writer,
                                              const std::string& name,
                                              const catalog::Clock& replaced);
-/// Removes it for good. Failure: not_found.
+/// Deletes the entry `name` permanently. Errors: not_found.
 [[nodiscard]] Task<void> drop_archived(const Context& context, Store& store,
                                        const std::string& name);
-/// Removes for good what is kept since before `oldest`, by the store's clock; under
-/// ConflictPolicy::manual only what is resolved. Cost: a listing.
+/// Deletes the entries archived before `oldest`, by the store's clock. Under
+/// ConflictPolicy::manual, deletes only resolved entries. Cost: a listing.
 [[nodiscard]] Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest,
                                               ConflictPolicy policy);
 

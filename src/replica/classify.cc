@@ -9,12 +9,12 @@ Finding classify(const FoundObject& object, const KeyRecord& record,
   if (object.stamp && !is_expected) {
     if (!record.seen.covers(object.stamp->dot)) return Finding::unheard_write;
     if (copy || record.is_of_target) return Finding::replaced_write;
-    // A file keeps its stamp when it is edited again and again, or moved away and back.
+    // A file keeps its old stamp when it is edited repeatedly, or moved away and back.
     const bool is_edited =
         !record.has_late_writes && expected && object.modified >= expected->time.wall();
     return record.others_write || is_edited ? Finding::reused_stamp : Finding::replaced_write;
   }
-  // A file that others have changed in place has its stamp still.
+  // A file that was edited in place still has its stamp.
   const Finding of_others = record.is_of_target ? Finding::stray : Finding::external;
   if (!copy) return record.is_of_target && expected ? Finding::possibly_recorded : of_others;
   if (is_expected) {

@@ -7,46 +7,46 @@
 #include "godwit/units.h"
 #include "replica/stamp.h"
 
-/// What an object is where a store shows something else than its catalog expects. Pure: what is
-/// done about it is in reconcile.cc.
+/// Classifies an object that does not match the catalog. Pure; reconcile.cc acts on the result.
 namespace godwit::replica {
 
 enum class Finding : std::uint8_t {
-  external,           ///< others have written it: it becomes a write of this replica
-  stray,              ///< the same at a target, of a key that the group lacks: it is left alone
-  unheard_write,      ///< the group has written it, and the catalog has not heard of that
-  replaced_write,     ///< the group has written it, and has replaced or removed it since
-  reused_stamp,       ///< it has the stamp of such a write, and others seem to have put it there
-  recorded,           ///< the expected version, under another token
-  possibly_recorded,  ///< the expected version or an older one: only its content tells
-  removed             ///< an old copy of what was removed since
+  external,  ///< an external write, to be imported as a write of this replica
+  stray,  ///< an unmanaged object: an external write at a target, left untouched
+  unheard_write,  ///< a write of the group that the catalog does not know yet
+  replaced_write,  ///< a write of the group that has since been overwritten or deleted
+  reused_stamp,  ///< has the stamp of a replaced write, but appears to be an external write
+  recorded,  ///< the expected version, with a different ETag
+  possibly_recorded,  ///< the expected version or an older one; the content must be compared
+  removed  ///< an old copy of an object that has since been deleted
 };
 
-/// An object that a store shows.
+/// An object found in a store.
 struct FoundObject {
-  std::optional<Stamp> stamp;  ///< absent: others have written it, or its metadata are lost
+  std::optional<Stamp> stamp;  ///< absent for an external write, or if the metadata was lost
   Bytes size = 0;
   WallTime modified{};
 };
 
-/// What the catalog knows of its key.
+/// The catalog's state for the object's key, and the settings that affect classification.
 struct KeyRecord {
-  std::optional<catalog::Version> expected;  ///< what the store should show; absent: nothing
-  catalog::StoredObject stored;              ///< of that version
-  catalog::Clock seen;                       ///< all writes that are known, or were replaced
-  bool is_of_target = false;    ///< another store is the primary: nobody may replace a version here
+  std::optional<catalog::Version> expected;  ///< the version that the store should hold, if any
+  catalog::StoredObject stored;  ///< the recorded attributes of `expected`
+  catalog::Clock seen;  ///< covers all known writes, current or replaced
+  /// the store is a target, so external writes must not replace versions
+  bool is_of_target = false;
   bool others_write = false;    ///< Detection::others_write
-  bool has_late_writes = true;  ///< what was sent to the store may land after it was given up
+  bool has_late_writes = true;  ///< the store may still apply a request that was abandoned
 };
 
-/// A store whose files are another copy than those that the catalog speaks of: it was emptied,
-/// restored, or moved to another disk. Tokens of its objects prove nothing.
+/// Marks a store whose contents are not the files that the catalog describes, because the store was
+/// emptied, restored from a backup or moved to another disk. Its ETags cannot be trusted.
 struct StoreCopy {
-  /// What was changed up to then came with the copy: by the store's clock; 1970: nothing.
+  /// Objects modified up to this time (by the store's clock) came with the copy. 1970 means none.
   WallTime made{};
 };
 
-/// `copy`: absent for a store that is the one that it was.
+/// Classifies `object`. `copy` is absent unless the store was emptied, restored or moved.
 [[nodiscard]] Finding classify(const FoundObject& object, const KeyRecord& record,
                                const std::optional<StoreCopy>& copy);
 

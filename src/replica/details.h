@@ -4,13 +4,13 @@
 
 #include "replica/replica.h"
 
-/// What the files of the class Replica share.
+/// Helpers shared by the source files of Replica.
 namespace godwit::replica {
 
-/// What is done with a key that is written all the time begins anew so often.
+/// Maximum number of attempts when a key keeps changing.
 inline constexpr int kMostTries = 8;
 inline constexpr catalog::Dot kNothing{};
-/// Before every write: see `time_of_external`.
+/// The timestamp of unmanaged objects: earlier than any real write. See `time_of_external`.
 inline constexpr HybridTime kTimeOfStrays{1};
 inline const Fetcher::Source kAnybody{};
 inline const catalog::Clock kNoClock{};
@@ -19,13 +19,14 @@ inline std::optional<catalog::Version> copy_of(const catalog::Version* version) 
   return version == nullptr ? std::nullopt : std::optional(*version);
 }
 
-/// That the store still shows what it did; `etag`: as it has told it, "" if it has not.
+/// Returns the precondition that the store still holds the object with `etag` (empty if unknown),
+/// or, if `is_there` is false, still holds no object.
 inline transfer::Precondition unchanged(bool is_there, const std::string& etag) {
   if (!is_there) return {.condition = Condition::absent, .etag = {}};
   return {.condition = etag.empty() ? Condition::none : Condition::matches, .etag = etag};
 }
 
-/// Later than what is replaced, also where that came from a clock that is ahead.
+/// Returns `time`, raised above the times of the key's versions, which may come from a fast clock.
 inline Result<HybridTime> later_than_known(const catalog::Changes& changes, const std::string& key,
                                            HybridTime time) {
   GODWIT_TRY(const catalog::Entry old, catalog::CatalogTables::find(changes, key));
@@ -40,22 +41,22 @@ inline std::unexpected<Error> write_in_doubt(const Store& store, const std::stri
                   .at(location_of(store, "put", key)));
 }
 
-/// For a store that still shows `there`; null: nothing.
+/// Returns the precondition that the store still holds `there`, or no object if `there` is null.
 inline transfer::Precondition precondition_of(const ObjectInfo* there) {
   return unchanged(there != nullptr, there != nullptr ? there->etag : "");
 }
 
-/// The store can never hold the object, whatever is tried: it has refused it itself.
+/// Returns true if `error` means that `store` can never hold the object under its key.
 [[nodiscard]] bool is_refused(const Store& store, const Error& error);
 
-/// What an offer means for a key.
+/// The effect that applying an offer would have on a key.
 struct Replica::Change {
-  std::optional<catalog::Version> before;  ///< what the store shows
-  std::optional<catalog::Version> after;   ///< what it should
-  /// One of the two sides' that no write has replaced, and that is not shown any more, or never.
+  std::optional<catalog::Version> before;  ///< the version that the store holds now
+  std::optional<catalog::Version> after;  ///< the version that the store should hold
+  /// A concurrent version, local or offered, that loses the conflict and must be archived.
   std::optional<catalog::Version> loser;
-  bool is_of_peer = false;       ///< a peer has written the loser, and tells of the conflict
-  catalog::StoredObject stored;  ///< of `before`
+  bool is_of_peer = false;  ///< a peer wrote `loser`, so that peer reports the conflict
+  catalog::StoredObject stored;  ///< the recorded attributes of `before`
 
   [[nodiscard]] bool is_known() const { return before == after && !loser; }
 };

@@ -11,29 +11,30 @@
 
 namespace godwit::replica {
 
-/// Walks a store's listing and its catalog side by side, and finds the keys on which they differ.
-/// Cost: a LIST per page, and no more where the store's listings tell version tokens.
-/// Concurrency: engine executor, one call at a time.
+/// Merges a store's listing with its catalog to find the keys on which they differ.
+/// Cost: one LIST per page, and no other requests if the listing includes ETags.
+/// Thread safety: engine executor only, one call at a time.
 class Differences {
  public:
   struct Options {
-    std::string prefix;  ///< our own keys count only where this begins as they do
+    std::string prefix;  ///< keys under ".godwit/" are compared only if the prefix is under it too
     std::string start_after = {};
-    /// What others have removed, and the catalog knows so (StoredObject::is_removed), differs too.
+    /// Also report external deletes that the catalog has recorded (StoredObject::is_removed).
     bool wants_removed = false;
   };
-  /// Both outlive this.
+  /// `store` and `catalog` must outlive this object.
   Differences(Store& store, catalog::Catalog& catalog, Options options)
       : catalog_(catalog),
         options_(std::move(options)),
         listing_(store.list({.prefix = options_.prefix, .start_after = options_.start_after})),
         known_up_to_(options_.start_after) {}
 
-  /// Those of the next thousand keys that may differ. Failure: of the listing, and the catalog's.
+  /// Advances by about a thousand keys and returns the keys that may differ.
+  /// Errors: listing and catalog errors.
   [[nodiscard]] Task<std::vector<std::string>> next(const Context& context);
   [[nodiscard]] bool has_ended() const { return has_ended_; }
   [[nodiscard]] const std::string& last_key() const { return last_key_; }
-  /// Objects on either side, so far.
+  /// Returns the number of objects seen so far in the store or the catalog.
   [[nodiscard]] std::uint64_t total() const { return total_; }
 
  private:

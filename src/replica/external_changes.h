@@ -9,26 +9,26 @@
 
 namespace godwit::replica {
 
-/// When a change that others have made in a store counts: a file once it rests, removals up to a
-/// limit. Pure.
+/// Decides when an external change is imported: a write once the object has stopped changing, and
+/// deletes up to a rate limit. Performs no I/O.
 class ExternalChanges {
  public:
   explicit ExternalChanges(const Detection& detection) : detection_(detection) {}
 
-  /// Whether an object that was changed `age` ago is to be imported now. If not, it is remembered
-  /// as being written, until `forget`.
+  /// Returns true if an object modified `age` ago should be imported now. Otherwise tracks the key
+  /// as still being written, until `forget`.
   [[nodiscard]] bool is_ready(const std::string& key, Duration age, MonoTime now);
   void forget(const std::string& key) { being_written_.erase(key); }
-  /// A scan that began then has seen all that are being written.
+  /// Forgets the keys not seen since `scan`, the start time of a completed scan.
   void forget_before(MonoTime scan);
   [[nodiscard]] std::size_t being_written() const { return being_written_.size(); }
-  /// Since the first of them was seen; 0: there is none.
+  /// Returns how long the oldest tracked key has waited, or 0 if there is none.
   [[nodiscard]] Duration longest_wait(MonoTime now) const;
 
-  /// How many more removals may be believed now: `most_removals` at once, and as many again within
-  /// an hour.
+  /// Returns how many more deletes may be propagated now. The limit is a token bucket that holds
+  /// `most_removals` and refills in one hour.
   [[nodiscard]] std::uint64_t removals_left(MonoTime now) const;
-  /// Counts one, if one is left.
+  /// Takes one token from that bucket. Returns false if the bucket is empty.
   [[nodiscard]] bool take_removal(MonoTime now);
 
  private:
@@ -41,7 +41,7 @@ class ExternalChanges {
 
   Detection detection_;
   std::unordered_map<std::string, Seen> being_written_;
-  double removals_ = 0;  ///< that counted at `counted_`
+  double removals_ = 0;  ///< tokens in use at time `counted_`
   MonoTime counted_{};
 };
 

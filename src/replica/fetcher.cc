@@ -13,8 +13,8 @@
 namespace godwit::replica {
 namespace {
 
-/// Up to here a copy passes through us, also where a service could make it: one GET and one PUT
-/// that check what they replace.
+/// Objects up to this size are streamed even if a server-side copy is possible, because one GET and
+/// one conditional PUT suffice.
 constexpr Bytes kStreamed = kMiB;
 
 bool can_check(const Store& store, Condition condition) {
@@ -22,13 +22,14 @@ bool can_check(const Store& store, Condition condition) {
   return condition == Condition::matches ? can.put_if_match : can.put_if_absent;
 }
 
-/// Whatever its reason, one of ours alone would be taken for an answer.
+/// Converts any error of a peer to unavailable. The original code, such as not_found, could be
+/// mistaken for a statement about the object.
 Error not_heard(const Peer& peer, const Error& why) {
   return Error(Code::unavailable,
                peer.name() + " may have the object, and does not answer: " + why.message());
 }
 
-/// For stores that cannot check it themselves.
+/// Checks a precondition with a HEAD, for stores without conditional writes.
 Task<void> check_replaced(const Context& context, Store& store, const std::string& key,
                           const transfer::Precondition& replaced) {
   if (replaced.condition == Condition::none) co_return Result<void>();
@@ -75,7 +76,8 @@ Fetcher::Fetcher(World& world, const Parts& parts, Peer& own, const Verifier& ve
                       .part_size = options_.part_size,
                       .state_directory = options_.state_directory}) {}
 
-/// The catalogs tell who shows the version; else it is in an archive.
+/// Lists the possible sources of a version: first the replicas whose catalogs have it as the
+/// current version, then the conflict archives.
 Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wanted) {
   const bool is_for_archive = wanted.target_key != wanted.key;
   std::vector<Peer*> shown_by = peers_;
@@ -85,14 +87,14 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wa
     const auto known = co_await replica->read_key(context, wanted.key);
     if (!known) {
       sources.unheard = not_heard(*replica, known.error());
-      continue;  // perhaps another one has it
+      continue;  // another replica may hold the version
     }
     const auto* const shown = chosen(options_.policy, known->record.versions);
     if (shown == nullptr || shown->dot != wanted.version.dot) continue;
     sources.all.push_back(Source::of(*replica, *known));
   }
-  // A catalog that is out of date may not know that the key was removed. What once lost a conflict
-  // stays in the archive then, unless it is a part of a merged value.
+  // An outdated catalog may not know that the key was deleted. Do not resurrect a conflict's loser
+  // from the archives in that case, unless the loser is part of a merged value.
   const bool may_be_removed =
       verifier_.is_renewed() && wanted.replaced.condition == Condition::absent;
   if (may_be_removed && !is_for_archive && !options_.joiner) co_return sources;
@@ -121,7 +123,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const Wanted&
     auto copied = co_await copy(context, source, wanted);
     if (copied) co_return copied;
     if (copied.error().code() == Code::not_found) {
-      // Its catalog says otherwise: others have written there.
+      // The source's store contradicts its catalog, so it was changed externally.
       if (source.row.key == wanted.key) source.replica->recheck(wanted.key);
       continue;
     }
@@ -138,14 +140,14 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Want
   GODWIT_CO_TRY(const ObjectInfo there, co_await store_.head(context, wanted.key));
   const auto stamp = stamp_of(there.metadata, options_.owner_of(wanted.key));
   const bool is_stamped = stamp && stamp->dot == wanted.version.dot;
-  // Without a token that proves anything, its stamp must do.
+  // If the ETag is unknown or unreliable, fall back to the stamp.
   const bool is_it = etag.empty() || is_doubtful(there.etag) ? is_stamped : there.etag == etag;
   if (!is_it) co_return fail(Code::not_found, "the store shows another version");
   const Source own{&own_, row_of(there)};
   co_return co_await copy(context, own, wanted);
 }
 
-/// Failure also: not_found where the source does not have this version.
+/// Copies from one source. Errors: also not_found if the source does not hold the version.
 Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& source,
                                           const Wanted& wanted) {
   Store& from = source.replica->store();
@@ -177,11 +179,12 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   };
   const transfer::StorePair stores{from, store_};
   auto copier = copies_.between(stores, &annotate);
-  // Up to here through us also where a service could make the copy.
+  // Stream small objects even if a server-side copy is possible; see kStreamed.
   const bool is_small = row.size <= std::min(kStreamed, options_.part_size);
   const bool is_moved = is_older_version && source.replica == &own_;
   const bool is_in_service = (!is_small || is_moved) && transfer::same_service(stores);
-  // Without a token it goes in parts, also where it was put whole: a failure costs one of them.
+  // Clearing the ETag forces a multipart copy even of a single-part object, so that a failure loses
+  // only one part.
   if (row.size > options_.part_size && !is_in_service && source.cuts.empty()) row.etag.clear();
   copier.keep_etag(source.cuts);
   const transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};
@@ -193,14 +196,14 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   }
   if (copied && copied->etag == source.row.etag) copied->cuts = source.cuts;
   if (!is_other) co_return copied;
-  // Where it was found out too late, the store shows that other version now.
+  // If the mismatch was detected too late, the store now holds the wrong version.
   const bool is_harmless = !copied && copied.error().outcome() == Outcome::not_applied;
   if (is_harmless) co_return fail(Code::not_found, "the store shows another version");
   co_return fail(
       Error(Code::unavailable, "the object changed while it was copied").with(Outcome::applied));
 }
 
-/// Checks what it takes and what it replaces.
+/// Streams a copy, checking both the source version and the precondition on the destination.
 Task<catalog::StoredObject> Fetcher::copy_with(const Context& context, transfer::Copier& copier,
                                                const ListEntry& row, const std::string& key,
                                                transfer::CopyGuard guard) {
@@ -212,7 +215,7 @@ Task<catalog::StoredObject> Fetcher::copy_with(const Context& context, transfer:
   co_return catalog::StoredObject{copied.source.size, std::move(copied.etag)};
 }
 
-/// No byte passes through us, and what it replaces is checked only by a look before.
+/// Makes a server-side copy. The destination's precondition is checked only by a preceding HEAD.
 Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
                                                      transfer::Copier& copier, const ListEntry& row,
                                                      const std::string& key,
@@ -243,7 +246,7 @@ Task<void> Fetcher::archive(const Context& context, const std::string& key,
 Task<void> Fetcher::keep(const Context& context, const ObjectInfo& there, std::string archived) {
   const transfer::Annotate annotate = [&](const ObjectInfo& /*source*/, PutOptions& copy) {
     note_key(there.key, copy);
-    // A file that others have changed in place has its stamp still.
+    // A file that was edited in place still has its stamp, which no longer describes it.
     const auto stamp = stamp_of(copy.metadata, options_.owner_of(there.key));
     const bool is_that_write = stamp && (archived == archive_key(stamp->dot, there.key) ||
                                          archived == resolved_key(stamp->dot, there.key));

@@ -11,69 +11,70 @@
 
 namespace godwit::replica {
 
-/// Brings the store of a replica the versions that other stores of the group have.
-/// Concurrency: engine executor; any number of calls at once.
+/// Copies versions from the group's other stores into a replica's store.
+/// Thread safety: engine executor only; calls may run concurrently.
 class Fetcher {
  public:
-  /// `own`: the replica as its peers see it. It and `verifier` outlive this.
+  /// `own` is this replica. `own` and `verifier` must outlive this object.
   Fetcher(World& world, const Parts& parts, Peer& own, const Verifier& verifier);
 
-  /// What each peer knows of a key. Failure: unavailable where one of them does not answer.
+  /// Returns every peer's record of `key`. Errors: unavailable if any peer does not respond.
   [[nodiscard]] Task<std::vector<catalog::Record>> ask_all(const Context& context,
                                                            const std::string& key) const;
 
-  /// Where a version is said to be.
+  /// A location that is expected to hold a version.
   struct Source {
     Peer* replica = nullptr;
     ListEntry row;
     std::vector<Bytes> cuts = {};  ///< see catalog::StoredObject
 
-    /// What `peer` shows of a key, as it has offered that.
+    /// Returns the location of the object that `peer` described in `offer`.
     [[nodiscard]] static Source of(Peer& peer, const catalog::Offer& offer) {
       const catalog::StoredObject& stored = offer.stored;
       return {&peer, {.key = offer.key, .size = stored.size, .etag = stored.etag}, stored.cuts};
     }
   };
-  /// A version, and where it is to go.
+  /// A version to copy, and its destination.
   struct Wanted {
     std::string key;
     catalog::Version version;
     std::string target_key;
-    transfer::Precondition replaced;  ///< what the target must show until then
-    std::optional<Stamp> as = {};     ///< the write that the copy is; absent: the version's own
+    transfer::Precondition replaced;  ///< the precondition on the object at `target_key`
+    std::optional<Stamp> as = {};  ///< the stamp for the copy; default: the version's own stamp
   };
 
-  /// Copies a version to the own store, from whoever has it, as the object or in the conflict
-  /// archive: `first` is asked first, if its replica is not null. Failure: not_found where every
-  /// peer has answered, and none has it; unavailable where one that may have it has not answered;
-  /// precondition_failed where `replaced` does not hold; the stores'.
+  /// Copies a version into this replica's store from any replica that holds it, either as the
+  /// current object or in the conflict archive. Tries `first` first, unless its `replica` is null.
+  /// Errors: not_found if all peers responded and none holds the version; unavailable if a peer
+  /// that may hold it did not respond; precondition_failed if `wanted.replaced` fails; store
+  /// errors.
   [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context, const Wanted& wanted,
                                                   const Source& first);
-  /// Copies a version that the own store shows, with this token, inside of that store. Failure
-  /// also: not_found where it shows another one.
+  /// Copies the current version of a key, identified by `etag`, within this replica's store.
+  /// Errors: as for `fetch`; not_found if the store holds a different version.
   [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context, const Wanted& wanted,
                                                      const std::string& etag);
-  /// Copies a version of a key to the conflict archive, from whoever has it. Nobody may: then it is
-  /// not there after this.
+  /// Copies `loser` to the conflict archive from any replica that holds it. Succeeds without a copy
+  /// if no replica does.
   [[nodiscard]] Task<void> archive(const Context& context, const std::string& key,
                                    const catalog::Version& loser);
-  /// Copies an object of the own store to the conflict archive: see `archive_key`.
+  /// Copies `there`, an object of this replica's store, to the key `archived` (see `archive_key`).
   [[nodiscard]] Task<void> keep(const Context& context, const ObjectInfo& there,
                                 std::string archived);
-  /// Whether a peer shows the same bytes and metadata as the own store has `there`.
+  /// Returns true if `source` has the same bytes and metadata as the local object `there`.
   [[nodiscard]] Task<bool> is_equal(const Context& context, const ObjectInfo& there,
                                     const Source& source);
-  /// The same of whoever shows this version. Failure also: unavailable where nobody does who has
-  /// answered, and one has not.
+  /// Like `is_equal`, for any peer that holds `version`.
+  /// Errors: unavailable if no responding peer has an equal object and some peer did not respond.
   [[nodiscard]] Task<bool> is_shown_by_peer(const Context& context, const ObjectInfo& there,
                                             const catalog::Version& version);
-  /// How many objects `archive` and `keep` have copied.
+  /// Returns the number of objects that `archive` and `keep` have archived.
   [[nodiscard]] std::uint64_t archived() const { return archived_; }
 
  private:
   struct Sources {
     std::vector<Source> all;
-    std::optional<Error> unheard;  ///< a peer that has not answered may have the version too
+    std::optional<Error> unheard;  ///< set if an unreachable peer may also hold the version
   };
   [[nodiscard]] Task<Sources> sources(const Context& context, const Wanted& wanted);
   [[nodiscard]] Task<catalog::StoredObject> copy(const Context& context, const Source& source,
@@ -97,8 +98,8 @@ class Fetcher {
   std::uint64_t archived_ = 0;
 };
 
-/// Removes an object. An absent one is a success. Failure: precondition_failed where `replaced`
-/// does not hold.
+/// Deletes an object if the precondition `replaced` holds. Succeeds if the object is absent.
+/// Errors: precondition_failed.
 [[nodiscard]] Task<void> remove_replaced(const Context& context, Store& store,
                                          const std::string& key,
                                          const transfer::Precondition& replaced);

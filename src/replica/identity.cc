@@ -9,11 +9,11 @@ namespace {
 
 using Json = nlohmann::json;
 
-/// A store belongs to one group.
+/// The marker's key. A store belongs to one group, so it has one marker.
 const std::string kMarkerKey = ".godwit/group";
 constexpr int kFormat = 1;
 constexpr Bytes kLargest = 64 * kKiB;
-/// Between the time that a marker names and the one that its store gives it.
+/// Tolerance between the time recorded in a marker and the marker's modification time.
 constexpr Duration kSameTime = std::chrono::seconds(5);
 
 std::int64_t to_number(WallTime time) {
@@ -24,14 +24,15 @@ WallTime to_time(std::int64_t milliseconds) {
   return WallTime(std::chrono::milliseconds(milliseconds));
 }
 
-/// Up to when objects of a store were changed that was restored with this marker. Where the tool
-/// has kept no times, the marker is younger than it says, and all may be old.
+/// Returns the latest modification time that an object restored together with this marker can have.
+/// If the restore tool did not preserve times, the marker is newer than its recorded time, and any
+/// object may be a restored one.
 WallTime restored_until(const Json& marker, WallTime modified) {
   const WallTime put = to_time(marker.value("time", to_number(modified)));
   return modified - put < kSameTime ? modified : WallTime::max();
 }
 
-/// Fails with precondition_failed where the marker is another one, or gone.
+/// Fails with precondition_failed if the marker has changed or is missing.
 Task<void> check_marker(const Context& context, Store& store, const std::string& etag) {
   const auto there = co_await store.head(context, kMarkerKey);
   if (there && there->etag == etag) co_return Result<void>();
@@ -59,7 +60,7 @@ Task<Continuity> Identity::check(const Context& context) {
   const Continuity continuity = is_elsewhere ? Continuity::set_back : judge(known, number);
   if (continuity == Continuity::set_back) copy_ = StoreCopy{.made = changed_};
   if (is_elsewhere) co_return continuity;
-  // An older one may be of a former process, and have landed late.
+  // A marker with a lower number may be a late write of a previous process.
   const bool is_of_others = is_marked_ && writer_ != self_ && known && there_ >= known->sent;
   if (!is_of_others) co_return continuity;
   co_return fail(Error(Code::precondition_failed,
@@ -79,9 +80,10 @@ Task<bool> Identity::is_whole(const Context& context) const {
       json.value("number", std::uint64_t{1}) >= known->shown;
 }
 
-/// The directory is another one than it was. A copy of it has a marker of ours, and may take its
-/// place; anything else may be what lies beneath a disk that is not mounted. Such a place has no
-/// name: while the store is bound to it, writes of others would land there.
+/// Returns true if the path now leads to a different directory that has this store's marker, that
+/// is, to a copy that may replace the store. Any other directory fails with unavailable, because it
+/// may be the empty mount point of an unmounted disk. The store is never bound to an unnamed
+/// location, even briefly, because concurrent writes would go there.
 Task<bool> Identity::is_elsewhere(const Context& context) {
   MountPoint* const place = store_.mount_point();
   const auto known = markers_.of(name_);
@@ -104,7 +106,7 @@ Task<bool> Identity::is_elsewhere(const Context& context) {
                      "runbook says how to replace the store, or to begin with a new data_dir"));
 }
 
-/// The number of the store's marker; 0 where there is none.
+/// Reads the store's marker and returns its number, or 0 if there is no marker.
 Task<std::uint64_t> Identity::read(const Context& context) {
   const GetOptions options;
   etag_.clear();
@@ -155,7 +157,7 @@ Task<void> Identity::claim(const Context& context) {
   co_return Result<void>();
 }
 
-/// Yields the name of the place where it is now.
+/// Writes a marker and returns the name of the store's current location.
 Task<std::string> Identity::put(const Context& context, std::uint64_t number,
                                 const std::optional<StoreCopy>& copy) {
   if (self_.empty()) self_ = std::to_string(context.world().random());
@@ -167,11 +169,11 @@ Task<std::string> Identity::put(const Context& context, std::uint64_t number,
   ViewBody body(as_bytes(text));
   const Upload upload{.body = &body, .size = text.size()};
   PutOptions options{.metadata = {.content_type = "application/json"}, .etag = etag_};
-  // A store that was emptied since the last look must not get the marker of a whole one.
+  // Use a conditional put: a store emptied since the last check must not be marked as intact.
   const Capabilities& can = store_.capabilities();
   if (!etag_.empty() && can.put_if_match) options.condition = Condition::matches;
   if (etag_.empty() && can.put_if_absent) options.condition = Condition::absent;
-  // Directories know no such condition. A last look leaves little time to empty them.
+  // Directories have no conditional put. A final check keeps the race window small.
   if (!etag_.empty() && !can.put_if_match) {
     GODWIT_CO_CHECK(co_await check_marker(context, store_, etag_));
   }

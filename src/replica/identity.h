@@ -10,35 +10,36 @@
 
 namespace godwit::replica {
 
-/// Whether a store is still the one that was written to last: it is trusted only while it shows the
-/// marker that was put there last (see LastMarkers). A directory that is not mounted, or has become
-/// another one, is out of reach.
+/// Detects a store that was emptied, restored or swapped. godwit writes a numbered marker object to
+/// each store and trusts the store only while it holds the latest marker (see LastMarkers). A
+/// directory that is unmounted or resolves to a different directory counts as unreachable.
 ///
-/// One that was emptied or set back gets a marker that says so, before it is compared with its
-/// catalog, and one that does not say so afterwards: so neither a crash meanwhile, nor somebody who
-/// goes on to remove objects, makes it a whole one.
-/// Concurrency: engine executor, one call at a time.
+/// A store that was emptied or restored gets a marker flagged as "copy" before it is compared with
+/// its catalog, and an unflagged marker afterwards. The store therefore never appears intact after
+/// a crash during the comparison, or while someone is still deleting its objects.
+/// Thread safety: engine executor only, one call at a time.
 class Identity {
  public:
-  /// Calls of the store reach the place that it had, from here on. All arguments outlive this.
+  /// Binds a directory store to its recorded location. `store` and `markers` must outlive this.
   Identity(Store& store, LastMarkers& markers, std::string group, std::string name);
 
-  /// What the store shows now. Failure: precondition_failed for a store of another group, or of
-  /// another name in it, or that another process has marked since this one did; unavailable for
-  /// another directory than it was; the store's.
+  /// Reads the store's marker and compares it with the latest marker written.
+  /// Errors: precondition_failed if the store belongs to another group, has another name in the
+  /// group, or was marked by another process after this process; unavailable if the path leads to a
+  /// different directory; store errors.
   [[nodiscard]] Task<Continuity> check(const Context& context);
-  /// Whether it shows the last marker, or a later one. Changes nothing, so it may run beside the
-  /// other calls. Failure: the store's.
+  /// Returns true if the store holds the latest marker or a newer one, without the "copy" flag.
+  /// Changes no state, so it may run concurrently with the other calls. Errors: store errors.
   [[nodiscard]] Task<bool> is_whole(const Context& context) const;
-  /// Whether it had a marker then.
+  /// Returns true if the store had a marker at the last `check` or `mark`.
   [[nodiscard]] bool has_marker() const { return there_ > 0; }
-  /// Set while the store is not known to be whole again since it was emptied or set back.
+  /// Set from when the store is found emptied or restored until it is known to be intact again.
   [[nodiscard]] const std::optional<StoreCopy>& copy() const { return copy_; }
-  /// Puts the next marker: with `copy`, before a comparison; without, once the catalog knows what
-  /// the store has. Failure also: precondition_failed where the last one is gone.
+  /// Writes the next marker. Pass `copy` before a comparison, and nullopt once the catalog matches
+  /// the store. Errors: precondition_failed if the previous marker is gone; store errors.
   [[nodiscard]] Task<void> mark(const Context& context, const std::optional<StoreCopy>& copy);
-  /// After `check`: tells whoever has put the store's marker that another process serves it now.
-  /// For this one it stays a marker of others, until `mark`.
+  /// Overwrites the marker to notify its writer that another process now serves the store. This
+  /// process still treats the marker as foreign until `mark`. Call after `check`.
   [[nodiscard]] Task<void> claim(const Context& context);
 
  private:
@@ -51,13 +52,13 @@ class Identity {
   LastMarkers& markers_;
   std::string group_;
   std::string name_;
-  std::uint64_t there_ = 0;  ///< the number that the store shows; 0: it has no marker
-  std::string etag_;         ///< of that marker
-  std::string writer_;       ///< the same
-  WallTime changed_{};       ///< the newest that was restored with that marker
+  std::uint64_t there_ = 0;  ///< the number of the store's marker; 0 if there is none
+  std::string etag_;  ///< the marker's ETag
+  std::string writer_;  ///< the process that wrote the marker
+  WallTime changed_{};  ///< if the store was restored: the latest time of a restored object
   std::optional<StoreCopy> copy_;
-  std::string self_;        ///< this process, in the markers that it puts
-  bool is_marked_ = false;  ///< by this process
+  std::string self_;  ///< this process's writer ID in markers
+  bool is_marked_ = false;  ///< this process has written a marker
 };
 
 }  // namespace godwit::replica

@@ -9,12 +9,12 @@
 namespace godwit::replica {
 namespace {
 
-/// Of archived versions that are looked at together.
+/// Number of archive entries per listing page.
 constexpr std::size_t kPage = 1000;
-/// One that was archived just now may not be in its record yet.
+/// Archive entries younger than this are kept, because their key's record may not list them yet.
 constexpr Duration kYoung = std::chrono::hours(1);
 
-/// An object that was merged before goes in as what it was made of.
+/// Reads one input of a merge. A previously merged object uses the version from its merge record.
 Task<MergeSide> side_of(Got& got) {
   GODWIT_CO_TRY(std::string body, co_await read_all(*got.object.body, kLargestMergeBody));
   MergeSide side{.body = std::move(body), .version = got.version};
@@ -35,7 +35,7 @@ std::unexpected<Error> superseded() {
   return fail(Code::not_found, "a version was replaced while it was read");
 }
 
-/// Without the others.
+/// Returns the requested range of the current object, without merging.
 Task<Got> alone(const Context& context, Store& store, const std::string& key,
                 const GetOptions& options, Got shown) {
   if (!options.range) co_return shown;
@@ -46,8 +46,8 @@ Task<Got> alone(const Context& context, Store& store, const std::string& key,
 
 }  // namespace
 
-/// One that has lost a conflict, from the archive of the store, which gets it first where it lacks
-/// it. Absent: a person has dropped it.
+/// Reads a conflict's loser from the local archive, fetching it from a peer first if necessary.
+/// Returns nullopt if no store has the version, for example because an operator dropped it.
 Task<std::optional<MergeSide>> Merging::read_archived(const Context& context,
                                                       const std::string& key,
                                                       const catalog::Version& one) {
@@ -72,14 +72,14 @@ Task<Got> Merging::with_others(const Context& context, const std::string& key,
   const catalog::Dot told = latest == nullptr ? catalog::Dot() : latest->dot;
   const catalog::Dot dot = stamp ? stamp->dot : told;
   const auto same = std::erase_if(others, [&](const auto& each) { return each.dot == dot; });
-  // The store shows a version that the catalog has not recorded yet: try again.
+  // The store holds a version that the catalog has not recorded yet, so the caller must retry.
   if (same == 0 && !is_last) co_return superseded();
   if (others.empty() || shown.object.info.size > kLargestMergeBody) {
     co_return co_await alone(context, store_, key, options, std::move(shown));
   }
   GODWIT_CO_TRY(MergeSide all, co_await side_of(shown));
   const std::string own = all.body;
-  std::ranges::sort(others, {}, &catalog::Version::time);  // in one order everywhere
+  std::ranges::sort(others, {}, &catalog::Version::time);  // the same order at every replica
   for (const catalog::Version& each : others) {
     auto other = co_await read_archived(context, key, each);
     const bool is_large = !other && other.error().code() == Code::limit_exceeded;
@@ -95,7 +95,8 @@ Task<Got> Merging::with_others(const Context& context, const std::string& key,
     if (is_large || !joined) co_return co_await part_of(options, std::move(shown), own);
     all = *std::move(joined);
   }
-  shown.object.info.etag += "+" + std::to_string(others.size());  // no store shows these bytes
+  // The merged body is in no store, so it needs its own ETag.
+  shown.object.info.etag += "+" + std::to_string(others.size());
   shown.object.info.metadata.user[kMergedMetadata] = to_record(all);
   co_return co_await part_of(options, std::move(shown), std::move(all.body));
 }

@@ -7,30 +7,31 @@
 
 namespace godwit::replica {
 
-/// Makes one object of all versions of a key that no write has replaced (ConflictPolicy::merge).
+/// Merges all concurrent versions of a key into one object (ConflictPolicy::merge).
 ///
-/// The store shows the latest of them; the others are in the conflict archive. They are joined when
-/// the key is read, so that merging makes no writes of its own, which would be in conflict again.
+/// The store holds the latest version, and the conflict archive holds the rest. They are merged at
+/// read time, because writing the merged result would itself cause new conflicts.
 /// Source: Shapiro, Preguica, Baquero, Zawirski: "Conflict-free Replicated Data Types", SSS 2011.
-/// Concurrency: engine executor; any number of calls at once.
+/// Thread safety: engine executor only; calls may run concurrently.
 class Merging {
  public:
-  /// `fetcher` outlives this.
+  /// `fetcher` must outlive this object.
   Merging(const Parts& parts, Fetcher& fetcher)
       : store_(parts.store), catalog_(parts.catalog), options_(parts.options), fetcher_(fetcher) {}
 
-  /// `shown`, the whole object as the store shows it, with all else joined in, and of that what
-  /// `options` ask for. Where the merger refuses the bodies, or one is too large, the latest alone.
-  /// Failure: that of the stores which have the others; not_found for one that is nowhere any more.
-  /// That was replaced by a write which has yet to come here, or a person has dropped it: `is_last`
-  /// says that it is left out then.
+  /// Merges `shown`, the store's complete current object, with the key's other versions, and
+  /// returns the range that `options` selects. Returns only the latest version if the merger fails
+  /// or a body is too large.
+  /// Errors: store errors; not_found if no store holds one of the versions, because a write that
+  /// has not arrived yet replaced it or an operator dropped it. If `is_last` (the caller's last
+  /// attempt) is true, such a version is skipped instead.
   [[nodiscard]] Task<Got> with_others(const Context& context, const std::string& key,
                                       const GetOptions& options, Got shown, bool is_last);
-  /// What is to be put, joined with `there`, the whole object of today. Failure: the merger's;
-  /// limit_exceeded for large bodies.
+  /// Merges the complete current object `there` into the `body` and `metadata` of a put.
+  /// Errors: the merger's errors; limit_exceeded if a body is too large.
   [[nodiscard]] Task<void> join_into(Got there, transfer::BegunBody& body,
                                      Metadata& metadata) const;
-  /// Drops archived versions that a write has replaced since.
+  /// Deletes archived versions that a later write has replaced.
   [[nodiscard]] Task<void> drop_replaced(const Context& context);
 
  private:

@@ -9,30 +9,31 @@
 
 namespace godwit::replica {
 
-/// A replica that is new, or that has lost what it knew, may have acknowledged writes that it does
-/// not know any more. So its answer counts in a quorum only where all others have answered too,
-/// until
-/// 1. its store is compared, and all others have read its feed: then theirs tell what was removed;
-/// 2. it has read the feeds of all others, up to where they were then.
-/// Worked example: S and F have acknowledged `plan`, and N was away. S loses its disk, and F hangs:
-/// S and N know of no plan, and two of three are no quorum. Once F answers S reads its feed.
-/// Concurrency: engine executor.
+/// Decides when a new replica may count toward a quorum. A replica that is new or has lost its
+/// state may have acknowledged writes that it no longer holds. Its response therefore counts only
+/// if all other replicas respond too, until both of these have happened:
+/// 1. Its store has been compared with its catalog, and all peers have read its feed, so that their
+///    feeds report any deletes that it missed.
+/// 2. It has read each peer's feed up to that peer's position at the time of step 1.
+/// Example: S and F acknowledged `plan` while N was down. S loses its disk and F hangs. Neither S
+/// nor N has `plan`, so they must not form a quorum. When F recovers, S reads F's feed.
+/// Thread safety: engine executor only.
 class Newcomer {
  public:
-  /// The catalog knows what the store has.
+  /// Records that the store has been compared with the catalog.
   void note_compared(const catalog::ReplicaState& self);
-  /// What has not happened yet, by the first of `peers` that it waits for; "": it may vote.
+  /// Describes the first unmet condition, naming the peer. Returns "" if the replica may vote.
   [[nodiscard]] std::string missing(const catalog::ReplicaState& self,
                                     const std::vector<Peer*>& peers);
 
  private:
-  /// How far a feed went, when its replica had read the newcomer's.
+  /// The end of a peer's feed at the time when the peer had read the new replica's feed.
   struct Goal {
     catalog::ReplicaId of = 0;
     catalog::FeedPosition position = 0;
     catalog::Clock clock;
   };
-  catalog::ReplicaId id_ = 0;      ///< of the newcomer
+  catalog::ReplicaId id_ = 0;  ///< the new replica's ID
   catalog::FeedPosition own_ = 0;  ///< the end of its feed when its store was compared
   std::map<const Peer*, Goal> goals_;
 };

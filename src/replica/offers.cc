@@ -1,4 +1,4 @@
-// How a replica takes what its peers offer.
+// Replica: serving the change feed and applying offers from peers.
 #include <algorithm>
 #include <utility>
 
@@ -33,13 +33,14 @@ Task<Offer> Replica::read_resolved_key(const Context& context, const std::string
 Task<Vote> Replica::state_of(const Context& context, const std::string& key) {
   const auto votes = co_await verifier_.until_voting(context);
   const std::string missing = votes ? "" : votes.error().message();
-  // Before the record: what is removed meanwhile may be told as there, never the other way.
+  // Read the clock before the record. A concurrent delete may then be missed, but an existing
+  // version is never reported as deleted.
   const catalog::Clock clock = self().clock;
   const auto shown = co_await head(context, key);
   if (!shown && shown.error().code() != Code::not_found) co_return std::unexpected(shown.error());
   GODWIT_CO_TRY(catalog::Known known, co_await catalog_->find(key));
   known.record.context = seen(known.record, clock);
-  // The store may show what it was told last, and not have answered it.
+  // The store may have applied a pending write without having responded yet.
   const std::optional<Stamp> stamp =
       shown ? stamp_of(shown->info.metadata, options_.owner_of(key)) : Stamp{.dot = kNothing};
   const bool has_landed = stamp && stamp->dot == known.pending;
@@ -47,7 +48,7 @@ Task<Vote> Replica::state_of(const Context& context, const std::string& key) {
   co_return Vote{.record = std::move(known.record), .missing = missing};
 }
 
-/// Takes what all peers know of a key, ahead of their feeds, as far as they answer.
+/// Applies the state of `key` from every reachable peer, ahead of their feeds.
 asio::awaitable<void> Replica::catch_up(const Context& context, const std::string& key) {
   const std::vector<Peer*> peers = peers_;
   for (Peer* const peer : peers) {
@@ -65,7 +66,7 @@ Task<void> Replica::note_read(const Context& /*context*/, catalog::ReplicaId rea
 }
 
 Task<Record> Replica::record_of(const std::string& key, Pending pending) const {
-  // Before the record: what is removed meanwhile may be told as there, never the other way.
+  // Read the clock before the record, as in `state_of`.
   const catalog::Clock clock = self().clock;
   GODWIT_CO_TRY(catalog::Known known, co_await catalog_->find(key));
   known.record.context = seen(known.record, clock);
@@ -148,12 +149,12 @@ Task<std::vector<Offer>> Replica::apply_metadata_only(const Context& context,
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
-/// A version that was replaced while its offer waited cannot be copied any more. Its successor is
-/// taken under the same lock: behind the other offers of a busy key it would be out of date again.
+/// A version that was replaced while its offer was queued can no longer be copied. In that case,
+/// apply its successor under the same lock: on a busy key, a requeued offer would be stale again.
 Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& offer) {
   GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, offer.key));
-  // A stray may be the very object that is offered: then nothing is copied.
+  // An unmanaged object may be identical to the offered object, which saves the copy.
   const Stance stance{.imports_stray = !offer.record.versions.empty()};
   if (!verifier_.is_known() || has_strays_) {
     GODWIT_CO_CHECK(co_await reconcile_locked(context, offer.key, stance));
@@ -202,14 +203,15 @@ Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Of
       co_return applied;
     }
     if (shown.error().code() != Code::precondition_failed) co_return std::unexpected(shown.error());
-    // What others have put there is not to be lost: it takes part in the conflict.
+    // The store holds an external write. Import it, so that it takes part in conflict resolution.
     const Stance stance{.imports_stray = true};
     GODWIT_CO_CHECK(co_await reconcile_locked(context, key, stance));
   }
   co_return write_in_doubt(*store_, key);
 }
 
-/// Makes the store show what an offer changes. With the key's lock, and its intent.
+/// Applies the change of an offer to the store.
+/// REQUIRES: the key's lock is held and its intent is durable.
 Task<StoredObject> Replica::carry_out(const Context& context, Peer& peer, const Offer& offer,
                                       const Change& change) {
   const std::string& key = offer.key;
@@ -229,7 +231,8 @@ Task<StoredObject> Replica::carry_out(const Context& context, Peer& peer, const 
   co_return co_await deliver(context, key, change.after, replaced, source);
 }
 
-/// Begins what the offer asks for, unless a version loses by it that was not judged yet.
+/// Records the offer, or the intent to copy it, and returns the change. Records nothing if the
+/// change has a loser other than `judged`, the version that the caller has already archived.
 Task<Replica::Change> Replica::begin_apply(const Offer& offer,
                                            const std::optional<catalog::Version>& judged) {
   const ReplicaIds peers = peer_ids();
@@ -248,10 +251,11 @@ Task<Replica::Change> Replica::begin_apply(const Offer& offer,
   co_return co_await catalog_->write(step, kv::Durability::now);
 }
 
-/// Two stores had the same object before they met: that is no conflict.
+/// Returns true if the local and the offered object are identical, as when two stores held the same
+/// data before they joined the group. Identical objects are not a conflict.
 Task<bool> Replica::is_equal(const Context& context, const Change& change,
                              const Fetcher::Source& source) {
-  // Its name says which version it keeps, whichever store has kept it.
+  // The key of a retained version determines its content, whichever store created it.
   if (change.before && is_version_key(source.row.key)) co_return true;
   const bool may_be =
       change.before && !source.row.etag.empty() && change.stored.size == source.row.size;
@@ -269,8 +273,9 @@ Task<void> Replica::take_equal(const Offer& offer) {
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
-/// Copies what the store shows of a key to the conflict archive, before it is replaced. With the
-/// key's lock: else a version that arrives in between would be replaced, and not kept.
+/// Copies the key's current object to the conflict archive before it is replaced.
+/// REQUIRES: the key's lock is held. Otherwise a version that arrives in between would be replaced
+/// without being archived.
 Task<void> Replica::archive_shown(const Context& context, const std::string& key) {
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
@@ -281,8 +286,8 @@ Task<void> Replica::archive_shown(const Context& context, const std::string& key
   co_return co_await fetcher_.keep(context, *shown, resolved_key(version->dot, key));
 }
 
-/// Once it has returned the store may be told to show that version; absent: no object. With the
-/// key's lock.
+/// Durably writes the intent to store version `shows`, or to delete the object if `shows` is
+/// absent. Call this before writing to the store. REQUIRES: the key's lock is held.
 Task<void> Replica::begin_copy(const std::string& key, const Record& offer,
                                const std::optional<catalog::Version>& shows) {
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<void> {
@@ -292,8 +297,9 @@ Task<void> Replica::begin_copy(const std::string& key, const Record& offer,
   co_return co_await catalog_->write(step, kv::Durability::now);
 }
 
-/// Makes the store show a version; none: no object. With the key's lock, and its intent. Yields
-/// what it shows, or why it cannot hold the version.
+/// Writes `version` to the store, or deletes the object if `version` is absent, and ends the
+/// intent. Returns the stored object's attributes, or a gap if the store rejects the key.
+/// REQUIRES: the key's lock is held and its intent is durable.
 Task<StoredObject> Replica::deliver(const Context& context, const std::string& key,
                                     const std::optional<catalog::Version>& version,
                                     const transfer::Precondition& replaced,
@@ -312,12 +318,12 @@ Task<StoredObject> Replica::deliver(const Context& context, const std::string& k
     }
   } else {
     const auto removed = co_await remove_replaced(context, *store_, key, replaced);
-    // Where the store can hold no object there is none.
+    // A key that the store cannot hold has no object to delete.
     if (!removed && !is_refused(*store_, removed.error())) sent = std::unexpected(removed.error());
   }
   end(key, sent);
   if (sent) co_return sent;
-  // A write that waits for this was not begun.
+  // A client write that depends on this copy has not started, so report it as not applied.
   co_return fail(std::move(sent).error().with(Outcome::not_applied));
 }
 

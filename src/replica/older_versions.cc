@@ -1,4 +1,4 @@
-// How a replica keeps what it replaces: see version_key.h.
+// Replica: retaining replaced versions. See version_key.h.
 #include <utility>
 
 #include "replica/details.h"
@@ -14,7 +14,8 @@ bool Replica::has_expired(HybridTime replaced) const {
   return replaced.wall() + options_.keep_versions <= world_.wall_now();
 }
 
-/// Before a write of this replica, which is of `time`. With the key's lock.
+/// Retains the current version before a local write at `time` replaces it.
+/// REQUIRES: the key's lock is held.
 Task<void> Replica::keep_current(const Context& context, const std::string& key, HybridTime time) {
   GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_->find_latest(key));
   const catalog::Version* const current = chosen(options_.policy, entry.record.versions);
@@ -23,13 +24,13 @@ Task<void> Replica::keep_current(const Context& context, const std::string& key,
   auto kept = co_await keep_version(context, key, shown, time);
   if (kept) co_return kept;
   Error error = std::move(kept).error().because_of("keep_versions");
-  // For the writer these would speak of his own object.
+  // The client would take not_found and the outcome to refer to its own write.
   if (error.code() == Code::not_found) error = Error(Code::unavailable, error.message());
   co_return fail(std::move(error).with(Outcome::not_applied));
 }
 
-/// Before an offer replaces what the store shows. Mostly the peer has kept that already; it has
-/// not where others have replaced it there. With the key's lock.
+/// Retains the current version before an offer replaces it. Usually the peer has retained the
+/// version already, except after an external overwrite. REQUIRES: the key's lock is held.
 Task<void> Replica::keep_replaced(const Context& context, Peer& peer, const catalog::Offer& offer,
                                   const Shown& shown) {
   const std::string kept = version_key(offer.key, version_id(shown.version));
@@ -42,17 +43,18 @@ Task<void> Replica::keep_replaced(const Context& context, Peer& peer, const cata
     co_return Result<void>();
   }
   const HybridTime replaced{offer.position};
-  // A stray was no version of the group. It has lost, and is in the conflict archive.
+  // An unmanaged object was never a version of the group. It is in the conflict archive instead.
   if (has_expired(replaced) || shown.version.time == kTimeOfStrays) co_return Result<void>();
   const auto done = co_await keep_version(context, offer.key, shown, replaced);
-  // The store has lost it, or cannot hold that name: this must not hold up the key for ever.
+  // If the store lost the version or cannot hold the name, do not block the key forever.
   if (!done && (done.error().code() == Code::not_found || is_refused(*store_, done.error()))) {
     co_return Result<void>();
   }
   co_return done;
 }
 
-/// A write of this replica. Whoever has the lock of a key may wait for those of its versions.
+/// Copies the current version to its version key, as a local write. Lock order: a key first, then
+/// its version keys.
 Task<void> Replica::keep_version(const Context& context, const std::string& key, const Shown& shown,
                                  HybridTime replaced) {
   const std::string kept = version_key(key, version_id(shown.version));
@@ -71,8 +73,8 @@ Task<void> Replica::keep_version(const Context& context, const std::string& key,
   co_return Result<void>();
 }
 
-/// Makes an older version of what the store still shows under its key: then no byte travels.
-/// Failure also: not_found where it shows something else.
+/// Creates a retained version by a local copy of the key's current object, which avoids a transfer
+/// between stores. Errors: also not_found if the current object is a different version.
 Task<catalog::StoredObject> Replica::copy_from_current(const Context& context,
                                                        const Fetcher::Wanted& kept) {
   const auto name = parse_version_key(kept.key);

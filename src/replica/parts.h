@@ -8,7 +8,7 @@
 
 namespace godwit::replica {
 
-/// What a Replica lends to the classes that it is made of. All of it outlives them.
+/// References that a Replica passes to its components. All referents outlive the components.
 struct Parts {
   Store& store;
   catalog::Catalog& catalog;

@@ -8,86 +8,90 @@
 
 namespace godwit::replica {
 
-/// What a replica answers where several must.
+/// A replica's response to a quorum read.
 struct Vote {
-  catalog::Record record;  ///< `context`: all that is known there
-  /// Why it does not count as long as another replica is silent (newcomer.h); "": it does.
+  catalog::Record record;  ///< with a complete `context`
+  /// Why this vote counts only if all replicas respond (newcomer.h). Empty for a regular vote.
   std::string missing = {};
 };
 
-/// How a replica is doing, as its own node sees it.
+/// The status of a replica, as reported by the node that serves it.
 struct SelfReport {
   Health health = Health::unknown;
-  std::string last_error;      ///< why it is not healthy, or lacks what it does
-  bool caught_up = false;      ///< it lacks nothing that it has heard of
-  std::uint64_t tasks = 0;     ///< writes of others that it lacks
-  WallTime lacks_since{};      ///< when the oldest of them was made; 1970: there is none
-  std::uint64_t in_doubt = 0;  ///< keys at which an older write may still land
+  std::string last_error;  ///< why the replica is unhealthy or lagging
+  bool caught_up = false;  ///< holds every write that it knows about
+  std::uint64_t tasks = 0;  ///< writes from other replicas that it has not applied
+  WallTime lacks_since{};  ///< when the oldest of those writes was made; 1970 if none
+  std::uint64_t in_doubt = 0;  ///< keys with an in-doubt write
   std::uint64_t replicated = 0;
-  Bytes bytes = 0;  ///< of those
+  Bytes bytes = 0;  ///< total size of the replicated writes
   WallTime counted_since{};
   bool operator==(const SelfReport&) const = default;
 };
 
-/// Another replica of the group, as those that follow it see it: it is in this process, or on
-/// another node (src/peers).
+/// The interface through which a replica is followed and queried by other replicas. The peer is
+/// either in this process or on another node (src/peers).
 ///
-/// Failure of all calls: the catalog's; unavailable, timed_out where the node does not answer.
-/// Concurrency: engine executor.
+/// Errors of all calls: catalog errors; unavailable or timed_out if the node does not respond.
+/// Thread safety: engine executor only.
 class Peer {
  public:
   virtual ~Peer() = default;
 
-  [[nodiscard]] virtual const std::string& name() const = 0;  ///< of its store in the group
+  [[nodiscard]] virtual const std::string& name() const = 0;  ///< the store's name in the group
   [[nodiscard]] virtual const std::string& region() const = 0;
-  /// What it has told of itself last. Of id 0: nothing yet.
+  /// Returns the peer's last reported state. Its `id` is 0 before the first report.
   [[nodiscard]] virtual const catalog::ReplicaState& self() const = 0;
-  /// Writes that it has answered, and that are not in its feed yet.
+  /// Returns the number of acknowledged writes that are not yet in the peer's feed.
   [[nodiscard]] virtual std::size_t unrecorded() const = 0;
-  /// Why it does not answer; "": it does.
+  /// Returns why the peer is unreachable, or an empty string if it is reachable.
   [[nodiscard]] virtual const std::string& trouble() const = 0;
-  /// Returns when any of that may have changed.
+  /// Waits until `self`, `unrecorded` or `trouble` may have changed.
   [[nodiscard]] virtual asio::awaitable<void> changed() = 0;
-  /// Lets go of all who wait for that.
+  /// Wakes all waiters of `changed`.
   virtual void wake() = 0;
 
-  /// Its feed after a position: at most `most` rows.
+  /// Returns up to `most` rows of the peer's change feed after position `after`.
   [[nodiscard]] virtual Task<catalog::Page> read_feed(const Context& context,
                                                       catalog::FeedPosition after,
                                                       std::size_t most) = 0;
-  /// All that it knows of one key.
+  /// Returns the peer's complete record of `key`.
   [[nodiscard]] virtual Task<catalog::Offer> read_key(const Context& context,
                                                       const std::string& key) = 0;
-  /// What its store shows of a key and its catalog knows.
+  /// Returns the peer's record of `key`, after checking the record against its store.
   [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
-  /// `reader` has its feed up to there for good: so it may forget removed keys.
+  /// Reports that `reader` has durably applied the feed up to `position`, which lets the peer
+  /// collect tombstones.
   [[nodiscard]] virtual Task<void> note_read(const Context& context, catalog::ReplicaId reader,
                                              catalog::FeedPosition position) = 0;
-  /// Its objects, to be read.
+  /// Returns the peer's store, for reading objects.
   [[nodiscard]] virtual Store& store() = 0;
-  /// It has not answered a call. Soon it is asked how it is.
+  /// Reports a failed call, which triggers an early health check.
   virtual void note_failure() = 0;
-  /// Soon: something else was found at its store than it has offered.
+  /// Reports that the peer's store did not hold the version of `key` that the peer offered. The
+  /// peer reconciles the key shortly afterwards.
   virtual void recheck(const std::string& key) = 0;
 };
 
-/// A replica on another node, which follows those of this one by itself.
+/// A replica on another node. That node follows this node's replicas on its own.
 class RemoteReplica : public Peer {
  public:
-  /// As its node told last: see `trouble` for whether that still answers.
+  /// Returns the last report received. `trouble` indicates whether the node is still reachable.
   [[nodiscard]] virtual const SelfReport& report() const = 0;
-  /// Has it take at once what `from`, a replica of this node, knows of a key.
+  /// Makes the replica apply `known`, an offer from the local replica `from`, ahead of the feed.
   [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,
                                         const catalog::Offer& known) = 0;
-  /// The last write of a replica that is known there; 0: none.
+  /// Returns the highest write counter of `replica` that the remote replica knows, or 0.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;
-  /// Why nothing is exchanged, as it was heard last. precondition_failed: that node takes another
-  /// process for this one; else both have other settings, or that node does not know this one.
+  /// Returns why the remote node last rejected replication, if it did. precondition_failed means
+  /// that it knows another process under this node's name. Other codes mean that the settings
+  /// differ or that it does not know this node.
   [[nodiscard]] virtual const std::optional<Error>& refusal() const = 0;
-  /// Two processes call themselves like that node: the one that is not followed was refused.
+  /// Returns true if two processes claim to be the remote node. One is followed, the other
+  /// rejected.
   [[nodiscard]] virtual bool has_duplicate() const = 0;
-  /// The same of this node: that one has refused the other process.
+  /// Returns true if the remote node has rejected a second process that claims to be this node.
   [[nodiscard]] virtual bool has_met_duplicate() const = 0;
 };
 

@@ -1,5 +1,4 @@
-// How a replica makes its store and its catalog agree on a key where the store shows something
-// else.
+// Replica: reconciling a key whose object in the store does not match the catalog.
 #include <algorithm>
 #include <utility>
 
@@ -18,7 +17,7 @@ using catalog::Intent;
 using catalog::Record;
 using catalog::StoredObject;
 
-/// Until a key is looked at because a peer has asked for that.
+/// Delay before a key is reconciled at a peer's request.
 constexpr Duration kUntilAsked = std::chrono::milliseconds(500);
 
 template <class T>
@@ -30,7 +29,7 @@ FoundObject found_object(const ObjectInfo& there, const Owner& owner) {
   return {.stamp = stamp_of(there.metadata, owner), .size = there.size, .modified = there.modified};
 }
 
-/// A name in the conflict archive for an object that is no write of the group.
+/// Returns a synthetic dot that names an external object in the conflict archive.
 Dot dot_of_external(catalog::ReplicaId own, const ObjectInfo& there) {
   return {.replica = own, .counter = HybridTime::at(there.modified).value};
 }
@@ -39,19 +38,20 @@ bool holds(const Record& record, const Dot& dot) {
   return std::ranges::find(record.versions, dot, &catalog::Version::dot) != record.versions.end();
 }
 
-/// This side knows the version, and what has taken its place.
+/// Returns true if `record` has seen version `dot` and has replaced it.
 bool has_replaced(const Record& record, const Dot& dot) {
   return record.context.covers(dot) && !holds(record, dot);
 }
 
-/// A version that another write than the lost one has replaced cannot take that one's place.
+/// Returns true if a write other than `lost` has replaced version `dot` at some peer. Such a
+/// version must not take the place of the lost version.
 bool is_replaced(const std::vector<Record>& answers, const Dot& lost, const Dot& dot) {
   return std::ranges::any_of(answers, [&](const Record& each) {
     return !each.context.covers(lost) && has_replaced(each, dot);
   });
 }
 
-/// All others that are known.
+/// Returns the known versions that could take the place of the version `lost`.
 std::vector<catalog::Version> survivors(const std::vector<Record>& answers, const Record& own,
                                         const Dot& lost) {
   std::vector<catalog::Version> left = own.versions;
@@ -62,8 +62,9 @@ std::vector<catalog::Version> survivors(const std::vector<Record>& answers, cons
 
 }  // namespace
 
-/// The version of what the store shows, if that is what the catalog knows, or what the store was
-/// told last; of no object: none. Absent: something else is there.
+/// Checks the store's response `there` (null: no object) against the catalog and any pending write.
+/// On a match, returns the object's version, or an empty Version if there is no object. Returns
+/// nullopt on a mismatch.
 Task<std::optional<Version>> Replica::matches_catalog(const std::string& key,
                                                       const ObjectInfo* there) {
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
@@ -81,17 +82,17 @@ Task<std::optional<Version>> Replica::matches_catalog(const std::string& key,
   const bool is_stamped = stamp && stamp->dot == wanted->dot;
   const bool is_token_known = !known.stored.etag.empty() && !is_doubtful(there->etag);
   const bool is_as_recorded = is_token_known && there->etag == known.stored.etag;
-  // A file that others have changed in place has its stamp still, and another token.
+  // A file that was edited in place still has its stamp, but has a different ETag.
   if (!is_as_recorded && (is_token_known || !is_stamped)) co_return std::nullopt;
   if (is_stamped) co_return stamp->version;
-  // Others have written it, or it equals a version that another store has.
+  // No matching stamp: this is an imported external write, or it equals a peer's version.
   co_return public_version(*wanted, options_.region);
 }
 
 Task<KeyRecord> Replica::key_record(const std::string& key) const {
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
   const auto expected = copy_of(chosen(options_.policy, known.record.versions));
-  // Nobody edits an older version on purpose.
+  // Treat any change to a retained version as damage, never as an external write.
   const bool is_of_target = !imports() || (expected && is_version_key(key));
   const bool is_open_to_others = !is_version_key(key) && !given_up_.contains(key);
   co_return KeyRecord{
@@ -109,7 +110,8 @@ Task<void> Replica::reconcile(const Context& context, const std::string& key) {
   co_return co_await reconcile_locked(context, key);
 }
 
-/// A reader has found `there`; null: nothing. Failure also: not_found for a stray.
+/// Reconciles a key after a read found `there` (null: no object), which does not match the catalog.
+/// Errors: also not_found for an unmanaged object.
 Task<void> Replica::reconcile_for_read(const Context& context, const std::string& key,
                                        const ObjectInfo* there) {
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
@@ -136,7 +138,7 @@ Task<ExternalChange> Replica::import_change(const Context& context, const std::s
   if (!hint.may_be_removed) stance.absence = Stance::Absence::is_left;
   GODWIT_CO_TRY(const ExternalChange change, co_await reconcile_locked(context, key, stance));
   external_.forget(key);
-  // Which makes it durable.
+  // `read_key` syncs the catalog, which makes the import durable.
   if (change != ExternalChange::none) GODWIT_CO_CHECK(co_await catalog_->read_key(key));
   co_return change;
 }
@@ -147,14 +149,14 @@ Task<void> Replica::reconcile_locked(const Context& context, const std::string& 
   co_return Result<void>();
 }
 
-/// Others have written to the store, a late write has landed, the store was set back, or the
-/// catalog is new. With the key's lock.
+/// Makes the store and the catalog agree on `key`. They can differ after an external change, a late
+/// write or a restore from a backup, or if the catalog is new. REQUIRES: the key's lock is held.
 Task<ExternalChange> Replica::reconcile_locked(const Context& context, const std::string& key,
                                                Stance stance) {
   GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
   if (!is_resolved) co_return write_in_doubt(*store_, key);
   GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
-  // The write before may have been answered, and not be recorded yet.
+  // The previous write may have finished, with its result still queued for commit.
   if (catalog_->pending().contains(key)) GODWIT_CO_CHECK(co_await catalog_->find_latest(key));
   GODWIT_CO_TRY(const auto version, co_await matches_catalog(key, there ? &*there : nullptr));
   if (version) co_return ExternalChange::none;
@@ -165,13 +167,13 @@ Task<ExternalChange> Replica::reconcile_locked(const Context& context, const std
   } else {
     done = co_await reconcile_absence(context, key, record, stance);
   }
-  // For a reader that would mean that there is no object.
+  // A reader would take not_found to mean that the object does not exist.
   if (is_nowhere(done)) co_return write_in_doubt(*store_, key);
   co_return done;
 }
 
-/// The store lacks an object. Either it has lost it, and gets it back; or others are meant to
-/// remove objects there (Detection).
+/// Handles a missing object. Restores the object if the store lost it, or records an external
+/// delete if Detection allows external deletes.
 Task<ExternalChange> Replica::reconcile_absence(const Context& context, const std::string& key,
                                                 const KeyRecord& record, Stance stance) {
   const Detection& detection = options_.detection;
@@ -200,14 +202,14 @@ Task<ExternalChange> Replica::reconcile_absence(const Context& context, const st
   co_return is_held ? ExternalChange::held : ExternalChange::kept;
 }
 
-/// What to do about each finding of `classify`.
+/// Handles an unexpected object according to the result of `classify`.
 Task<ExternalChange> Replica::reconcile_object(const Context& context, const ObjectInfo& there,
                                                const KeyRecord& record, Stance stance) {
   const std::string& key = there.key;
   const FoundObject object = found_object(there, options_.owner_of(key));
   Finding finding = classify(object, record, verifier_.copy());
   if (finding == Finding::reused_stamp) {
-    // Unless the whole store was set back, and nobody has noticed that yet.
+    // This is an external write, unless the whole store was restored and that is not yet detected.
     GODWIT_CO_TRY(const bool is_whole, co_await verifier_.is_whole(context));
     finding = is_whole ? Finding::external : Finding::replaced_write;
   }
@@ -243,7 +245,8 @@ Task<ExternalChange> Replica::reconcile_object(const Context& context, const Obj
     GODWIT_CO_CHECK(co_await record_stored(key, stored));
     co_return ExternalChange::none;
   }
-  // It is an old one, or seems so, and goes. What others may have put there on purpose is kept.
+  // The object is stale, or appears to be, so replace it. Archive it first unless it is certainly
+  // stale, because someone may have put it there deliberately.
   const bool is_old = finding == Finding::replaced_write;
   const Dot as = is_old ? object.stamp->dot : dot_of_external(self().id, there);
   const bool is_known = is_old && (verifier_.copy() || is_version_key(key));
@@ -252,7 +255,7 @@ Task<ExternalChange> Replica::reconcile_object(const Context& context, const Obj
   co_return ExternalChange::none;
 }
 
-/// The store shows the version that is known, or has a gap in its place.
+/// Records the attributes of the expected version, or a gap, without changing the key's versions.
 Task<void> Replica::record_stored(const std::string& key, StoredObject stored) {
   auto step = [&](CatalogTables& tables, Changes& changes) {
     return tables.note_stored(changes, key, stored);
@@ -260,8 +263,8 @@ Task<void> Replica::record_stored(const std::string& key, StoredObject stored) {
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
-/// What others have done in the store becomes a write of this replica. `time`: absent for a
-/// removal. The store is not touched: they may be writing the key anew.
+/// Records an external change as a local write. `time` is absent for a delete. Does not write to
+/// the store, because the external program may be writing the key again.
 Task<void> Replica::record_external(const std::string& key, std::optional<HybridTime> time,
                                     StoredObject stored) {
   const std::uint32_t epoch = epoch_of_writes();
@@ -290,7 +293,8 @@ Task<void> Replica::import_external(const ObjectInfo& there, HybridTime time) {
   return record_external(there.key, time, {there.size, there.etag});
 }
 
-/// Others have removed an object before any peer had it: nobody is to wait for it.
+/// Records a delete if the object was deleted externally before any peer copied it, so that peers
+/// stop waiting for the version.
 Task<void> Replica::drop_if_nowhere(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
@@ -311,7 +315,7 @@ Task<void> Replica::accept_removal(const Context& context, const std::string& ke
     co_return fail(Code::precondition_failed, name() + " was emptied or set back, and is refilled");
   }
   GODWIT_CO_CHECK(co_await record_removal(key));
-  GODWIT_CO_CHECK(co_await catalog_->read_key(key));  // which makes it durable
+  GODWIT_CO_CHECK(co_await catalog_->read_key(key));  // syncs the catalog
   co_return Result<void>();
 }
 
@@ -325,14 +329,14 @@ Task<void> Replica::replace_shown(const Context& context, const std::string& key
   if (!there) co_return co_await reconcile_locked(context, key);
   const Dot as = dot_of_external(self().id, *there);
   const auto kept = co_await fetcher_.keep(context, *there, resolved_key(as, key));
-  // What nobody can read is of no use to anybody.
+  // An unreadable object is not worth archiving, so continue with the repair.
   if (!kept && kept.error().code() != Code::corrupted) co_return kept;
   const bool has_it = copy_of(chosen(options_.policy, offer.record.versions)) == record.expected;
   const Fetcher::Source first = has_it ? Fetcher::Source::of(source, offer) : kAnybody;
   co_return co_await restore_expected(context, key, record.expected, &*there, first);
 }
 
-/// The catalog has lost a write, or never had it: the object tells.
+/// Records a write that the catalog has lost or never had, from the object's stamp.
 Task<void> Replica::import_version(const Context& context, const Stamp& stamp,
                                    const ObjectInfo& there) {
   const catalog::Version version{stamp.dot, stamp.version.time, stamp.version.epoch};
@@ -349,22 +353,24 @@ Task<void> Replica::import_version(const Context& context, const Stamp& stamp,
   };
   GODWIT_CO_TRY(const bool is_taken, co_await catalog_->write(step, kv::Durability::later));
   if (is_taken) co_return Result<void>();
-  // It loses a conflict, and will be replaced here.
+  // The version loses a conflict and will be overwritten, so archive it first.
   GODWIT_CO_CHECK(co_await fetcher_.keep(context, there, archive_key(stamp.dot, there.key)));
   is_kept = true;
   GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::later));
   co_return Result<void>();
 }
 
-/// At a target it loses against every version that the primary has: the store may have been filled
-/// from an old backup, whose files are new.
+/// Returns the timestamp for importing an external write. At a target, the timestamp loses against
+/// every version of the primary, because the store may have been filled from an old backup whose
+/// files have recent modification times.
 HybridTime Replica::time_of_external(const ObjectInfo& there) const {
   if (imports()) return HybridTime::at(there.modified);
   const bool is_first_kept = options_.policy == ConflictPolicy::first_write_wins;
   return is_first_kept ? HybridTime::at(world_.wall_now()) : kTimeOfStrays;
 }
 
-/// Brings the store the version that it should have in place of what is there; null: nothing.
+/// Replaces `there` (null: no object) with the `expected` version, or deletes it if none is
+/// expected.
 Task<void> Replica::restore_expected(const Context& context, const std::string& key,
                                      const std::optional<catalog::Version>& expected,
                                      const ObjectInfo* there, const Fetcher::Source& source) {
@@ -382,11 +388,11 @@ Task<void> Replica::restore_expected(const Context& context, const std::string& 
   co_return Result<void>();
 }
 
-/// A version that no store has any more; all peers have answered. Nothing but a removal is one, so
-/// this takes the first that holds:
-/// 1. A peer knows what has replaced it: this store shows that too.
-/// 2. Some store has an older version, or one of a conflict: the newest takes its place.
-/// 3. There is no version of the key anywhere: it is removed.
+/// Handles a version that no store holds any more. Requires a response from every peer. Data loss
+/// must not turn into a delete while any version survives, so the first applicable rule is used:
+/// 1. A peer knows the write that replaced the version: apply that write.
+/// 2. Some store holds an older or concurrent version: the newest of them becomes current.
+/// 3. No version of the key exists anywhere: record a delete.
 Task<void> Replica::replace_lost(const Context& context, const std::string& key,
                                  const catalog::Version& lost, const ObjectInfo* there) {
   GODWIT_CO_TRY(const std::vector<Record> answers, co_await fetcher_.ask_all(context, key));
@@ -419,8 +425,8 @@ Task<void> Replica::replace_lost(const Context& context, const std::string& key,
   co_return removed;
 }
 
-/// Puts a version anew, as a write of this replica: else whoever knows that it was replaced would
-/// remove it. It replaces the lost one and its own former self, and nothing else.
+/// Writes a surviving version again as a new local write. With its old dot, peers that know it as
+/// replaced would delete it. The write replaces only the lost version and the survivor's old dot.
 Task<void> Replica::restore_survivor(const Context& context, const std::string& key,
                                      const Survivor& survivor, const ObjectInfo* there) {
   const catalog::Version& version = survivor.version;
@@ -450,8 +456,9 @@ void Replica::recheck(const std::string& key) {
   if (rechecked_.insert(key).second) tasks_.spawn(look_again(key));
 }
 
-/// Not while the peer waits: it holds the key there, and may be asked for it by this one. After a
-/// pause, for looking may make this one ask the peer to look.
+/// Reconciles a key for `recheck`. Runs in the background, because the requesting peer holds its
+/// lock on the key and reconciling may query that peer. The delay keeps two replicas from
+/// triggering each other's rechecks in a tight loop.
 asio::awaitable<void> Replica::look_again(std::string key) {
   const Context patient =
       Context(world_).with_cancel(stopped_.token()).with_timeout(options_.probe_timeout);

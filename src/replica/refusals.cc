@@ -1,4 +1,4 @@
-// Objects that a store cannot hold under their keys.
+// Replica: handling objects that a store cannot hold under their keys.
 #include "replica/archive.h"
 #include "replica/details.h"
 
@@ -8,14 +8,14 @@ using catalog::Known;
 using catalog::Record;
 using catalog::StoredObject;
 
-/// Not for now, but as it is: "A key that a store cannot hold 1:1 is refused" (Store).
+/// The Store interface reports a key that it can never hold as invalid_argument.
 bool is_refused(const Store& store, const Error& error) {
   return error.code() == Code::invalid_argument && error.where().store == store.identity().url;
 }
 
-/// The store has refused a version. In a tree of files an object makes way for those below its name
-/// ("a" for "a/b"), never a whole directory for one file. What cannot be held all the same is kept
-/// in the conflict archive, and the catalog notes why the key shows nothing here.
+/// Handles a version that the store rejected. In a file system, a file yields to keys below its
+/// name ("a" to "a/b"), but a directory never yields to a file. If the store still cannot hold the
+/// version, archives the version and returns a gap for the catalog to record.
 Task<StoredObject> Replica::take_refusal(const Context& context, const Fetcher::Wanted& wanted,
                                          const Fetcher::Source& source, Error refusal) {
   GODWIT_CO_TRY(const bool has_room, co_await make_room(context, wanted.key));
@@ -26,7 +26,7 @@ Task<StoredObject> Replica::take_refusal(const Context& context, const Fetcher::
   }
   world_.mark("a store cannot hold an object");
   const auto kept = co_await fetcher_.archive(context, wanted.key, wanted.version);
-  // A name that no file can have is none in the archive either: others have the object.
+  // An invalid file name is invalid in the archive too. The other stores still hold the object.
   if (!kept && !is_refused(*store_, kept.error())) co_return std::unexpected(kept.error());
   if (wanted.replaced.condition != Condition::absent) {
     const auto removed = co_await remove_replaced(context, *store_, wanted.key, wanted.replaced);
@@ -38,7 +38,8 @@ Task<StoredObject> Replica::take_refusal(const Context& context, const Fetcher::
       .size = source.row.size, .gap = catalog::Gap::refused, .refusal = refusal.message()};
 }
 
-/// True where an object was in the way.
+/// Archives a file whose name is a parent directory of `key`. Returns true if there was such a
+/// file.
 Task<bool> Replica::make_room(const Context& context, const std::string& key) {
   if (store_->capabilities().check_path == nullptr) co_return false;
   for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
@@ -54,8 +55,8 @@ Task<bool> Replica::make_room(const Context& context, const std::string& key) {
   co_return false;
 }
 
-/// Moves an object to the conflict archive, for others lie below its name. Whoever has the lock of
-/// a key may wait for that of a shorter one, never the other way.
+/// Moves an object to the conflict archive to make room for keys below its name. Lock order: the
+/// longer key first, then the shorter key.
 Task<void> Replica::set_aside(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
@@ -90,7 +91,8 @@ Task<void> Replica::fill_gap(const Context& context, const std::string& key, cat
   co_return Result<void>();
 }
 
-/// Why a key shows no object: there is none, or the store cannot hold it.
+/// For a key without an object: fails with unsupported if the store rejected the object, and
+/// succeeds if the key does not exist.
 Task<void> Replica::check_refusal(const std::string& key) const {
   if (self().refused == 0) co_return Result<void>();
   GODWIT_CO_TRY(const Known known, co_await catalog_->find(key));

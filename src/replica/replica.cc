@@ -15,18 +15,19 @@ using catalog::Dot;
 using catalog::Intent;
 using catalog::StoredObject;
 
-/// How often a write that waits for an earlier one looks what became of that.
+/// Interval at which a blocked write polls for the outcome of an in-doubt write.
 constexpr Duration kLook = std::chrono::milliseconds(500);
-/// After `late_write_window`: see `given_up_`.
+/// How long a key stays in `given_up_`, after `late_write_window` has passed.
 constexpr Duration kLatestWrite = std::chrono::minutes(10);
-/// What peers know comes hardly later; doubles with each try.
+/// Initial delay before a merged read is retried, to let peers' writes arrive. Doubles each time.
 constexpr Duration kSoon = std::chrono::milliseconds(5);
 
-/// Exact to a fraction of a millisecond, where the clock counts: two writes of one are told apart.
+/// Converts `time`, keeping the fraction of the millisecond in the counter bits, so that two writes
+/// within one millisecond stay ordered.
 HybridTime exact_time(WallTime time) {
   const HybridTime whole = HybridTime::at(time);
   const auto rest = static_cast<std::uint64_t>(std::max((time - whole.wall()).count(), 0L));
-  constexpr std::uint64_t kNanoseconds = 1'000'000;  // in a millisecond
+  constexpr std::uint64_t kNanoseconds = 1'000'000;  // per millisecond
   return {whole.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
@@ -53,7 +54,7 @@ Replica::Replica(World& world, const Shared& shared, std::unique_ptr<Store> stor
       locks_(world),
       external_(options_.detection),
       tasks_(world.executor()) {
-  // No version is later than the position that it has in the feed.
+  // No version is later than its feed position, so the feed's end is a safe floor for the clock.
   clock_.raise(HybridTime{catalog_->self().last});
 }
 
@@ -128,11 +129,12 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
     co_return std::unexpected(std::move(put).error());
   }
   written.etag = std::move(put->etag);
-  // Without a size nobody can tell how to copy it: then the store is asked.
+  // If the size is unknown, record no attributes. A later copy then gets them from the store.
   end(key, size ? StoredObject{.size = *size, .etag = written.etag, .cuts = foreseen.cuts}
                 : StoredObject());
   if (body.rest.uploaded == nullptr) co_return written;
-  // S3 took its metadata before this write had a stamp: the catalog alone knows it, by its ETag.
+  // S3 fixed the upload's metadata before the write had a stamp, so only the catalog can identify
+  // the object, by its ETag. Sync the catalog before acknowledging.
   auto recorded = co_await catalog_->read_key(key);
   if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::applied));
   co_return written;
@@ -161,14 +163,15 @@ Task<Intent> Replica::remove_locked(const Context& context, const std::string& k
   co_return intent;
 }
 
-/// What others have written at a target is of no epoch: it loses against all of the primaries'.
+/// Returns the epoch for a local write. Under primary_wins, external writes at a target get epoch
+/// 0, so that they lose against every primary's writes.
 std::uint32_t Replica::epoch_of_writes() const {
   if (options_.policy != ConflictPolicy::primary_wins) return 1;
   return is_target() ? 0 : roles_.epoch;
 }
 
-/// Makes a body all that the store has of the key, and itself. Yields the writes that it has: those
-/// it replaces, and no other. With the key's lock.
+/// Merges all stored versions of the key into `body`. Returns the context that covers the merged
+/// versions, which the write must replace exactly. REQUIRES: the key's lock is held.
 Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::string& key,
                                             transfer::BegunBody& body, Metadata& metadata) {
   if (!options_.joiner) {
@@ -177,8 +180,8 @@ Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::s
   }
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
-  // After the end of the write before this one, which nobody waits for. What peers tell from here
-  // on may be in the record before this write is, and not in its body.
+  // Read through the write queue, to see the result of the previous write. Capture the context now:
+  // versions that arrive later may enter the record without being merged into the body.
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<catalog::Clock> {
     GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
     return seen(old.record, tables.self().clock);
@@ -187,7 +190,7 @@ Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::s
   const GetOptions whole;
   auto there = co_await store_->get(context, key, whole);
   if (!there && there.error().code() == Code::not_found) {
-    // What could never be merged is not to be the first.
+    // Reject a first body that could never be merged.
     const MergeSide first{.body = body.begun, .version = {}};
     GODWIT_CO_CHECK(options_.joiner({first, first, metadata.content_type}));
     co_return joined;
@@ -202,7 +205,7 @@ Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::s
   co_return joined;
 }
 
-/// Whether the key has a version of that time or later. With the key's lock.
+/// Returns true if the key has a version at `time` or later. REQUIRES: the key's lock is held.
 Task<bool> Replica::has_later(const Context& context, const std::string& key, HybridTime time) {
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   auto step = [&](CatalogTables& /*tables*/, Changes& changes) -> Result<bool> {
@@ -210,11 +213,12 @@ Task<bool> Replica::has_later(const Context& context, const std::string& key, Hy
     return std::ranges::any_of(old.record.versions,
                                [&](const catalog::Version& each) { return each.time >= time; });
   };
-  // After the end of the write before this one, which nobody waits for.
+  // Read through the write queue, to see the result of the previous write.
   co_return co_await catalog_->write(step, kv::Durability::later);
 }
 
-/// Once it has returned the store may be told. With the key's lock.
+/// Writes the intent of a local write durably. Call this before writing to the store.
+/// REQUIRES: the key's lock is held.
 Task<Intent> Replica::begin(const Context& context, const std::string& key,
                             std::optional<HybridTime> time, const catalog::Clock& replaced,
                             const std::optional<catalog::Clock>& joined,
@@ -237,10 +241,10 @@ Task<Intent> Replica::begin(const Context& context, const std::string& key,
   while (true) {
     GODWIT_CO_CHECK(co_await until_resolved(context, key));
     auto begun = co_await catalog_->write(step, kv::Durability::now);
-    // The store has not heard of it.
+    // Nothing was sent to the store.
     if (!begun) co_return fail(std::move(begun).error().with(Outcome::not_applied));
     if (*begun) co_return **std::move(begun);
-    doubt(key);  // a commit of its end has failed
+    doubt(key);  // the previous intent is still open because committing its result failed
   }
 }
 
@@ -252,10 +256,11 @@ Stamp Replica::stamp_of_own(const Intent& intent, HybridTime time) const {
           .context = intent.change.context};
 }
 
-/// What was sent to the store has been answered, or nobody knows. With the key's lock.
+/// Ends the key's intent with the store's response `sent`, or marks the write as in doubt if the
+/// outcome is unknown. REQUIRES: the key's lock is held.
 void Replica::end(const std::string& key, const Result<StoredObject>& sent) {
   if (sent || sent.error().outcome() == Outcome::not_applied) {
-    // Nobody waits for this: after a crash the store is asked.
+    // Do not wait for the commit. After a crash, the outcome is recovered from the store.
     ++unrecorded_;
     auto shown = sent ? std::optional(*sent) : std::nullopt;
     auto step = [key, shown = std::move(shown)](CatalogTables& tables, Changes& changes) {
@@ -264,7 +269,7 @@ void Replica::end(const std::string& key, const Result<StoredObject>& sent) {
     auto ended = [this, key](const Result<void>& finished) {
       --unrecorded_;
       if (finished) return;
-      // The store has answered: nothing is on its way any more.
+      // The store has responded, so no late write can arrive and there is no need to wait.
       doubts_[key] = world_.mono_now();
       unfinished_.insert(key);
     };
@@ -272,11 +277,11 @@ void Replica::end(const std::string& key, const Result<StoredObject>& sent) {
     return;
   }
   doubt(key);
-  // Nothing is on its way any more: one look tells what is there.
+  // The write is no longer in flight, so one HEAD can resolve it immediately.
   if (sent.error().outcome() == Outcome::applied) doubts_[key] = world_.mono_now();
 }
 
-/// `gap`: why the store shows no object, where the record keeps a version.
+/// Like `end`, for a delete. `gap` gives the reason if the record keeps a version.
 void Replica::end_removal(const std::string& key, const Result<void>& removed,
                           const StoredObject& gap) {
   end(key, removed ? Result<StoredObject>(gap) : std::unexpected(removed.error()));
@@ -286,7 +291,7 @@ void Replica::doubt(const std::string& key) {
   doubts_[key] = world_.mono_now() + options_.late_write_window;
 }
 
-/// With the key's lock.
+/// Waits until the key has no in-doubt write. REQUIRES: the key's lock is held.
 Task<void> Replica::until_resolved(const Context& context, const std::string& key) {
   while (true) {
     GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
@@ -295,7 +300,8 @@ Task<void> Replica::until_resolved(const Context& context, const std::string& ke
   }
 }
 
-/// Whether it is known what became of the key's last write. With the key's lock.
+/// Tries to determine the outcome of the key's in-doubt write. Returns true if no write is in doubt
+/// any more. REQUIRES: the key's lock is held.
 Task<bool> Replica::resolve_doubt(const Context& context, const std::string& key) {
   const auto doubt = doubts_.find(key);
   if (doubt == doubts_.end()) co_return true;
@@ -306,11 +312,12 @@ Task<bool> Replica::resolve_doubt(const Context& context, const std::string& key
     GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
     const auto stamp = there ? stamp_of(there->metadata, options_.owner_of(key)) : std::nullopt;
     const Dot& wanted = *known.pending;
-    // An upload that S3 has completed has no stamp. The object before may have had its ETag too.
+    // A completed multipart upload has no stamp, so match its ETag. The previous object may have
+    // had the same ETag.
     const bool is_foreseen = there && !stamp && there->etag == known.foreseen.etag &&
                              !there->etag.empty() && (is_over || there->etag != known.stored.etag);
     const Dot shown = stamp ? stamp->dot : is_foreseen ? wanted : kNothing;
-    // That there is nothing proves no removal: there may have been nothing before.
+    // A missing object does not prove that the delete ran: the key may have been absent before.
     const bool has_landed = shown == wanted && (wanted != kNothing || (is_over && !there));
     if (!has_landed && !is_over) co_return false;
     if (!has_landed) given_up_[key] = world_.mono_now();
@@ -323,7 +330,7 @@ Task<bool> Replica::resolve_doubt(const Context& context, const std::string& key
     GODWIT_CO_CHECK(co_await catalog_->write(step, kv::Durability::later));
   }
   doubts_.erase(key);
-  // What has landed may be neither what was there before nor what was meant: see Fetcher::copy.
+  // The store may hold neither the old nor the intended version; see Fetcher::copy.
   const auto reconciled = co_await reconcile_locked(context, key);
   if (reconciled) {
     unfinished_.erase(key);
@@ -340,7 +347,7 @@ Task<void> Replica::tidy(const Context& context) {
   };
   const bool are_all_known = std::ranges::count(peers, 0U) == 0;
   if (are_all_known) GODWIT_CO_CHECK(co_await catalog_->write(collect, kv::Durability::later));
-  (void)co_await verifier_.begin_to_vote();  // if it waits for somebody, `status` tells
+  (void)co_await verifier_.begin_to_vote();  // `status` reports any unmet condition
   const MonoTime forgotten = world_.mono_now() - kLatestWrite;
   std::erase_if(given_up_, [forgotten](const auto& each) { return each.second < forgotten; });
   std::vector<std::string> keys;
@@ -352,7 +359,8 @@ Task<void> Replica::tidy(const Context& context) {
   co_return Result<void>();
 }
 
-/// Where it matters what a write replaces, the catalog learns that first. With the key's lock.
+/// Reconciles the key if the write depends on the version that it replaces, and checks `expected`.
+/// REQUIRES: the key's lock is held.
 Task<void> Replica::prepare_write(const Context& context, const std::string& key,
                                   const std::optional<Expected>& expected) {
   if (!expected && !keeps_versions_of(key) && verifier_.is_known()) co_return Result<void>();
@@ -398,7 +406,7 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
       (void)co_await context.sleep(kSoon * (1 << tries));
       continue;
     }
-    if (got) got->body.reset();  // lets go of its connection
+    if (got) got->body.reset();  // releases the connection
     GODWIT_CO_CHECK(co_await reconcile_for_read(context, key, there));
   }
   co_return write_in_doubt(*store_, key);
@@ -413,11 +421,11 @@ Task<Head> Replica::head(const Context& context, const std::string& key) {
   co_return Head{std::move(got.object.info), std::move(got.version), options_.name};
 }
 
-/// Whether a read makes one object of several.
+/// Returns true if a read of `key` may have to merge several versions.
 Task<bool> Replica::has_several(const std::string& key) {
   if (!options_.joiner) co_return false;
   GODWIT_CO_TRY(const catalog::Known known, co_await catalog_->find(key));
-  // One that is on its way may be one more.
+  // A pending write may add a version.
   co_return known.record.versions.size() > 1 || known.pending.has_value();
 }
 

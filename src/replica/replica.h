@@ -17,129 +17,139 @@
 
 namespace godwit::replica {
 
-/// A store and its catalog: it takes writes, answers reads, and brings the store what peers offer.
+/// A store together with its catalog. Accepts writes, serves reads, and applies the changes that
+/// peers offer.
 ///
-/// Four rules keep it right over a store that knows nothing of versions and loses answers
-/// (tests/model/replica.py):
-/// 1. The catalog records a write durably before the store gets it.
-/// 2. A key in doubt takes no other write until it is known what became of the last one.
-/// 3. Each answer of the store is checked against the catalog; what differs is put right first.
-/// 4. A write that was sent twice may land twice: no layer below repeats one in silence.
+/// The store knows nothing about versions, and its responses can be lost. Four rules keep the
+/// replica correct (tests/model/replica.py):
+/// 1. The catalog durably records an intent before a write is sent to the store.
+/// 2. A key with an in-doubt write accepts no other write until the outcome is known.
+/// 3. Every response of the store is checked against the catalog, and mismatches are reconciled
+///    before the response is used.
+/// 4. A write that is sent twice may be applied twice, so no lower layer retries a write silently.
 ///
-/// Failure of all calls: the store's and the catalog's; unavailable for a key in doubt.
-/// Concurrency: engine executor; any number of calls at once.
+/// Errors of all calls: store and catalog errors; unavailable for a key with an in-doubt write.
+/// Thread safety: engine executor only; calls may run concurrently.
 class Replica final : public Peer {
  public:
-  /// Asks nothing of the store yet: it is out of reach until Verifier::verify has succeeded once.
+  /// Opens the catalog without contacting the store. The replica is unavailable until
+  /// Verifier::verify has succeeded once.
   [[nodiscard]] static Task<std::unique_ptr<Replica>> open(World& world, const Shared& shared,
                                                            std::unique_ptr<Store> store,
                                                            ReplicaOptions options);
   Replica(Replica&&) = delete;
   ~Replica() override;
-  /// Names all other replicas of the group, which live as long as this.
+  /// Sets the other replicas of the group, which must stay alive as long as this replica.
   void set_peers(std::vector<Peer*> peers) { peers_ = std::move(peers); }
-  /// First of all for each replica of a group: ends what is in the background, where they use one
-  /// another.
+  /// Stops background tasks. They use peers, so stop every replica of a group before closing any.
   [[nodiscard]] asio::awaitable<void> stop();
-  /// No call may be under way, none may follow. The store is closed too.
+  /// Closes the catalog and the store. REQUIRES: no call is in flight, and none follows.
   [[nodiscard]] Task<void> close();
 
-  // Calls of clients.
+  // Client operations.
 
-  /// Durable when it returns. Failure also: as `transfer::put_body`; precondition_failed. The body
-  /// can be put elsewhere then, if it is whole.
+  /// Writes an object durably.
+  /// Additional errors: those of `transfer::put_body`; precondition_failed. After an error, a fully
+  /// buffered body can be reused for a put to another replica.
   [[nodiscard]] Task<Written> put(const Context& context, const std::string& key,
                                   const PutRequest& request);
-  /// An absent key is a success. `replaced`: what is removed beside all that is known here.
+  /// Deletes an object, and succeeds if the key is absent. The delete replaces all locally known
+  /// versions and the versions that `replaced` covers.
   [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
                                      const std::optional<Expected>& expected,
                                      const catalog::Clock& replaced = {});
-  /// The version that the policy chooses of all that is known here. Failure: not_found.
+  /// Reads the version that the conflict policy selects among the known versions. Errors:
+  /// not_found.
   [[nodiscard]] Task<Got> get(const Context& context, const std::string& key,
                               const GetOptions& options);
   [[nodiscard]] Task<Head> head(const Context& context, const std::string& key);
-  /// The record of a key, with all that the clock knows as its context. Asks the catalog alone.
+  /// Returns the record of `key`, with the replica's clock joined into its context. Reads only the
+  /// catalog.
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
-  /// As `read_key`, once it is known what became of the key's last write here.
+  /// Like `read_key`, but first waits until any in-doubt write of the key is resolved.
   [[nodiscard]] Task<catalog::Offer> read_resolved_key(const Context& context,
                                                        const std::string& key);
 
-  /// Where S3 clients put the parts of a body that `put` then completes. Lives as long as this.
+  /// Returns the staging area for the parts of S3 multipart uploads, which `put` then completes.
+  /// The reference is valid for the lifetime of this replica.
   [[nodiscard]] Multipart& uploads() { return staged_.or_native(); }
 
-  // What peers offer.
+  // Applying offers from peers.
 
-  /// Takes in what a peer knows of keys, where the store stays as it is. Yields the others, which
-  /// are for `apply`. `record.context`: all that the peer knows of the key.
+  /// Applies the offers that change only the catalog, and returns the rest, which need `apply`.
+  /// REQUIRES: each `record.context` is complete.
   [[nodiscard]] Task<std::vector<catalog::Offer>> apply_metadata_only(
       const Context& context, std::vector<catalog::Offer> offers);
-  /// Makes the store, and then the catalog, show what `peer` knows of a key. A version that loses
-  /// is kept in the conflict archive first.
+  /// Applies an offer from `peer` to the store and then to the catalog. A version that loses a
+  /// conflict is archived first.
   [[nodiscard]] Task<Applied> apply(const Context& context, Peer& peer,
                                     const catalog::Offer& offer);
-  /// Durable when it returns.
+  /// Durably records how far a peer's feed has been applied.
   [[nodiscard]] Task<void> save_progress(const FeedProgress& progress);
-  /// A paused replica exchanges nothing with its peers. Durable when it returns.
+  /// Durably pauses or resumes replication with all peers.
   [[nodiscard]] Task<void> set_paused(bool is_paused);
 
-  // What others do in the store.
+  // External changes.
 
   /// See ReplicatedStore::import_change.
   [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                                    const ChangeHint& hint);
-  /// Compares the store with its catalog: what others have written or removed there is imported, or
-  /// put right. Cost: a LIST per page, and a HEAD of each object that differs.
+  /// Compares the store with its catalog, and imports or repairs external writes and deletes.
+  /// Cost: one LIST per page, and a HEAD of each object that differs.
   [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
                                       const ScanWatch* watch = nullptr);
-  /// The same of a thousand keys that begin with `prefix`, behind `after`, as reading each of them
-  /// would. Yields the last of them; "": there are no more.
+  /// Reconciles about a thousand keys under `prefix` after `after`, as reading each key would.
+  /// Returns the last key examined, or an empty string at the end.
   [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
                                                  const std::string& after);
-  /// The same of one key, however young its object is.
+  /// Reconciles one key, ignoring `Detection::settle`.
   [[nodiscard]] Task<void> reconcile(const Context& context, const std::string& key);
-  /// It was the primary: what others have written there counts, until it has been scanned.
+  /// Records that this replica is no longer the primary. If external writes are expected, they are
+  /// still imported until the next scan completes.
   void note_demotion() { is_former_primary_ = options_.detection.others_write; }
-  /// After that; as the primary, where it had strays while it was a target (Finding::stray); and to
-  /// count those anew.
+  /// Returns true if a full scan is due: after a demotion, after a promotion with unmanaged objects
+  /// (Finding::stray), or to recount those objects.
   [[nodiscard]] bool needs_scan() const {
     if (!is_target()) return has_strays_;
     return is_former_primary_ || (has_strays_ && has_fewer_strays_ && self().may_vote);
   }
-  /// Whether the last comparison tells how many there are. In a store that was filled before it
-  /// joined the group, all objects are strays until the feed has named them.
+  /// Returns true if the last comparison's count of unmanaged objects is current. In a store that
+  /// was filled before it joined the group, every object is unmanaged until the feed delivers its
+  /// key.
   [[nodiscard]] bool knows_strays() const { return self().may_vote && !has_fewer_strays_; }
 
-  // What a person asks for.
+  // Operator actions.
 
-  /// The keys of one kind of gap, behind `after`: see Catalog::gaps.
+  /// See Catalog::gaps.
   [[nodiscard]] Task<std::vector<catalog::Row>> gaps(catalog::Gap gap, const std::string& after,
                                                      std::size_t most) const {
     return catalog_->gaps(gap, after, most);
   }
-  /// Has the store take the object of such a key. Failure also: not_found where it has no such gap;
-  /// unsupported where it refuses again.
+  /// Copies the missing object of a key that has `gap` into the store.
+  /// Additional errors: not_found if the key has no such gap; unsupported if the store rejects the
+  /// object again.
   [[nodiscard]] Task<void> fill_gap(const Context& context, const std::string& key,
                                     catalog::Gap gap);
-  /// What the store lacks is removed from the group. Failure also: precondition_failed where it
-  /// has the object, or may have lost it.
+  /// Turns an object's absence from the store into a delete for the whole group.
+  /// Additional errors: precondition_failed if the object exists or the store may have lost it.
   [[nodiscard]] Task<void> accept_removal(const Context& context, const std::string& key);
-  /// The object that the store shows is damaged, or no part of the group: it goes to the conflict
-  /// archive, and the store gets what it should have, from `source` if that has it.
+  /// Repairs a damaged or unmanaged object: archives it, and restores the state that the catalog
+  /// expects, copying from `source` if possible.
   [[nodiscard]] Task<void> replace_shown(const Context& context, const std::string& key,
                                          Peer& source);
 
-  // Upkeep.
+  // Maintenance.
 
-  /// Whether the store and the catalog belong together.
+  /// Returns the component that checks that the store matches the catalog.
   [[nodiscard]] Verifier& verifier() { return verifier_; }
-  /// Every few seconds: drops the rows of removed keys that all peers have read, and finds out what
-  /// became of writes that were not answered, as far as that is known yet.
+  /// Collects the tombstones that all peers have read, and resolves in-doubt writes where possible.
+  /// Call every few seconds.
   [[nodiscard]] Task<void> tidy(const Context& context);
-  /// Removes the older versions that were kept long enough; a target leaves that to its primary.
-  /// Cost: reads their rows of the catalog.
+  /// Deletes retained versions that have expired. Does nothing at a target, which replicates the
+  /// primary's deletes instead. Cost: a catalog scan of the retained versions.
   [[nodiscard]] Task<void> expire_versions(const Context& context);
-  /// Forgets who has left the group: if one returns, its feed is read from the start. All peers
-  /// must have told their ids.
+  /// Forgets peers that left the group. If such a peer returns, its feed is read from the start.
+  /// REQUIRES: all current peers have reported their IDs.
   [[nodiscard]] Task<void> forget_former_peers();
   /// See Catalog::next_change.
   [[nodiscard]] CancelToken next_change() { return catalog_->next_change(); }
@@ -162,7 +172,7 @@ class Replica final : public Peer {
             .external = external_};
   }
 
-  // As its peers see it.
+  // The Peer interface.
 
   [[nodiscard]] const std::string& name() const override { return options_.name; }
   [[nodiscard]] const std::string& region() const override { return options_.region; }
@@ -229,13 +239,13 @@ class Replica final : public Peer {
   [[nodiscard]] Task<ExternalChange> compare_key(const Context& context, const std::string& key,
                                                  Scan& scan);
 
-  // reconcile.cc
-  /// How to take what a store shows in place of what is expected.
+  // Options for reconciling a key whose object does not match the catalog.
   struct Stance {
-    bool waits_for_rest = false;  ///< for an object that others may still be writing
-    bool imports_stray = false;   ///< for it is in the way of a version
-    /// That there is no object: it counts; it is reported as `kept` and left; it waits for a
-    /// person.
+    bool waits_for_rest = false;  ///< postpone importing an object that may still be changing
+    /// import an unmanaged object, because it is in the way of a write
+    bool imports_stray = false;
+    /// How to treat a missing object: as a delete (`counts`), by reporting `kept` and changing
+    /// nothing (`is_left`), or by holding the delete for review (`is_held`).
     enum class Absence : std::uint8_t { counts, is_left, is_held } absence = Absence::counts;
   };
   [[nodiscard]] bool imports() const { return !is_target() || is_former_primary_; }
@@ -267,7 +277,7 @@ class Replica final : public Peer {
                                             const ObjectInfo* there, const Fetcher::Source& source);
   [[nodiscard]] Task<void> replace_lost(const Context& context, const std::string& key,
                                         const catalog::Version& lost, const ObjectInfo* there);
-  /// A version that takes the place of a lost one.
+  /// An older or concurrent version that replaces a lost version.
   struct Survivor {
     catalog::Version version;
     catalog::Dot lost;
@@ -306,7 +316,8 @@ class Replica final : public Peer {
   [[nodiscard]] Task<void> check_refusal(const std::string& key) const;
 
   // older_versions.cc
-  /// What the store shows of a key.
+  //
+  // The version of a key that the store currently holds.
   struct Shown {
     catalog::Version version;
     catalog::StoredObject stored;
@@ -336,20 +347,22 @@ class Replica final : public Peer {
   KeyLocks locks_;
   ExternalChanges external_;
   bool is_former_primary_ = false;  ///< see `note_demotion`
-  bool has_strays_ = false;         ///< see Finding::stray
-  bool has_fewer_strays_ = false;   ///< than when the last comparison began
+  bool has_strays_ = false;  ///< the store has unmanaged objects; see Finding::stray
+  bool has_fewer_strays_ = false;  ///< some were imported since the last comparison began
   std::uint64_t strays_imported_ = 0;
-  std::uint64_t strays_ = 0;    ///< how often one was met
-  std::uint64_t restored_ = 0;  ///< objects that the store had lost, or should not have had
-  std::uint64_t put_back_ = 0;  ///< of those, the ones that others had removed
-  std::map<std::string, MonoTime> doubts_;  ///< until then the last write may land
-  /// When a key's write in doubt was given up. What shows an old stamp there for a while after
-  /// that may be this write, and is not taken for a change by others.
+  std::uint64_t strays_ = 0;  ///< number of times an unmanaged object was encountered
+  std::uint64_t restored_ = 0;  ///< objects repaired because they were missing or unexpected
+  std::uint64_t put_back_ = 0;  ///< the subset of `restored_` that was missing
+  /// The keys with an in-doubt write, and the time until which the store may still apply each
+  /// write.
+  std::map<std::string, MonoTime> doubts_;
+  /// When each key's in-doubt write was abandoned. For a while afterwards, an object with an old
+  /// stamp may be that write arriving late, and is not treated as an external change.
   std::map<std::string, MonoTime> given_up_;
-  std::set<std::string> rechecked_;   ///< keys that are looked at now
-  std::size_t unrecorded_ = 0;        ///< writes whose end is being recorded
-  std::set<std::string> unfinished_;  ///< keys of those whose end could not be recorded
-  const std::string trouble_ = {};    ///< it is in this process
+  std::set<std::string> rechecked_;  ///< keys with a `recheck` in progress
+  std::size_t unrecorded_ = 0;  ///< finished writes whose result is being committed
+  std::set<std::string> unfinished_;  ///< keys whose write result could not be committed
+  const std::string trouble_ = {};  ///< always empty: a local replica is reachable
   CancelSource stopped_;
   TaskGroup tasks_;
 };

@@ -5,7 +5,7 @@
 namespace godwit::replica {
 namespace {
 
-/// Asks one node until it, or another one, has answered.
+/// Polls one node until any node has responded.
 asio::awaitable<void> compare_counters(const Context& context, const std::vector<const Peer*>& own,
                                        RemoteReplica& other, std::optional<bool>& knows_more) {
   constexpr Duration kTimeout = std::chrono::seconds(1);

@@ -7,9 +7,9 @@
 
 namespace godwit::replica {
 
-/// Whether this node was restored from a backup together with its stores: other nodes know of more
-/// writes of its replicas than these do. Waits for the first node that answers; absent: none did
-/// until `context` ended.
+/// Returns true if this node was restored from a backup together with its stores, that is, if
+/// another node knows more writes of the `own` replicas than they do themselves. Uses the first
+/// node that responds. Returns nullopt if none responds before `context` ends.
 [[nodiscard]] asio::awaitable<std::optional<bool>> was_restored_from_backup(
     const Context& context, const std::vector<const Peer*>& own,
     const std::vector<RemoteReplica*>& others);

@@ -1,4 +1,4 @@
-// How a replica compares its store with its catalog as a whole.
+// Replica: comparing the whole store with the catalog.
 #include <utility>
 
 #include "replica/details.h"
@@ -7,7 +7,7 @@
 namespace godwit::replica {
 namespace {
 
-/// Keys that are compared at once.
+/// Number of keys that are compared concurrently.
 constexpr std::size_t kComparers = 16;
 
 bool is_of_one_key(Code code) {
@@ -22,12 +22,12 @@ struct Replica::Scan {
   const ScanWatch* watch = nullptr;
   Stance stance = {};
   Comparison found = {};
-  /// Keys that others have removed. They go at the end, all or none: who has emptied the store by
-  /// mistake is to lose nothing.
+  /// Keys that were deleted externally. The deletes are propagated at the end of the scan, all or
+  /// none, so that emptying the store by mistake loses no data.
   std::vector<std::string> removed = {};
 };
 
-/// For the Verifier.
+/// The comparison that the Verifier runs.
 Task<Comparison> Replica::compare_all(const Context& context) {
   Scan scan;
   GODWIT_CO_CHECK(co_await compare_all(context, scan));
@@ -101,7 +101,7 @@ Task<void> Replica::compare_some(const Context& context, Differences& difference
   co_return Result<void>();
 }
 
-/// Takes keys off the end, beside others that do the same.
+/// One of several concurrent workers. Pops keys from `keys` and compares them.
 asio::awaitable<void> Replica::compare(const Context& context, std::vector<std::string>& keys,
                                        Scan& scan) {
   ScanReport& report = scan.found.report;
@@ -116,10 +116,10 @@ asio::awaitable<void> Replica::compare(const Context& context, std::vector<std::
       report.held += *change == ExternalChange::held ? 1 : 0;
       continue;
     }
-    // One file that may not be read does not keep all others away: reads of it fail.
+    // One unreadable file does not abort the scan. Only reads of that key fail.
     ++report.failed;
     if (is_of_one_key(change.error().code())) continue;
-    // Nor does one that only a peer has which does not answer. A store that is away does.
+    // Neither does an object that only an unreachable peer holds. An unreachable local store does.
     const auto own = co_await look(context, *store_, key);
     if (own) scan.found.lacks = change.error().to_string();
     if (!own) report.error = change.error();
@@ -128,10 +128,11 @@ asio::awaitable<void> Replica::compare(const Context& context, std::vector<std::
 
 Task<ExternalChange> Replica::compare_key(const Context& context, const std::string& key,
                                           Scan& scan) {
-  // What was in its way may be gone.
+  // The object that blocked this key may be gone.
   if (self().refused > 0) (void)co_await fill_gap(context, key, catalog::Gap::refused);
   if (catalog_->pending().contains(key)) {
-    // Its lock may be held for long, and mostly the store shows what it should.
+    // A write may hold the key's lock for a long time. Avoid the lock if the store matches the
+    // catalog, as it usually does.
     const auto there = co_await head_now(context, key);
     if (there || there.error().code() == Code::not_found) co_return ExternalChange::none;
     co_return std::unexpected(there.error());

@@ -10,7 +10,7 @@
 namespace godwit::replica {
 namespace {
 
-/// S3 has 2 KiB for all that is said of an object.
+/// Maximum number of context dots in a stamp. S3 limits an object's user metadata to 2 KiB.
 constexpr std::size_t kMostDots = 16;
 
 std::uint32_t check_of(const Owner& owner) {
@@ -29,7 +29,7 @@ void add(std::string& text, char before, const catalog::Dot& dot) {
   text += numbers.data();
 }
 
-/// Takes a number in hexadecimal, and what ends it, off the front of a text.
+/// Parses hexadecimal numbers and separators from the front of a string.
 class Reader {
  public:
   explicit Reader(std::string_view text) : rest_(text) {}
@@ -77,7 +77,7 @@ void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp) {
 Metadata without_stamp(Metadata metadata) {
   metadata.user.erase(kStampMetadata);
   metadata.user.erase(kVersionMetadata);
-  metadata.user.erase("godwit-source");  // of copies that earlier releases have made
+  metadata.user.erase("godwit-source");  // written by earlier releases
   return metadata;
 }
 

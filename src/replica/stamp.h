@@ -11,36 +11,36 @@
 
 namespace godwit::replica {
 
-/// User metadata name under which an object tells which write has put it.
+/// The user metadata key that holds an object's stamp.
 inline constexpr const char* kStampMetadata = "godwit-write";
 
-/// What a write says of itself in the object that it puts, so that a catalog can be made anew from
-/// the objects alone.
+/// Identifies the write that created an object. Stored in the object's metadata, so that a catalog
+/// can be rebuilt from the objects alone.
 struct Stamp {
   catalog::Dot dot;
-  Version version;  ///< when, and in which region
-  /// What the write has replaced; empty where it is too long for metadata.
+  Version version;  ///< time and region of the write
+  /// The versions that the write replaced. Empty if the context is too long for the metadata.
   catalog::Clock context;
   bool operator==(const Stamp&) const = default;
 };
 
-/// As clients see it.
+/// Converts a catalog version to the form that clients see.
 [[nodiscard]] inline Version public_version(const catalog::Version& version, std::string region) {
   return {.epoch = version.epoch, .time = version.time, .region = std::move(region)};
 }
 
-/// Whose stamps count: others may have copied an object, with its metadata, from another key or
-/// another group.
+/// The group and key for which a stamp is valid. The check is needed because external tools can
+/// copy an object, with its metadata, from another key or group.
 struct Owner {
   std::string_view group;
   std::string_view key;
 };
 
-/// Beside what the user has said of the object.
+/// Adds `stamp` to the user's metadata.
 void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp);
-/// As the user has written them.
+/// Returns `metadata` without the stamp, as the user wrote it.
 [[nodiscard]] Metadata without_stamp(Metadata metadata);
-/// Absent: `owner` has not written this object.
+/// Parses the stamp in `metadata`. Returns nullopt if there is no valid stamp for `owner`.
 [[nodiscard]] std::optional<Stamp> stamp_of(const Metadata& metadata, const Owner& owner);
 
 }  // namespace godwit::replica

@@ -15,99 +15,99 @@
 #include "version/hybrid_clock.h"
 #include "version/merge.h"
 
-/// What the calls of a Replica take and yield.
+/// Parameter and result types of Replica.
 namespace godwit::replica {
 
 struct ReplicaOptions {
   std::string group;
-  std::string name;             ///< of the store in the group
-  std::string region;           ///< named in the versions that are written here
-  std::string directory;        ///< of the catalog
-  std::string state_directory;  ///< where copies of large objects note what has arrived
-  /// A larger object is copied in parts of this size, which a later try goes on from.
+  std::string name;  ///< the store's name in the group
+  std::string region;  ///< recorded in the versions of local writes
+  std::string directory;  ///< the catalog's directory
+  std::string state_directory;  ///< for the progress of resumable copies
+  /// Larger objects are copied in parts of this size, so that a retry can resume.
   Bytes part_size = 16 * kMiB;
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
-  Joiner joiner = {};  ///< of ConflictPolicy::merge
-  /// For so long what was sent to the store, and not answered, may still land there.
+  Joiner joiner = {};  ///< the merger for ConflictPolicy::merge
+  /// How long a write that got no response may still be applied by the store.
   Duration late_write_window = std::chrono::minutes(1);
-  Duration probe_timeout = std::chrono::seconds(5);  ///< of a look at the store's marker
+  Duration probe_timeout = std::chrono::seconds(5);  ///< for reading the store's marker
   Detection detection = {};
-  Duration keep_versions{};  ///< 0: what is replaced is not kept
+  Duration keep_versions{};  ///< retention of replaced versions; 0: none are kept
 
   [[nodiscard]] Owner owner_of(const std::string& key) const { return {group, key}; }
 };
 
-/// Which store of a group takes the writes.
+/// Which store of a group accepts writes.
 struct Roles {
-  bool has_primary = false;  ///< false: all do
-  std::string primary = {};  ///< "": not known yet
+  bool has_primary = false;  ///< false: all stores accept writes
+  std::string primary = {};  ///< empty if not known yet
   std::uint32_t epoch = 1;
 };
 
-/// What the replicas of one node share. All of it outlives them.
+/// State shared by the replicas of one node. All referents outlive the replicas.
 struct Shared {
   kv::Engine& engine;
   LastMarkers& markers;
-  HybridClock& clock;  ///< so a write is later than all that any store of the node has taken
+  HybridClock& clock;  ///< shared, so a write is later than all versions in the node's stores
   const Roles& roles;
 };
 
-/// Whether a write counts that was sent to the store, and whose end is not recorded yet.
+/// Whether to include a write that was sent to the store but whose result is not yet recorded.
 enum class Pending : std::uint8_t { left_out, included };
 
-/// What a write is told.
+/// The result of a write.
 struct Written {
   Stamp stamp;
-  std::string etag;  ///< "" of a removal
-  /// The key had a version of the write's time or later, which stays: nothing was written.
+  std::string etag;  ///< empty for a delete
+  /// Nothing was written, because the key has a version with the same or a later time.
   bool is_superseded = false;
 };
 
-/// An object that is read.
+/// The result of a read.
 struct Got {
   GetResult object;
   Version version;
 };
 
-/// What an offer has changed.
+/// The result of applying an offer.
 struct Applied {
-  bool is_shown = false;  ///< the store shows something else since
-  Bytes bytes = 0;        ///< that were copied
-  bool has_lost = false;  ///< a write of this store has lost a conflict
-  std::string refusal;    ///< why the store cannot hold the object, and shows none; else ""
+  bool is_shown = false;  ///< the store's object changed
+  Bytes bytes = 0;  ///< bytes copied
+  bool has_lost = false;  ///< a write made at this store lost a conflict
+  std::string refusal;  ///< if not empty: why the store rejected the object
 };
 
-/// Hears how many keys a scan has passed. A failure ends the scan.
+/// Receives the number of keys that a scan has processed. An error aborts the scan.
 using ScanWatch = std::function<Result<void>(std::uint64_t keys)>;
 
-/// An object that is to be put.
+/// The arguments of `Replica::put`.
 struct PutRequest {
   transfer::BegunBody& body;
   Metadata metadata;
-  std::optional<Expected> expected;   ///< what must be there for it to take effect
-  std::optional<WallTime> time = {};  ///< when it was made; absent: now
-  catalog::Clock replaced = {};       ///< also what this replica has not seen
-  bool is_joined = false;             ///< with what is there: see WriteOptions::merge
-  bool keeps_replaced = false;        ///< what is there goes to the conflict archive first
+  std::optional<Expected> expected;  ///< the compare-and-set precondition
+  std::optional<WallTime> time = {};  ///< the write's timestamp; default: now
+  catalog::Clock replaced = {};  ///< also replace these versions, even if not seen here
+  bool is_joined = false;  ///< merge with the stored object; see WriteOptions::merge
+  bool keeps_replaced = false;  ///< archive the stored object before replacing it
 };
 
-/// How far a replica has applied the feed of a peer.
+/// How far a replica has applied a peer's feed.
 struct FeedProgress {
-  catalog::ReplicaId reader = 0;  ///< its id when it read that: under a new one it does not count
+  catalog::ReplicaId reader = 0;  ///< the reader's ID; progress under an older ID is ignored
   catalog::ReplicaId feed = 0;
   catalog::FeedPosition position = 0;
-  const catalog::Clock* clock = nullptr;  ///< the peer's, if the feed ended there
+  const catalog::Clock* clock = nullptr;  ///< the peer's clock, if `position` is the feed's end
 };
 
-/// A replica at this moment: it is valid until the caller next waits.
+/// A view of a replica's state. Valid until the caller's next suspension point.
 struct ReplicaStatus {
-  /// By key: writes that were sent to the store, and whose end is not recorded yet.
+  /// Writes that were sent to the store and whose result is not yet recorded, by key.
   const std::unordered_map<std::string, catalog::PendingWrite>& pending;
-  std::size_t in_doubt = 0;  ///< of those, the ones that the store has not answered
-  /// Objects that others had removed from the store, and that it has got again since the start.
+  std::size_t in_doubt = 0;  ///< how many of those writes got no response from the store
+  /// Objects restored after an external delete, since the replica was opened.
   std::uint64_t put_back = 0;
-  std::uint64_t restored = 0;  ///< the same with those that it showed otherwise than it should
-  std::uint64_t archived = 0;  ///< objects that went into its conflict archive since the start
+  std::uint64_t restored = 0;  ///< `put_back`, plus repairs of objects that did not match
+  std::uint64_t archived = 0;  ///< objects archived since the replica was opened
   const ExternalChanges& external;
 };
 

@@ -10,9 +10,9 @@ using catalog::CatalogTables;
 using catalog::Changes;
 using catalog::ReplicaState;
 
-/// How often a call looks whether the store is known by now, which hardly takes long.
+/// Interval at which a call polls whether the store is ready. The wait is usually short.
 constexpr Duration kMeeting = std::chrono::milliseconds(20);
-/// So long a newcomer waits for its vote, before it answers without.
+/// How long a new replica waits to become a voter before it responds as a non-voter.
 constexpr Duration kFirstVote = std::chrono::milliseconds(200);
 
 }  // namespace
@@ -28,8 +28,8 @@ Verifier::Verifier(World& world, const Parts& parts, const Shared& shared, Compa
       identity_(store_, shared.markers, options_.group, options_.name) {}
 
 bool Verifier::is_outdated(Continuity continuity) const {
-  // A catalog that knows writes has marked the store, if it is not a copy. One that knows none may
-  // be older than the marker that the store has. The counter begins anew with each id.
+  // A catalog with writes must have a record of its markers, unless it is a copy. An empty catalog
+  // may be older than the store's marker. The counter restarts with each ID, so check `last` too.
   const ReplicaState& self = catalog_.self();
   const bool has_begun = self.counter > 0 || self.last > 0 || identity_.has_marker();
   const bool is_copy = continuity == Continuity::unknown && has_begun;
@@ -65,11 +65,12 @@ Task<void> Verifier::verify(const Context& context) {
   if (!checked && checked.error().code() == Code::precondition_failed) refusal_ = checked.error();
   if (!checked) co_return std::unexpected(checked.error());
   const Continuity continuity = *checked;
-  // Each marker tells a snapshot of the catalog that is older from one that is not: so there is a
-  // new one whenever something has changed.
+  // Write a new marker whenever the catalog has changed. Markers are what distinguishes an old
+  // snapshot of the catalog from the current catalog.
   const catalog::FeedPosition last = catalog_.self().last;
   copy_ = identity_.copy();
-  // A copy that has a marker is of before the last change: all that was removed since is older.
+  // A restored store that has a marker predates the last change, so any object that has been
+  // deleted since the backup is older than that change.
   const bool is_restored = continuity == Continuity::set_back && identity_.has_marker();
   if (is_restored) copy_->made = std::max(copy_->made, HybridTime{last}.wall());
   if (is_outdated(continuity)) {
@@ -79,7 +80,7 @@ Task<void> Verifier::verify(const Context& context) {
   const bool is_same = continuity == Continuity::same && catalog_.self().is_complete;
   const bool is_itself = is_same && !copy_;
   if (is_itself && is_known_ && last == marked_) co_return Result<void>();
-  // What the catalog knows puts right each answer of a store that was set back.
+  // A restored store can serve requests, because every response is reconciled with the catalog.
   is_known_ = is_known_ || is_same || continuity == Continuity::set_back;
   is_open_ = roles_.has_primary;
   if (!is_itself) {
@@ -88,7 +89,7 @@ Task<void> Verifier::verify(const Context& context) {
   }
   newcomer_.note_compared(catalog_.self());
   is_known_ = true;
-  // Writes that the catalog has forgotten may land yet: until then the store is compared again.
+  // Writes that the outdated catalog forgot may still arrive. Keep comparing until they cannot.
   const bool may_land = renewed_ && world_.mono_now() < *renewed_ + options_.late_write_window;
   if (may_land) co_return Result<void>();
   GODWIT_CO_CHECK(co_await catalog_.set(&ReplicaState::is_complete, true, kv::Durability::now));
@@ -101,10 +102,10 @@ Task<void> Verifier::verify(const Context& context) {
   co_return Result<void>();
 }
 
-/// Whether the store has now all that its catalog knows. Who empties a store may be at it still,
-/// and have removed the marker first: so one that was set back is whole only if a later look finds
-/// the marker that it got then, and a comparison between two such looks finds nothing to bring
-/// back.
+/// Compares the store with its catalog, and returns true if the store is now complete. Someone may
+/// have deleted the marker and still be emptying the store. A restored or emptied store therefore
+/// counts as complete only if its new marker is intact both before and after a comparison that
+/// finds nothing to repair.
 Task<bool> Verifier::compare_copy(const Context& context, Continuity continuity) {
   const bool is_set_back = continuity == Continuity::set_back;
   if (is_set_back) {
@@ -157,7 +158,7 @@ Task<bool> Verifier::is_whole(const Context& context) {
   co_return has_marker && !copy_;
 }
 
-// What comparisons have found.
+// Comparison results.
 
 std::optional<LastComparison> after_comparison(std::optional<LastComparison> known,
                                                const LastComparison& found, const Reach& reach) {
@@ -168,7 +169,7 @@ std::optional<LastComparison> after_comparison(std::optional<LastComparison> kno
   if (sees_all) return found;
   if (found.found_nothing()) return known;
   if (known->found_nothing()) return found;
-  // Some of both may be the same. What mends them must see all of both.
+  // The two results may overlap, so take the maximum. Widen the level and prefix to cover both.
   LastComparison both = found;
   both.differ = std::max(known->differ, found.differ);
   both.extra = std::max(known->extra, found.extra);
@@ -213,7 +214,7 @@ Task<void> Verifier::stop_voting() {
   return catalog_.set(&ReplicaState::may_vote, false, kv::Durability::later);
 }
 
-/// Replicas that begin together have soon read what there is.
+/// A short wait suffices for replicas that start together, because their feeds are short.
 Task<void> Verifier::until_voting(const Context& context) {
   const Context patient = context.with_timeout(kFirstVote);
   while (true) {

@@ -10,90 +10,93 @@
 
 namespace godwit::replica {
 
-/// Whether a catalog is out of date, so that it needs another id.
+/// Whether a catalog is outdated and therefore needs a new replica ID.
 enum class Outdated : std::uint8_t {
-  yes,   ///< it votes only once it has read what the others know
-  maybe  ///< nobody could tell
+  yes,  ///< the replica must catch up with its peers before it votes again
+  maybe  ///< could not be determined
 };
 
 /// The result of comparing a store with its catalog.
 struct Comparison {
   ScanReport report;
-  std::uint64_t restored = 0;  ///< objects that the store had lost, or should not have had
-  std::string lacks;           ///< why an object could not be brought back; "": none is missing
+  std::uint64_t restored = 0;  ///< objects repaired because they were missing or unexpected
+  std::string lacks;  ///< why an object could not be restored; empty if none is missing
 };
 
-/// What a comparison would have seen.
+/// The coverage of a comparison: which differences it could have detected.
 struct Reach {
   VerifyLevel level = VerifyLevel::listing;
-  bool is_whole = true;  ///< it could tell of each key below its prefix whether it is the same
+  bool is_whole = true;  ///< every key under the comparison's prefix was checked
 };
 
-/// What is known after `known`, now that another comparison has found `found`: that ends only what
-/// it would have seen. Pure.
+/// Combines the previous result `known` with a new comparison `found`. The new comparison clears
+/// only the differences that it could have detected. Pure.
 [[nodiscard]] std::optional<LastComparison> after_comparison(std::optional<LastComparison> known,
                                                              const LastComparison& found,
                                                              const Reach& reach);
 
-/// How far a replica can be trusted. Its store and its catalog belong together while the store
-/// shows the last marker (identity.h). Otherwise the two are compared as a whole, and only then the
-/// store is marked again. A new catalog votes once it has also read the others (newcomer.h).
+/// Tracks whether a replica can be trusted. The store matches its catalog as long as it holds the
+/// latest marker (identity.h). Otherwise the two are compared in full, and only then is the store
+/// marked again. A new catalog must also read its peers' feeds before it votes (newcomer.h).
 ///
-/// Failure of all calls: Identity's and the catalog's. Concurrency: engine executor; one `verify`
-/// at a time.
+/// Errors of all calls: those of Identity and of the catalog.
+/// Thread safety: engine executor only; one `verify` at a time.
 class Verifier {
  public:
   using Compare = std::function<Task<Comparison>(const Context&)>;
   Verifier(World& world, const Parts& parts, const Shared& shared, Compare compare);
 
-  /// Whether the store knows more of the catalog than the catalog itself: then `data_dir` is an old
-  /// copy, and with it the catalogs of all other stores.
+  /// Returns true if the store's marker is newer than the catalog. `data_dir` is then an old copy,
+  /// so the catalogs of all other stores are outdated too.
   [[nodiscard]] Task<bool> is_outdated(const Context& context);
-  /// After that, and long before the store is compared and marked: see Identity::claim.
+  /// See Identity::claim. Call after `is_outdated`, without waiting for the comparison.
   [[nodiscard]] Task<void> claim(const Context& context) { return identity_.claim(context); }
-  /// For a catalog that is out of date: it gets another id, so that no write number is used twice.
+  /// Gives an outdated catalog a new replica ID, so that no dot is reused.
   [[nodiscard]] Task<void> renew(Outdated outdated);
-  /// From then until the store has been compared, and marked.
+  /// Returns true from `renew` until the store has been compared and marked.
   [[nodiscard]] bool is_renewed() const { return renewed_.has_value(); }
 
-  /// Makes sure, now and then, that the store is the one that was written to last. Where it is not
-  /// (emptied, set back, a copy), or the catalog is new or out of date, the two are compared as a
-  /// whole, which may take long. Failure also: what a comparison meets.
+  /// Checks the store's marker; call this periodically. If the store was emptied, restored or
+  /// copied, or the catalog is new or outdated, runs a full comparison, which can take a long time.
+  /// Additional errors: those of the comparison.
   [[nodiscard]] Task<void> verify(const Context& context);
-  /// Returns once the catalog knows what the store has. Failure: unavailable; why the store is not
-  /// this replica's to serve.
+  /// Waits until the catalog knows the store's contents.
+  /// Errors: unavailable after `probe_timeout`; the error in `refusal`.
   [[nodiscard]] Task<void> until_known(const Context& context);
   [[nodiscard]] bool is_known() const { return is_known_; }
-  /// The same, but in a group with a primary as soon as the comparison has begun: a bucket may take
-  /// hours. Until `is_known`, a call must first compare the key that it is about.
+  /// Like `until_known`, but in a group with a primary returns as soon as the comparison has begun,
+  /// because comparing a bucket can take hours. Until `is_known`, each operation must first
+  /// reconcile its key.
   [[nodiscard]] Task<void> until_open(const Context& context);
-  /// Whether what the store lacks was removed: it is not being filled, and shows its marker.
+  /// Returns true if the store holds its marker and is not being refilled. A missing object was
+  /// then deleted deliberately rather than lost.
   [[nodiscard]] Task<bool> is_whole(const Context& context);
-  /// Why the store is not this replica's to serve.
+  /// Returns why this replica must not serve the store, if there is a reason.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
-  /// Set while the store is another copy than the one that the catalog speaks of.
+  /// Set while the store's contents are not the files that the catalog describes. See StoreCopy.
   [[nodiscard]] const std::optional<StoreCopy>& copy() const { return copy_; }
-  /// Why the store may lack what its catalog knows; "": it was found to have all of it.
+  /// Returns why the store may lack objects that the catalog lists. Empty if the store is complete.
   [[nodiscard]] const std::string& incomplete() const { return incomplete_; }
-  /// No comparison has brought it all back yet, so a listing of the store would be short.
+  /// Returns true until a comparison has restored all objects. Listings are incomplete until then.
   [[nodiscard]] bool lacks_objects() const { return lacks_objects_; }
-  /// A call has failed: `verify` is due.
+  /// Records a failed call, which makes `verify` due.
   void note_failure() { has_failed_.cancel(); }
-  /// Cancelled from then until `verify` begins.
+  /// Returns a token that is cancelled from `note_failure` until the next `verify` begins.
   [[nodiscard]] const CancelToken& has_failed() const { return has_failed_.token(); }
 
-  /// Kept over restarts; `load` reads it first.
+  /// Returns the result of the last comparison, which persists across restarts. Call `load` first.
   [[nodiscard]] const std::optional<LastComparison>& last_comparison() const { return last_; }
   [[nodiscard]] Task<void> note_comparison(LastComparison found, Reach reach);
   [[nodiscard]] Task<void> load();
 
-  /// Why the replica does not vote yet; "": it does.
+  /// Returns why the replica may not vote yet, or an empty string if it may.
   [[nodiscard]] std::string missing_for_vote();
-  /// Records that it does, once nothing is missing. Failure also: unavailable, and what is missing.
+  /// Durably records that the replica votes, if it meets the conditions.
+  /// Additional errors: unavailable, with the unmet condition.
   [[nodiscard]] Task<void> begin_to_vote();
-  /// The same, and waits a moment for that.
+  /// Like `begin_to_vote`, but waits briefly for the conditions to be met.
   [[nodiscard]] Task<void> until_voting(const Context& context);
-  /// Until it has read the feeds of all others again.
+  /// Withdraws the replica's vote until it has read all peers' feeds again.
   [[nodiscard]] Task<void> stop_voting();
 
  private:
@@ -110,17 +113,17 @@ class Verifier {
   Compare compare_;
   Identity identity_;
   Newcomer newcomer_;
-  bool is_known_ = false;  ///< the catalog knows what the store has, or had
+  bool is_known_ = false;  ///< the catalog knows what the store holds, or held before a restore
   bool is_open_ = false;
   std::optional<Error> refusal_;
   std::optional<LastComparison> last_;
-  catalog::FeedPosition marked_ = 0;  ///< the newest in the feed when the store was marked last
-  std::optional<MonoTime> renewed_;   ///< when the catalog got another id
+  catalog::FeedPosition marked_ = 0;  ///< the feed's end when the last marker was written
+  std::optional<MonoTime> renewed_;  ///< when the catalog got a new replica ID
   std::optional<StoreCopy> copy_;
   std::string incomplete_;
   bool lacks_objects_ = false;
   CancelSource has_failed_;
-  std::optional<Error> unanswered_;  ///< why the last look at the marker has failed
+  std::optional<Error> unanswered_;  ///< why the last read of the marker failed
 };
 
 }  // namespace godwit::replica

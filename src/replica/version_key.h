@@ -6,15 +6,15 @@
 
 #include "catalog/rules.h"
 
-/// Older versions are objects of the group like all others, so they are replicated, refilled and
-/// removed like those. Their keys are `.godwit/versions/KEY/~ID`; the time of such an object's own
-/// version is when the one that it keeps was replaced.
+/// Retained versions are ordinary objects of the group, so they are replicated, repaired and
+/// deleted like any other. Their keys are `.godwit/versions/KEY/~ID`. The timestamp of such an
+/// object is the time at which the retained version was replaced.
 ///
-///   10:00  `plan` is put: version 0193...-3fa9.
-///   10:05  `plan` is put again. The primary first copies it to
-///          `.godwit/versions/plan/~0193...-3fa9`, a write of 10:05.
-///          A target takes both from the feed, and copies the first from its own `plan`.
-///   30 days after 10:05 the primary removes that key, and the targets follow.
+///   10:00  `plan` is written as version 0193...-3fa9.
+///   10:05  `plan` is overwritten. The primary first copies the old object to
+///          `.godwit/versions/plan/~0193...-3fa9`, with the timestamp 10:05.
+///          A target reads both writes from the feed, and copies the old version from its own `plan`.
+///   30 days later, the primary deletes the retained version, and the targets replicate the delete.
 namespace godwit::replica {
 
 inline constexpr std::string_view kVersionKeys = ".godwit/versions/";
@@ -22,18 +22,19 @@ inline constexpr std::string_view kVersionKeys = ".godwit/versions/";
 [[nodiscard]] inline bool is_version_key(std::string_view key) {
   return key.starts_with(kVersionKeys);
 }
-/// TIME-REPLICA in hexadecimal: the same in every region, and in the order of time.
+/// Returns TIME-REPLICA in hexadecimal. IDs are identical in every region and sort by time.
 [[nodiscard]] std::string version_id(const catalog::Version& version);
-/// With an empty `id`: how all of them begin. The tilde tells them from keys below KEY.
+/// Returns the key of a retained version, or with an empty `id` the prefix of all versions of
+/// `key`. The tilde distinguishes versions from keys nested under `key`.
 [[nodiscard]] std::string version_key(std::string_view key, std::string_view id);
 
-/// What such a key says.
+/// The components of a retained version's key.
 struct VersionName {
   std::string key;
   std::string id;
   HybridTime written;
 };
-/// Absent for all other keys.
+/// Parses a retained version's key. Returns nullopt for any other key.
 [[nodiscard]] std::optional<VersionName> parse_version_key(std::string_view key);
 
 }  // namespace godwit::replica
