@@ -8,23 +8,23 @@ namespace {
 
 using catalog::Record;
 
-/// Who takes longer to answer is not waited for alone: another one is asked too.
+/// Delay after which a slow request is hedged with a request to another store.
 constexpr Duration kHedge = std::chrono::milliseconds(250);
 
-/// What a store has answered of a key, and its catalog knows.
+/// One replica's response to a quorum read.
 struct Reply {
-  std::size_t rank = 0;  ///< of the store
-  Record record;         ///< its context: all that is known there
-  bool counts = true;    ///< also while others are silent
+  std::size_t rank = 0;  ///< index in `Question::order`
+  Record record;  ///< with a complete context
+  bool counts = true;  ///< false for a new replica, which counts only if all respond
 };
 
-/// Stores that are asked at once.
+/// The state of a quorum read in progress.
 struct Poll {
   const Question& asked;
   std::size_t next = 0;
   std::vector<Reply> replies = {};
   std::optional<Error> error = {};
-  CancelSource enough = {};  ///< have answered, or all were asked
+  CancelSource enough = {};  ///< cancelled when the read is decided
 
   [[nodiscard]] std::size_t votes() const {
     return static_cast<std::size_t>(std::ranges::count(replies, true, &Reply::counts));
@@ -34,7 +34,7 @@ struct Poll {
   }
 };
 
-/// Until one has answered that counts.
+/// Queries the next replicas in turn until one returns a vote that counts.
 asio::awaitable<void> ask_next(const Context& context, Poll& poll) {
   while (poll.next < poll.asked.order.size()) {
     const std::size_t rank = poll.next++;
@@ -55,7 +55,7 @@ asio::awaitable<void> ask_next(const Context& context, Poll& poll) {
   }
 }
 
-/// Asks the others, one after the other, while too few have answered.
+/// Queries one more replica every kHedge until the read is decided.
 asio::awaitable<void> hedge(const Context& context, Poll& poll, TaskGroup& asked) {
   while (poll.next < poll.asked.order.size()) {
     const auto slept = co_await context.sleep(kHedge);
@@ -79,7 +79,7 @@ void Acks::ask(const std::shared_ptr<Acks>& acks, TaskGroup& tasks, const Contex
   if (acks->wants_another()) tasks.spawn(hedge(acks, tasks, context));
 }
 
-/// Asks the others, one after the other, while too few have answered.
+/// Sends the write to one more store every kHedge until enough have acknowledged.
 asio::awaitable<void> Acks::hedge(std::shared_ptr<Acks> acks, TaskGroup& tasks, Context context) {
   while (acks->wants_another()) {
     const auto slept = co_await context.sleep(kHedge);
@@ -90,7 +90,7 @@ asio::awaitable<void> Acks::hedge(std::shared_ptr<Acks> acks, TaskGroup& tasks, 
   }
 }
 
-/// Until one has taken it.
+/// Tries the next stores in turn until one acknowledges the write.
 asio::awaitable<void> Acks::ask_next(std::shared_ptr<Acks> acks, Context context) {
   while (acks->wants_another()) {
     const Ask& asked = acks->order_[acks->next_++];

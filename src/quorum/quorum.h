@@ -9,35 +9,36 @@
 #include "replica/replica.h"
 #include "world/signal.h"
 
-/// Writes that several stores must have, and reads that several must answer.
+/// Quorum writes and quorum reads.
 ///
 /// Source: DeCandia et al.: "Dynamo: Amazon's Highly Available Key-value Store", SOSP 2007, 4.5.
 namespace godwit::quorum {
 
-/// Stores that have a write beside the one that took it.
+/// Collects acknowledgements of a write from the stores other than the one that accepted it.
 class Acks {
  public:
-  /// One store, and how it is made to take the write.
+  /// One store, and the function that replicates the write to it.
   struct Ask {
     std::string store;
     bool seems_away = false;
     std::function<Task<void>(const Context&)> replicate_now;
-    Duration timeout{};  ///< of that; 0: none. What it lacks then, the feed brings
+    /// for `replicate_now`; 0: none. After a timeout the feed delivers the write
+    Duration timeout{};
   };
 
-  /// `wanted`: how many must have it.
+  /// `wanted` is the number of acknowledgements required from `others`.
   Acks(std::size_t wanted, std::vector<Ask> others);
 
-  /// Has all take it that do not seem to be away; others beside those that are slow, and in place
-  /// of those that fail, while too few have it. `tasks` goes on with what has begun also when
-  /// enough have it, until `context` ends.
+  /// Sends the write to all stores that appear reachable. While acknowledgements are missing, also
+  /// tries the remaining stores when a request is slow or fails. Requests continue in `tasks` after
+  /// the quorum is reached, until `context` ends.
   static void ask(const std::shared_ptr<Acks>& acks, TaskGroup& tasks, const Context& context);
-  /// Returns when enough have it, or all that were asked have answered. Failure: timed_out,
-  /// cancelled.
+  /// Waits until enough stores have acknowledged or all requests have finished.
+  /// Errors: timed_out, cancelled.
   [[nodiscard]] Task<void> wait(const Context& context);
   [[nodiscard]] bool is_enough() const { return have_.size() >= wanted_; }
   [[nodiscard]] const std::vector<std::string>& have() const { return have_; }
-  /// Why the last one that failed did; "": none has.
+  /// Returns the error of the last failed request, or an empty string.
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
 
  private:
@@ -47,9 +48,9 @@ class Acks {
   [[nodiscard]] bool wants_another() const { return next_ < order_.size() && !is_enough(); }
 
   std::size_t wanted_;
-  std::vector<Ask> order_;  ///< who seems to be away comes last
-  std::size_t next_ = 0;    ///< in that
-  std::size_t asking_ = 0;  ///< how many
+  std::vector<Ask> order_;  ///< stores that appear unreachable come last
+  std::size_t next_ = 0;  ///< index of the next store to try
+  std::size_t asking_ = 0;  ///< requests in flight
   std::vector<std::string> have_;
   std::string trouble_;
   CancelSource heard_;
@@ -57,26 +58,26 @@ class Acks {
 
 struct Question {
   std::string key;
-  std::vector<replica::Peer*> order;  ///< the best first
-  std::size_t quorum = 1;             ///< that must answer
-  Duration patience{};                ///< with one of them
+  std::vector<replica::Peer*> order;  ///< the replicas, most preferred first
+  std::size_t quorum = 1;  ///< number of responses required
+  Duration patience{};  ///< timeout per replica
   ConflictPolicy policy{};
 };
 
-/// What several stores know of a key together.
+/// The combined result of a quorum read of one key.
 struct Newest {
-  std::optional<catalog::Version> version;  ///< absent: there is no object
-  /// That can answer the read, in the order in which they were asked: they show that version. Where
-  /// conflicts are merged they have all others too, and there may be none.
+  std::optional<catalog::Version> version;  ///< the winning version; absent if there is no object
+  /// The replicas that hold `version` and can serve the read, in query order. Under
+  /// ConflictPolicy::merge a holder must have all concurrent versions, so the list can be empty.
   std::vector<replica::Peer*> holders = {};
-  std::vector<replica::Peer*> answered = {};  ///< in the same order
-  catalog::Clock known = {};                  ///< also what was replaced
+  std::vector<replica::Peer*> answered = {};  ///< the replicas that responded, in query order
+  catalog::Clock known = {};  ///< covers all current and replaced versions
 };
 
-/// Asks the first `quorum` stores, and others beside those that are slow, or in place of those that
-/// fail or take longer than `patience`. Newcomers count only where all of `order` answer. Failure:
-/// unavailable when too few answer. Cost: a HEAD for
-/// each.
+/// Finds the winning version of a key by querying the first `quorum` replicas, and further replicas
+/// when a request is slow, fails or times out. New replicas (replica/newcomer.h) count only if all
+/// replicas respond.
+/// Errors: unavailable if too few replicas respond. Cost: one HEAD per queried replica.
 [[nodiscard]] Task<Newest> find_newest(const Context& context, const Question& question);
 
 }  // namespace godwit::quorum
