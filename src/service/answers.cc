@@ -22,11 +22,12 @@ Schema of(const Shape& shape) {
   return schema;
 }
 
-/// Of the shape that these make.
+/// Derives a schema from the shape of placeholder values.
 Schema of(const auto&... empty) { return of(shape_of(empty...)); }
 
-// Written out are only answers without a shape: small ones that their routes put together, the
-// columns of history.cc, and the servers of postgres/json.cc, which is below api/json.h.
+// Hand-written schemas are only for responses without a `Shape`: small ones built by their
+// handlers, the series of history.cc, and the servers of postgres/json.cc (a lower layer than
+// api/json.h).
 std::vector<Schema> system_schemas() {
   return {
       {"Error",
@@ -126,7 +127,7 @@ std::vector<Schema> group_schemas() {
           of(StoreDrill())};
 }
 
-/// The schema, and something to say of it. What stands beside a $ref is not looked at.
+/// Adds a keyword to `schema`. Wraps a $ref in allOf, because siblings of a $ref are ignored.
 Json with(Json schema, const char* name, Json value) {
   if (schema.contains("$ref")) schema = {{"allOf", Json::array({std::move(schema)})}};
   schema[name] = std::move(value);

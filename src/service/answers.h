@@ -8,26 +8,27 @@
 
 namespace godwit::service {
 
-/// A part of an answer.
+/// One field of a JSON response.
 struct Property {
-  std::string name;  ///< with a '?' behind it: not in every answer
-  std::string type;  ///< as JsonValue::type (api/json.h)
+  std::string name;  ///< a trailing '?' marks an optional field
+  std::string type;  ///< in the notation of `JsonValue::type` (api/json.h)
   std::string_view help = "";
 };
 
-/// An object of an answer.
+/// The schema of a JSON object in a response.
 struct Schema {
   std::string_view name;
   std::vector<Property> properties;
 };
 
-/// Those of all answers, for the OpenAPI document. Most are read from the Shape that makes the
-/// answer (api/json.h). ServiceTest holds each answer that any test gets against them.
+/// Returns the schemas of all responses, for the OpenAPI document. Most are derived from the
+/// `Shape` that builds the response (api/json.h). ServiceTest validates every response against
+/// them.
 [[nodiscard]] const std::vector<Schema>& schemas();
 
-/// JSON Schema of a type as Property has it.
+/// Converts a `Property::type` to JSON Schema.
 [[nodiscard]] Json schema_of(std::string_view type);
-/// The same, of an object.
+/// Converts an object schema to JSON Schema.
 [[nodiscard]] Json schema_of(const Schema& schema);
 
 }  // namespace godwit::service

@@ -13,7 +13,7 @@ namespace {
 constexpr Bytes kMostJson = 64 * kKiB;
 constexpr std::size_t kLongestId = 64;
 
-/// The caller's own name for the request, where it is fit for a log.
+/// Returns the client's X-Request-Id if it is safe to log, otherwise a new ID.
 std::string id_of(Service& service, const http::RequestHead& head) {
   const std::string_view given = head.headers.find("X-Request-Id").value_or("");
   const bool fit = !given.empty() && given.size() <= kLongestId &&
@@ -29,8 +29,8 @@ Reply refusal(unsigned status, const Error& error, const std::string& id) {
   return reply;
 }
 
-/// Where nobody needs a token, a browser of this machine may show a page that gives orders: one of
-/// another host (whose name leads here by now), or of another program on this machine.
+/// Detects browser attacks on an API without tokens: DNS rebinding (a non-loopback Host) and
+/// cross-origin requests, including those from another port of this machine.
 bool is_foreign_page(const Service& service, const http::RequestHead& head) {
   const ApiConfig& api = service.config().api;
   if (!api.read_token.empty() || !api.operate_token.empty()) return false;
@@ -44,7 +44,7 @@ bool is_foreign_page(const Service& service, const http::RequestHead& head) {
 struct Found {
   const Route* route = nullptr;
   std::map<std::string, std::string> path;
-  std::string other_methods;  ///< of the path, where the method is none of them
+  std::string other_methods;  ///< the path's allowed methods, if the request's method is not one
 };
 
 Result<Found> find_route(const std::string& method, const std::string& path) {
@@ -64,7 +64,7 @@ Result<Found> find_route(const std::string& method, const std::string& path) {
 
 enum class Hook : std::uint8_t { welcome, unknown, refused };
 
-/// Whether a sender of webhooks shows the secret of the group that it calls.
+/// Checks a webhook request against its group's hook secret.
 Hook check_hook(Service& service, const http::RequestHead& head, const Found& found,
                 const std::map<std::string, std::string>& query) {
   if (found.route->access != Access::hook) return Hook::unknown;
@@ -76,7 +76,7 @@ Hook check_hook(Service& service, const http::RequestHead& head, const Found& fo
        shown_secrets(head.headers.find("Authorization").value_or(""), query)) {
     if (http::is_token(shown, secret)) return Hook::welcome;
   }
-  // Without tokens this machine may do everything else, but this is asked for.
+  // Without tokens, the normal access check admits everyone, so enforce the secret here.
   const ApiConfig& api = service.config().api;
   const bool has_tokens = !api.read_token.empty() || !api.operate_token.empty();
   return has_tokens ? Hook::unknown : Hook::refused;
@@ -105,12 +105,12 @@ std::optional<Reply> check_access(const Service& service, const http::RequestHea
   return refusal(403, Error(Code::permission_denied, "this takes the operate token"), id);
 }
 
-/// Nobody is to be blind, or taken for dead, since somebody else calls too often.
+/// Health checks, metrics and other open routes must stay available when a client floods the API.
 bool is_never_limited(const Route& route) {
   return route.access == Access::open || route.path == "/metrics";
 }
 
-/// Who calls: his token's role, or his address.
+/// Returns the rate-limit key: the role of the caller's token, or else the caller's address.
 std::string caller_of(const Service& service, const http::RequestHead& head) {
   const ApiConfig& api = service.config().api;
   if (api.read_token.empty() && api.operate_token.empty()) return head.peer;
@@ -120,7 +120,7 @@ std::string caller_of(const Service& service, const http::RequestHead& head) {
   return *access == Access::operate ? "the operate token" : "the read token";
 }
 
-/// Of a caller who may call, or was `denied`: too often is refused either way.
+/// Applies the rate limit. Requests `denied` with 401 count against a separate per-address limit.
 std::optional<Reply> check_rate(Service& service, const http::RequestHead& head, const Route& route,
                                 const std::optional<Reply>& denied, const std::string& id) {
   if (is_never_limited(route)) return std::nullopt;
@@ -180,14 +180,14 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
   Result<Reply> reply = co_await work_of(call, *found->route);
   if (reply) co_return *std::move(reply);
   Reply failed = error_reply(reply.error(), id);
-  // A body that is too large, not a limit that passes with time.
+  // A non-retryable limit means that the body is too large, so return 413 instead of 429.
   if (reply.error().code() == Code::limit_exceeded && reply.error().retry() == Retry::never) {
     failed.status = 413;
   }
   co_return failed;
 }
 
-/// A request that was answered.
+/// A completed request, for logging.
 struct Answered {
   const std::string& id;
   const Reply& reply;
@@ -195,14 +195,13 @@ struct Answered {
   Duration took;
 };
 
-/// One that lasts as long as its client likes is not slow.
+/// Open-ended streams never count as slow.
 bool is_slow(const Service& service, const Answered& answered) {
   const Duration most = service.config().log.slow;
   return most > Duration::zero() && answered.took > most && !answered.reply.follows;
 }
 
-/// The message of an answer that is an error. A job that has failed is shown with its error, and is
-/// none.
+/// Returns the message of an error response, or "". A failed job's `error` string does not count.
 std::string error_of(const Reply& reply) {
   if (!reply.body.is_object()) return "";
   const auto error = reply.body.find("error");
@@ -212,7 +211,7 @@ std::string error_of(const Reply& reply) {
 void log_request(Service& service, const Answered& answered) {
   const Reply& reply = answered.reply;
   const std::string error = error_of(reply);
-  // Not ready yet is an answer.
+  // A 503 without an error body, such as "not ready", is not a failure.
   const bool failed = reply.status >= 500 && !error.empty();
   const bool slow = is_slow(service, answered);
   const LogLevel level = failed || slow ? LogLevel::warning : LogLevel::debug;
@@ -237,7 +236,7 @@ unsigned status_of(Code code) {
     case Code::precondition_failed: return 409;
     case Code::limit_exceeded: return 429;
     case Code::unsupported: return 501;
-    // Of a store, not of the caller: those are answered before.
+    // A store denied access. The caller's own authorization failures are handled earlier.
     case Code::permission_denied:
     case Code::corrupted: return 502;
     case Code::throttled:

@@ -12,23 +12,23 @@ namespace godwit::service {
 
 class Service;
 
-/// What is answered.
+/// The result of a route handler.
 struct Reply {
   unsigned status = 200;
   Json body;
   http::Headers headers;
-  bool sent = false;     ///< the handler has answered itself
-  bool follows = false;  ///< it lasted as long as the client liked
+  bool sent = false;  ///< the handler has already sent the response
+  bool follows = false;  ///< an open-ended stream; never logged as slow
 };
 
-/// One request, when its path, role and arguments are known to be right.
+/// A request whose path, authorization and arguments have been validated.
 struct Call {
   Service& service;
   http::Exchange& exchange;
-  std::string id;                            ///< of the request, in logs and errors
-  std::map<std::string, std::string> path;   ///< what stands for {NAME}
-  std::map<std::string, std::string> query;  ///< decoded; only names that the route has
-  Json body;                                 ///< an object with fields that the route has
+  std::string id;  ///< request ID, for logs and errors
+  std::map<std::string, std::string> path;  ///< values of the {NAME} placeholders
+  std::map<std::string, std::string> query;  ///< decoded; only parameters that the route declares
+  Json body;  ///< object with only the route's declared fields
 
   [[nodiscard]] std::string argument(const std::string& name) const {
     const auto found = query.find(name);
@@ -40,12 +40,12 @@ enum class Access : std::uint8_t {
   open,
   read,
   operate,
-  hook  ///< the group's hook secret, or as `operate`
+  hook  ///< needs the group's hook secret or the operate token
 };
 
 enum class Type : std::uint8_t { text, truth, count };
 
-/// An argument of a route: of the query, or of the JSON body.
+/// A query parameter or JSON body field of a route.
 struct Argument {
   std::string name;
   Type type = Type::text;
@@ -53,45 +53,45 @@ struct Argument {
   std::string help;
 };
 
-/// What a route takes as its body.
+/// The kind of request body that a route accepts.
 enum class Input : std::uint8_t {
   nothing,
-  json,  ///< the `fields`
-  bytes  ///< the handler reads it
+  json,  ///< validated against `Route::fields`
+  bytes  ///< read by the handler
 };
 
 using Work = Task<Reply> (*)(Call&);
 
-/// One operation: what is served, checked, and written in the OpenAPI document.
+/// One API operation. Drives dispatch, validation and the OpenAPI document.
 struct Route {
   std::string method;
-  std::string path;  ///< "/api/v1/groups/{group}"; "{key...}" takes all that follows
+  std::string path;  ///< "/api/v1/groups/{group}"; "{key...}" matches the rest of the path
   Access access = Access::read;
   Work work = nullptr;
   std::string summary;
-  std::string answer;        ///< a type as of Property (answers.h), or of media; "": no body
-  unsigned fails_alike = 0;  ///< a status of failure that is answered as a success is
+  std::string answer;  ///< `Property::type` (answers.h) or media type; "" for no body
+  unsigned fails_alike = 0;  ///< error status whose body also has the type `answer`
   std::vector<Argument> query;
   Input input = Input::nothing;
   std::vector<Argument> fields;
 };
 
-/// All of them.
+/// Returns all routes.
 [[nodiscard]] const std::vector<Route>& routes();
 
-/// OpenAPI 3.0 of all routes, indented.
+/// Returns the OpenAPI 3.0 document for all routes, indented.
 [[nodiscard]] std::string openapi();
 
-/// The status that an error of the engine has.
+/// Maps an engine error code to an HTTP status.
 [[nodiscard]] unsigned status_of(Code code);
-/// The one shape of errors: {"error":{"code","message",...},"request_id"}.
+/// Builds the body of every error response: {"error":{"code","message",...},"request_id"}.
 [[nodiscard]] Json error_json(const Error& error, const std::string& request_id);
 [[nodiscard]] Reply error_reply(const Error& error, const std::string& request_id);
 
-/// Answers one request: finds its route, checks role and arguments, does it, logs it.
+/// Serves one request: routes it, checks authorization and arguments, runs the handler, and logs.
 [[nodiscard]] asio::awaitable<void> serve(Service& service, http::Exchange& exchange);
 
-// The routes by what they are about.
+// Routes by subject.
 [[nodiscard]] std::vector<Route> system_routes();
 [[nodiscard]] std::vector<Route> group_routes();
 [[nodiscard]] std::vector<Route> target_routes();

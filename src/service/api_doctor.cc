@@ -23,7 +23,7 @@ NodeFacts node_facts(Service& service) {
   return node;
 }
 
-/// Asks the store. Blocks.
+/// Collects a group's facts. Blocks.
 Result<void> fill(const ServedGroup& group, Probing probing, GroupFacts& facts) {
   GODWIT_TRY(facts.status, group.store->status());
   facts.scan_trouble = group.scan_trouble();
@@ -45,7 +45,7 @@ std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::
   return all;
 }
 
-/// A group, as it was when the question came.
+/// A snapshot of a group, taken when the request arrived.
 struct Patient {
   const ServedGroup* group;
   std::shared_ptr<const ReplicationConfig> config;

@@ -10,7 +10,7 @@
 namespace godwit::service {
 namespace {
 
-/// What a blocking call of the library yields, as JSON, of the group of the path.
+/// Runs the blocking call `ask` on the group named in the path and returns its result as JSON.
 template <class F>
 Task<Reply> json_reply(Call& call, F ask) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
@@ -95,7 +95,8 @@ Task<Reply> group_events(Call& call) {
   co_return reply;
 }
 
-/// What all moves take. `to` is the path's, or empty: the best.
+/// Parses the options common to failover, switchover and failback. An empty `to` picks the best
+/// target.
 Result<MoveOptions> move_options(const Call& call, MoveKind kind) {
   MoveOptions options{
       .kind = kind, .to = field(call, "to"), .dry_run = true, .request_id = call.id};
@@ -131,7 +132,7 @@ Task<Reply> switchover(Call& call) {
   co_return co_await move(call, std::move(options));
 }
 
-/// For work on the primary's region: see ReplicatedStore::pause_failover.
+/// Pauses or resumes automatic failover. See `ReplicatedStore::pause_failover`.
 Task<Reply> set_failover(Call& call, Result<void> (ReplicatedStore::*set)()) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   auto work = [store = group->store.get(), set] { return (store->*set)(); };
@@ -148,7 +149,7 @@ Task<Reply> resume_failover(Call& call) {
   co_return co_await set_failover(call, &ReplicatedStore::resume_failover);
 }
 
-/// For load balancers, which look at the status alone.
+/// Health check for load balancers, which read only the status code.
 Task<Reply> store_role(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   auto ask = [store = group->store.get()] { return store->status(); };
@@ -163,7 +164,7 @@ Task<Reply> store_role(Call& call) {
   co_return reply;
 }
 
-/// Back to the primary that the config names.
+/// Switches over to the configured primary.
 Task<Reply> failback(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   GODWIT_CO_TRY(MoveOptions options, move_options(call, MoveKind::switchover));
@@ -206,7 +207,7 @@ Route move_route(std::string path, Work work, std::string summary, const char* t
           .fields = move_fields(to)};
 }
 
-/// Who is primary, and how that changes.
+/// Routes that report or change the primary.
 std::vector<Route> primary_routes(const std::string& base) {
   const char* to = "the target that becomes primary (default: the best)";
   return {move_route(base + "/failover", failover,

@@ -8,26 +8,26 @@
 namespace godwit::service {
 namespace {
 
-/// The largest message of a sender: 256 KiB of SNS, with room.
+/// Maximum notification size. SNS messages have at most 256 KiB.
 constexpr Bytes kMostNotification = kMiB;
 
-/// Of an event that is passed over.
+/// Describes an ignored event.
 Json passed_over(const S3Event& event, const std::string& why) {
   return {{"event", event.name}, {"key", event.keys.front()}, {"why", why}};
 }
 
-/// The key within the store, of one in its bucket; nothing where it is not in there.
+/// Converts a bucket key to a store key. Returns nullopt if it is outside the store's prefix.
 std::optional<std::string> within(const StoreSpec& store, const std::string& key) {
   if (!key.starts_with(store.prefix) || key.size() == store.prefix.size()) return std::nullopt;
   return key.substr(store.prefix.size());
 }
 
 struct Sorted {
-  std::vector<Change> changes;  ///< of stores that take writes
+  std::vector<Change> changes;  ///< only for stores that accept writes
   Json ignored = Json::array();
 };
 
-/// What is said of one store that is in the event's bucket, with the event's key below its prefix.
+/// A store that contains an event's object, and the object's key in that store.
 struct Holder {
   std::string name;
   std::string key;
@@ -52,7 +52,7 @@ Change change_of(const S3Event& event, const std::string& key) {
   return change;
 }
 
-/// `primary`: "" where all stores take writes.
+/// Classifies `event` as a change or as ignored. `primary` is empty if all stores accept writes.
 Result<void> sort(const DetectConfig& detect, const std::string& primary, const S3Event& event,
                   Sorted& sorted) {
   bool known = false;
@@ -82,7 +82,7 @@ Result<void> sort(const DetectConfig& detect, const std::string& primary, const 
   return {};
 }
 
-/// A person must follow the link: we call nobody.
+/// Logs an SNS confirmation link for an operator to open. The daemon never fetches received URLs.
 Reply subscription(Call& call, const S3Notification& notification) {
   const std::array fields{LogField{"topic", notification.topic},
                           LogField{"link", notification.link}};
@@ -111,7 +111,7 @@ Task<Reply> s3_hook(Call& call) {
   const auto status = co_await call.service.calls().quick(std::move(ask));
   if (!status) co_return std::unexpected(status.error());
   Sorted sorted;
-  // All or none: whoever is refused sends all of it again.
+  // Queue all events or none, because a sender resends the whole message after an error.
   for (const S3Event& event : notification.events) {
     GODWIT_CO_CHECK(sort(group->detect, status->primary, event, sorted));
   }

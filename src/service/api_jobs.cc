@@ -34,7 +34,7 @@ Result<JobOrder> order_of(const Call& call) {
   return order;
 }
 
-/// Who has no such target says so now, and not when the job has failed.
+/// Rejects an unknown target immediately, instead of starting a job that will fail.
 Task<void> check_target(Call& call, const ServedGroup& group, const std::string& target) {
   if (target.empty()) co_return Result<void>();
   auto ask = [store = group.store.get(), target]() -> Result<void> {

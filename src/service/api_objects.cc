@@ -11,9 +11,9 @@
 namespace godwit::service {
 namespace {
 
-/// Of bodies that are held whole, all of them together.
+/// Total memory for fully buffered request bodies.
 constexpr Bytes kBodiesHeld = 64 * kMiB;
-/// Of those that are stored while they come in: each takes a part of an upload, at least.
+/// Memory charged per streamed upload, which buffers at least one part.
 constexpr Bytes kUploadHeld = 8 * kMiB;
 constexpr Bytes kUploadsHeld = 512 * kMiB;
 constexpr std::uint64_t kMostListed = 1000;
@@ -35,8 +35,7 @@ Result<ReadOptions> read_options(const Call& call) {
   return options;
 }
 
-/// What must be there, by the argument, or by the one header that means the same (RFC
-/// 9110, 13.1.2).
+/// Returns a write's precondition, from `?expected=` or `If-None-Match: *` (RFC 9110 §13.1.2).
 Result<std::string> expected_by(const Call& call) {
   const http::Headers& headers = call.exchange.head().headers;
   const std::string_view absent = headers.find("If-None-Match").value_or("");
@@ -67,7 +66,7 @@ Result<WriteOptions> write_options(const Call& call) {
   return options;
 }
 
-/// What the headers of a put say of the object.
+/// Extracts object metadata from the headers of a PUT.
 Metadata metadata_of(const http::Headers& headers) {
   Metadata metadata;
   const auto text = [&headers](const char* name) {
@@ -103,7 +102,7 @@ http::Headers headers_of(const Head& head) {
   headers.set("Last-Modified", http::http_date(head.info.modified));
   headers.set("X-Godwit-Version", head.version.to_text());
   headers.set("X-Godwit-From", head.from);
-  // A page that somebody stored must not run with the rights of this API.
+  // A stored HTML page must not run scripts with this API's origin.
   headers.set("Content-Security-Policy", "sandbox");
   headers.set("X-Content-Type-Options", "nosniff");
   for (const auto& [name, value] : metadata.user) {
@@ -112,12 +111,12 @@ http::Headers headers_of(const Head& head) {
   return headers;
 }
 
-/// One range of bytes, as a client asks for it: "bytes=5-9", "bytes=5-", "bytes=-5".
+/// A requested byte range: "bytes=5-9", "bytes=5-" or "bytes=-5".
 struct AskedRange {
-  std::optional<Bytes> first;  ///< absent: the last bytes, and `last` says how many
+  std::optional<Bytes> first;  ///< absent for a suffix range; `last` is then its length
   std::optional<Bytes> last;
 
-  /// What it is of an object of `size` bytes; of size 0 where no byte is in it.
+  /// Clamps the range to an object of `size` bytes. The result is empty if unsatisfiable.
   [[nodiscard]] ByteRange of(Bytes size) const {
     if (!first) return {.offset = size - std::min(size, *last), .size = std::min(size, *last)};
     const Bytes end = last && *last < size ? *last + 1 : size;
@@ -125,7 +124,7 @@ struct AskedRange {
   }
 };
 
-/// Nothing: all of the object, also for what we do not understand, as HTTP has it.
+/// Parses a Range header. Returns nullopt if there is no valid range: the whole object is sent.
 std::optional<AskedRange> range_of(std::string_view text) {
   constexpr std::string_view kUnit = "bytes=";
   if (!text.starts_with(kUnit)) return std::nullopt;
@@ -145,14 +144,13 @@ std::optional<AskedRange> range_of(std::string_view text) {
   return asked;
 }
 
-/// An object's answer as it begins. A range without a byte has no body.
+/// An object opened for a GET. Has no body if the range is empty.
 struct FoundObject {
   api::OpenObject object;
-  ByteRange range;  ///< what of it is sent
+  ByteRange range;  ///< the bytes to send
 };
 
-/// Where the range is one from the end, or lies behind it, only the object's size tells what to
-/// read: one look more.
+/// Opens a suffix range, or a range that may start past the end. Needs an extra HEAD for the size.
 Task<FoundObject> look_and_open(api::ObjectCalls& objects, const std::string& key,
                                 ReadOptions options, const AskedRange& asked) {
   constexpr int kMostLooks = 5;
@@ -164,7 +162,7 @@ Task<FoundObject> look_and_open(api::ObjectCalls& objects, const std::string& ke
     if (found.range.size == 0) co_return found;
     options.range = found.range;
     auto opened = co_await objects.get(key, options);
-    // Otherwise it was written anew meanwhile.
+    // A different size means that the object was overwritten after the HEAD.
     const bool is_same = opened && opened->head.info.size == size;
     if (!is_same && looks < kMostLooks) continue;
     if (!opened) co_return std::unexpected(opened.error());
@@ -210,7 +208,7 @@ http::Answer answer_of(const Call& call, const Head& head, const std::optional<B
   return answer;
 }
 
-/// Sends an answer whose body is longer than its beginning; breaks off where that ends early.
+/// Streams a body that is larger than its first buffer. Aborts the response if the body ends early.
 Task<void> stream_object(http::Exchange& exchange, http::Answer answer, FoundObject& found) {
   GODWIT_CO_CHECK(co_await exchange.begin(std::move(answer), {found.range.size}));
   std::string& piece = found.object.begun;
@@ -228,7 +226,7 @@ Task<Reply> get_object(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   GODWIT_CO_TRY(ReadOptions options, read_options(call));
   World& world = call.service.world();
-  // A client that names no limit may read as slowly as he likes, once the answer has begun.
+  // Without an explicit timeout, only the start of the response has a deadline.
   if (call.argument("timeout").empty()) {
     call.exchange.answer_by(world.mono_now() + std::exchange(options.timeout, {}));
   }
@@ -265,8 +263,8 @@ Task<Reply> look_at_object(Call& call) {
   co_return reply;
 }
 
-/// A write's answer. Where it took effect without enough acknowledgements the receipt says who has
-/// it.
+/// Builds the response to a write. If the write was applied but lacks acknowledgements, the error
+/// includes the receipt, which lists the stores that hold the write.
 Result<Reply> answer_write(const Call& call, const Result<Receipt>& written,
                            const Receipt& receipt) {
   Reply reply;
@@ -284,7 +282,7 @@ Result<Reply> answer_write(const Call& call, const Result<Receipt>& written,
   return reply;
 }
 
-/// What a client sends, up to the largest that is taken.
+/// A request body with a size limit.
 class RequestBody final : public Body {
  public:
   RequestBody(http::Exchange& exchange, Bytes most) : exchange_(exchange), most_(most) {}
@@ -320,7 +318,7 @@ Task<Reply> put_object(Call& call) {
   const std::optional<Bytes> size = call.exchange.body_size();
   if (size.value_or(0) > most) co_return RequestBody::too_large(most);
   const bool is_large = size.value_or(kUploadHeld) > api::ObjectCalls::kHeldBody;
-  // The time of a large one is that of its client, unless he says otherwise.
+  // A large upload has no deadline unless the client sets one.
   if (is_large && call.argument("timeout").empty()) options.timeout = {};
   GODWIT_CO_TRY(const auto share, co_await take_memory(call, size));
   Receipt receipt;

@@ -41,7 +41,7 @@ Reply port_reply(const std::string& server) {
   return reply;
 }
 
-/// For load balancers in front of several nodes, which look at the status alone.
+/// Health check for load balancers in front of several nodes, which read only the status code.
 Task<Reply> read_write_port(Call& call) {
   GODWIT_CO_TRY(const ServedCluster* served, call.service.postgres().find(call.path["cluster"]));
   co_return port_reply(served->cluster->status().leader);

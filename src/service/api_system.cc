@@ -12,7 +12,7 @@
 namespace godwit::service {
 namespace {
 
-/// Between lines that only say that the stream still lives.
+/// Interval between keep-alive comments in an event stream.
 constexpr Duration kStillHere = std::chrono::seconds(15);
 
 Task<void> respond(Call& call, const char* type, std::string text) {
@@ -28,7 +28,7 @@ Task<Reply> healthz(Call&) {
   co_return reply;
 }
 
-/// Whoever asks this daemon would wait for stores in vain.
+/// Returns true if at least one of the group's local stores is reachable.
 asio::awaitable<bool> is_usable(Service& service, const ServedGroup& group) {
   auto ask = [store = group.store.get()] { return store->status(); };
   const auto status = co_await service.calls().quick(std::move(ask));
@@ -104,7 +104,7 @@ Task<Reply> openapi_document(Call& call) {
   co_return reply;
 }
 
-/// Until the service stops. Failure: the client has gone.
+/// Streams events until the service stops. Fails if the client disconnects.
 Task<void> send_events(Call& call, Subscription& subscription) {
   GODWIT_CO_CHECK(co_await call.exchange.send(as_bytes(": following\n\n")));
   const CancelToken& stopping = call.exchange.stopping();
@@ -117,7 +117,7 @@ Task<void> send_events(Call& call, Subscription& subscription) {
   co_return co_await call.exchange.end();
 }
 
-/// Events as they happen.
+/// Serves live events as server-sent events.
 Task<Reply> follow_events(Call& call) {
   const std::string group = call.argument("group");
   if (!group.empty()) GODWIT_CO_CHECK(call.service.groups().find(group));
@@ -129,7 +129,7 @@ Task<Reply> follow_events(Call& call) {
   answer.headers.set("Cache-Control", "no-cache");
   answer.headers.set("X-Request-Id", call.id);
   GODWIT_CO_CHECK(co_await call.exchange.begin(std::move(answer), {}));
-  // That the client goes is how it ends.
+  // A client disconnect is the normal end of the stream.
   (void)co_await send_events(call, *subscription);
   Reply reply{.sent = true, .follows = true};
   co_return reply;

@@ -10,7 +10,7 @@
 namespace godwit::service {
 namespace {
 
-/// Says in the log what an operator did to the target of the path.
+/// Logs a successful operator action on a target and returns 204.
 Task<Reply> acted(Call& call, const ServedGroup& group, Result<void> result) {
   if (!result) co_return std::unexpected(std::move(result).error());
   const std::array fields{
@@ -20,7 +20,7 @@ Task<Reply> acted(Call& call, const ServedGroup& group, Result<void> result) {
   co_return Reply{.status = 204};
 }
 
-/// Does `act` to the target of the path.
+/// Applies `act` to the target named in the path.
 template <class F>
 Task<Reply> act_on(Call& call, F act) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
@@ -54,8 +54,8 @@ Task<Reply> set_workers(Call& call) {
   co_return co_await acted(call, *group, std::move(set));
 }
 
-/// The store that the body names. `written`: the config as it is now, which may name another place
-/// than the daemon has started with; then nobody knows which one is meant.
+/// Returns the store named in the request body. `written` is the config now on disk. Fails if that
+/// config gives the store another URL than the running config, since the request is then ambiguous.
 Result<StoreSpec> store_of(const Call& call, const Config& written) {
   const auto& stores = call.service.config().stores;
   const std::string name = field(call, "store");
@@ -77,7 +77,7 @@ Result<StoreSpec> store_of(const Call& call, const Config& written) {
                   .with_hint("restart the daemon, then ask `godwit status` what is left to do"));
 }
 
-/// What the config says of a store in the group: its target, or the primary that it began with.
+/// Returns the config entry for the store at `url`, whether a target or the initial primary.
 std::optional<ReplicaTarget> entry_of(const Config& written, const std::string& group,
                                       const std::string& url) {
   const auto found = std::ranges::find(written.groups, group, &ReplicationConfig::name);
@@ -92,7 +92,7 @@ std::optional<ReplicaTarget> entry_of(const Config& written, const std::string& 
   return *target;
 }
 
-/// The target that the body describes: as `entry`, but for what the body says.
+/// Builds the new target from its config `entry`, with the request's fields as overrides.
 ReplicaTarget target_of(const Call& call, const StoreSpec& store,
                         const std::optional<ReplicaTarget>& entry) {
   const std::string name = field(call, "store");

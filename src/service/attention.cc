@@ -18,7 +18,7 @@ std::string waiting(const TargetStatus& target) {
   return counted(target.tasks, "write waits", "writes wait");
 }
 
-/// Regions that take writes of which nobody here hears: "nyc3, fra1".
+/// Lists the unreachable stores of other nodes, whose recent writes are unknown: "nyc3, fra1".
 std::string who_is_silent(const GroupStatus& status) {
   std::string names;
   for (const TargetStatus& each : status.targets) {
@@ -28,7 +28,7 @@ std::string who_is_silent(const GroupStatus& status) {
   return names;
 }
 
-/// What is wrong whatever was configured.
+/// Returns a target's worst problem that does not depend on alert thresholds.
 std::optional<Attention> trouble_of(const TargetStatus& target) {
   const auto found = [&target](const char* kind, std::string message) {
     return Attention{.kind = kind, .target = target.name, .message = std::move(message)};
@@ -54,7 +54,7 @@ std::string age_of(const LastComparison& comparison, WallTime now) {
   return format_duration(std::max<Duration>(now - comparison.when, Duration::zero())) + " ago";
 }
 
-/// What a comparison has found, and nobody has mended yet.
+/// Reports unrepaired differences from the last comparison.
 std::optional<Attention> difference_of(const TargetStatus& target, const GroupStatus& status) {
   if (!target.last_comparison || target.last_comparison->found_nothing()) return std::nullopt;
   const LastComparison& last = *target.last_comparison;
@@ -86,7 +86,7 @@ std::optional<Attention> alert_of(const TargetStatus& target, const ReplicationC
       lags.message += ": " + target.last_error;
       lags.todo = "mend what is named here; then it goes on by itself";
     }
-    // No worker can hurry that: see ReplicationConfig::late_write_window.
+    // More workers would not help. See `ReplicationConfig::late_write_window`.
     if (target.state == State::syncing || target.in_doubt > 0) {
       lags.todo =
           "wait a minute or two: it is being compared, or older writes may still land there; then "
@@ -104,7 +104,7 @@ std::optional<Attention> alert_of(const TargetStatus& target, const ReplicationC
   return std::nullopt;
 }
 
-/// It works, and somebody should see to it.
+/// Reports a recent error on a target that still works.
 std::optional<Attention> warning_of(const TargetStatus& target) {
   if (target.health == Health::degraded) {
     return Attention{.kind = "warning",
@@ -116,7 +116,7 @@ std::optional<Attention> warning_of(const TargetStatus& target) {
   return Attention{.kind = "warning", .target = target.name, .message = target.last_error};
 }
 
-/// Too few stores are there for what must be there for a write, or a read.
+/// Reports that too few stores are available for the write or read quorum.
 std::optional<Attention> quorum_of(const GroupStatus& status) {
   const auto is_there = [](const TargetStatus& store) {
     return store.state != State::paused && store.health != Health::unhealthy;
@@ -130,7 +130,7 @@ std::optional<Attention> quorum_of(const GroupStatus& status) {
                               ", a read " + std::to_string(status.read_quorum)};
 }
 
-/// What there is to say of the group, and not of a target.
+/// Returns the problems that concern the group or its primary.
 std::vector<Attention> group_trouble_of(const GroupStatus& status,
                                         const std::string& scan_trouble) {
   std::vector<Attention> all;
@@ -167,7 +167,7 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
   return all;
 }
 
-/// What is on the review list and waits for a person, but for dead letters: those are a target's.
+/// Reports pending conflicts and held deletions. Dead letters are reported per target.
 std::vector<Attention> review_of(const GroupStatus& status, const ReplicationConfig& config) {
   std::vector<Attention> all;
   const std::string group = " --group " + config.name;
@@ -189,7 +189,7 @@ std::vector<Attention> review_of(const GroupStatus& status, const ReplicationCon
   return all;
 }
 
-/// How long nobody takes over, and why.
+/// Explains why automatic failover is on hold, and for how long.
 std::string held_back(const FailoverHold& hold, WallTime now) {
   std::string text = "no other store takes over";
   if (hold.until)
@@ -224,7 +224,7 @@ std::string todo_of_group(const std::string& kind, const GroupStatus& status,
   return "let the daemon read what the message names";
 }
 
-/// What helps with each kind of trouble of a target.
+/// Returns the default remedy for a target's problem.
 std::string todo_of(const Attention& attention, const std::string& group) {
   const std::string& kind = attention.kind;
   const std::string where = " " + attention.target + " --group " + group;
@@ -248,7 +248,7 @@ std::string todo_of(const Attention& attention, const std::string& group) {
   return "is the store up, can it be reached, is it the right place? The log says more";
 }
 
-/// The same where another daemon serves the target.
+/// Returns the remedy for a target that another daemon serves.
 std::string todo_elsewhere(const Attention& attention) {
   if (attention.kind == "away") {
     return "is the daemon of " + attention.target + " up, and can it be reached? Its log says more";

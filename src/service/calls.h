@@ -11,24 +11,23 @@
 
 namespace godwit::service {
 
-/// Blocking calls of the library, made on the World's blocking pool, so that many slow ones leave
-/// room for short ones.
-/// Concurrency: the World's executor.
+/// Runs blocking library calls on the World's blocking pool. Limits the number of slow calls so
+/// that threads remain for quick ones. Use only on the World's executor.
 class Calls {
  public:
-  /// Threads of the pool that a service should have.
+  /// Recommended size of the blocking pool.
   static constexpr std::size_t kThreads = 16;
   static constexpr std::size_t kMostSlow = 12;
 
   explicit Calls(World& world) : world_(world) {}
 
-  /// One that ends soon whatever the stores do.
+  /// Runs a call that never waits for a store.
   template <class F>
   [[nodiscard]] asio::awaitable<std::invoke_result_t<F&>> quick(F work) {
     co_return co_await run_blocking(world_, std::move(work));
   }
-  /// One that may wait for stores. `work` yields a Result. While kMostSlow are under way it waits
-  /// for its turn. Failure: its own; throttled when that does not come within kLongestTurn.
+  /// Runs a call that may wait for stores. `work` must return a Result. Waits while `kMostSlow`
+  /// calls are in flight, and fails with throttled after `kLongestTurn`.
   template <class F>
   [[nodiscard]] asio::awaitable<std::invoke_result_t<F&>> slow(F work) {
     const Context patient = Context(world_).with_timeout(kLongestTurn);

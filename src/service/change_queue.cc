@@ -25,7 +25,7 @@ void ChangeQueue::put_back(Change change, Duration in) {
 void ChangeQueue::add(Change change, MonoTime at) {
   const auto found = keys_.find(change.key);
   if (found != keys_.end()) {
-    // What is heard now is news, whatever was known of the key before.
+    // Merge with the queued entry. If the two ETags differ, neither is a reliable hint.
     const Waiting::iterator before = found->second;
     if (before->second.etag != change.etag) change.etag.reset();
     change.looks_left = std::max(change.looks_left, before->second.looks_left);

@@ -14,39 +14,37 @@
 
 namespace godwit::service {
 
-/// What it says that a store has no such key.
+/// How to interpret a key that is missing from the store.
 enum class Absence : std::uint8_t {
   is_removal,
-  is_so_far,     ///< a write and a removal were heard of, in any order: the last look decides
-  is_no_removal  ///< only writes were heard of, which the store may not show yet
+  is_so_far,  ///< both a write and a deletion were reported; the last check decides
+  is_no_removal  ///< only writes were reported, and they may not be visible yet
 };
 
-/// A key that somebody says has changed.
+/// A key that was reported as changed externally.
 struct Change {
   std::string key;
   Absence absence = Absence::is_removal;
-  /// After the next one, as long as they show nothing new: it may not be so yet.
+  /// Remaining rechecks after the next check, used while the change is not yet visible.
   std::size_t looks_left = 0;
   std::optional<std::string> etag{};  ///< see ChangeHint
 };
 
-/// Keys that somebody says have changed, each once, until it is looked at. Bounded.
-/// Concurrency: any thread.
+/// A bounded, deduplicating delay queue of keys to check for external changes. Thread-safe.
 class ChangeQueue {
  public:
   static constexpr std::size_t kMost = 100'000;
-  /// While so many wait, none is kept for another look: in a flood those that are yet to be looked
-  /// at go first.
+  /// At this queue length rechecks are dropped, in favour of keys that have not been checked yet.
   static constexpr std::size_t kFlood = kMost / 2;
 
   explicit ChangeQueue(World& world) : world_(world) {}
 
-  /// To be looked at in so long; one that waits already, as soon as either says. All or none.
-  /// Failure: throttled, with a pause, where there is no room.
+  /// Schedules the keys for checking after the delay `in`. A key that is already queued gets the
+  /// earlier of the two times. Queues all or none. Errors: throttled (with a retry delay) if full.
   [[nodiscard]] Result<void> offer(std::span<const Change> changes, Duration in);
-  /// The same of one that was taken; it finds room always.
+  /// Requeues a key returned by `take`, ignoring the size limit.
   void put_back(Change change, Duration in);
-  /// Waits for a key whose time has come; nothing once it is stopped.
+  /// Blocks until a key is due. Returns nullopt after stop().
   [[nodiscard]] std::optional<Change> take();
   void stop();
   [[nodiscard]] std::size_t size();

@@ -10,19 +10,19 @@ using std::chrono::milliseconds;
 using std::chrono::minutes;
 using std::chrono::seconds;
 
-/// Looks at once: a primary may be far away.
+/// Maximum number of concurrent key checks. High, because the primary may be far away.
 constexpr std::size_t kMostLooks = 64;
-/// Before a key is looked at again that could not be.
+/// Delay before retrying a failed check or watch.
 constexpr Duration kOnceMore = seconds(2);
-/// Between looks whether the watch is to end, or another directory is the primary.
+/// How often a watch thread checks for shutdown or a change of primary.
 constexpr Duration kBreath = milliseconds(500);
-/// Scans where nothing else reports changes.
+/// Default scan interval.
 constexpr Duration kUsual = minutes(15);
 constexpr Duration kWhenBlind = minutes(1);
-/// After a scan that could not look at everything; doubles.
+/// Initial backoff after an incomplete scan. Doubles with each failure.
 constexpr Duration kFirstRetry = seconds(1);
 
-/// Why a scan has not found all that others wrote; empty: it has.
+/// Returns why a scan was incomplete, or "" if it was complete.
 std::string gap_of(const Result<ScanReport>& report) {
   if (!report) return report.error().to_string();
   if (report->error) return report->error->to_string();
@@ -182,7 +182,7 @@ Duration Changes::until_next(const Result<ScanReport>& report) {
 void Changes::log_scan(const Result<ScanReport>& report) const {
   if (const std::string gap = gap_of(report); !gap.empty()) {
     const bool is_closing = !report && report.error().code() == Code::cancelled;
-    // The first one may begin before a target was compared. The next one follows soon.
+    // Warn only on repeated failures: the first scan may start before a target has been compared.
     const LogLevel level = lasts_ ? LogLevel::warning : LogLevel::debug;
     if (is_closing || !log_->wants(level)) return;
     log_->write(level, "a scan has not found all that others wrote", {{"error", gap}});
@@ -211,7 +211,7 @@ std::string Changes::trouble() {
   return lasts_ ? trouble_ : std::string();
 }
 
-// The kernel.
+// inotify.
 
 void Changes::watch_all(const std::string& store) {
   Watch watch{.store = store};
@@ -226,7 +226,7 @@ void Changes::watch_once(Watch& watch) {
   const auto seen = watch.directory->wait(kBreath);
   if (seen) heed(watch, *seen);
   if (!seen || seen->gone) watch.directory.reset();
-  // What happened before there is a new one is found by a scan.
+  // A scan finds the changes made before the watch is reopened.
   if (!watch.directory) ask_for_scan();
 }
 
@@ -245,7 +245,7 @@ bool Changes::open_watch(Watch& watch) {
   const auto status = store_.status();
   if (!status) return false;
   const auto place = place_of(watch.store.empty() ? status->primary : watch.store);
-  // A primary of another kind sends webhooks, or is scanned; that of another node is watched there.
+  // Only local directories can be watched. Another node watches its own stores.
   if (!place || place->scheme != "file") return false;
   auto opened = DirectoryWatch::open(place->prefix, ".godwit");
   if (!opened) {

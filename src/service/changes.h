@@ -17,47 +17,46 @@
 
 namespace godwit::service {
 
-/// The pauses before each look at a key that a service has named, until one shows something new:
-/// some report a change before it has taken effect, others are slow to show it.
+/// Delays before each check of a key named in a webhook. Checks stop once a change is seen. Some
+/// services notify before a change takes effect, and others are slow to make it visible.
 using LookTimes = std::array<Duration, 3>;
 inline constexpr LookTimes kLookTimes{Duration::zero(), std::chrono::seconds(1),
                                       std::chrono::seconds(10)};
 
-/// Hears of what others write to the primary of a group, or to each of this node's stores where all
-/// take writes, and has it imported: from webhooks, from the kernel where a store is a directory,
-/// and by scans. One scan at the start finds what happened while nobody listened.
-/// Concurrency: any thread; it has some of its own.
+/// Detects and imports external changes on a group's primary, or on all local stores if the group
+/// has no primary. Uses webhooks, inotify (for directories) and scans. A scan at startup finds the
+/// changes made while the daemon was down. Thread-safe; runs its own threads.
 class Changes {
  public:
-  /// `store` outlives this, and is closed before this is destroyed: that ends what is under way.
+  /// `store` must outlive this object, and must be closed first to cancel in-flight work.
   Changes(World& world, ReplicatedStore& store, const DetectConfig& config,
           std::shared_ptr<LogSink> log, const LookTimes& times = kLookTimes);
   Changes(Changes&&) = delete;
   ~Changes();
 
-  /// Keys at which something may have happened, which the store may not show yet.
-  /// Failure: throttled, with a pause, when too many wait.
+  /// Queues keys that may have changed; the store need not reflect the changes yet.
+  /// Errors: throttled (with a retry delay) if the queue is full.
   [[nodiscard]] Result<void> offer(std::vector<Change> heard);
-  /// A store more that may become primary one day.
+  /// Registers a new store, so that it can be watched if it becomes primary.
   void add_place(const std::string& name, const StoreSpec& place);
-  /// Why not all is heard of: what broke off the last two scans; empty: all is well.
+  /// Returns the last scan error if the last two scans were both incomplete, otherwise "".
   [[nodiscard]] std::string trouble();
-  /// Nothing is begun any more; what waits is found by the scan of the next start.
+  /// Starts no further work. The scan at the next startup finds the changes that are still queued.
   void stop();
 
  private:
-  /// One directory that the kernel watches, of one thread.
+  /// An inotify watch on one directory store, owned by one thread.
   struct Watch {
-    std::string store;  ///< "": whichever is the primary
+    std::string store;  ///< empty: follow the current primary
     std::unique_ptr<DirectoryWatch> directory = {};
-    bool is_blind = false;  ///< the kernel does not report all of it
+    bool is_blind = false;  ///< inotify does not cover the whole tree
   };
 
   void import_all();
   void looked(Change change, const Result<ExternalChange>& found);
   void follow_up(Change change, const Result<ExternalChange>& found);
   void scan_all();
-  /// How long until the next scan, after one that ended so.
+  /// Returns the delay before the next scan, backing off after an incomplete one.
   [[nodiscard]] Duration until_next(const Result<ScanReport>& report);
   void log_scan(const Result<ScanReport>& report) const;
   void note_trouble(const Result<ScanReport>& report);
@@ -69,7 +68,7 @@ class Changes {
   [[nodiscard]] bool open_watch(Watch& watch);
   void go_blind(Watch& watch, const std::string& why);
   void heed(Watch& watch, const DirectoryWatch::Changes& seen);
-  /// False once it is stopped.
+  /// Sleeps for `duration`. Returns false if stopped.
   [[nodiscard]] bool pause(Duration duration);
 
   ReplicatedStore& store_;
@@ -80,14 +79,14 @@ class Changes {
   std::mutex mutex_;
   std::condition_variable changed_;
   bool stopped_ = false;
-  std::size_t looks_ = 0;  ///< under way
+  std::size_t looks_ = 0;  ///< key checks in flight
   bool scan_wanted_ = true;
-  std::string trouble_;                      ///< of the last scan
-  bool lasts_ = false;                       ///< the one before it broke off too
-  std::map<std::string, StoreSpec> places_;  ///< of the group's stores, by name
+  std::string trouble_;  ///< error of the last scan
+  bool lasts_ = false;  ///< the last two scans both failed
+  std::map<std::string, StoreSpec> places_;  ///< the group's stores, by name
   Duration after_failure_{};
-  std::atomic<bool> moved_ = false;  ///< the primary, since the watch was opened
-  std::atomic<int> blind_ = 0;       ///< watches that are
+  std::atomic<bool> moved_ = false;  ///< the primary changed after the watch was opened
+  std::atomic<int> blind_ = 0;  ///< number of watches with `is_blind` set
   std::uint64_t handler_ = 0;
   std::vector<RealThread> threads_;
 };

@@ -26,7 +26,7 @@ std::vector<std::string> names_of(const Keys<T>& keys) {
   return names;
 }
 
-/// The value of a node, where it is one alone.
+/// Converts a TOML scalar or string array. Returns nullopt for other node types.
 std::optional<Value> value_of(World& world, const toml::node& node) {
   if (const auto* text = node.as_string()) return Value{world, text->get()};
   if (const auto* number = node.as_integer()) return Value{world, number->get()};
@@ -40,7 +40,7 @@ std::optional<Value> value_of(World& world, const toml::node& node) {
   return Value{world, std::move(texts)};
 }
 
-/// What a value says, to compare it with another one.
+/// Formats a value for comparison in `Config::settings`.
 std::string text_of(const Value& value) {
   if (const auto* text = std::get_if<std::string>(&value.any)) return *text;
   if (const auto* number = std::get_if<std::int64_t>(&value.any)) return std::to_string(*number);
@@ -51,7 +51,7 @@ std::string text_of(const Value& value) {
   return std::get<bool>(value.any) ? "true" : "false";
 }
 
-/// Sets a key of `table`, and notes what it says.
+/// Applies a value and records it in `config.settings`.
 template <class T>
 Result<void> take(const Key<T>& key, const std::string& table, const Value& given, T& into,
                   Config& config) {
@@ -68,11 +68,11 @@ class Reader {
       : world_(world), file_(file), working_directory_(working_directory), config_(config) {}
 
   [[nodiscard]] Result<void> read(const toml::table& root);
-  /// Needs the rest, overrides included.
+  /// Call after `read` and after applying the overrides.
   [[nodiscard]] Result<void> read_groups(const toml::table& root);
-  /// Needs the groups too: both have their names in events and metrics.
+  /// Call after `read_groups`: clusters and groups share a namespace in events and metrics.
   [[nodiscard]] Result<void> read_clusters(const toml::table& root);
-  /// Needs the groups.
+  /// Call after `read_groups`.
   [[nodiscard]] Result<void> read_s3(const toml::table& root);
 
  private:
@@ -99,7 +99,7 @@ class Reader {
   Result<void> read_bucket(const std::string& name, const toml::node& node);
   Result<void> read_access_key(const std::string& name, const toml::node& node);
   [[nodiscard]] Result<void> check_group(const std::string& name, const toml::node& node) const;
-  /// Calls `take_one` for each table [`path`.NAME]. `tables`: the node of `path`, or null.
+  /// `read_named` calls `take_one` for each table [`path`.NAME]. `tables` may be null.
   using TakeNamed = Result<void> (Reader::*)(const std::string& name, const toml::node& node);
   Result<void> read_named(const toml::node* tables, const std::string& path, TakeNamed take_one);
   Result<void> read_target(const toml::node& node, const std::string& group,
@@ -107,7 +107,7 @@ class Reader {
   Result<void> read_replica(const toml::node& node, const std::string& group,
                             ReplicationConfig& into);
   Result<void> read_primary(const toml::table& table, GroupDraft& draft);
-  /// Calls `read` for each table of the array `key`, if that is there.
+  /// Calls `read` for each table in the array `key`, if present.
   Result<void> read_stores(const toml::table& table, const char* key,
                            const std::function<Result<void>(const toml::node&)>& read) const;
   Result<void> read_detection(const toml::table& table, GroupDraft& draft) const;
@@ -211,7 +211,7 @@ Result<StoreSpec*> Reader::find_store(const std::string& name, const toml::node&
   return at(node, "'" + key + "': there is no [stores." + name + "]", suggest(name, known));
 }
 
-/// "groups.G.targets.NAME": as errors and reloads call a target; `list`: "targets".
+/// Returns the name used in errors and reloads, such as "groups.G.targets.NAME".
 std::string path_of_store(const toml::node& node, const std::string& group,
                           const std::string& list) {
   const toml::table* table = node.as_table();
@@ -220,7 +220,8 @@ std::string path_of_store(const toml::node& node, const std::string& group,
   return "groups." + group + "." + list + (name.empty() ? "" : "." + name);
 }
 
-/// It is the store's, so that whoever else names the store reads what is there.
+/// Moves a target's `compression` to its store, so that every user of the store can decode the
+/// data.
 Result<void> Reader::compress(StoreSpec& store, const TargetDraft& draft,
                               const toml::node& node) const {
   if (draft.compression.empty()) return {};
@@ -292,7 +293,7 @@ Result<void> Reader::read_stores(const toml::table& table, const char* key,
   return {};
 }
 
-/// Puts an error of a group as a whole to the line of the key that it names first, if it is there.
+/// Attributes a validation error to the line of the key that its message starts with, if present.
 std::unexpected<Error> Reader::blame(const toml::table& table, const Error& error) const {
   std::string field = error.message().substr(0, error.message().find_first_of(" :."));
   std::erase(field, '\'');
@@ -317,7 +318,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   GODWIT_CHECK(read_stores(table, kReplicas, [&](const toml::node& replica) {
     return read_replica(replica, name, group);
   }));
-  // Of several primaries that it has one is for `validate` to say.
+  // If another topology names a primary, read it anyway so that `validate` can reject it.
   const bool has_primary = group.topology == Topology::primary_replica || !draft.primary.empty() ||
                            !draft.primary_node.empty();
   if (has_primary) GODWIT_CHECK(read_primary(table, draft));
@@ -353,7 +354,7 @@ Result<void> Reader::read_primary(const toml::table& table, GroupDraft& draft) {
   return {};
 }
 
-/// What the kinds of stores mean for how changes are found.
+/// Derives the change detection settings from the group's store types.
 Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft) const {
   DetectConfig& detect = draft.detect;
   ReplicationConfig& group = draft.config;
@@ -367,7 +368,7 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
   GODWIT_CHECK(add_place(group.primary));
   for (const ReplicaTarget& target : group.targets) GODWIT_CHECK(add_place(target));
   for (const PrimaryStore& replica : group.replicas) GODWIT_CHECK(add_place(replica));
-  // Where another node has the primary, each of our stores may take its place.
+  // If the primary is on another node, any local store may become primary.
   const bool writes_to_directory = std::ranges::any_of(detect.places, [&group](const auto& each) {
     const bool takes_writes = group.primary.url.empty() || each.first == group.primary.name;
     return takes_writes && each.second.scheme == "file";
@@ -450,7 +451,7 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
   gateway::BucketPlace& place = s3.buckets[name];
   GODWIT_CHECK(read_table(node, bucket_keys(), "s3.buckets." + name, place));
   GODWIT_CHECK(check_group(place.group, node));
-  // Whoever may make a bucket could give it the keys of this one.
+  // A client could otherwise create a bucket that overlaps this bucket's keys.
   if (place.group == s3.new_buckets_in) {
     return at(node, "the group '" + place.group + "' is for the buckets that clients make",
               "use [s3.buckets] or new_buckets_in for one group, not both");
@@ -495,7 +496,7 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   return {};
 }
 
-/// The tables that the environment and flags can set too.
+/// Visits the sections that the environment and flags can also set.
 template <class F>
 Result<void> for_each_section(Config& config, F visit) {
   GODWIT_CHECK(visit("node", node_keys(), config.node));

@@ -31,7 +31,7 @@ DaemonEnd end_of(const Error& error) {
   return is_taken ? DaemonEnd::taken : DaemonEnd::failed;
 }
 
-/// A service, and what signals and systemd want of it.
+/// Connects a `Service` to signals and systemd.
 class Daemon {
  public:
   Daemon(RealWorld& world, Config config, const DaemonOptions& options, std::ostream& log)
@@ -56,13 +56,13 @@ class Daemon {
   Signal reloads_;
   TaskGroup helpers_;
   int interrupts_ = 0;
-  bool is_open_ = false;  ///< or has failed to be
+  bool is_open_ = false;  ///< `Service::open` has returned, even if it failed
   bool reload_ = false;
   DaemonEnd end_ = DaemonEnd::stopped;
 };
 
 void Daemon::interrupted() {
-  // Nobody has been served yet, and a group may wait long for another node.
+  // Exit immediately during startup: opening a group may wait a long time for another node.
   if (!is_open_) std::_Exit(EXIT_SUCCESS);
   if (++interrupts_ > 1) std::_Exit(kInterrupted);
   stop_.cancel();

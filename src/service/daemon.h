@@ -8,21 +8,21 @@
 namespace godwit::service {
 
 struct DaemonOptions {
-  std::string config_file;  ///< empty: as load_config
+  std::string config_file;  ///< empty: search as `load_config` does
   Overrides overrides;
   std::string working_directory;
 };
 
-/// How a daemon ended.
+/// Why the daemon exited.
 enum class DaemonEnd : std::uint8_t {
-  stopped,     ///< it was asked to; what is not delivered goes on at the next start
-  bad_config,  ///< nothing was done
-  taken,       ///< another process or node has the port, the data_dir or the group
-  failed       ///< a later start may do better
+  stopped,  ///< on request; replication resumes at the next start
+  bad_config,  ///< invalid configuration
+  taken,  ///< another process or node holds the port, the data_dir or the group
+  failed  ///< a restart may succeed
 };
 
-/// Runs a service until SIGTERM or SIGINT, then drains; a second one ends the process at once.
-/// SIGHUP reloads. Tells systemd. Log lines go to `log`, errors before there is a log too.
+/// Runs the service until SIGTERM or SIGINT, then drains. A second signal exits immediately, and
+/// SIGHUP reloads the config. Notifies systemd. Writes log lines and startup errors to `log`.
 [[nodiscard]] DaemonEnd run_daemon(const DaemonOptions& options, std::ostream& log);
 
 }  // namespace godwit::service

@@ -18,7 +18,7 @@ const char* type_of(std::string_view name) {
   return "application/octet-stream";
 }
 
-/// Whether a list such as "br, gzip;q=0.5" has it; "q=0" refuses.
+/// Returns true if an Accept-Encoding such as "br, gzip;q=0.5" allows gzip. "q=0" forbids it.
 bool takes_gzip(std::string_view accepted) {
   const std::size_t at = accepted.find("gzip");
   if (at == std::string_view::npos) return false;
@@ -56,11 +56,10 @@ http::Answer answer_with(const Asset& asset, const http::Headers& asked) {
   answer.headers.set("Content-Security-Policy", kPolicy);
   answer.headers.set("X-Content-Type-Options", "nosniff");
   answer.headers.set("Referrer-Policy", "no-referrer");
-  // It is asked for each time, and sent only where it is another: a daemon of another version never
-  // meets the scripts of this one.
+  // Always revalidate, so that a browser never runs cached scripts against another daemon version.
   answer.headers.set("Cache-Control", "no-cache");
   answer.headers.set("Vary", "Accept-Encoding");
-  // Weak: it is the same one for both encodings.
+  // The ETag is weak because both encodings share it.
   answer.headers.set("ETag", "W/" + std::string(asset.etag));
   if (asked.find("If-None-Match").value_or("").find(asset.etag) != std::string_view::npos) {
     answer.status = 304;

@@ -15,12 +15,12 @@ namespace {
 constexpr std::size_t kCopies = 3;
 constexpr Duration kDrillAge = std::chrono::hours(24 * 31);
 constexpr Duration kComparisonAge = kDrillAge;
-/// Of a clock that is kept; beyond `max_clock_drift` it is not believed at all.
+/// Clock offset that causes a warning. An offset above `max_clock_drift` is a problem.
 constexpr Duration kDrift = std::chrono::seconds(5);
 constexpr Duration kScraped = std::chrono::minutes(10);
 constexpr Bytes kLeastSpace = Bytes{512} * kMiB;
 
-/// Adds what is found of one subject.
+/// Collects the results for one group, one cluster or the daemon.
 class Sheet {
  public:
   Sheet(std::vector<Checked>& all, std::string group) : all_(all), group_(std::move(group)) {}
@@ -94,7 +94,7 @@ void check_watched(const NodeFacts& node, Sheet& sheet) {
                .todo = "let Prometheus scrape it, with the alerts of packaging/prometheus"});
 }
 
-/// Else all stores take writes, and are `targets`.
+/// Without a primary, all stores accept writes and are listed in `targets`.
 bool has_primary(const GroupFacts& group) {
   return group.status.topology == Topology::primary_replica;
 }
@@ -206,7 +206,7 @@ const char* why_it_matters(const std::string& kind) {
   return "until it is mended there is a copy less than you count on";
 }
 
-/// What godwit status would say.
+/// Reports the same problems as `godwit status`.
 void check_attention(const GroupFacts& group, Sheet& sheet) {
   const auto all = attention_of(group.status, group.config, group.scan_trouble);
   if (all.empty()) sheet.well("attention", "nothing of it needs attention");
@@ -256,12 +256,12 @@ void check_clock(const GroupFacts& group, const StoreProbe& probe, Sheet& sheet)
        .todo = "let NTP keep the clocks, here and there"});
 }
 
-/// Writes that went past godwit are found by comparisons alone, and so is what a store has lost.
+/// Only a comparison finds writes that bypassed godwit and objects that a store has lost.
 void check_comparison(const NodeFacts& node, const GroupFacts& group, Sheet& sheet) {
   bool recent = true;
   for (const TargetStatus& target : group.status.targets) {
     const auto& last = target.last_comparison;
-    // Its own daemon compares it.
+    // A remote target is compared by its own daemon.
     if (target.is_remote) continue;
     if (last && node.now - last->when <= kComparisonAge) continue;
     recent = false;
@@ -284,7 +284,7 @@ void check_detection(const GroupFacts& group, Sheet& sheet) {
                .todo = "detect_changes = \"webhook, scan\", if others write there"});
 }
 
-/// What an acknowledged write survives.
+/// Checks whether acknowledged writes survive the loss of the primary.
 void check_promises(const GroupFacts& group, Sheet& sheet) {
   if (group.config.mode != Mode::async) {
     return sheet.well("promises", "an acknowledged write survives the loss of the primary");

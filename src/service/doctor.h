@@ -13,50 +13,50 @@
 #include "service/json.h"
 #include "world/disk.h"
 
-// What experience says of replication, held against how this daemon is set up and stands. Pure:
-// who gathers the facts is api_doctor.cc.
+// Checks the daemon's configuration and state against best practices. Does no I/O; api_doctor.cc
+// gathers the facts.
 namespace godwit::service {
 
 using postgres::Severity;
 
-/// One thing that was looked at.
+/// The result of one check.
 struct Checked {
-  std::string id;  ///< for programs; stays as it is: "clock"
+  std::string id;  ///< stable identifier, such as "clock"
   Severity severity = Severity::ok;
-  std::string group;  ///< or a cluster of PostgreSQL servers; "": about the daemon
-  std::string about;  ///< the store; "": all of it
-  std::string what;   ///< how it stands
-  std::string why;    ///< why that matters; "" where it is well
+  std::string group;  ///< group or PostgreSQL cluster; empty for the daemon
+  std::string about;  ///< store name; empty for the whole group
+  std::string what;  ///< the finding
+  std::string why;  ///< why the finding matters; empty if the check passed
   std::string todo;
 };
 
-/// What is known of a group.
+/// The inputs for checking a group.
 struct GroupFacts {
   ReplicationConfig config;
-  bool detects = false;  ///< what others write to the primary is heard of
-  bool open = true;      ///< else nothing below is known
+  bool detects = false;  ///< external change detection is enabled
+  bool open = true;  ///< if false, the fields below are not set
   GroupStatus status;
-  std::string scan_trouble;        ///< as Changes::trouble
-  Json last_drill;                 ///< as DrillRecord::last
-  std::vector<StoreProbe> probes;  ///< empty: nobody asked the stores
+  std::string scan_trouble;  ///< from `Changes::trouble`
+  Json last_drill;  ///< from `DrillRecord::last`
+  std::vector<StoreProbe> probes;  ///< empty unless the stores were probed
 };
 
-/// What is known of a cluster of PostgreSQL servers.
+/// The inputs for checking a PostgreSQL cluster.
 struct ClusterFacts {
   std::string name;
   std::optional<patroni::State> state;
-  std::string trouble;  ///< why it has no state
+  std::string trouble;  ///< why `state` is absent
 };
 
-/// What is known of the daemon.
+/// The inputs for checking the daemon.
 struct NodeFacts {
   WallTime now{};
-  bool reachable = false;  ///< from other machines
+  bool reachable = false;  ///< the API listens on a non-loopback address
   bool has_tokens = false;
   bool has_tls = false;
-  std::optional<DiskSpace> space;  ///< of the data directory
+  std::optional<DiskSpace> space;  ///< disk space of the data directory
   Duration up{};
-  std::optional<Duration> since_scrape;  ///< since somebody asked for the metrics
+  std::optional<Duration> since_scrape;  ///< time since the last /metrics request
 };
 
 struct Facts {
@@ -65,11 +65,11 @@ struct Facts {
   std::vector<ClusterFacts> clusters;
 };
 
-/// All that follows from the facts, the worst first; what is well too.
+/// Runs all checks. Returns the results, including passes, most severe first.
 [[nodiscard]] std::vector<Checked> examine(const Facts& facts);
 
 [[nodiscard]] Shape shape_of(const Checked& check);
-/// {"severity", "checks": [...]}.
+/// Returns {"severity", "checks": [...]}.
 [[nodiscard]] Json shape(const std::vector<Checked>& checks);
 
 }  // namespace godwit::service

@@ -15,16 +15,16 @@ namespace godwit::service {
 namespace {
 
 constexpr Bytes kSize = 64 * kKiB;
-/// What tells a drill's object from one of somebody who likes its prefix.
+/// Metadata that distinguishes drill objects from user objects under the same prefix.
 constexpr const char* kMadeBy = "made-by";
 constexpr const char* kDrill = "godwit drill";
 constexpr std::size_t kMostLeftovers = 1000;
 constexpr Bytes kMostRecord = kMiB;
-/// How often is looked though nothing was heard: events may have been dropped.
+/// Poll interval, as a fallback for dropped events.
 constexpr Duration kLook = std::chrono::seconds(1);
-/// The same where another daemon serves a target: no event of this one tells what arrives there.
+/// Poll interval if a target is on another node, whose arrivals raise no local events.
 constexpr Duration kLookAtRemote = std::chrono::milliseconds(10);
-/// Of a store that hangs, so that it does not hold up the others.
+/// Read timeout, so that a hung store does not delay the others.
 constexpr Duration kRead = std::chrono::seconds(10);
 
 std::string bytes_of(std::uint64_t seed) {
@@ -42,8 +42,7 @@ std::string key_of(WallTime at, std::uint64_t seed) {
   return std::string(kDrillPrefix) + timestamp(at) + "-" + tail;
 }
 
-/// When the targets say that they have what was last done to a key.
-/// Concurrency: any thread.
+/// Records when each target applied or rejected the drill's latest operation. Thread-safe.
 class Arrivals {
  public:
   explicit Arrivals(World& world) : world_(world) {}
@@ -60,7 +59,7 @@ class Arrivals {
     ++count_;
     changed_.notify_all();
   }
-  /// Of what is done next.
+  /// Resets the state before the next operation.
   void forget() {
     const std::lock_guard lock(mutex_);
     arrived_.clear();
@@ -70,7 +69,7 @@ class Arrivals {
     const std::lock_guard lock(mutex_);
     return count_;
   }
-  /// Until more was heard than `known`.
+  /// Waits until `count()` differs from `known`, for at most `most`.
   void wait(std::uint64_t known, Duration most, const std::stop_token& stop) {
     std::unique_lock lock(mutex_);
     changed_.wait_for(lock, stop, most, [&] { return count_ != known; });
@@ -79,13 +78,13 @@ class Arrivals {
     const std::lock_guard lock(mutex_);
     return arrived_.contains(target) || refused_.contains(target);
   }
-  /// Now, where nothing was heard.
+  /// Returns the arrival time, or the current time if no event was received.
   [[nodiscard]] MonoTime when(const std::string& target) const {
     const std::lock_guard lock(mutex_);
     const auto found = arrived_.find(target);
     return found == arrived_.end() ? world_.mono_now() : found->second;
   }
-  /// Why it does not take it.
+  /// Returns the error message if the target rejected the operation.
   [[nodiscard]] std::optional<std::string> refused(const std::string& target) const {
     const std::lock_guard lock(mutex_);
     const auto found = refused_.find(target);
@@ -145,7 +144,7 @@ class Drill {
   StoreDrill& primary() { return report_.stores.front(); }
   void step() { options_.progress(++done_, 2 + 2 * tried_); }
 
-  /// What is typed about a store; its group has to be named where there are several.
+  /// Formats a CLI command for a hint.
   [[nodiscard]] std::string command(const std::string& what, const std::string& store) const {
     return "godwit " + what + " " + store + " --group " + group_;
   }
@@ -160,7 +159,7 @@ class Drill {
     GODWIT_TRY(const GroupStatus status, store_.status());
     group_ = status.name;
     const bool all_write = status.topology != Topology::primary_replica;
-    // Where all take writes the first one gets that of the drill.
+    // Without a primary, the first store takes the write.
     const std::string writer = all_write ? status.targets.front().name : status.primary;
     const std::string region = all_write ? status.targets.front().region : status.primary_region;
     report_.stores.push_back({.store = writer,
@@ -185,7 +184,7 @@ class Drill {
     return {};
   }
 
-  /// Of drills that were killed.
+  /// Deletes objects left by interrupted drills.
   void remove_leftovers() {
     std::vector<std::string> keys;
     const ListRange range{.prefix = std::string(kDrillPrefix)};
@@ -221,8 +220,8 @@ class Drill {
     return true;
   }
 
-  /// Calls `ended` for each of which something was heard, and now and then, until it says so of
-  /// all. Yields those of which it never did.
+  /// Calls `ended` for each store after an event and periodically, until it has returned true for
+  /// all stores or the timeout expires. Returns the stores that are still pending.
   template <class Ended>
   Waiting await_all(Waiting waiting, Ended ended) {
     const MonoTime deadline = world_.mono_now() + options_.patience;
@@ -242,7 +241,7 @@ class Drill {
     }
   }
 
-  /// Since the write or the removal was answered.
+  /// Returns the time from the acknowledgement to the arrival at `store`.
   [[nodiscard]] Duration taken_by(const StoreDrill& store) const {
     return std::max(arrivals_.when(store.store) - acknowledged_, Duration::zero());
   }
@@ -254,7 +253,7 @@ class Drill {
                "godwit verify and godwit repair; what lies between damages objects");
   }
 
-  /// It has what it will have of the write.
+  /// Reads the object from `store`. Returns true once the result, good or bad, is final.
   bool has_answered(StoreDrill& store) {
     const auto found = store_.get(report_.key, {.from = store.store, .timeout = kRead});
     if (found) {
@@ -281,7 +280,7 @@ class Drill {
     return waiting;
   }
 
-  /// What kept it from having it in time, by what is known of it now.
+  /// Records a timeout, using the store's current status as the explanation.
   void blame(StoreDrill& store, const std::string& what) {
     const auto status = store_.status();
     const std::string late = what + " after " + format_duration(options_.patience);
@@ -309,7 +308,7 @@ class Drill {
     return true;
   }
 
-  /// The object is not wanted any more, whatever has become of it.
+  /// Deletes the test object, even if the write failed.
   void remove() {
     arrivals_.forget();
     const MonoTime begun = world_.mono_now();
@@ -342,11 +341,11 @@ class Drill {
   const std::string bytes_;
   Arrivals arrivals_;
   std::string group_;
-  std::string region_;  ///< whose store takes the write; "": the primary does
+  std::string region_;  ///< region that takes the write; empty for the primary
   DrillReport report_;
   MonoTime acknowledged_{};
   Duration between_looks_ = kLook;
-  std::uint64_t tried_ = 0;  // targets
+  std::uint64_t tried_ = 0;  // number of targets under test
   std::uint64_t done_ = 0;
 };
 

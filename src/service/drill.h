@@ -14,33 +14,33 @@
 #include "service/json.h"
 #include "world/world.h"
 
-// Whether a group does what it is for, tried with an object of its own.
+// A drill is an end-to-end test of a group: write, replicate, read back and delete a test object.
 namespace godwit::service {
 
-/// Where its objects are, for all to see.
+/// Key prefix of drill objects, which are visible to clients.
 inline constexpr std::string_view kDrillPrefix = "godwit-drill/";
 
-/// From best to worst.
+/// Drill results, from best to worst.
 enum class Proof : std::uint8_t {
   proven,
-  not_proven,  ///< it could not be tried: the target is paused, or away
+  not_proven,  ///< not tested, because the target is paused or unreachable
   failed
 };
 BOOST_DESCRIBE_ENUM(Proof, proven, not_proven, failed)
 
-/// What a drill has seen of one store.
+/// The drill result for one store.
 struct StoreDrill {
   std::string store;
   std::string region;
-  std::string_view role;     ///< "primary", "target"; "replica" where all stores take writes
-  bool takes_write = false;  ///< from the drill; the others get it from there
+  std::string_view role;  ///< "primary", "target", or "replica" if there is no primary
+  bool takes_write = false;  ///< the drill wrote to this store directly
   Proof proof = Proof::not_proven;
-  /// That the write took; of the others: from the write's answer to its arrival.
+  /// Write latency if `takes_write`, otherwise the time from acknowledgement to arrival.
   std::optional<Duration> written;
-  bool verified = false;            ///< every byte was read back from it
-  std::optional<Duration> removed;  ///< the same of the removal
-  std::string why;                  ///< "" where it is proven
-  std::string hint;                 ///< what to do about it
+  bool verified = false;  ///< the object was read back intact
+  std::optional<Duration> removed;  ///< like `written`, for the deletion
+  std::string why;  ///< empty if proven
+  std::string hint;  ///< suggested remedy
 };
 
 struct DrillReport {
@@ -48,10 +48,10 @@ struct DrillReport {
   WallTime began{};
   Duration took{};
   Bytes size = 0;
-  bool cleaned = false;            ///< the removal of the object is promised to every store
-  std::vector<StoreDrill> stores;  ///< the one that takes the write first
+  bool cleaned = false;  ///< the test object's deletion was acknowledged
+  std::vector<StoreDrill> stores;  ///< starts with the store that took the write
 
-  /// That of the store which has done worst.
+  /// Returns the worst result of any store.
   [[nodiscard]] Proof proof() const;
 };
 
@@ -59,38 +59,35 @@ struct DrillReport {
 [[nodiscard]] Shape shape_of(const DrillReport& report);
 
 struct DrillOptions {
-  std::uint64_t seed = 0;  ///< of the object's name and its bytes
-  /// That the object has to get to the targets; its removal has as long again.
+  std::uint64_t seed = 0;  ///< determines the object's name and content
+  /// Timeout for replicating the write, and again for replicating the deletion.
   Duration patience = std::chrono::minutes(5);
-  /// Called, on the caller's thread, after each step.
+  /// Called on the caller's thread after each step.
   std::function<void(std::uint64_t done, std::uint64_t total)> progress = [](auto, auto) {};
 };
 
-/// Writes an object, waits until each target that can has it, reads it back from every store,
-/// removes it, and waits until it is gone everywhere. Whatever happens, its removal is promised to
-/// all stores when this returns, unless the report says otherwise; what a drill before this one
-/// could not remove is removed first. One at a time for each group.
-/// What fails at a store is in the report.
-/// Failure: cancelled when `stop` is asked for; that of `store.status()`.
-/// Concurrency: any thread but the engine's. Blocks it.
+/// Writes a test object, waits for it to reach each available target, reads it back from every
+/// store, deletes it, and waits until it is gone everywhere. Deletes leftovers of earlier drills
+/// first, and always attempts its own deletion (see `DrillReport::cleaned`).
+///
+/// Store failures go in the report. Errors: cancelled, and the errors of `store.status()`.
+/// Blocks, so do not call on an engine thread. Run at most one drill per group at a time.
 [[nodiscard]] Result<DrillReport> run_drill(World& world, ReplicatedStore& store,
                                             const DrillOptions& options,
                                             const std::stop_token& stop);
 
-/// The last drill of a group, kept in a file over restarts.
-/// Concurrency: any thread.
+/// Persists a group's last drill report across restarts. Thread-safe.
 class DrillRecord {
  public:
-  /// `directory` must be there when it is saved.
+  /// `directory` must exist before `save` is called.
   DrillRecord(World& world, const std::string& directory)
       : world_(world), path_(directory + "/drill") {}
 
-  /// What was kept; fine where there is nothing.
-  /// Failure: the disk's; corrupted. Then nothing is known of any.
+  /// Loads the saved report, if any. On a disk error or corruption, `last` stays null.
   [[nodiscard]] Result<void> load();
-  /// Failure: the disk's; it is known until the process ends all the same.
+  /// Saves the report. On a disk error, the report is still kept in memory.
   [[nodiscard]] Result<void> save(const DrillReport& report);
-  /// As `shape_of(DrillReport)`; null where there was none.
+  /// Returns the last report as JSON (see `shape_of`), or null if there is none.
   [[nodiscard]] Json last() const;
 
  private:

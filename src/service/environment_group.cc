@@ -7,7 +7,7 @@
 namespace godwit::service {
 namespace {
 
-/// Takes a variable as a key of `group` would have it; nothing where it is not set, or empty.
+/// Applies a variable with `take` and revalidates `group`. Ignores an unset or empty variable.
 template <class Take>
 Result<void> take_variable(World& world, const std::string& name, const ReplicationConfig& group,
                            Take take) {
@@ -51,8 +51,8 @@ Result<Side> side_of(World& world, const std::string& prefix) {
   return side;
 }
 
-/// A backup tool writes to the primary itself: the webhook hears of it at once, where there is one,
-/// and scans in any case, long before the lag would raise an alert.
+/// Backup tools write directly to the primary. A webhook, if configured, reports their writes
+/// immediately, and scans find them well before the lag alert would fire.
 DetectConfig detection_for(const Config& config, Duration most_lag) {
   return {.webhook = true,
           .scan = true,

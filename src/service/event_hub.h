@@ -11,26 +11,26 @@
 
 namespace godwit::service {
 
-/// Whether the arrival of each write is reported.
+/// Whether to include the per-write `write_replicated` events.
 enum class Writes : std::uint8_t { each, none };
 
-/// What a listener wants.
+/// Selects the events for a subscriber.
 struct EventFilter {
-  std::string group;  ///< empty: of all
+  std::string group;  ///< empty: all groups
   Writes writes = Writes::each;
 };
 
-/// Events that one listener has not taken yet.
+/// The queue of undelivered events for one subscriber.
 class Subscription {
  public:
-  /// Beyond, the oldest are dropped.
+  /// Maximum queue length. The oldest events are dropped first.
   static constexpr std::size_t kMostWaiting = 1000;
 
   explicit Subscription(EventFilter filter) : filter_(std::move(filter)) {}
   void push(const std::string& group, const Event& event);
-  /// What waits, oldest first; each has the name of its `group` too. Never waits itself.
+  /// Removes and returns the queued events, oldest first, each with a `group` field. Never blocks.
   [[nodiscard]] std::deque<Json> take();
-  /// Returns when something waits, at the latest after `most`, or when `stop` is cancelled.
+  /// Waits until an event is queued, `most` has elapsed, or `stop` is cancelled.
   [[nodiscard]] asio::awaitable<void> wait(World& world, Duration most, CancelToken stop);
 
  private:
@@ -39,17 +39,17 @@ class Subscription {
   CancelSource* wake_ = nullptr;
 };
 
-/// As server-sent ones.
+/// Formats events as server-sent events.
 [[nodiscard]] std::string server_sent(const std::deque<Json>& events);
 
-/// Passes the events of groups on to whoever listens.
-/// Concurrency: the World's executor, but for `tell`.
+/// Distributes the events of all groups to subscribers.
+/// Use only on the World's executor, except for `tell`.
 class EventHub : public std::enable_shared_from_this<EventHub> {
  public:
   explicit EventHub(World& world) : world_(world) {}
-  /// From any thread; returns at once.
+  /// Publishes an event without blocking. Thread-safe.
   void tell(const std::string& group, const Event& event);
-  /// Until it is destroyed.
+  /// The subscription is active until it is destroyed.
   [[nodiscard]] std::shared_ptr<Subscription> subscribe(EventFilter filter);
 
  private:

@@ -9,9 +9,9 @@ namespace {
 
 constexpr std::array kMost = {EventRecord::kMostOfKeys, EventRecord::kMostOfMoves,
                               EventRecord::kMostOfOthers};
-/// The file is written anew when it has so many.
+/// The file is compacted when it reaches this many lines.
 constexpr std::size_t kMostLines = 2 * (kMost[0] + kMost[1] + kMost[2]);
-/// Far more than all lines have.
+/// Maximum file size to load; far above any valid file.
 constexpr Bytes kLargest = 64 * kMiB;
 
 bool is_event(const Json& json) {
@@ -21,7 +21,7 @@ bool is_event(const Json& json) {
 
 std::uint64_t number_of(const Json& event) { return event["number"].get<std::uint64_t>(); }
 
-/// By its place in kMost.
+/// Returns the event's category, as an index into `kMost`.
 std::size_t kind_of(const Json& event) {
   constexpr std::array kMoves = {EventType::failover_triggered, EventType::failover_failed,
                                  EventType::primary_moved, EventType::taken_over};
@@ -31,7 +31,7 @@ std::size_t kind_of(const Json& event) {
   return std::ranges::any_of(kMoves, is_it) ? 1 : 2;
 }
 
-/// Drops the oldest of each kind.
+/// Drops the oldest events of each category that is over its limit.
 void trim(std::deque<Json>& events) {
   std::array<std::size_t, kMost.size()> counts{};
   for (const Json& event : events) ++counts.at(kind_of(event));

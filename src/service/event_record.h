@@ -14,28 +14,25 @@
 
 namespace godwit::service {
 
-/// What has happened to a group, over restarts: its last events but those of writes that arrived.
-/// They are in a file too.
-/// Concurrency: any thread.
+/// Persists a group's recent events, except `write_replicated`, across restarts. Thread-safe.
 class EventRecord {
  public:
-  // Kept of each kind, so that a thousand conflicts push out no failover, nor does a region that
-  // comes and goes.
+  // Separate limits per category, so that a flood of conflicts or a flapping region cannot push out
+  // the record of a failover.
   static constexpr std::size_t kMostOfKeys = 200;
-  static constexpr std::size_t kMostOfMoves = 200;  ///< of the primary, and why there was none
+  static constexpr std::size_t kMostOfMoves = 200;  ///< primary changes and failed failovers
   static constexpr std::size_t kMostOfOthers = 600;
 
-  /// `directory` must be there when the first event is noted.
+  /// `directory` must exist before `note` is called.
   EventRecord(World& world, const std::string& directory)
       : world_(world), path_(directory + "/events") {}
 
-  /// What was kept before this process began; fine where there is nothing. Lines that cannot be
-  /// read are left out. Failure: the disk's; then nothing is known of any.
+  /// Loads the saved events, if any, skipping unparsable lines. Fails on a disk error.
   [[nodiscard]] Result<void> load();
-  /// Keeps one more, if it is of those and not known yet. The file may lose it when the machine
-  /// loses power. Failure: the disk's; it is known until the process ends all the same.
+  /// Records an event, ignoring duplicates and `write_replicated`. Appends are not synced, so a
+  /// power failure may lose them. On a disk error, the event is still kept in memory.
   [[nodiscard]] Result<void> note(const Event& event);
-  /// As the API has events, the oldest first.
+  /// Returns the events in API format, oldest first.
   [[nodiscard]] std::vector<Json> all() const;
 
  private:
@@ -44,10 +41,10 @@ class EventRecord {
   World& world_;
   const std::string path_;
   mutable std::mutex mutex_;
-  std::deque<Json> kept_;  ///< by number
+  std::deque<Json> kept_;  ///< sorted by event number
   std::unique_ptr<File> file_;
-  Bytes size_ = 0;         ///< of the file
-  std::size_t lines_ = 0;  ///< the same
+  Bytes size_ = 0;  ///< file size
+  std::size_t lines_ = 0;  ///< number of lines in the file
 };
 
 }  // namespace godwit::service

@@ -6,12 +6,12 @@
 namespace godwit::service {
 namespace {
 
-constexpr Duration kPatience = std::chrono::seconds(10);  // for one answer
+constexpr Duration kPatience = std::chrono::seconds(10);  // per attempt
 constexpr Duration kFirstPause = std::chrono::seconds(1);
-constexpr int kMostTries = 6;  // in about a minute
+constexpr int kMostTries = 6;  // 31 s of backoff in total
 constexpr Duration kListening = std::chrono::seconds(15);
 
-/// "backups: primary moved: nyc3: from sgp1"
+/// Formats an event for people: "backups: primary moved: nyc3: from sgp1".
 std::string words_of(const Json& event) {
   std::string text = event["group"].get<std::string>() + ": ";
   for (const char c : event["event"].get<std::string>()) text += c == '_' ? ' ' : c;
@@ -52,7 +52,7 @@ Task<void> post_until_taken(const Context& context, http::Transport& transport,
 asio::awaitable<void> post_events(Context context, http::Transport& transport, LineLog& log,
                                   EventWebhook webhook, std::shared_ptr<Subscription> events) {
   const auto url = http::parse_url(webhook.url);
-  if (!url) co_return;  // the config was checked
+  if (!url) co_return;  // already validated with the config
   while (context.check()) {
     co_await events->wait(context.world(), kListening, context.cancel());
     std::deque<Json> news = events->take();

@@ -10,16 +10,15 @@
 
 namespace godwit::service {
 
-/// Who hears of what happens to a group.
+/// The destination for a group's events.
 struct EventWebhook {
   std::string group;
-  std::string url;  ///< may hold a secret: it is in no log
+  std::string url;  ///< may contain a secret; never logged
 };
 
-/// Posts what `events` hears to the URL, one JSON object a time, until `context` is cancelled: the
-/// event, and as `text` the same in words, which chats show. One that is not taken is tried again
-/// for a minute; then a line of the log says so, and the next one has its turn.
-/// Concurrency: the World's executor. All but the context outlive it.
+/// Posts each event to the URL as a JSON object, until `context` is cancelled. Adds a `text` field
+/// for chat services. Retries a failed post for up to about a minute, then logs it and continues
+/// with the next event. Runs on the World's executor. `transport` and `log` must outlive the task.
 [[nodiscard]] asio::awaitable<void> post_events(Context context, http::Transport& transport,
                                                 LineLog& log, EventWebhook webhook,
                                                 std::shared_ptr<Subscription> events);

@@ -12,7 +12,7 @@
 namespace godwit::service {
 namespace {
 
-/// What people should see of events; the rest is for those who follow them.
+/// Returns the log level for an event.
 LogLevel level_of(EventType type) {
   switch (type) {
     case EventType::write_replicated: return LogLevel::debug;
@@ -23,8 +23,8 @@ LogLevel level_of(EventType type) {
   }
 }
 
-/// `config` with `target` among its stores. The store that began as primary keeps that place,
-/// whoever is primary now: a failback leads there.
+/// Returns `config` with `target` added or replaced. The configured primary keeps its entry even
+/// while another store is primary, because a failback returns to it.
 ReplicationConfig with_target(ReplicationConfig config, ReplicaTarget target) {
   if (target.name == config.primary.name) {
     config.primary = {.name = std::move(target.name),
@@ -72,8 +72,8 @@ asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
     log->write(level, to_string(event.type),
                {{"target", event.target}, {"key", event.key}, {"what", event.message}});
   };
-  (void)(*store)->on_event(std::move(tell));  // fails only once it is closed
-  // What happened until then nobody has heard.
+  (void)(*store)->on_event(std::move(tell));  // fails only on a closed store
+  // Record the events that occurred before the handler was registered.
   auto note_first = [from = store->get(), record = group.record]() -> Result<void> {
     GODWIT_TRY(const std::vector<Event> first, from->events());
     for (const Event& event : first) GODWIT_CHECK(record->note(event));
@@ -90,8 +90,8 @@ asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
                       {"targets", config->targets.size() + config->replicas.size()}});
 }
 
-/// Groups share as many threads as the config says: what each has to do is little, mostly. Those
-/// that have buckets share the first one with the S3 endpoint.
+/// Creates the group objects and assigns them round-robin to shared event loops, since most groups
+/// are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
 void Groups::prepare(const Config& config) {
   const std::size_t wanted = config.node.event_loops;
   const std::size_t most = wanted > 0 ? wanted : RealThread::most_at_once();
@@ -114,8 +114,8 @@ void Groups::prepare(const Config& config) {
   }
 }
 
-/// What groups keep in it is closed by itself. So who cannot close this one, as in a volume that
-/// belongs to somebody else, goes on.
+/// Makes the data directory private. Failure, as on a volume owned by another user, is ignored
+/// because each group protects its own subdirectory.
 asio::awaitable<void> Groups::close_data_dir() {
   std::vector<std::string> own;
   for (const auto& [name, group] : groups_) own.push_back(group.config->data_dir);
@@ -191,7 +191,7 @@ asio::awaitable<void> Groups::note_history() {
   }
 }
 
-/// Whether a further target of `group` would be in the way of any store of any group.
+/// Checks that adding `target` to `group` would not overlap a store of any group.
 Result<void> Groups::check_place_of(const ServedGroup& group, const ReplicaTarget& target) const {
   std::vector<ReplicationConfig> wanted;
   for (const auto& [name, each] : groups_) {

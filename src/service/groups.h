@@ -18,51 +18,49 @@
 
 namespace godwit::service {
 
-/// One group, as this process has it.
+/// The daemon's state for one group.
 struct ServedGroup {
-  std::shared_ptr<const ReplicationConfig> config;  ///< as it is now; a change makes another one
+  std::shared_ptr<const ReplicationConfig> config;  ///< immutable; replaced on every change
   DetectConfig detect;
-  std::unique_ptr<ReplicatedStore> store;  ///< null until it is open
-  std::optional<Error> failure;            ///< why it will not be, until a restart
-  std::unique_ptr<Changes> changes;        ///< null where nobody detects any
+  std::unique_ptr<ReplicatedStore> store;  ///< null until the group is open
+  std::optional<Error> failure;  ///< why opening failed; cleared only by a restart
+  std::unique_ptr<Changes> changes;  ///< null if change detection is off
   History history;
   std::unique_ptr<DrillRecord> drills;
   std::shared_ptr<EventRecord> record;
 
-  /// As Changes::trouble.
+  /// See `Changes::trouble`.
   [[nodiscard]] std::string scan_trouble() const {
     return changes ? changes->trouble() : std::string();
   }
 };
 
-/// What a group's closing left, or why it failed.
+/// The result of closing one group.
 struct GroupClosing {
   std::string name;
   Result<CloseReport> report;
 };
 
-/// All groups of a config.
-/// Concurrency: the World's executor. Stores are called on the blocking pool.
+/// Opens and owns all configured groups. Use only on the World's executor. Calls into the stores
+/// run on the blocking pool.
 class Groups {
  public:
-  /// All outlive this.
+  /// The referenced objects must outlive this object.
   Groups(World& world, LineLog& log, Calls& calls, std::shared_ptr<EventHub> events)
       : world_(world), log_(log), calls_(calls), events_(std::move(events)) {}
 
-  /// Opens all, side by side; until its end each is "not open yet". Those that fail to are named in
-  /// the log, and the others are served.
-  /// Failure: as check_places; where none can be opened, that of the first in the order of names,
-  /// as ReplicatedStore::open.
+  /// Opens all groups concurrently. Logs the groups that fail and serves the rest.
+  /// Errors: those of `check_places`; if no group opens, the error of the first group by name.
   [[nodiscard]] Task<void> open(const Config& config);
-  /// Closes all that are open, side by side, as ReplicatedStore::close. They stay until
-  /// `let_go`, for those who still hold one.
+  /// Closes all open groups concurrently (see `ReplicatedStore::close`). The objects stay valid
+  /// until `let_go`, because requests and jobs may still refer to them.
   [[nodiscard]] asio::awaitable<std::vector<GroupClosing>> close(Duration drain);
-  /// A moment more in the history of each that is open. Not while they are closed.
+  /// Adds a sample to the history of each open group. Must not overlap with `close`.
   [[nodiscard]] asio::awaitable<void> note_history();
   void let_go() { groups_.clear(); }
 
-  // Changes of a group that is open. Failure: as ReplicatedStore and ReplicationManager say.
-  // Of a target that is added also as check_places.
+  // These methods change an open group. They return the errors of ReplicatedStore and
+  // ReplicationManager; `add_target` also those of `check_places`.
   [[nodiscard]] Task<void> add_target(ServedGroup& group, ReplicaTarget target);
   [[nodiscard]] Task<void> remove_target(ServedGroup& group, const std::string& target);
   [[nodiscard]] Task<void> set_workers(ServedGroup& group, const std::string& target,
@@ -70,7 +68,7 @@ class Groups {
   [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& nodes);
   [[nodiscard]] Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
 
-  /// Failure: not_found with the nearest name; unavailable for one that is not open.
+  /// Returns an open group. Errors: not_found (with a suggestion); unavailable if it is not open.
   [[nodiscard]] Result<ServedGroup*> find(const std::string& name);
   [[nodiscard]] const std::map<std::string, ServedGroup>& all() const { return groups_; }
   [[nodiscard]] bool all_open() const;
@@ -89,7 +87,7 @@ class Groups {
   Calls& calls_;
   std::shared_ptr<EventHub> events_;
   std::map<std::string, ServedGroup> groups_;
-  std::string data_dir_;  ///< in which each group has its own
+  std::string data_dir_;  ///< parent of the groups' data directories
 };
 
 }  // namespace godwit::service

@@ -12,14 +12,14 @@ float milliseconds(Duration duration) {
   return std::chrono::duration<float, std::milli>(duration).count();
 }
 
-/// Of a count that only grows; nothing where it has begun anew.
+/// Returns a counter's rate per second, or NaN if the counter was reset.
 float rate(std::uint64_t before, std::uint64_t now, Duration since) {
   if (now < before || since <= Duration::zero()) return kNothing;
   const double seconds = std::chrono::duration<double>(since).count();
   return static_cast<float>(static_cast<double>(now - before) / seconds);
 }
 
-/// Few digits, for there are many of them; but what is not 0 is never shown as 0.
+/// Rounds to a multiple of 1/`digits` to keep the JSON small. Never rounds a positive value to 0.
 Json rounded(float value, double digits) {
   if (std::isnan(value)) return nullptr;
   const double steps = std::round(static_cast<double>(value) * digits);
@@ -63,7 +63,7 @@ History::Sample History::sample(const Series& series, const TargetStatus& target
   return made;
 }
 
-/// Targets of which no moment is left, and the longest gone of too many.
+/// Drops series without samples, then the least recently seen series beyond `kMostTargets`.
 void History::forget() {
   std::erase_if(series_,
                 [this](const auto& each) { return last_ - each.second.seen >= kMostMoments; });
@@ -95,7 +95,7 @@ Json History::tell(const std::string& name, const Series& series, std::uint64_t 
 Json History::tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const {
   using std::chrono::milliseconds;
   const std::uint64_t oldest = last_ < kMostMoments ? 1 : last_ - kMostMoments + 1;
-  // A number of before the process's start is none of ours: then all is sent.
+  // An `after` beyond `last_` comes from before a restart, so send everything.
   const std::uint64_t first = after > last_ ? oldest : std::max(oldest, after + 1);
   Json at = Json::array();
   for (std::uint64_t number = first; number <= last_; ++number) {

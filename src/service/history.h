@@ -10,23 +10,25 @@
 
 namespace godwit::service {
 
-/// How the targets of one group stood over the last hour, so that a page that is opened has
-/// something to draw. Gone with the process: who wants more keeps it by `/metrics`.
-/// Concurrency: the World's executor. Memory: 16 bytes for each target and moment.
+/// The last hour of per-target statistics for one group, for the dashboard's charts. Kept only in
+/// memory, at 16 bytes per target and sample; scrape `/metrics` for longer retention.
+/// Use only on the World's executor.
 class History {
  public:
   static constexpr Duration kInterval = std::chrono::seconds(5);
   static constexpr std::size_t kMostMoments = 720;
-  /// Of those that are targets now, and those that were within the hour.
+  /// Includes targets that were removed within the last hour.
   static constexpr std::size_t kMostTargets = 100;
 
-  /// A moment more; beyond kMostMoments the oldest is forgotten.
+  /// Adds a sample. Drops the oldest sample beyond `kMostMoments`.
   void note(MonoTime now, const GroupStatus& status);
 
-  /// {"interval_ms", "last", "at_ms": [...], "targets": [{"name", "lag_ms": [...], ...}]} of the
-  /// moments after number `after`, oldest first. null: it was no target then; for rates also the
-  /// first moment of a target, and one whose counts have begun anew. Moments are dated by the clock
-  /// as it is now, so that they are in order and evenly apart even when it was set.
+  /// Returns the samples numbered above `after`, oldest first, as {"interval_ms", "last", "at_ms":
+  /// [...], "targets": [{"name", "lag_ms": [...], ...}]}.
+  ///
+  /// A value is null if it was unknown or the store was not a target. A rate is also null for a
+  /// target's first sample and after a counter reset. Timestamps are derived from `wall_now`, so
+  /// they stay ordered and evenly spaced even if the clock was adjusted.
   [[nodiscard]] Json tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const;
 
  private:
@@ -37,19 +39,19 @@ class History {
     float writes_per_second;
   };
   struct Series {
-    std::vector<Sample> samples;  ///< by place, as times_
-    std::uint64_t seen = 0;       ///< the number of its last moment
-    TargetCounts counts;          ///< as they were then
+    std::vector<Sample> samples;  ///< same indexes as `times_`
+    std::uint64_t seen = 0;  ///< number of the latest sample with this target
+    TargetCounts counts;  ///< counters at that sample
   };
 
-  /// Where a moment is: they go round.
+  /// Returns a sample's index in the ring buffer.
   static std::size_t place(std::uint64_t number) { return (number - 1) % kMostMoments; }
   [[nodiscard]] Sample sample(const Series& series, const TargetStatus& target,
                               Duration since) const;
   [[nodiscard]] Json tell(const std::string& name, const Series& series, std::uint64_t first) const;
   void forget();
 
-  std::uint64_t last_ = 0;  ///< the number of the last moment; the first is 1
+  std::uint64_t last_ = 0;  ///< number of the latest sample, counting from 1
   std::vector<MonoTime> times_;
   std::map<std::string, Series> series_;
 };

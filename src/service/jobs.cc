@@ -10,7 +10,7 @@
 namespace godwit::service {
 namespace {
 
-/// What a job yields: the report as JSON, and whether all is well now.
+/// A job's report as JSON, and whether the report shows no remaining problems.
 struct Outcome {
   Json report;
   bool complete = false;
@@ -22,13 +22,13 @@ Result<Outcome> outcome_of(Result<Report> report, bool (Report::*is_complete)() 
   return Outcome{shape_of(*report).json(), ((*report).*is_complete)()};
 }
 
-/// What a job works with.
+/// The inputs of a running job.
 struct Bench {
   World& world;
   ServedGroup& group;
-  const ReplicationConfig& config;  ///< of the group, as it was at the start
+  const ReplicationConfig& config;  ///< the group's config when the job started
   const JobOrder& order;
-  std::string name;  ///< in logs: "job-7"
+  std::string name;  ///< for logs, such as "job-7"
   std::uint64_t seed = 0;
   std::stop_token stop;
   ReplicationManager::FindingSink sink;
@@ -98,7 +98,7 @@ Result<Outcome> work(const Bench& bench) {
 
 }  // namespace
 
-/// Under the lock.
+/// REQUIRES: `mutex_` is held.
 Result<void> Jobs::check_start(const JobOrder& order) const {
   std::size_t running = 0;
   for (const auto& [number, job] : jobs_) {
@@ -150,7 +150,7 @@ void Jobs::cancel_all() {
 
 void Jobs::run(std::uint64_t number) {
   std::unique_lock lock(mutex_);
-  // It stays where it is until it has ended.
+  // The reference stays valid because running jobs are never erased.
   Job& job = jobs_.at(number);
   Bench bench{.world = world_,
               .group = *job.group,
@@ -177,7 +177,7 @@ void Jobs::run(std::uint64_t number) {
   } else {
     job.error = outcome.error().to_string();
   }
-  // One that was done before it heard of it has just ended.
+  // A job that finished its work before noticing the cancellation still counts as completed.
   if (bench.stop.stop_requested() && !job.complete) job.state = State::cancelled;
 }
 
@@ -193,7 +193,7 @@ void Jobs::note_progress(std::uint64_t number, const WorkProgress& progress) {
   jobs_.at(number).progress = progress;
 }
 
-/// Ended ones beyond the limit. Under the lock.
+/// Erases the oldest finished jobs beyond the limit. REQUIRES: `mutex_` is held.
 void Jobs::forget_old() {
   auto ended = std::ranges::count_if(
       jobs_, [](const auto& job) { return job.second.state != State::running; });

@@ -23,46 +23,46 @@ struct ServedGroup;
 enum class JobKind : std::uint8_t { sync, verify, repair, drill };
 BOOST_DESCRIBE_ENUM(JobKind, sync, verify, repair, drill)
 
-/// What a job is to do.
+/// The parameters of a job.
 struct JobOrder {
   JobKind kind = JobKind::verify;
   std::string group;
-  std::string target;  ///< empty: all, of `sync`; none, of `drill`
-  std::string prefix;  ///< of keys, of `verify` and `repair`; empty: all
+  std::string target;  ///< empty for `drill`, and for a `sync` of all targets
+  std::string prefix;  ///< key prefix for `verify` and `repair`; empty: all keys
   VerifyLevel level = VerifyLevel::checksum;
   Extra extra = Extra::keep;
-  std::optional<std::uint64_t> max_delete;   ///< as of RepairOptions
-  Duration timeout = std::chrono::hours(1);  ///< of a drill: its patience
+  std::optional<std::uint64_t> max_delete;  ///< see RepairOptions
+  Duration timeout = std::chrono::hours(1);  ///< for a drill, `DrillOptions::patience`
 };
-/// Long work on groups, each on a thread of its own, so that it holds up nothing else.
-/// Concurrency: any thread.
+/// Runs long operations on groups, each on its own thread. Thread-safe.
 class Jobs {
  public:
   static constexpr std::size_t kMostRunning = 8;
-  static constexpr std::size_t kMostKept = 100;       ///< that have ended
-  static constexpr std::size_t kMostFindings = 1000;  ///< of one job that are kept; all are counted
+  static constexpr std::size_t kMostKept = 100;  ///< finished jobs to retain
+  /// retained per job; the rest are only counted
+  static constexpr std::size_t kMostFindings = 1000;
 
   explicit Jobs(World& world) : world_(world) {}
   Jobs(Jobs&&) = delete;
-  /// Waits for those that run: close their stores before.
+  /// Waits for running jobs. Close their stores first.
   ~Jobs() { join(); }
 
-  /// Begins at once; `group`, which is open, outlives it. Yields its number.
-  /// Failure: limit_exceeded beyond kMostRunning; precondition_failed for a second drill of a
-  /// group.
+  /// Starts a job and returns its number. `group` must be open and must outlive the job.
+  /// Errors: limit_exceeded beyond `kMostRunning`; precondition_failed if the order is a drill and
+  /// the group is already running one.
   [[nodiscard]] Result<std::uint64_t> start(ServedGroup& group, const JobOrder& order);
-  /// Asks it to end; it does so soon. What it has begun at the stores is finished by itself.
-  /// Failure: not_found; precondition_failed when it has ended.
+  /// Requests cancellation. Store operations that have already started run to completion.
+  /// Errors: not_found; precondition_failed if the job has ended.
   [[nodiscard]] Result<void> cancel(std::uint64_t number);
   void cancel_all();
-  /// One JSON object. Failure: not_found; forgotten ones too.
+  /// Returns a job as JSON. Errors: not_found, also for a job that is no longer retained.
   [[nodiscard]] Result<Json> find(std::uint64_t number);
-  /// Of all, the newest first, without their findings.
+  /// Returns all jobs, newest first, without their findings.
   [[nodiscard]] Json list();
   [[nodiscard]] std::size_t running();
-  /// Waits for all that run.
+  /// Waits for all running jobs.
   void join();
-  /// That of an empty job, for the OpenAPI document.
+  /// Returns the shape of an empty job, for the OpenAPI document.
   [[nodiscard]] static Shape shape();
 
  private:
@@ -78,10 +78,10 @@ class Jobs {
     WallTime ended{};
     std::uint64_t found = 0;
     std::vector<Finding> findings;
-    Json report;            ///< null until there is one
-    bool complete = false;  ///< it says that all is well now
+    Json report;  ///< null until the job has produced a report
+    bool complete = false;  ///< the report shows no remaining problems
     std::string error;
-    std::optional<WorkProgress> progress;  ///< the last that was reported
+    std::optional<WorkProgress> progress;  ///< most recent progress report
     std::stop_source stop;
     RealThread thread;
   };

@@ -7,7 +7,7 @@ namespace godwit::service {
 
 using Json = nlohmann::ordered_json;
 
-/// In one line. Keys and messages may hold bytes that are no UTF-8.
+/// Serializes to one line. Replaces invalid UTF-8, which object keys and messages may contain.
 [[nodiscard]] inline std::string dump(const Json& json) {
   return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }

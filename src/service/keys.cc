@@ -12,7 +12,7 @@
 namespace godwit::service {
 namespace {
 
-/// A key whose values are what the type of `field(T&)` says, and whose default is a new T's.
+/// Defines a key for the member `field(T&)`, taking the type and default from that member.
 template <class T, class Field>
 Key<T> key(const std::string& name, const Field& field, const std::string& help) {
   T fresh{};
@@ -33,7 +33,7 @@ Key<T> size_key(const std::string& name, const Field& field, const std::string& 
   return made;
 }
 
-/// A duration that is written as a number; the unit is in the key's name.
+/// Defines a duration key that is written as a plain number of `unit`s.
 template <class T, class Field>
 Key<T> unit_key(const std::string& name, Duration unit, const Field& field,
                 const std::string& help) {
@@ -62,7 +62,7 @@ Key<T> secret_key(const std::string& name, SecretIn where, const Field& field,
 constexpr const char* kCredential =
     "; a name without `/` at its start: of `$CREDENTIALS_DIRECTORY`";
 
-/// NAME_env, NAME_file and NAME itself.
+/// Defines the three forms of a secret: NAME_env, NAME_file and NAME.
 template <class T, class Field>
 void add_secret(Keys<T>& keys, const std::string& name, const Field& field,
                 const std::string& what) {
@@ -74,7 +74,7 @@ void add_secret(Keys<T>& keys, const std::string& name, const Field& field,
       secret_key<T>(name, SecretIn::value, field, what + ", in the file: keep it private"));
 }
 
-/// The same key; what it has set is judged too.
+/// Adds the validator `judge`, which runs after the key is set.
 template <class T, class Judge>
 Key<T> judged(Key<T> made, const Judge& judge) {
   made.take = [take = std::move(made.take), judge](T& into, const Value& given) -> Result<void> {
@@ -84,7 +84,7 @@ Key<T> judged(Key<T> made, const Judge& judge) {
   return made;
 }
 
-/// A file that is read later, but is there.
+/// Defines a key for a file that must exist now but is loaded later.
 template <class T, class Field>
 Key<T> file_key(const std::string& name, const Field& field, const std::string& help) {
   Key<T> made{.info = {.name = name, .values = "text", .help = help + kCredential}};
@@ -109,7 +109,7 @@ Result<void> judge_connections(const T& server) {
   return fail(Code::invalid_argument, "must be at least 1: with 0 nobody is answered");
 }
 
-/// What Prometheus takes at the beginning of a name.
+/// Checks that `metrics_alias` is a valid prefix for Prometheus metric names.
 Result<void> judge_alias(const ApiConfig& api) {
   const auto is_legal = [](unsigned char c) {
     return std::isalnum(c) != 0 || c == '_' || c == ':';
@@ -241,7 +241,7 @@ Keys<LogConfig> make_log_keys() {
           "of stores it takes a restart")};
 }
 
-/// An option of every store's URL: what it says is judged there.
+/// Defines a key for an option that every store URL accepts. The value is validated with the URL.
 Key<StoreDraft> coding_key(const OptionInfo& option) {
   Key<StoreDraft> made{
       .info = {
@@ -271,7 +271,7 @@ Keys<StoreDraft> make_store_keys() {
   const auto secret = [&keys](const std::string& name, const std::string& what) {
     add_secret<T>(keys, name, [name](T& t) -> auto& { return t.secrets[name]; }, what);
   };
-  // The store reads the file again by itself.
+  // For these secrets, also pass on the file's path, so that the store can reread the file.
   const auto followed = [&keys, &secret](const std::string& name, const std::string& what) {
     secret(name, what);
     Key<T>& in_file = *std::ranges::find(keys, name + "_file", [](auto& k) { return k.info.name; });
@@ -289,7 +289,6 @@ Keys<StoreDraft> make_store_keys() {
   return keys;
 }
 
-/// How many must have a write, and answer a read.
 Keys<GroupDraft> make_quorum_keys() {
   using T = GroupDraft;
   return {key<T>(
@@ -303,7 +302,7 @@ Keys<GroupDraft> make_quorum_keys() {
               "both together may be no more than there are stores: then a read may miss a write")};
 }
 
-/// How nodes follow one another.
+/// Keys for replication between nodes, including etcd.
 Keys<GroupDraft> make_node_link_keys() {
   using T = GroupDraft;
   Keys<T> keys = {key<T>(
@@ -381,7 +380,7 @@ Keys<GroupDraft> make_conflict_keys() {
               "`30d`; 0: it is not")};
 }
 
-/// How the stores are watched, and what is believed of them.
+/// Keys for health checks, lag and clock tolerances.
 Keys<GroupDraft> make_watch_keys() {
   using T = GroupDraft;
   using std::chrono::milliseconds;
@@ -408,7 +407,7 @@ Keys<GroupDraft> make_watch_keys() {
               "for so long a write whose answer was lost may still appear")};
 }
 
-/// How much may wait, and for how long.
+/// Keys for call limits and the lag alert.
 Keys<GroupDraft> make_bound_keys() {
   using T = GroupDraft;
   Keys<T> keys = {key<T>(
@@ -428,7 +427,7 @@ Keys<GroupDraft> make_bound_keys() {
   return keys;
 }
 
-/// "webhook, scan, inotify".
+/// Parses a list such as "webhook, scan, inotify".
 Result<void> read_detectors(const Value& value, DetectConfig& into) {
   std::string text;
   GODWIT_CHECK(read_value(value, text));
@@ -565,7 +564,7 @@ Keys<TargetDraft> make_target_keys() {
           "copies at once, 1 to 128; can be reloaded")};
 }
 
-/// Where its etcd and its Patroni are, and who we are there.
+/// Keys for the addresses and credentials of a cluster's servers, etcd and Patroni.
 Keys<patroni::ClusterConfig> make_access_keys() {
   using T = patroni::ClusterConfig;
   Keys<T> keys = {

@@ -10,34 +10,34 @@
 
 namespace godwit::service {
 
-/// A key of a table of godwit.toml, and what it sets. One list of these is what the reader takes,
-/// what it suggests for a key that is none, and what the reference says.
+/// Defines one key of a godwit.toml table. The same definitions drive parsing, suggestions for
+/// misspelled keys, and the reference documentation.
 template <class T>
 struct Key {
   KeyInfo info;
-  /// Null for one that holds tables, which have keys of their own.
+  /// Parses a value into the config. Null for a key that holds nested tables.
   std::function<Result<void>(T&, const Value&)> take;
-  /// What a secret is. Null for others: what the file says of those is what they are.
+  /// Returns the resolved secret. Null if the key is not a secret.
   std::function<std::string(T&)> secret;
 };
 template <class T>
 using Keys = std::vector<Key<T>>;
 
-/// [stores.NAME], as it is read.
+/// A [stores.NAME] table before its URL is parsed.
 struct StoreDraft {
   std::string url;
   std::map<std::string, std::string> secrets;
-  std::map<std::string, std::string> coding;  ///< options of the URL, said here
+  std::map<std::string, std::string> coding;  ///< URL options that were given as separate keys
 };
 
-/// One of the targets of [groups.NAME]: its store is a name yet.
+/// A target in [groups.NAME], before its store name is resolved.
 struct TargetDraft {
   ReplicaTarget target;
   std::string store;
-  std::string compression;  ///< of that store; empty: as [stores.NAME] says
+  std::string compression;  ///< applied to the store; empty keeps the [stores.NAME] setting
 };
 
-/// One of the replicas of [groups.NAME], where all take writes.
+/// A replica in a [groups.NAME] that has no primary.
 struct ReplicaDraft {
   std::string store;
   std::string name;
@@ -45,7 +45,7 @@ struct ReplicaDraft {
   std::string node;
 };
 
-/// [groups.NAME]: its primary is a name yet.
+/// A [groups.NAME] table before its primary's name is resolved.
 struct GroupDraft {
   ReplicationConfig config;
   DetectConfig detect;
@@ -67,13 +67,13 @@ struct GroupDraft {
 [[nodiscard]] const Keys<ReplicaDraft>& replica_keys();
 [[nodiscard]] const Keys<patroni::ClusterConfig>& cluster_keys();
 
-/// What to do instead, of a key that earlier releases had; nothing for any other name.
+/// Returns migration advice if `name` is a key that has been removed.
 [[nodiscard]] std::optional<std::string> hint_of_gone_key(const std::string& name);
 
-// The keys of a group that hold its stores.
+// Keys of a group that list its stores.
 inline constexpr const char* kTargets = "targets";
 inline constexpr const char* kReplicas = "replicas";
-// Those of [s3] that hold tables.
+// Keys of [s3] that hold nested tables.
 inline constexpr const char* kAccessKeys = "keys";
 inline constexpr const char* kBuckets = "buckets";
 

@@ -7,7 +7,7 @@
 namespace godwit::service {
 namespace {
 
-/// As it is where one can read it so, else quoted.
+/// Quotes `value` if it contains spaces or special characters.
 std::string quoted(const std::string& value) {
   const bool plain = std::ranges::all_of(value, [](unsigned char c) {
     return c > 0x20 && c < 0x7f && c != '"' && c != '=' && c != '\\';

@@ -12,23 +12,22 @@
 
 namespace godwit::service {
 
-/// Log lines on a stream: "2026-11-21T05:31:10.123Z info message key=value", or one JSON object.
-/// Fields without a value are left out.
-/// Concurrency: any thread.
+/// Writes log lines to a stream, as "2026-11-21T05:31:10.123Z info message key=value" or as JSON.
+/// Omits empty fields. Thread-safe.
 class LineLog final : public LogSink {
  public:
-  /// `out` outlives this.
+  /// `out` must outlive the log.
   LineLog(World& world, std::ostream& out, const LogConfig& config)
       : world_(world), out_(out), level_(config.level), format_(config.format) {}
 
-  /// From the next line on.
+  /// Changes the level and format of subsequent lines.
   void configure(const LogConfig& config);
   [[nodiscard]] bool wants(LogLevel level) const override { return level >= level_; }
   void write(LogLevel level, std::string_view message,
              std::initializer_list<LogField> fields) override {
     line(level, message, {}, std::span(fields.begin(), fields.size()));
   }
-  /// The same of a group; none where it is empty.
+  /// Like `write`, but adds a `group` field unless `group` is empty.
   void line(LogLevel level, std::string_view message, std::string_view group,
             std::span<const LogField> fields);
 
@@ -40,10 +39,10 @@ class LineLog final : public LogSink {
   std::atomic<LogFormat> format_;
 };
 
-/// What a group tells, with its name.
+/// A log sink that adds a group's name to every line.
 class GroupLog final : public LogSink {
  public:
-  /// `log` outlives this.
+  /// `log` must outlive this sink.
   GroupLog(LineLog& log, std::string group) : log_(log), group_(std::move(group)) {}
   [[nodiscard]] bool wants(LogLevel level) const override { return log_.wants(level); }
   void write(LogLevel level, std::string_view message,

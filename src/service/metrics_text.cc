@@ -36,7 +36,7 @@ double seconds(Duration duration) { return std::chrono::duration<double>(duratio
 enum class Kind : std::uint8_t { gauge, counter, histogram };
 BOOST_DESCRIBE_ENUM(Kind, gauge, counter, histogram)
 
-/// Writes one metric after the other.
+/// Builds the response text, one metric at a time.
 class Page {
  public:
   void begin(const std::string& name, Kind kind, const char* help) {
@@ -45,7 +45,7 @@ class Page {
              std::string(enum_name(kind)) + "\n";
   }
   void value(const std::string& labels, double value) { line("", labels, value); }
-  /// All series of a histogram. `labels` is not empty.
+  /// Writes all series of a histogram. `labels` must not be empty.
   void value(const std::string& labels, const DurationHistogram& histogram) {
     std::uint64_t up_to = 0;
     for (std::size_t i = 0; i < histogram.kBounds.size(); ++i) {
@@ -191,7 +191,7 @@ void add_target(Page& page, const Groups& groups, const TargetMetric& metric) {
   page.begin(metric.name, metric.kind, metric.help);
   for (const GroupFigures& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
-      // Its own node tells what was counted there: so a sum over all nodes has each once.
+      // The target's own node exports its counters, so a sum over all nodes counts each once.
       if (target.is_remote && metric.kind == Kind::counter) continue;
       const double value = metric.value(target);
       if (!std::isnan(value)) page.value(labels_of(group, target), value);
@@ -199,7 +199,7 @@ void add_target(Page& page, const Groups& groups, const TargetMetric& metric) {
   }
 }
 
-/// One series for each state that there is, of which one is 1.
+/// Writes one series per enumerator: 1 for the current state `is`, 0 for the rest.
 template <class E>
 void add_states(Page& page, const std::string& labels, E is) {
   for_each_name<E>([&](std::string_view name, E value) {
@@ -232,7 +232,7 @@ void add_histograms(Page& page, const Groups& groups) {
   }
 }
 
-/// Of groups that had one: of others nothing can be said.
+/// Omits groups that have never run a drill.
 void add_drills(Page& page, const Groups& groups) {
   page.begin("godwit_last_drill_timestamp_seconds", Kind::gauge,
              "When the group's last drill began, in seconds since 1970.");
@@ -247,7 +247,7 @@ void add_drills(Page& page, const Groups& groups) {
   }
 }
 
-/// Of targets that had one.
+/// Omits targets that have never been compared.
 void add_comparisons(Page& page, const Groups& groups) {
   page.begin("godwit_last_comparison_timestamp_seconds", Kind::gauge,
              "When the target was last compared with the primary, in seconds since 1970.");

@@ -9,30 +9,29 @@
 
 namespace godwit::service {
 
-/// What one group tells for metrics.
+/// The metric inputs of one group.
 struct GroupFigures {
   GroupStatus status;
   ReplicationMetrics metrics;
   bool scan_in_trouble = false;  ///< see Changes::trouble
-  Json last_drill;               ///< as DrillRecord::last
+  Json last_drill;  ///< from `DrillRecord::last`
 };
 
-/// What one cluster of PostgreSQL servers tells for metrics.
+/// The metric inputs of one PostgreSQL cluster.
 struct PostgresFigures {
   std::string name;
   patroni::Status status;
 };
 
-/// What the process tells of itself.
+/// The metric inputs of the process.
 struct ProcessFigures {
   bool ready = false;
   std::size_t connections = 0;
   std::size_t jobs_running = 0;
 };
 
-/// Prometheus's text format (version 0.0.4). With an `alias` there are four series more for each
-/// target: ALIASlag_seconds, ALIASqueue_size, ALIASsuccess, ALIAStotal.
-/// Cost: linear in the number of targets.
+/// Renders all metrics in the Prometheus text format (version 0.0.4). A non-empty `alias` adds four
+/// series per target: ALIASlag_seconds, ALIASqueue_size, ALIASsuccess and ALIAStotal.
 [[nodiscard]] std::string metrics_text(const std::vector<GroupFigures>& groups,
                                        const std::vector<PostgresFigures>& clusters,
                                        const ProcessFigures& process, const std::string& alias);

@@ -15,7 +15,7 @@ const char* name_of(Type type) {
   return "";
 }
 
-/// OpenAPI knows no name that takes the rest of a path.
+/// Converts "{key...}" to "{key}", since OpenAPI has no wildcard path parameters.
 std::string plain_path(std::string path) {
   const std::size_t dots = path.find("...}");
   if (dots != std::string::npos) path.erase(dots, 3);
@@ -45,7 +45,7 @@ Json parameters_of(const Route& route) {
   return parameters;
 }
 
-/// `type`: of media, or of JSON.
+/// `type` is a media type or a `Property::type`.
 Json content_of(const std::string& type) {
   if (type.find('/') == std::string::npos) {
     return {{"application/json", {{"schema", schema_of(type)}}}};

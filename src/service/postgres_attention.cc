@@ -6,7 +6,7 @@ namespace godwit::service {
 
 std::optional<Bytes> may_lose(const patroni::Status& status) {
   if (!status.state) return std::nullopt;
-  // Without a standby that commits could wait for, Patroni lets them go on.
+  // Check the standby list, not the mode: without a synchronous standby, Patroni allows commits.
   if (!status.state->synchronous_standbys.empty()) return 0;
   std::optional<Bytes> least;
   for (const postgres::ServerStatus& server : status.servers.servers) {
@@ -41,7 +41,7 @@ std::vector<Attention> attention_of(const std::string& name, const patroni::Stat
   for (const postgres::ServerStatus& server : status.servers.servers) {
     const bool is_well = server.health == Health::healthy || server.health == Health::unknown;
     if (is_well) continue;
-    // PostgreSQL's library asks questions on further lines.
+    // Keep only the first line; libpq appends troubleshooting hints.
     const std::string why = server.why.substr(0, server.why.find('\n'));
     all.push_back({.kind = "away", .target = server.name, .message = why});
   }

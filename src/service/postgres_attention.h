@@ -7,14 +7,14 @@
 #include "patroni/managed_cluster.h"
 #include "service/attention.h"
 
-// What is to be said of a PostgreSQL cluster in words, as attention.h has it of groups.
+// Human-readable descriptions of a PostgreSQL cluster's status; the counterpart of attention.h.
 namespace godwit::service {
 
-/// WAL that no standby has, which a failover would lose. 0 where commits wait for standbys. Absent:
-/// nobody knows.
+/// Returns the amount of WAL that a failover would lose because no standby has it. Returns 0 under
+/// synchronous replication, and nullopt if unknown.
 [[nodiscard]] std::optional<Bytes> may_lose(const patroni::Status& status);
 
-/// Empty: all is well. Kinds: "etcd", "no_leader", "alarm", "failover_paused", "away".
+/// Returns the cluster's problems. Kinds: "etcd", "no_leader", "alarm", "failover_paused", "away".
 [[nodiscard]] std::vector<Attention> attention_of(const std::string& name,
                                                   const patroni::Status& status);
 

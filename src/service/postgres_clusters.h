@@ -13,29 +13,27 @@
 
 namespace godwit::service {
 
-/// One cluster of PostgreSQL servers, as this process looks after it.
+/// The daemon's state for one PostgreSQL cluster.
 struct ServedCluster {
-  std::unique_ptr<patroni::ManagedCluster> cluster;  ///< null until it is open
-  std::optional<Error> failure;                      ///< why it will not be, until a restart
+  std::unique_ptr<patroni::ManagedCluster> cluster;  ///< null until the cluster is open
+  std::optional<Error> failure;  ///< why opening failed; cleared only by a restart
   std::unique_ptr<EventRecord> record;
-  std::uint64_t last_event = 0;  ///< its number
+  std::uint64_t last_event = 0;  ///< number of the latest event
 };
 
-/// All of [postgres].
-/// Concurrency: the World's executor.
+/// Opens and owns the clusters in [postgres]. Use only on the World's executor.
 class PostgresClusters {
  public:
-  /// All outlive this.
+  /// The referenced objects must outlive this object.
   PostgresClusters(World& world, LineLog& log, std::shared_ptr<EventHub> events)
       : world_(world), log_(log), events_(std::move(events)) {}
 
-  /// Opens all, one after the other: none of them waits for its servers. Those that fail to are
-  /// named in the log.
+  /// Opens each cluster in turn, without waiting for its servers. Logs the clusters that fail.
   [[nodiscard]] asio::awaitable<void> open(const Config& config);
-  /// Ends all sessions of clients.
+  /// Closes all clusters and their client sessions.
   [[nodiscard]] asio::awaitable<void> close();
 
-  /// Failure: not_found with the nearest name; unavailable for one that is not open.
+  /// Returns an open cluster. Errors: not_found (with a suggestion); unavailable if it is not open.
   [[nodiscard]] Result<ServedCluster*> find(const std::string& name);
   [[nodiscard]] const std::map<std::string, ServedCluster>& all() const { return clusters_; }
 

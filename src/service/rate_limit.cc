@@ -10,7 +10,7 @@ double RateLimit::filled(const Bucket& bucket, MonoTime now) const {
   return std::min(bucket.calls + gained, rate_.burst);
 }
 
-/// Those who have been away long enough to be as good as new are forgotten when there are many.
+/// Finds or creates a bucket. At the limit, first evicts full buckets, which carry no state.
 RateLimit::Bucket& RateLimit::bucket_of(const std::string& caller, MonoTime now) {
   const auto found = buckets_.find(caller);
   if (found != buckets_.end()) return found->second;

@@ -9,30 +9,31 @@
 
 namespace godwit::service {
 
-/// How often a caller may come.
+/// The request rate allowed for one caller.
 struct Rate {
-  double per_second = 0;  ///< 0: as often as he likes
-  double burst = 1;       ///< at once, after a pause
+  double per_second = 0;  ///< 0: unlimited
+  double burst = 1;  ///< token bucket capacity
 };
 
-/// Counts the calls of each caller against a rate (a token bucket each).
-/// Concurrency: the World's executor. Memory: a hundred bytes for each caller of late.
+/// A rate limiter with one token bucket (about 100 bytes) per recent caller.
+/// Use only on the World's executor.
 class RateLimit {
  public:
-  /// Callers that are kept apart; further ones share what one may.
+  /// Maximum number of buckets. Further callers share one bucket.
   static constexpr std::size_t kMostCallers = 10'000;
 
   explicit RateLimit(Rate rate) : rate_(rate) {}
 
-  /// From the next call on.
+  /// Changes the rate for subsequent calls.
   void configure(Rate rate) { rate_ = rate; }
-  /// Counts a call. Nothing: it may be made. Else: after so long there is one more.
+  /// Takes a token. Returns nullopt if the call is allowed, otherwise the time until the next
+  /// token.
   [[nodiscard]] std::optional<Duration> take(const std::string& caller, MonoTime now);
   [[nodiscard]] std::size_t callers() const { return buckets_.size(); }
 
  private:
   struct Bucket {
-    double calls = 0;  ///< that may be made at `at`
+    double calls = 0;  ///< tokens available at time `at`
     MonoTime at{};
   };
 

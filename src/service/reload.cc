@@ -6,7 +6,7 @@
 namespace godwit::service {
 namespace {
 
-/// The keys whose values differ, those that only one of both has too.
+/// Returns the keys that were added, removed or changed.
 std::set<std::string> changed_keys(const Config& before, const Config& now) {
   std::set<std::string> changed;
   for (const auto& [key, value] : before.settings) {
@@ -25,7 +25,7 @@ std::string path_of(const std::string& group, const std::string& target) {
   return path_of(group) + "targets." + target + ".";
 }
 
-/// "groups.G.targets.NAME.KEY".
+/// Extracts the target names from keys of the form "groups.G.targets.NAME.KEY".
 std::set<std::string> targets_of(const std::set<std::string>& keys, const std::string& group) {
   const std::string all = path_of(group) + "targets.";
   std::set<std::string> names;
@@ -80,7 +80,7 @@ void Reload::take_log() {
 }
 
 void Reload::take_tokens() {
-  ApiConfig wanted = parts_.config.api;  // it goes on listening where it does
+  ApiConfig wanted = parts_.config.api;  // check against the current listen address
   wanted.read_token = fresh_.api.read_token;
   wanted.operate_token = fresh_.api.operate_token;
   const Result<void> safe = check_reach(wanted);
@@ -109,14 +109,14 @@ void Reload::take_certificate() {
   ApiConfig& api = parts_.config.api;
   const http::TlsOptions wanted{.certificate_file = fresh_.api.certificate_file,
                                 .key_file = fresh_.api.key_file};
-  // From http to https, and back, takes a restart.
+  // Switching between http and https needs a restart.
   if (api.certificate_file.empty() || wanted.certificate_file.empty()) return;
   const Result<void> renewed = parts_.server.renew_certificate(wanted);
   if (renewed) {
     api.certificate_file = wanted.certificate_file;
     api.key_file = wanted.key_file;
   }
-  // Another one may be in the file of the same name.
+  // The file's content may have changed even if its name has not.
   changed_.insert("api.certificate_file");
   settle("api.certificate_file", renewed);
   settle("api.key_file", renewed);
@@ -130,7 +130,7 @@ asio::awaitable<void> Reload::take_s3() {
                                 .key_file = fresh_.s3->key_file};
   if (parts_.config.s3->certificate_file.empty() || wanted.certificate_file.empty()) co_return;
   const auto renewed = co_await parts_.s3->renew_certificate(wanted);
-  // Another one may be in the file of the same name.
+  // The file's content may have changed even if its name has not.
   changed_.insert("s3.certificate_file");
   settle("s3.certificate_file", renewed);
   settle("s3.key_file", renewed);
@@ -141,7 +141,7 @@ void Reload::take_node() {
   applied("node.drain");
 }
 
-/// Stores read the files of their keys again by themselves.
+/// Reports rotated credential files as applied, since stores reread those files themselves.
 void Reload::take_keys() {
   for (const auto& [name, spec] : fresh_.stores) {
     const auto store = parts_.config.stores.find(name);
@@ -154,7 +154,7 @@ void Reload::take_keys() {
   }
 }
 
-/// Before the targets that need them.
+/// Must run before the targets that refer to the new stores are added.
 void Reload::take_new_stores() {
   for (const auto& [name, spec] : fresh_.stores) {
     if (!parts_.config.stores.try_emplace(name, spec).second) continue;
@@ -162,7 +162,7 @@ void Reload::take_new_stores() {
   }
 }
 
-/// Whoever still has one keeps it.
+/// Removes deleted stores from the config. Groups that still use them are unaffected.
 void Reload::drop_old_stores() {
   const auto is_old = [this](const auto& store) { return !fresh_.stores.contains(store.first); };
   for (const auto& store : parts_.config.stores) {
@@ -173,7 +173,7 @@ void Reload::drop_old_stores() {
 
 asio::awaitable<void> Reload::take_group(const ReplicationConfig& wanted) {
   const auto group = parts_.groups.find(wanted.name);
-  // A new one takes a restart.
+  // A new group needs a restart.
   if (!group) co_return;
   take_hook_secret(**group, wanted.name);
   co_await take_nodes(**group, wanted);
@@ -191,7 +191,7 @@ void Reload::take_hook_secret(ServedGroup& group, const std::string& name) {
 asio::awaitable<void> Reload::take_nodes(ServedGroup& group, const ReplicationConfig& wanted) {
   const std::string path = path_of(wanted.name);
   const auto renewed = co_await parts_.groups.renew_nodes(group, wanted.nodes);
-  // Another one may be in the file of the same name.
+  // The file's content may have changed even if its name has not.
   if (!wanted.nodes.certificate_file.empty()) changed_.insert(path + "nodes_certificate");
   for (const char* key : {"nodes_certificate", "nodes_key", "nodes_token"}) {
     settle(path + key, renewed);
@@ -206,8 +206,8 @@ asio::awaitable<void> Reload::take_alerts(ServedGroup& group, const ReplicationC
   settle(path + "queue_alert", set);
 }
 
-/// Those that go last: another may be wanted in their stead, and then there are enough. Where that
-/// one was refused they stay: theirs may be the only copy.
+/// Adds targets before removing any, so that a replacement keeps enough targets at all times. If an
+/// addition fails, the old targets stay, since one of them may hold the only copy.
 asio::awaitable<void> Reload::take_targets(ServedGroup& group, const ReplicationConfig& wanted) {
   std::vector<std::string> old;
   std::string missing;
@@ -222,7 +222,7 @@ asio::awaitable<void> Reload::take_targets(ServedGroup& group, const Replication
   for (const std::string& name : old) {
     const std::string path = path_of(wanted.name, name);
     if (find(*group.config, name) == nullptr) {
-      applied(path);  // an operator has done it already
+      applied(path);  // already removed through the API
     } else if (!missing.empty()) {
       refused(path, "it stays until '" + missing + "' is a target");
     } else {
@@ -249,7 +249,7 @@ asio::awaitable<void> Reload::take_target(ServedGroup& group, const ReplicaTarge
   } else if (wanted.url != served->url) {
     refused(path, "a target of that name was added with another store");
   } else {
-    applied(path);  // an operator has done it already
+    applied(path);  // already added through the API
   }
 }
 
@@ -265,18 +265,18 @@ bool Reload::has_changed(const std::string& prefix) const {
   return first != changed_.end() && first->starts_with(prefix);
 }
 
-/// In the config that holds now.
+/// Returns true if the running config has a key with this prefix.
 bool Reload::was_there(const std::string& prefix) const {
   const auto first = parts_.config.settings.lower_bound(prefix);
   return first != parts_.config.settings.end() && first->first.starts_with(prefix);
 }
 
-/// What has changed of it.
+/// Marks the changed keys with this prefix as applied.
 void Reload::applied(const std::string& prefix) {
   auto& now = parts_.config.settings;
   for (auto key = changed_.lower_bound(prefix);
        key != changed_.end() && key->starts_with(prefix);) {
-    // Another reload compares with what holds now; what was refused is refused again.
+    // Update the baseline for the next reload. Refused keys keep their old values.
     const auto value = fresh_.settings.find(*key);
     if (value == fresh_.settings.end()) {
       now.erase(*key);

@@ -14,7 +14,7 @@
 
 namespace godwit::service {
 
-/// What a reload did.
+/// The config keys that a reload applied or refused.
 struct ReloadReport {
   struct Refused {
     std::string key;
@@ -24,27 +24,26 @@ struct ReloadReport {
   std::vector<Refused> refused;
 };
 
-/// Of callers who may call.
+/// Returns the configured rate limit for authorized callers.
 [[nodiscard]] Rate rate_of(const ApiConfig& api);
 
-/// Takes from a config what can be taken while the service runs; see "Start, stop, reload" of
-/// docs/daemon.md.
-/// Concurrency: the World's executor.
+/// Applies the config changes that do not need a restart. See "Start, stop, reload" in
+/// docs/daemon.md. Use only on the World's executor.
 class Reload {
  public:
-  /// What of the service changes. `config` is what holds now.
+  /// The parts of the service that a reload updates. `config` is the running config.
   struct Parts {
     Config& config;
     LineLog& log;
     RateLimit& rate_limit;
     Groups& groups;
     http::Server& server;
-    S3Endpoint* s3;  ///< null: there is none
+    S3Endpoint* s3;  ///< null without [s3]
   };
 
   Reload(const Parts& parts, const Config& fresh);
 
-  /// What cannot be taken is in the report. Once.
+  /// Applies the changes and reports any that were refused. Call once.
   [[nodiscard]] asio::awaitable<ReloadReport> run();
 
  private:
@@ -76,7 +75,7 @@ class Reload {
 
   Parts parts_;
   const Config& fresh_;
-  std::set<std::string> changed_;  ///< keys of which nothing is decided yet
+  std::set<std::string> changed_;  ///< changed keys that are not yet applied or refused
   ReloadReport report_;
 };
 

@@ -70,7 +70,7 @@ Result<Asked> parse_target(std::string_view target) {
 
 namespace {
 
-/// Whether `path` fits `pattern`. Gives `take` each name and its value, as it stands in the path.
+/// Returns true if `path` matches `pattern`. Calls `take` with each placeholder and its raw value.
 template <class F>
 bool walk(std::string_view pattern, std::string_view path, F take) {
   while (!pattern.empty()) {
@@ -95,7 +95,7 @@ bool walk(std::string_view pattern, std::string_view path, F take) {
 
 Result<std::optional<std::map<std::string, std::string>>> match(std::string_view pattern,
                                                                 std::string_view path) {
-  // Most patterns are other ones: nothing is copied for them.
+  // Most patterns do not match, so check first without allocating.
   if (!walk(pattern, path, [](std::string_view, std::string_view) {})) return std::nullopt;
   std::map<std::string, std::string> found;
   Result<void> read;
@@ -154,7 +154,7 @@ Result<Json> parse_fields(std::string_view body, const std::vector<Argument>& kn
 
 namespace {
 
-/// What it encodes, up to the first byte that is not of the alphabet.
+/// Decodes base64, stopping at the first character outside the alphabet.
 std::string from_base64(std::string_view text) {
   constexpr std::string_view kDigits =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
@@ -173,8 +173,8 @@ std::string from_base64(std::string_view text) {
   return bytes;
 }
 
-/// Takes `count` digits from the front of `text`, behind one of the characters `before`, if there
-/// are any. Where that is not what stands there it takes nothing.
+/// Consumes one separator from the set `before` (unless empty) and then `count` digits. On a
+/// mismatch, returns nullopt and consumes nothing.
 std::optional<int> take_digits(std::string_view& text, std::string_view before, std::size_t count) {
   const std::size_t skip = before.empty() ? 0 : 1;
   if (text.size() < skip + count || (skip == 1 && !before.contains(text.front())))
@@ -188,7 +188,7 @@ std::optional<int> take_digits(std::string_view& text, std::string_view before, 
   return number;
 }
 
-/// "T05:31", " 05:31:10.123": since midnight, in whole milliseconds.
+/// Consumes "T05:31" or " 05:31:10.123". Returns the time since midnight in whole milliseconds.
 std::optional<Duration> take_time_of_day(std::string_view& text) {
   using namespace std::chrono;
   const auto hour = take_digits(text, "Tt ", 2);
@@ -204,7 +204,7 @@ std::optional<Duration> take_time_of_day(std::string_view& text) {
   return time;
 }
 
-/// "", "Z", "+02", "-0530", "+02:00": how far that is ahead of UTC.
+/// Parses a UTC offset: "", "Z", "+02", "-0530" or "+02:00".
 std::optional<Duration> parse_zone(std::string_view text) {
   if (text.empty() || text == "Z" || text == "z") return Duration::zero();
   const int sign = text.front() == '-' ? -1 : 1;
@@ -218,7 +218,7 @@ std::optional<WallTime> parse_iso_time(std::string_view text) {
   const auto year = take_digits(text, "", 4);
   const auto month = take_digits(text, "-", 2);
   const auto day = take_digits(text, "-", 2);
-  // WallTime ends in 2262.
+  // WallTime overflows in 2262.
   if (!year || !month || !day || *year < 1970 || *year > 2200) return std::nullopt;
   const auto date = std::chrono::year(*year) / *month / *day;
   if (!date.ok()) return std::nullopt;
@@ -314,7 +314,7 @@ Result<WallTime> parse_past_time(std::string_view text, WallTime now) {
     return fail(Error(Code::invalid_argument, quoted + " is no time")
                     .with_hint("such as 2026-11-21T05:31:10Z, or an age such as 2h"));
   }
-  // The caller's clock may be a little ahead of ours.
+  // Allow for a client clock that is slightly ahead.
   if (*time > now + std::chrono::minutes(1)) {
     return fail(Error(Code::invalid_argument, quoted + " is yet to come")
                     .with_hint("a time without a zone is UTC; it is " + timestamp(now) + " now"));

@@ -10,7 +10,7 @@
 namespace godwit::service {
 namespace {
 
-/// Of reloads: they come one after the other.
+/// Limit on pending calls into the gateway's loop. Reloads make one call at a time.
 constexpr std::size_t kMostCalls = 16;
 
 std::shared_ptr<EventLoop> loop_of(const gateway::Config& config, const Groups& groups) {
@@ -31,7 +31,7 @@ gateway::Groups open_groups(const gateway::Config& config, const Groups& groups)
   return open;
 }
 
-/// What `work` yields once the gateway's loop runs it.
+/// Wraps `work` in a task, so that it can run on the gateway's loop.
 template <class T, class F>
 Task<T> soon(F work) {
   co_return work();
@@ -50,7 +50,7 @@ struct S3Endpoint::Impl {
         gateway(std::in_place, runner.world(), config, open_groups(config, groups), log) {}
 
   api::Runner runner;
-  std::optional<gateway::Gateway> gateway;  ///< until it is closed
+  std::optional<gateway::Gateway> gateway;  ///< reset by `close`
 };
 
 S3Endpoint::S3Endpoint(const S3Config& config, const Groups& groups, LogSink& log)

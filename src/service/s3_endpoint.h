@@ -8,23 +8,23 @@
 
 namespace godwit::service {
 
-/// [s3]: the gateway (src/gateway), on the event loop of the groups that have buckets.
-/// Concurrency: the service's executor.
+/// Runs the S3 gateway (src/gateway) on the event loop of the groups that have buckets.
+/// Use only on the service's executor.
 class S3Endpoint {
  public:
-  /// `groups` have been opened, and are closed after this. Listens not yet.
+  /// Does not listen yet. `groups` must be open, and must be closed after this endpoint.
   S3Endpoint(const S3Config& config, const Groups& groups, LogSink& log);
   S3Endpoint(S3Endpoint&&) = delete;
-  /// After `close`.
+  /// REQUIRES: `close` has completed.
   ~S3Endpoint();
 
-  /// Failure: as http::listen.
+  /// Starts listening. Errors: see `http::listen`.
   [[nodiscard]] Task<http::Endpoint> listen(const S3Config& config);
-  /// For requests, and connections, from now on.
+  /// Replaces the access keys for subsequent requests.
   [[nodiscard]] Task<void> set_keys(const std::vector<gateway::AccessKey>& keys);
-  /// Failure: as http::Server::renew_certificate.
+  /// See `http::Server::renew_certificate`.
   [[nodiscard]] Task<void> renew_certificate(const http::TlsOptions& own);
-  /// Gives the requests that are under way that long.
+  /// Stops the gateway, giving in-flight requests `grace` to finish.
   [[nodiscard]] asio::awaitable<void> close(Duration grace);
 
  private:

@@ -22,15 +22,15 @@ std::unexpected<Error> strange(const std::string& what) {
           .with_hint("the formats of AWS (direct or by SNS), MinIO and Ceph RGW are known"));
 }
 
-/// The text of a member; nothing where there is none.
+/// Returns a string member, or nullopt if it is missing or not a string.
 std::optional<std::string> text_of(const Json& json, const char* name) {
   const auto found = json.find(name);
   if (found == json.end() || !found->is_string()) return std::nullopt;
   return found->get<std::string>();
 }
 
-/// AWS and MinIO encode keys. Ceph does by its release: both spellings are looked at, since a look
-/// does no harm.
+/// Returns the possible forms of a key. AWS and MinIO URL-encode keys, but for Ceph it depends on
+/// the release. Checking an extra key is harmless.
 Result<std::vector<std::string>> spellings(const std::string& key, bool may_be_plain) {
   std::vector<std::string> keys;
   std::string decoded = key;
@@ -94,7 +94,7 @@ Result<S3Notification> read_records(const Json& records) {
 }
 
 Result<Json> read_json(std::string_view text) {
-  // Deeper than any of them; a parser that recurses must not be led further.
+  // Deeper than any real notification. Protects against stack overflow.
   constexpr int kDeepest = 32;
   bool deep = false;
   const auto shallow = [&deep](int depth, Json::parse_event_t, Json&) {
@@ -106,7 +106,7 @@ Result<Json> read_json(std::string_view text) {
   return json;
 }
 
-/// MinIO says the same once more above its records, with a key that is not encoded.
+/// Prefers `Records`. MinIO repeats the event in top-level fields, with an unencoded key.
 Result<S3Notification> read_message(const Json& json) {
   if (const auto records = json.find("Records"); records != json.end()) {
     return read_records(*records);

@@ -6,39 +6,39 @@
 
 #include "base/result.h"
 
-// What S3 services say of changes in a bucket. Pure: what comes from outside is read here.
+// Parses S3 bucket event notifications, which are untrusted input. Does no I/O.
 namespace godwit::service {
 
-/// One thing that happened to an object.
+/// One event about an object.
 struct S3Event {
-  std::string name;      ///< as it was sent: "ObjectCreated:Put"
-  bool changes = false;  ///< the object was created, removed, restored or has expired
-  bool removes = false;  ///< it was removed, or has expired
+  std::string name;  ///< as sent, such as "ObjectCreated:Put"
+  bool changes = false;  ///< the object was created, deleted, restored or expired
+  bool removes = false;  ///< the object was deleted or expired
   std::string bucket;
-  /// The key, decoded; two spellings where the sender may have encoded it or not.
+  /// The decoded key, plus the raw key if the sender may not have encoded it.
   std::vector<std::string> keys;
-  std::string etag;  ///< of the object, before it was removed too; "" where it is not sent
+  std::string etag;  ///< empty if not sent; for a deletion, the deleted object's ETag
 };
 
 enum class S3Message : std::uint8_t {
   events,
-  test,         ///< a service tries whether somebody listens
-  subscription  ///< SNS asks for a confirmation, or tells of an end: see `link`
+  test,  ///< a connectivity test
+  subscription  ///< an SNS subscribe or unsubscribe confirmation; see `link`
 };
 
-/// One message of a sender.
+/// One webhook message.
 struct S3Notification {
   S3Message kind = S3Message::events;
   std::vector<S3Event> events;
-  std::string link;   ///< with which a person confirms a subscription
-  std::string topic;  ///< of SNS
+  std::string link;  ///< URL that confirms a subscription
+  std::string topic;  ///< SNS topic ARN
 };
 
-/// Events that one message may have.
+/// Maximum number of events per message.
 inline constexpr std::size_t kMostS3Events = 10'000;
 
-/// Reads a message of AWS (directly, or within one of SNS), MinIO or Ceph RGW.
-/// Failure: invalid_argument for anything else, naming what is missing.
+/// Parses a message from AWS (direct or wrapped by SNS), MinIO or Ceph RGW.
+/// Errors: invalid_argument for any other format, naming the missing field.
 [[nodiscard]] Result<S3Notification> parse_s3_notification(std::string_view text);
 
 }  // namespace godwit::service

@@ -11,11 +11,11 @@
 namespace godwit::service {
 namespace {
 
-/// For answers under way, when the service stops.
+/// Time allowed for in-flight requests at shutdown.
 constexpr Duration kGrace = std::chrono::seconds(3);
 constexpr Duration kLook = std::chrono::milliseconds(10);
 
-/// For those who mistype; not for those who guess.
+/// Allows for typos but slows down token guessing.
 constexpr Rate kWrongTokens{.per_second = 10, .burst = 100};
 
 void tell_closing(LineLog& log, const GroupClosing& closing) {
@@ -153,7 +153,7 @@ asio::awaitable<void> Service::close() {
   co_await postgres_.close();
   if (webhook_client_) (void)co_await webhook_client_->close();
   TaskGroup stopping(world_.executor());
-  // Longer than the groups take, so that who waits for a store hears what became of his call.
+  // Outlast the drain, so that clients waiting for a store still receive their result.
   if (server_) stopping.spawn(stop_server(*server_, config_.node.drain + 2 * kGrace));
   const Context patient = Context(world_).with_timeout(kGrace);
   if (s3_) co_await s3_->close(kGrace);
@@ -162,7 +162,7 @@ asio::awaitable<void> Service::close() {
     if (!slept) break;
   }
   jobs_.cancel_all();
-  // Also ends calls that wait for stores, and with them the answers that wait for those.
+  // Closing the groups also ends the calls that wait for stores, and thus their requests.
   const std::vector<GroupClosing> closings = co_await groups_.close(config_.node.drain);
   co_await stopping.join();
   for (const GroupClosing& closing : closings) tell_closing(log_, closing);

@@ -23,27 +23,26 @@
 
 namespace godwit::service {
 
-/// The daemon in all but its process: groups, jobs and the API over them.
-/// Concurrency: the World's executor.
+/// The daemon without its process handling: groups, jobs and the HTTP API.
+/// Use only on the World's executor.
 class Service {
  public:
-  /// Reads the config anew, for reloads.
+  /// Rereads the config for a reload.
   using Reader = std::function<Result<Config>()>;
 
   Service(World& world, Config config, Reader reader, std::ostream& log);
   Service(Service&&) = delete;
 
-  /// Listens, then opens all groups; from its listening on it answers that it is not ready.
-  /// Failure: a port that is taken, an address that others can reach without a token; as
-  /// ReplicatedStore::open. Close it after a failure too.
+  /// Starts the API, then opens all groups. The API reports "not ready" until then. Call `close`
+  /// even after a failure. Errors: port in use, a public address without a token, and the errors of
+  /// `ReplicatedStore::open`.
   [[nodiscard]] Task<void> open();
-  /// Answers no more requests than those under way, and gives those some seconds; then waits up to
-  /// [node] drain until every target has everything. Says in the log what is left.
+  /// Stops accepting requests and gives in-flight requests a few seconds. Then waits up to
+  /// `node.drain` for all targets to catch up, and logs any remaining backlog.
   [[nodiscard]] asio::awaitable<void> close();
-  /// Takes what can be taken of the config as it is now; see Reload.
-  /// Failure: that of reading it; then nothing has changed.
+  /// Rereads the config and applies the changes (see `Reload`). If reading fails, nothing changes.
   [[nodiscard]] Task<ReloadReport> reload();
-  /// As it is written now, where `config` is what holds. Failure: that of reading it.
+  /// Reads the config from disk, which may differ from the running `config()`.
   [[nodiscard]] Task<Config> read_config();
 
   [[nodiscard]] http::Endpoint endpoint() const { return server_->endpoint(); }
@@ -55,20 +54,20 @@ class Service {
   [[nodiscard]] PostgresClusters& postgres() { return postgres_; }
   [[nodiscard]] Jobs& jobs() { return jobs_; }
   [[nodiscard]] Calls& calls() { return calls_; }
-  /// Memory of bodies that are held whole.
+  /// Memory budget for fully buffered request bodies.
   [[nodiscard]] Budget& bodies() { return bodies_; }
-  /// Memory of bodies that are stored while they come in.
+  /// Memory budget for streamed uploads.
   [[nodiscard]] Budget& uploads() { return uploads_; }
   [[nodiscard]] bool is_ready() const { return ready_; }
   [[nodiscard]] RateLimit& rate_limit() { return rate_limit_; }
-  /// Of those who show a wrong token, or none.
+  /// Rate limit for requests with a wrong or missing token.
   [[nodiscard]] RateLimit& wrong_tokens() { return wrong_tokens_; }
   [[nodiscard]] MonoTime began() const { return began_; }
-  /// Somebody was given the metrics just now.
+  /// Records that /metrics was requested.
   void note_scrape() { scraped_ = world_.mono_now(); }
   [[nodiscard]] std::optional<MonoTime> scraped() const { return scraped_; }
   [[nodiscard]] std::size_t connections() const { return server_->connections(); }
-  /// "0123456789abcdef".
+  /// Returns 16 random hexadecimal digits.
   [[nodiscard]] std::string new_request_id();
 
  private:
@@ -92,8 +91,8 @@ class Service {
   RateLimit rate_limit_;
   RateLimit wrong_tokens_;
   std::unique_ptr<http::Server> server_;
-  std::unique_ptr<S3Endpoint> s3_;                ///< null where the config has none
-  std::unique_ptr<http::Client> webhook_client_;  ///< null where no group has one
+  std::unique_ptr<S3Endpoint> s3_;  ///< null without [s3]
+  std::unique_ptr<http::Client> webhook_client_;  ///< null if no group has an event webhook
   CancelSource closing_;
   TaskGroup helpers_;
   bool ready_ = false;
@@ -101,7 +100,7 @@ class Service {
   std::optional<MonoTime> scraped_;
 };
 
-/// What `work` yields of the group of the path. It may wait for stores: see Calls::slow.
+/// Runs `work` on the group named in the path and returns its result. Uses `Calls::slow`.
 template <class F>
 [[nodiscard]] asio::awaitable<std::invoke_result_t<const F&, ReplicatedStore&>> ask_group(
     Call& call, F work) {

@@ -7,36 +7,36 @@
 #include "service/attention.h"
 #include "service/json.h"
 
-// What the daemon answers beyond the library's shapes (api/json.h), and how it reads arguments.
+// JSON response shapes that extend the library's (api/json.h), and helpers for request arguments.
 namespace godwit::service {
 
 [[nodiscard]] Shape shape_of(const Attention& attention);
-/// The library's shape, and what there is to say of the target in words.
+/// Extends the library's target shape with human-readable summaries.
 [[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
-/// The same of a group that is open. `last_drill`: as DrillRecord::last.
+/// Returns the shape of an open group. `last_drill` comes from `DrillRecord::last`.
 [[nodiscard]] Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
                              const std::string& scan_trouble, const Json& last_drill);
 [[nodiscard]] Shape shape_of(const patroni::Promotion& promotion);
 [[nodiscard]] Shape shape_of(const patroni::ProxyCounts& counts);
-/// What godwit sees of the servers, and what Patroni says of the cluster.
+/// Combines godwit's observations of the servers with Patroni's cluster state.
 [[nodiscard]] Shape shape_of(const std::string& name, const patroni::Status& status);
-/// A group or a cluster that is not open. `failure`: why it will not be.
+/// Returns the shape of a group or cluster that is still opening, or that failed with `failure`.
 [[nodiscard]] Shape shape_of_closed(const std::string& name, const std::optional<Error>& failure);
 [[nodiscard]] Shape shape_of_error(const Error& error);
 
-// Arguments as texts. Failure: invalid_argument with the argument's name. Empty: nothing.
+// These functions parse an argument. Empty text yields nullopt. Errors: invalid_argument.
 [[nodiscard]] Result<std::optional<Duration>> duration_argument(const std::string& name,
                                                                 const std::string& text);
 [[nodiscard]] Result<std::optional<Version>> version_argument(const std::string& name,
                                                               const std::string& text);
-/// A number of which check_query knows that it is one; `fallback` where it is not given.
+/// Returns a numeric query parameter that `check_query` has validated, or `fallback` if absent.
 [[nodiscard]] std::uint64_t count_argument(const Call& call, const std::string& name,
                                            std::uint64_t fallback);
 
-/// "text" of a field of the body; empty where it is not there.
+/// Returns a string field of the JSON body, or "" if absent.
 [[nodiscard]] std::string field(const Call& call, const std::string& name);
-/// The enumerator that a field names; `fallback` where it is not there.
-/// Failure: invalid_argument, with all names.
+/// Parses a body field as an enumerator, or returns `fallback` if absent.
+/// Errors: invalid_argument, listing the valid names.
 template <class E>
 [[nodiscard]] Result<E> word_field(const Call& call, const std::string& name, E fallback) {
   const std::string text = field(call, name);

@@ -14,7 +14,7 @@ namespace {
 constexpr Bytes kLargestSecret = 64 * kKiB;
 constexpr Bytes kLargestPem = 4 * kMiB;
 
-/// Longer than this no duration of a config is; so that no arithmetic overflows.
+/// Maximum duration in the config, to prevent arithmetic overflow.
 constexpr double kMostSeconds = 100.0 * 365 * 24 * 3600;
 
 std::unexpected<Error> must_be(const std::string& what) {
@@ -46,7 +46,7 @@ Result<double> read_fraction(const Value& value) {
   return number;
 }
 
-/// No secret at all would let everybody in.
+/// An empty secret is an error because it would disable authentication.
 std::unexpected<Error> is_empty(const std::string& place) {
   return fail(Error(Code::invalid_argument, place + " is empty")
                   .with_hint("put the secret there, or remove the key"));
@@ -61,7 +61,7 @@ Result<std::string> secret_of_variable(World& world, const std::string& name) {
   return *std::move(found);
 }
 
-/// What is not absolute is the name of one of systemd's credentials.
+/// Resolves a relative name as a systemd credential.
 Result<std::string> path_of_file(World& world, const std::string& name) {
   if (name.starts_with('/')) return name;
   const auto directory = world.environment("CREDENTIALS_DIRECTORY");
@@ -76,7 +76,7 @@ std::unexpected<Error> does_not_exist(const std::string& path) {
 
 Result<std::string> secret_of_file(World& world, const std::string& name) {
   GODWIT_TRY(const std::string path, path_of_file(world, name));
-  // Its directory guards a credential, whose own bits may say otherwise.
+  // Skip the permission check for a systemd credential, which its directory protects.
   const auto read = name.starts_with('/') ? read_secret_if_there : read_file_if_there;
   GODWIT_TRY(auto content, read(world.disk(), path, kLargestSecret));
   if (!content) return does_not_exist(path);
@@ -175,12 +175,12 @@ Result<void> read_secret(const Value& value, SecretIn where, std::string& into) 
 Result<void> read_path(const Value& value, std::string& into) {
   GODWIT_CHECK(read_value(value, into));
   if (into.empty()) return {};
-  // Its directory guards it.
+  // A systemd credential is protected by its directory, not by its own permissions.
   const bool is_credential = !into.starts_with('/');
   GODWIT_TRY(into, path_of_file(value.world, into));
   const auto text = read_file_if_there(value.world.disk(), into, kLargestPem);
   if (text && !*text) return does_not_exist(into);
-  // Who only asks the daemon may not be let into that directory.
+  // Ignore read errors: a CLI user may lack access to the daemon's directories.
   const bool has_key = text && (*text)->find("PRIVATE KEY-----") != std::string::npos;
   if (!has_key || is_credential) return {};
   GODWIT_CHECK(read_secret_if_there(value.world.disk(), into, kLargestPem));

@@ -12,18 +12,18 @@
 
 namespace godwit::service {
 
-/// A value as it was found: typed in a file, always text in the environment and in flags.
+/// A raw config value. File values are typed; environment and flag values are always strings.
 struct Value {
   using Any = std::variant<std::string, std::int64_t, double, bool, std::vector<std::string>>;
-  World& world;  ///< for what a value leads to: a variable, a file
+  World& world;  ///< for resolving references to variables and files
   Any any;
-  bool plain_text = false;  ///< not from a file: numbers are written as text
+  bool plain_text = false;  ///< from the environment or a flag, so strings may be parsed as numbers
 };
 
-// What a value says, or invalid_argument with what it should look like. `Bytes` is a std::uint64_t,
-// so sizes have names of their own.
+// Each overload parses a value, or fails with invalid_argument describing the expected form. Sizes
+// use `read_size` because `Bytes` is the same type as std::uint64_t.
 [[nodiscard]] Result<void> read_value(const Value& value, std::string& into);
-/// One text is a list of one.
+/// A single string counts as a one-element list.
 [[nodiscard]] Result<void> read_value(const Value& value, std::vector<std::string>& into);
 [[nodiscard]] Result<void> read_value(const Value& value, bool& into);
 [[nodiscard]] Result<void> read_value(const Value& value, Duration& into);
@@ -43,22 +43,22 @@ template <class E>
   into = *found;
   return {};
 }
-/// "8MiB", or a number of bytes.
+/// Parses a size such as "8MiB", or a number of bytes.
 [[nodiscard]] Result<void> read_size(const Value& value, Bytes& into);
-/// A number of `unit`s, fractions too.
+/// Parses a possibly fractional number of `unit`s.
 [[nodiscard]] Result<void> read_units(const Value& value, Duration unit, Duration& into);
 
-/// Where a secret is.
+/// Where a secret is stored.
 enum class SecretIn : std::uint8_t { value, variable, file };
-/// The secret itself, that of the variable which it names, or of the file: a path that is not
-/// absolute is below $CREDENTIALS_DIRECTORY, where systemd puts them.
+/// Resolves a secret given inline, by variable name or by file name. A relative file name is
+/// resolved against systemd's $CREDENTIALS_DIRECTORY.
 [[nodiscard]] Result<void> read_secret(const Value& value, SecretIn where, std::string& into);
 
-/// The path of a file that is there, or empty: none. A name is found as that of a secret's file.
-/// One that holds a private key is refused where others can read it, as a secret's.
+/// Resolves a file name as `read_secret` does and checks that the file exists. An empty name is
+/// allowed. Rejects a private key file that other users can read.
 [[nodiscard]] Result<void> read_path(const Value& value, std::string& into);
 
-/// As a file would say it; the default of a key in the reference.
+/// Formats a value in config syntax, for the defaults in the reference.
 [[nodiscard]] std::string show_value(const std::string& value);
 [[nodiscard]] std::string show_value(const std::vector<std::string>& value);
 [[nodiscard]] std::string show_value(bool value);
@@ -74,7 +74,7 @@ template <class E>
 [[nodiscard]] std::string show_size(Bytes value);
 [[nodiscard]] std::string show_units(Duration value, Duration unit);
 
-/// What a key takes, in words of the reference.
+/// Describes the values that a key of this type accepts, for the reference.
 [[nodiscard]] std::string values_of(const std::string& value);
 [[nodiscard]] std::string values_of(const std::vector<std::string>& value);
 [[nodiscard]] std::string values_of(bool value);
