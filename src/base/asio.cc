@@ -1,3 +1,3 @@
-// The one translation unit with the bodies of Asio (BOOST_ASIO_SEPARATE_COMPILATION).
+// The only translation unit that compiles Asio's implementation (BOOST_ASIO_SEPARATE_COMPILATION).
 #include <boost/asio/impl/src.hpp>
 #include <boost/asio/ssl/impl/src.hpp>

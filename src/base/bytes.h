@@ -14,7 +14,7 @@ namespace godwit {
 using ByteSpan = std::span<const std::byte>;
 using MutableByteSpan = std::span<std::byte>;
 
-/// Views of the same memory under the other type. Cost: none.
+/// Convert between text and byte views without copying.
 [[nodiscard]] inline ByteSpan as_bytes(std::string_view text) {
   return std::as_bytes(std::span(text.data(), text.size()));
 }
@@ -22,14 +22,15 @@ using MutableByteSpan = std::span<std::byte>;
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-/// The first text after all that begin so, by their bytes; empty: there is none.
+/// Returns the smallest string that sorts bytewise after every string starting with `prefix`, or an
+/// empty string if there is no such bound.
 [[nodiscard]] std::string after_all_of(std::string prefix);
 
-/// Reads "8MiB", "1.5GiB", "64k", "100MB", "512" (bytes). K/M/G/T and KiB… are powers of 1024,
-/// KB/MB/GB/TB powers of 1000, any case. Failure: invalid_argument, with the accepted forms.
+/// Parses a size such as "8MiB", "1.5GiB", "64k", "100MB" or "512" (bytes). K/M/G/T and KiB… are
+/// powers of 1024, KB/MB/GB/TB powers of 1000; case is ignored. Errors: invalid_argument.
 [[nodiscard]] Result<Bytes> parse_bytes(std::string_view text);
 
-/// "8 MiB", "1.5 GiB", "512 B": at most three significant digits, for people.
+/// Formats a size for display with at most three significant digits: "8 MiB", "1.50 GiB", "512 B".
 [[nodiscard]] std::string format_bytes(Bytes bytes);
 
 }  // namespace godwit

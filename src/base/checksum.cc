@@ -1,5 +1,5 @@
-// The hashes' own functions are out of favour for those of EVP. Those hide MD5's state, and their
-// allocations and look-ups cost more than the short hashes of a signature.
+// OpenSSL deprecates the low-level hash functions in favour of EVP. But EVP hides MD5's state, and
+// its allocations and lookups cost more than the short hashes of a request signature.
 #define OPENSSL_SUPPRESS_DEPRECATED
 
 #include "base/checksum.h"
@@ -206,7 +206,7 @@ std::optional<std::string> from_base64(std::string_view text) {
   if (length < 0) return std::nullopt;
   const auto padding = static_cast<std::size_t>(text.ends_with("==") ? 2 : text.ends_with('='));
   bytes.resize(static_cast<std::size_t>(length) - padding);
-  // It skips blanks and takes bits that are no part of the bytes: what does not come back is none.
+  // EVP_DecodeBlock tolerates whitespace and non-zero padding bits. Reject both by re-encoding.
   if (to_base64(as_bytes(bytes)) != text) return std::nullopt;
   return bytes;
 }

@@ -16,23 +16,23 @@ using Md5Digest = std::array<std::byte, 16>;
 using Sha256Digest = std::array<std::byte, 32>;
 using Xxh128Digest = std::array<std::byte, 16>;
 
-/// An incremental MD5 (RFC 1321): what S3 ETags are made of. Not for security.
-/// Cost: about 1.6 CPU-s per GiB; hash only what no ETag can prove.
+/// Incremental MD5 (RFC 1321), the hash behind S3 ETags. Not for security.
+/// Costs about 1.6 CPU-s per GiB, so hash only data that no ETag can verify.
 class Md5 {
  public:
-  /// Blocks of so many bytes are hashed at once.
+  /// MD5 block size in bytes.
   static constexpr std::size_t kBlock = 64;
 
   Md5();
-  /// Goes on where another one stood with this `state`, after so many bytes.
+  /// Resumes hashing from a saved `state()` that covers the first `hashed` bytes.
   Md5(const Md5Digest& state, Bytes hashed);
   Md5(Md5&&) noexcept;
   Md5& operator=(Md5&&) noexcept;
   ~Md5();
   void update(ByteSpan bytes);
-  /// Precondition: the updates were whole blocks.
+  /// Returns the intermediate state. Requires that the input so far is a multiple of `kBlock`.
   [[nodiscard]] Md5Digest state() const;
-  /// The digest of all updates; the hasher starts anew.
+  /// Returns the digest and resets the hasher.
   [[nodiscard]] Md5Digest finish();
 
  private:
@@ -40,8 +40,8 @@ class Md5 {
   std::unique_ptr<Impl> impl_;
 };
 
-/// An incremental XXH3-128: to compare contents when nobody else must read the hash.
-/// Cost: about 0.05 CPU-s per GiB.
+/// Incremental XXH3-128, for content comparisons where no other system needs the hash.
+/// Costs about 0.05 CPU-s per GiB.
 class Xxh128 {
  public:
   Xxh128();
@@ -66,7 +66,7 @@ class Sha {
   Sha& operator=(Sha&&) noexcept;
   ~Sha();
   void update(ByteSpan bytes);
-  /// The bytes of the digest of all updates; the hasher starts anew.
+  /// Returns the raw digest bytes and resets the hasher.
   [[nodiscard]] std::string finish();
 
  private:
@@ -75,23 +75,23 @@ class Sha {
 };
 
 [[nodiscard]] Md5Digest md5(ByteSpan bytes);
-/// FIPS 180-4.
+/// Computes SHA-256 (FIPS 180-4).
 [[nodiscard]] Sha256Digest sha256(ByteSpan bytes);
-/// RFC 2104 with SHA-256.
+/// Computes HMAC-SHA256 (RFC 2104).
 [[nodiscard]] Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message);
-/// The same with SHA-1, for old protocols.
+/// Computes HMAC-SHA1, for legacy protocols.
 [[nodiscard]] std::array<std::byte, 20> hmac_sha1(ByteSpan key, ByteSpan message);
 
-/// Takes as long where they differ in the first byte as in the last. An empty secret is no one's.
+/// Compares two secrets in constant time. An empty `secret` never matches.
 [[nodiscard]] bool is_same_secret(std::string_view given, std::string_view secret);
 
-/// Lower-case hexadecimal.
+/// Encodes as lower-case hexadecimal.
 [[nodiscard]] std::string to_hex(ByteSpan bytes);
-/// What a hexadecimal digit of either case stands for; -1 for any other character.
+/// Returns the value of a hexadecimal digit (either case), or -1 for any other character.
 [[nodiscard]] int hex_value(char digit);
-/// RFC 4648 §4, padded.
+/// Encodes as padded base64 (RFC 4648 §4).
 [[nodiscard]] std::string to_base64(ByteSpan bytes);
-/// What `to_base64` made of some bytes; nothing for any other text.
+/// Decodes canonical padded base64. Returns nullopt for any other input.
 [[nodiscard]] std::optional<std::string> from_base64(std::string_view text);
 
 }  // namespace godwit

@@ -11,7 +11,7 @@
 namespace godwit {
 namespace {
 
-/// Both polynomials with their bits reversed, as the bytes on the wire have them.
+/// Both polynomials are in reflected (bit-reversed) form.
 constexpr std::uint32_t kCastagnoli = 0x82f63b78;
 constexpr std::uint64_t kNvme = 0x9a6c9329ac4bc9b5;
 
@@ -19,7 +19,7 @@ constexpr std::size_t kStep = 8;
 template <class U>
 using Tables = std::array<std::array<U, 256>, kStep>;
 
-/// tables[n][b]: what byte `b` does to the remainder when `n` bytes follow it.
+/// tables[n][b] is the contribution of byte `b` to the remainder when `n` more bytes follow.
 template <class U>
 constexpr Tables<U> make_tables(U polynomial) {
   Tables<U> tables{};
@@ -47,7 +47,7 @@ std::uint64_t load(const std::byte* from) {
   return word;
 }
 
-/// Eight bytes at a time, by eight look-ups that do not wait for one another.
+/// Slicing-by-8: processes eight bytes per step with eight independent table lookups.
 template <class U>
 U run_tables(const Tables<U>& tables, U state, ByteSpan bytes) {
   for (; bytes.size() >= kStep; bytes = bytes.subspan(kStep)) {

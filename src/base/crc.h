@@ -6,8 +6,8 @@
 
 namespace godwit {
 
-/// An incremental CRC-32C (Castagnoli, RFC 3720 §B.4). Finds damage, proves nothing to an enemy.
-/// Cost: 0.1 CPU-s per GiB where the processor computes it (x86-64), else as Crc64Nvme.
+/// Incremental CRC-32C (Castagnoli, RFC 3720 §B.4). Detects corruption, but not tampering.
+/// Costs 0.1 CPU-s per GiB with hardware support (x86-64), otherwise the same as `Crc64Nvme`.
 class Crc32c {
  public:
   void update(ByteSpan bytes);
@@ -23,8 +23,8 @@ class Crc32c {
   return crc.value();
 }
 
-/// An incremental CRC-64/NVME (NVM Command Set 1.0 §5.2.1.3.4), the one that AWS prefers.
-/// Cost: about 0.6 CPU-s per GiB.
+/// Incremental CRC-64/NVME (NVM Command Set 1.0 §5.2.1.3.4), the checksum that AWS prefers.
+/// Costs about 0.6 CPU-s per GiB.
 class Crc64Nvme {
  public:
   void update(ByteSpan bytes);

@@ -11,21 +11,21 @@
 #include "base/enum_names.h"
 #include "base/packing.h"
 
-/// Packs and unpacks whole values (packing.h), so that the order of their fields is written once.
+/// Serializes whole values with packing.h, so that the field order is declared only once.
 ///
-///   number, bool, duration, time   a number
-///   enum                           a number; BOOST_DESCRIBE_ENUM says which ones there are
-///   string                         its size, and its bytes
-///   optional                       0, or 1 and the value
-///   vector, set, map               how many, and each of them
-///   struct                         the fields that BOOST_DESCRIBE_STRUCT lists, in that order
-///   all else                       as its specialization of `Packed` says
+///   number, bool, duration, time   a varint
+///   enum                           a varint; BOOST_DESCRIBE_ENUM lists the valid values
+///   string                         length, then bytes
+///   optional                       0, or 1 followed by the value
+///   vector, set, map               element count, then the elements
+///   struct                         the fields listed by BOOST_DESCRIBE_STRUCT, in that order
+///   any other type                 needs a specialization of `Packed`
 namespace godwit {
 
 template <class T>
 struct Packed {
   static void add(Packer& packer, const T& value);
-  /// False for what `add` does not write. `value` is as it was constructed.
+  /// Returns false on malformed input. `value` must be default-constructed.
   [[nodiscard]] static bool read(Unpacker& packed, T& value);
 };
 
@@ -34,7 +34,7 @@ void pack_into(Packer& packer, const T&... values) {
   (Packed<T>::add(packer, values), ...);
 }
 
-/// False where one of them is not there. More may follow.
+/// Reads `values` in order. Returns false if any is missing or malformed. Allows trailing data.
 template <class... T>
 [[nodiscard]] bool unpack_from(Unpacker& packed, T&... values) {
   return (Packed<T>::read(packed, values) && ...) && !packed.is_broken();
@@ -47,7 +47,7 @@ template <class... T>
   return packer.take();
 }
 
-/// False unless `text` is these values, and nothing else.
+/// Returns true if `text` decodes to exactly these values, with no trailing data.
 template <class... T>
 [[nodiscard]] bool unpack(std::string_view text, T&... values) {
   Unpacker packed(text);
@@ -59,7 +59,7 @@ namespace packing {
 template <class T>
 using Fields = boost::describe::describe_members<T, boost::describe::mod_public>;
 
-/// Of a vector, set or map.
+/// Reads one element and adds it to the vector, set or map `all`.
 template <class T>
 [[nodiscard]] bool read_one_more(Unpacker& packed, T& all) {
   if constexpr (requires { typename T::mapped_type; }) {

@@ -10,18 +10,18 @@
 #include "base/result.h"
 #include "base/suggest.h"
 
-/// The names of an enum in config, logs and JSON are those of its enumerators. List them once, with
-/// BOOST_DESCRIBE_ENUM; those of include/godwit are listed in public_enums.h.
+/// Config, logs and JSON spell enum values by their enumerator names. Declare the names once with
+/// BOOST_DESCRIBE_ENUM; public_enums.h does so for the enums in include/godwit.
 namespace godwit {
 
-/// Calls `visit(name, value)` for each enumerator, in their order.
+/// Calls `visit(name, value)` for each enumerator, in declaration order.
 template <class E, class Visit>
 void for_each_name(const Visit& visit) {
   boost::mp11::mp_for_each<boost::describe::describe_enumerators<E>>(
       [&visit](auto each) { visit(std::string_view(each.name), each.value); });
 }
 
-/// "" for a value that is not listed.
+/// Returns the name of `value`, or "" if the value is not listed.
 template <class E>
 [[nodiscard]] std::string_view enum_name(E value) {
   std::string_view found;
@@ -38,7 +38,8 @@ template <class E>
   return names;
 }
 
-/// `what`: how the message calls one, "mode". Failure: invalid_argument, with the nearest name.
+/// Parses an enumerator name. `what` names the enum in the error message, for example "mode".
+/// Errors: invalid_argument, with the closest valid name as a hint.
 template <class E>
 [[nodiscard]] Result<E> parse_enum(std::string_view what, std::string_view name) {
   Result<E> found = fail(

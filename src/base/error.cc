@@ -5,7 +5,7 @@
 namespace godwit {
 namespace {
 
-/// Codes that speak of the moment, not of the call, may be tried again unless somebody says no.
+/// Transient errors are retryable by default.
 Retry default_retry(Code code) {
   switch (code) {
     case Code::throttled:

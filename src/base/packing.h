@@ -6,12 +6,12 @@
 #include <string_view>
 #include <utility>
 
-/// Values packed one behind the other, without names and types: what reads them knows their order.
+/// A compact binary encoding without field names or types. The reader must know the field order.
 namespace godwit {
 
 class Packer {
  public:
-  /// Seven bits a byte, the lowest first; all but the last have the eighth set.
+  /// Appends a varint: 7 bits per byte, low bits first, high bit set on all but the last byte.
   void add(std::uint64_t number) {
     for (; number >= 0x80; number >>= 7) packed_ += static_cast<char>(number | 0x80);
     packed_ += static_cast<char>(number);
@@ -34,7 +34,8 @@ class Packer {
   std::string packed_;
 };
 
-/// What a Packer wrote. After the end, and after nonsense, all is empty and `whole` is false.
+/// Decodes the output of `Packer`. After truncated or malformed input, every read returns an empty
+/// value and `whole()` is false.
 class Unpacker {
  public:
   explicit Unpacker(std::string_view packed) : rest_(packed) {}
@@ -64,7 +65,7 @@ class Unpacker {
     }
     return pairs;
   }
-  /// All was there, and nothing else.
+  /// Returns true if all reads succeeded and consumed the entire input.
   [[nodiscard]] bool whole() const { return !broken_ && rest_.empty(); }
   [[nodiscard]] bool is_broken() const { return broken_; }
 

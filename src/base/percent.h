@@ -6,14 +6,14 @@
 
 namespace godwit {
 
-/// Percent-encodes (RFC 3986, 2.1) all but letters, digits and what `keep` has.
+/// Percent-encodes (RFC 3986, 2.1) everything except letters, digits and the characters in `keep`.
 [[nodiscard]] std::string percent_encode(std::string_view text, std::string_view keep);
 
-/// What a '+' stands for: in forms, and what is written like them, for a space.
+/// How to decode '+'. In form encoding, '+' means a space.
 enum class Plus : std::uint8_t { itself, space };
 
-/// Takes the escapes out of `text`, in place. False for a '%' that begins none: then `text` is of
-/// no use any more.
+/// Decodes percent escapes in place. Returns false on a malformed escape, leaving `text`
+/// unspecified.
 [[nodiscard]] bool percent_decode(std::string& text, Plus plus = Plus::itself);
 
 }  // namespace godwit

@@ -8,7 +8,7 @@
 #include "godwit/types.h"
 #include "godwit/verification.h"
 
-/// The enums of include/godwit, whose headers need no Boost, for enum_names.h.
+/// Describes the enums of include/godwit for enum_names.h, keeping Boost out of the public headers.
 namespace godwit {
 
 BOOST_DESCRIBE_ENUM(Topology, primary_replica, multi_primary, leaderless)

@@ -8,8 +8,8 @@
 
 namespace godwit {
 
-/// `return fail(Code::invalid_argument, "part size is 0");` Cold, so that the compiler moves what
-/// leads to it out of the way of the code that succeeds.
+/// Builds an error result: `return fail(Code::invalid_argument, "part size is 0");`
+/// Marked cold so that the compiler moves error paths out of the hot code.
 template <class... Args>
 [[nodiscard, gnu::cold]] std::unexpected<Error> fail(Args&&... args) {
   return std::unexpected<Error>(std::in_place, std::forward<Args>(args)...);
@@ -18,7 +18,7 @@ template <class... Args>
   return std::unexpected<Error>(std::move(error));
 }
 
-/// The same of an error of any type, for the macros below.
+/// Like `fail`, for any error type. Used by the macros below.
 template <class E>
 [[nodiscard, gnu::cold]] std::unexpected<std::remove_cvref_t<E>> unexpected_of(E&& error) {
   return std::unexpected<std::remove_cvref_t<E>>(std::forward<E>(error));
@@ -29,8 +29,8 @@ template <class E>
 #define GODWIT_CONCAT_INNER(a, b) a##b
 #define GODWIT_CONCAT(a, b) GODWIT_CONCAT_INNER(a, b)
 
-/// `GODWIT_TRY(auto page, parse(text));` declares `page`, or returns the error of `parse`.
-/// The CO_ forms are the same inside a coroutine; `expression` then begins with co_await.
+/// `GODWIT_TRY(auto page, parse(text));` declares `page`, or returns the error from `parse`.
+/// Use the CO_ variants inside a coroutine, where `expression` may start with co_await.
 #define GODWIT_TRY_WITH(keyword, temporary, declaration, expression)             \
   auto temporary = (expression);                                                 \
   if (!temporary) keyword ::godwit::unexpected_of(std::move(temporary).error()); \
@@ -40,7 +40,7 @@ template <class E>
 #define GODWIT_CO_TRY(declaration, expression) \
   GODWIT_TRY_WITH(co_return, GODWIT_CONCAT(try_, __LINE__), declaration, expression)
 
-/// The same for a `Result<void>`, or when the value is not wanted.
+/// Like GODWIT_TRY, for a `Result<void>` or when the value is not needed.
 #define GODWIT_CHECK_WITH(keyword, temporary, expression) \
   if (auto temporary = (expression); !temporary)          \
   keyword ::godwit::unexpected_of(std::move(temporary).error())

@@ -7,12 +7,12 @@
 
 namespace godwit {
 
-/// The candidate that `word` was most likely meant to be, or nothing when none is near
-/// (optimal string alignment distance, at most a third of the word and at least one).
+/// Returns the candidate closest to `word`, or nullopt if none is close enough. The maximum edit
+/// distance (optimal string alignment) is a third of the word's length, but at least 1.
 [[nodiscard]] std::optional<std::string> nearest(std::string_view word,
                                                  std::span<const std::string> candidates);
 
-/// "did you mean 'endpoint'?", or, when nothing is near, "known: a, b, c".
+/// Returns a hint: "did you mean 'endpoint'?", or "known: a, b, c" if no candidate is close.
 [[nodiscard]] std::string suggest(std::string_view word, std::span<const std::string> candidates);
 
 }  // namespace godwit

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-/// Small steps with ASCII text, as protocols have it. No locale counts.
+/// Locale-independent helpers for the ASCII text of protocols.
 namespace godwit {
 
 [[nodiscard]] constexpr char lower(char c) {
@@ -22,21 +22,22 @@ namespace godwit {
   return std::ranges::equal(a, b, [](char x, char y) { return lower(x) == lower(y); });
 }
 
-/// Without the spaces and tabs around it.
+/// Strips leading and trailing spaces and tabs.
 [[nodiscard]] constexpr std::string_view trim(std::string_view text) {
   while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
   while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
   return text;
 }
 
-/// What `text` has before its first `end`, or all of it. Takes that off `text`, and the `end` too.
+/// Removes and returns the part of `text` before the first `end`, or all of `text` if there is no
+/// `end`. The delimiter is removed too.
 [[nodiscard]] constexpr std::string_view take_until(std::string_view& text, char end) {
   const std::string_view taken = text.substr(0, text.find(end));
   text.remove_prefix(std::min(text.size(), taken.size() + 1));
   return taken;
 }
 
-/// The pieces that `take_until` takes: "a,,b," has "a", "" and "b".
+/// Splits `text` at each `between`, dropping a final empty piece: "a,,b," yields "a", "" and "b".
 [[nodiscard]] inline std::vector<std::string_view> split(std::string_view text, char between) {
   std::vector<std::string_view> pieces;
   pieces.reserve(static_cast<std::size_t>(std::ranges::count(text, between)) + 1);

@@ -7,11 +7,11 @@
 
 namespace godwit {
 
-/// `pattern`, with a time in UTC in place of %Y, %m, %d, %H, %M, %S, %a and %b, as `strftime` has
-/// them in the locale "C", and of %f, its milliseconds.
+/// Formats `time` in UTC. Supports %Y, %m, %d, %H, %M, %S, %a and %b like `strftime` in the "C"
+/// locale, and %f for milliseconds.
 [[nodiscard]] std::string format_time(std::string_view pattern, WallTime time);
 
-/// "2026-11-21T05:31:10.123Z"
+/// Formats `time` as RFC 3339, for example "2026-11-21T05:31:10.123Z".
 [[nodiscard]] std::string timestamp(WallTime time);
 
 }  // namespace godwit

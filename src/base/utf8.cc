@@ -5,7 +5,8 @@
 namespace godwit {
 namespace {
 
-/// The length of the UTF-8 sequence at the start of `text`, 0 when it is none.
+/// Returns the length of the UTF-8 sequence at the start of `text`, or 0 if the sequence is
+/// invalid.
 std::size_t sequence(std::string_view text) {
   const auto byte = [text](std::size_t i) { return static_cast<unsigned char>(text[i]); };
   const unsigned first = byte(0);
