@@ -5,13 +5,13 @@
 namespace godwit {
 namespace {
 
-// Most bodies that are read whole are small: answers, records, small objects.
+// Most bodies that are read whole are small: responses, records, small objects.
 constexpr std::size_t kReadAllFirst = 4 * kKiB;
 constexpr std::size_t kReadAllStep = 64 * kKiB;
 
 std::size_t take(ByteSpan from, std::size_t& position, MutableByteSpan into) {
   const std::size_t count = std::min(into.size(), from.size() - position);
-  // Not ranges::copy: in libstdc++ 12 that goes byte by byte.
+  // Avoid ranges::copy, which copies byte by byte in libstdc++ 12.
   std::copy_n(from.subspan(position).begin(), count, into.begin());
   position += count;
   return count;
@@ -52,7 +52,7 @@ Task<std::string> read_all(Body& body, Bytes most) {
       co_return fail(Code::limit_exceeded, "a body is larger than " + format_bytes(most));
     }
   }
-  // Who keeps a small body for long must not keep the room that reading it took.
+  // Release the spare capacity, because callers may keep a small body for a long time.
   all.shrink_to_fit();
   co_return all;
 }

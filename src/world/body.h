@@ -9,25 +9,25 @@
 
 namespace godwit {
 
-/// A stream of bytes that is pulled: the reader's pace is the writer's (backpressure).
+/// A pull-based byte stream. The reader sets the pace (backpressure) and owns the buffer.
 ///
-/// Ownership: whoever reads owns the buffer. A body is read by one coroutine at a time, to its
-/// end or not at all further; destroying it early is allowed and frees what is behind it.
+/// Only one coroutine may read at a time. A body may be destroyed before its end, which releases
+/// the underlying resources.
 class Body {
  public:
   virtual ~Body() = default;
 
-  /// Puts up to `into.size()` (> 0) bytes into `into` and says how many; 0 is the end.
-  /// Failure: what the source failed with; `corrupted` if it ended before its announced length.
-  /// After a failure the body is of no more use, unless `rewind` succeeds.
+  /// Reads up to `into.size()` (> 0) bytes and returns the count, or 0 at the end of the stream.
+  /// Errors: the source's error; `corrupted` if the source ended before its declared length. After
+  /// an error the body is unusable unless `rewind` succeeds.
   [[nodiscard]] virtual Task<std::size_t> read(MutableByteSpan into) = 0;
 
-  /// Back to the first byte, so that the same body can be sent again.
-  /// Failure: unsupported (most streams cannot).
+  /// Seeks to the first byte so that the body can be sent again.
+  /// Errors: unsupported (the default; most streams cannot rewind).
   [[nodiscard]] virtual Result<void> rewind();
 };
 
-/// A body over bytes in memory that it owns. Can be rewound.
+/// A rewindable body that owns its bytes.
 class MemoryBody final : public Body {
  public:
   explicit MemoryBody(std::string bytes) : bytes_(std::move(bytes)) {}
@@ -39,7 +39,7 @@ class MemoryBody final : public Body {
   std::size_t position_ = 0;
 };
 
-/// A body over bytes that someone else owns and keeps until the body is gone. Can be rewound.
+/// A rewindable body over borrowed bytes, which must outlive the body.
 class ViewBody final : public Body {
  public:
   explicit ViewBody(ByteSpan bytes) : bytes_(bytes) {}
@@ -51,14 +51,14 @@ class ViewBody final : public Body {
   std::size_t position_ = 0;
 };
 
-/// Reads all of `body`. Failure: limit_exceeded past `most` bytes; what the body failed with.
+/// Reads all of `body`. Errors: limit_exceeded above `most` bytes; the body's own error.
 [[nodiscard]] Task<std::string> read_all(Body& body, Bytes most);
 
-/// Reads on after `begun`, up to `most` bytes in all: fewer only at the end of the body. Memory
-/// grows with what arrives, so that a slow body holds little.
+/// Appends to `begun` until it holds `most` bytes or the body ends. The buffer grows as data
+/// arrives, so a slow body uses little memory.
 [[nodiscard]] Task<std::string> read_up_to(Body& body, std::string begun, Bytes most);
 
-/// Fills `into` as far as the body reaches, and says how far: short only at the end of the body.
+/// Fills `into` and returns the byte count, which is short only at the end of the body.
 [[nodiscard]] Task<std::size_t> read_full(Body& body, MutableByteSpan into);
 
 }  // namespace godwit

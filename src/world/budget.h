@@ -9,22 +9,22 @@
 
 namespace godwit {
 
-/// How long a call waits for its turn, and how often it looks for it.
+/// Maximum wait for a shared resource, and the polling interval during the wait.
 inline constexpr Duration kLongestTurn = std::chrono::seconds(10);
 inline constexpr Duration kLookForTurn = std::chrono::milliseconds(10);
 
-/// The answer to a call whose turn has not come in time.
+/// Returns the retryable `throttled` error for a call that waited too long for a resource.
 [[nodiscard]] inline std::unexpected<Error> too_busy(std::string why) {
   return fail(Error(Code::throttled, std::move(why))
                   .with(Retry::later)
                   .with_retry_after(std::chrono::seconds(1)));
 }
 
-/// What bodies share: memory, or connections.
-/// Concurrency: the World's executor.
+/// Limits a resource that transfers share, such as memory or connections.
+/// Use only on the World's executor.
 class Budget {
  public:
-  /// A part of it; gives it back.
+  /// A reservation, released on destruction.
   class Share {
    public:
     Share(Budget& budget, Bytes size) : budget_(budget), size_(size) {}
@@ -36,14 +36,15 @@ class Budget {
     Bytes size_;
   };
 
-  /// Null unless there is so much left of `most`. The first always gets its share.
+  /// Reserves `size` units, or returns null if total use would exceed `most`. Always succeeds when
+  /// nothing is reserved.
   [[nodiscard]] std::unique_ptr<Share> take_now(Bytes size, Bytes most) {
     if (used_ > 0 && used_ + size > most) return nullptr;
     used_ += size;
     return std::make_unique<Share>(*this, size);
   }
-  /// Waits until there is so much left; who wants less may come first.
-  /// Failure: throttled when there is none within kLongestTurn.
+  /// Like `take_now`, but waits for capacity. Not FIFO: smaller requests may overtake larger ones.
+  /// Errors: throttled after `kLongestTurn`.
   [[nodiscard]] Task<std::unique_ptr<Share>> take(World& world, Bytes size, Bytes most) {
     const Context patient = Context(world).with_timeout(kLongestTurn);
     while (true) {

@@ -29,7 +29,7 @@ struct CancelToken::State {
     node->state.reset();
   }
 
-  // A listener may unregister itself or others, so the list is taken from the front each time.
+  // A listener may unregister any listener, so always restart from the head of the list.
   void cancel() {
     if (std::exchange(cancelled, true)) return;
     while (first != nullptr) {

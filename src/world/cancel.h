@@ -7,7 +7,7 @@ namespace godwit {
 
 class CancelToken;
 
-/// A place in a token's list of listeners; leaves the list when it is destroyed.
+/// Keeps a cancellation listener registered. Destruction unregisters the listener.
 class CancelRegistration {
  public:
   CancelRegistration();
@@ -21,15 +21,15 @@ class CancelRegistration {
   std::unique_ptr<Node> node_;
 };
 
-/// Tells whoever holds it that the work is no longer wanted.
+/// Signals that an operation has been cancelled. A default-constructed token is never cancelled.
 ///
-/// A default-made token can never be cancelled. Concurrency: tokens of one source belong to one
-/// executor; a signal handler or another thread posts there first.
+/// All tokens of a source belong to one executor. Signal handlers and other threads must post to
+/// that executor.
 class CancelToken {
  public:
   CancelToken() = default;
   [[nodiscard]] bool cancelled() const;
-  /// Calls `listener` once, from within `CancelSource::cancel()`; at once if that has happened.
+  /// Calls `listener` once from `CancelSource::cancel()`, or immediately if already cancelled.
   [[nodiscard]] CancelRegistration on_cancel(std::move_only_function<void()> listener) const;
 
  private:
@@ -39,18 +39,18 @@ class CancelToken {
   std::shared_ptr<State> state_;
 };
 
-/// The other end: one owner says stop.
+/// Creates and cancels a `CancelToken`.
 class CancelSource {
  public:
   CancelSource();
-  /// Is also cancelled when `parent` is.
+  /// Creates a source that is also cancelled when `parent` is.
   explicit CancelSource(const CancelToken& parent);
   CancelSource(CancelSource&&) noexcept = default;
   CancelSource& operator=(CancelSource&&) noexcept = default;
   ~CancelSource() = default;
 
   [[nodiscard]] const CancelToken& token() const { return token_; }
-  /// Idempotent. Listeners run in the order of their registration, before this returns.
+  /// Cancels the token and runs the listeners synchronously, in registration order. Idempotent.
   void cancel();
 
  private:

@@ -9,17 +9,17 @@
 
 namespace godwit {
 
-/// A bound on retries over a whole run, so that an outage does not multiply the load: each
-/// success earns a fraction of a retry, each retry spends one.
+/// Limits the retries of a whole run, so that an outage does not multiply the load. Each success
+/// earns a fraction of a retry, and each retry spends one.
 class RetryBudget {
  public:
   static constexpr double kLargest = 500;
   static constexpr double kEarnedPerSuccess = 0.1;
 
-  /// 0: no retry at all, for callers who try again themselves.
+  /// `largest` is the initial and maximum balance. Use 0 for callers that do their own retries.
   explicit RetryBudget(double largest = kLargest) : largest_(largest), left_(largest) {}
 
-  /// True, and one less, when a retry is left.
+  /// Consumes one retry. Returns false if the budget is exhausted.
   [[nodiscard]] bool spend() {
     if (left_ < 1) return false;
     left_ -= 1;
@@ -35,9 +35,9 @@ class RetryBudget {
   double left_;
 };
 
-/// What travels down the call tree with every operation: until when, whether still wanted, how
-/// many retries are left, and for which request, so that one search of the logs finds all that was
-/// done for it. Copy it to change it: a child's deadline is never later than its parent's.
+/// The state passed down with every operation: deadline, cancellation token, retry budget and the
+/// request ID for the logs. The `with_` methods return modified copies. A copy's deadline is never
+/// later than the original's.
 class Context {
  public:
   explicit Context(World& world) : world_(&world) {}
@@ -46,7 +46,7 @@ class Context {
   [[nodiscard]] MonoTime deadline() const { return deadline_; }
   [[nodiscard]] const CancelToken& cancel() const { return cancel_; }
   [[nodiscard]] RetryBudget* retry_budget() const { return retry_budget_.get(); }
-  /// That of the caller, "job-7", or what works by itself: "deliver:nyc3"; empty: nobody said.
+  /// Returns the ID of the request or background task ("job-7", "deliver:nyc3"), or "" if unset.
   [[nodiscard]] std::string_view request_id() const {
     return request_id_ ? std::string_view(*request_id_) : std::string_view();
   }
@@ -55,12 +55,12 @@ class Context {
   [[nodiscard]] Context with_timeout(Duration timeout) const;
   [[nodiscard]] Context with_cancel(CancelToken cancel) const;
   [[nodiscard]] Context with_retry_budget(std::shared_ptr<RetryBudget> budget) const;
-  /// Empty: as it is.
+  /// Returns a copy with the request ID `id`. An empty `id` keeps the current ID.
   [[nodiscard]] Context with_request_id(std::string id) const;
 
-  /// cancelled or timed_out when this work should stop, else success.
+  /// Fails with cancelled or timed_out if the operation should stop.
   [[nodiscard]] Result<void> check() const;
-  /// Sleeps; ends early with cancelled, or with timed_out if the deadline would pass first.
+  /// Sleeps for `duration`. Fails early with cancelled, or timed_out if the deadline comes first.
   [[nodiscard]] Task<void> sleep(Duration duration) const;
 
  private:
@@ -71,12 +71,11 @@ class Context {
   std::shared_ptr<const std::string> request_id_;
 };
 
-/// How long until the clock is at a multiple of `interval`. Whatever in a process looks after
-/// something now and then sleeps so: all of it wakes at the same moments, so that one that idles
-/// wakes seldom, and what one look has brought into the caches serves the others.
+/// Returns the time until the clock reaches the next multiple of `interval`. Periodic tasks use
+/// this to wake together, so that an idle process wakes rarely and the tasks share warm caches.
 [[nodiscard]] Duration until_next(World& world, Duration interval);
 
-/// A context that ends also when something else is cancelled. Stays where it was made.
+/// Provides a context that is cancelled when either `context` or `other` is. Not movable.
 class CancelScope {
  public:
   CancelScope(const Context& context, const CancelToken& other)

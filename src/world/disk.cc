@@ -52,7 +52,7 @@ Result<std::optional<std::string>> read_secret_if_there(Disk& disk, const std::s
   GODWIT_TRY(auto text, read_file_if_there(disk, path, most));
   if (!text) return text;
   GODWIT_TRY(const FileStat stat, disk.stat(path));
-  // A service may read, by its group, what belongs to root.
+  // Allow group read, so that a service can read a file owned by root.
   constexpr std::uint32_t kNobodyElse = 037U;
   if ((stat.permissions.mode & kNobodyElse) == 0) return text;
   return fail(Error(Code::invalid_argument, path + " can be read by others than its owner")
@@ -62,7 +62,7 @@ Result<std::optional<std::string>> read_secret_if_there(Disk& disk, const std::s
 Result<std::unique_ptr<File>> replace_file(Disk& disk, const std::string& path, ByteSpan bytes,
                                            Access access) {
   const std::string fresh = path + ".new";
-  // A crash may have left one; it was never looked at.
+  // Remove any temporary file left by a crash. Such a file is never read.
   (void)disk.remove_file(fresh);
   const OpenMode mode = access == Access::shared ? OpenMode::write_new : OpenMode::write_private;
   GODWIT_TRY(std::unique_ptr<File> file, disk.open(fresh, mode));

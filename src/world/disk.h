@@ -19,21 +19,21 @@ struct FileStat {
   FileType type = FileType::other;
   Bytes size = 0;
   WallTime modified{};
-  /// When anything of it was changed last, its name included, by the clock of the file system:
-  /// nobody sets it. A power loss takes it only with the name.
+  /// The ctime: when the file's contents, metadata or name last changed, by the file system's
+  /// clock. Cannot be set. A power loss can revert it only together with the name.
   WallTime changed{};
-  std::uint64_t device = 0;  ///< with `inode`: the identity of the file
+  std::uint64_t device = 0;  ///< `device` and `inode` together identify the file
   std::uint64_t inode = 0;
   Permissions permissions{};
 };
 
-/// What a listing wants to know of a file.
+/// The information that a listing needs about a file.
 struct FileFacts {
   FileStat stat;
-  std::optional<std::string> attribute;  ///< nothing when absent, or only for other users
+  std::optional<std::string> attribute;  ///< nullopt if absent or not readable by this user
 };
 
-/// A directory, and facts of entries that were asked for, one answer for each, in order.
+/// The result of `Disk::inspect`: the directory's stat and one result per requested name, in order.
 struct Inspection {
   FileStat directory;
   std::vector<Result<FileFacts>> entries;
@@ -46,170 +46,170 @@ struct DirectoryEntry {
 
 enum class OpenMode : std::uint8_t {
   read,
-  write_new,       ///< creates; fails with precondition_failed if it is there
-  write_private,   ///< the same, and nobody but the owner may read it, whatever the umask
-  write_existing,  ///< for writing at offsets; fails with not_found
+  write_new,  ///< creates the file; precondition_failed if the file exists
+  write_private,  ///< like `write_new`, but owner-only regardless of the umask
+  write_existing,  ///< opens for writing at offsets; not_found if the file is missing
 };
 
 enum class OnExisting : std::uint8_t { replace, fail };
 
-/// An open file. All calls block: make them on the blocking pool.
-/// Concurrency: reads and writes at different offsets may run side by side.
-/// Failure: no_space, permission_denied, not_found, unavailable (I/O error), with the path.
+/// An open file. All calls block, so make them on the blocking pool. Reads and writes at different
+/// offsets may run concurrently.
+/// Errors include the path: no_space, permission_denied, not_found, unavailable (I/O error).
 class File {
  public:
-  virtual ~File() = default;  ///< closes; what was not synced may be lost in a crash
+  virtual ~File() = default;  ///< closes the file; a crash may lose unsynced data
 
   [[nodiscard]] virtual Result<std::size_t> read_at(Bytes offset, MutableByteSpan into) = 0;
   /// Writes all of `bytes`.
   [[nodiscard]] virtual Result<void> write_at(Bytes offset, ByteSpan bytes) = 0;
-  /// Contents, size, attributes and time are on stable storage when this returns (fsync).
-  /// The file's name is not: see Disk::sync_directory.
+  /// Makes contents, size, attributes and times durable (fsync). The directory entry needs
+  /// `Disk::sync_directory`.
   [[nodiscard]] virtual Result<void> sync() = 0;
   [[nodiscard]] virtual Result<void> truncate(Bytes size) = 0;
   [[nodiscard]] virtual Result<FileStat> stat() = 0;
-  /// Copies inside the kernel where it can (reflink, copy_file_range), else through memory.
+  /// Copies a range to the same offset in this file, preserving holes. Copies inside the kernel if
+  /// possible (reflink, copy_file_range), otherwise through memory.
   [[nodiscard]] virtual Result<void> copy_from(File& source, Bytes offset, Bytes count) = 0;
-  /// The same to another offset. Holes are copied as zeros.
+  /// Like `copy_from`, but writes at offset `to` and copies holes as zeros.
   [[nodiscard]] virtual Result<void> copy_range(File& source, ByteRange range, Bytes to) = 0;
-  /// Extended attribute; absent is nullopt; `unsupported` where the file system has none, or has
-  /// no room for it.
+  /// Get and set an extended attribute. An absent attribute is nullopt.
+  /// Errors: unsupported if the file system has no extended attributes or the value does not fit.
   [[nodiscard]] virtual Result<std::optional<std::string>> attribute(const std::string& name) = 0;
   [[nodiscard]] virtual Result<void> set_attribute(const std::string& name,
                                                    const std::string& value) = 0;
   [[nodiscard]] virtual Result<void> set_modified(WallTime modified) = 0;
-  /// Also of a directory that was opened for reading. An owner or a group that this process may not
-  /// give stays what it is; a group that stays gets no more than everybody. Fine where the file
-  /// system has no permissions.
+  /// Sets mode, owner and group; also works on a directory opened for reading. Skips an owner or
+  /// group that this process may not assign. A skipped group gets no more access than other users.
+  /// Succeeds on file systems without permissions.
   [[nodiscard]] virtual Result<void> set_permissions(const Permissions& wanted) = 0;
 };
 
-/// Of an extended attribute: Linux takes no more (XATTR_SIZE_MAX).
+/// Maximum size of an extended attribute on Linux (XATTR_SIZE_MAX).
 inline constexpr std::size_t kLargestAttribute = 64 * kKiB;
 
-/// How much a file system holds.
+/// Free and total space of a file system.
 struct DiskSpace {
-  Bytes free = 0;  ///< for us
+  Bytes free = 0;  ///< available to unprivileged users
   Bytes total = 0;
 };
 
-/// Who may look into a directory or a file that is made.
+/// Access rights of a new file or directory.
 enum class Access : std::uint8_t {
-  shared,      ///< as the process's umask says
-  owner_only,  ///< nobody else, whatever the umask
+  shared,  ///< determined by the umask
+  owner_only,  ///< regardless of the umask
 };
 
-/// Whether a symbolic link leads where it points to, or nowhere.
+/// Whether to follow symbolic links.
 enum class Links : std::uint8_t { follow, refuse };
 
 class Root;
 
-/// The file system of a World. All calls block. Paths are absolute.
-/// In a simulation: in memory, with crashes that lose what was not synced, and typed faults.
-/// Failure: not_found also when something on the way is no directory; the codes of `File`.
+/// The file system of a World. All calls block. Paths are absolute. The simulated version is in
+/// memory, injects faults and loses unsynced data in a crash.
+/// Errors: the codes of `File`; not_found also if a path component is not a directory.
 class Disk {
  public:
   virtual ~Disk() = default;
 
-  /// The same file system, on which no symbolic link is followed, neither at the end of a path nor
-  /// on its way: a path cannot lead out of the directory that it names. A link on the way counts
-  /// as no directory; at the end it has its own stat, and cannot be opened.
+  /// Returns a view of the file system that never follows symbolic links, so a path cannot escape
+  /// its directory. A link in the middle of a path counts as a non-directory. A link in the last
+  /// component can be passed to `stat` but not opened.
   [[nodiscard]] virtual Disk& without_links() { return *this; }
-  /// `path` with the links on its way resolved; elements that are not there stay as they are.
+  /// Resolves the symbolic links in `path`. Components that do not exist are left unchanged.
   [[nodiscard]] virtual std::string resolve(const std::string& path) { return path; }
-  /// What lies below a directory that may become another one from one moment to the next. Reads
-  /// nothing yet. Lives no longer than the disk.
+  /// Returns a `Root` for `directory`, without any I/O. The result must not outlive the disk.
   [[nodiscard]] virtual std::unique_ptr<Root> root(const std::string& directory, Links links);
 
   [[nodiscard]] virtual Result<std::unique_ptr<File>> open(const std::string& path,
                                                            OpenMode mode) = 0;
-  /// A new file in `directory` that has no name and is gone with this, unless `link` gives it one
-  /// (O_TMPFILE). Failure: not_found; unsupported where the file system has none.
+  /// Creates an anonymous file in `directory` (O_TMPFILE). The file disappears when closed, unless
+  /// `link` names it. Errors: not_found; unsupported if the file system has no O_TMPFILE.
   [[nodiscard]] virtual Result<std::unique_ptr<File>> open_unnamed(
       const std::string& directory) = 0;
-  /// Gives a file that has no name yet, of this disk, the name `path`, atomically.
-  /// Failure: precondition_failed when it is there; not_found; unsupported.
+  /// Atomically gives the name `path` to a file from this disk's `open_unnamed`.
+  /// Errors: precondition_failed if `path` exists; not_found; unsupported.
   [[nodiscard]] virtual Result<void> link(File& file, const std::string& path) = 0;
   [[nodiscard]] virtual Result<FileStat> stat(const std::string& path) = 0;
-  /// All entries but "." and "..", in no order.
+  /// Returns all entries except "." and "..", unordered.
   [[nodiscard]] virtual Result<std::vector<DirectoryEntry>> list(const std::string& directory) = 0;
-  /// The facts of many entries of one directory, for much less than a `stat` and an `attribute`
-  /// each. `attribute` is read of regular files only.
+  /// Returns the stat and, for regular files, the extended attribute `attribute` of several entries
+  /// in one directory. Much cheaper than separate calls per entry.
   [[nodiscard]] virtual Result<Inspection> inspect(const std::string& directory,
                                                    std::span<const std::string> names,
                                                    const std::string& attribute) = 0;
-  /// With its parents; fine if it is there. `access` is that of the last element.
-  /// Failure: precondition_failed when something else is in its place, or in that of a parent.
+  /// Creates a directory and its parents; succeeds if it exists. `access` applies only to the last
+  /// component. Errors: precondition_failed if a component exists but is not a directory.
   [[nodiscard]] virtual Result<void> make_directory(const std::string& path, Access access) = 0;
-  /// Takes from all but the owner what they may do with a directory, or see of it.
+  /// Removes all group and other permissions from a directory.
   [[nodiscard]] virtual Result<void> close_to_others(const std::string& /*directory*/) {
     return {};
   }
-  /// Atomic. `OnExisting::fail` → precondition_failed when `to` is there. `unsupported` when `to`
-  /// is on another file system.
+  /// Renames atomically. Errors: precondition_failed if `to` exists under `OnExisting::fail`;
+  /// unsupported if `to` is on another file system.
   [[nodiscard]] virtual Result<void> rename(const std::string& from, const std::string& to,
                                             OnExisting on_existing) = 0;
   [[nodiscard]] virtual Result<void> remove_file(const std::string& path) = 0;
-  /// precondition_failed if it is not empty.
+  /// Removes an empty directory. Errors: precondition_failed if the directory is not empty.
   [[nodiscard]] virtual Result<void> remove_directory(const std::string& path) = 0;
-  /// Names in `directory` are on stable storage when this returns (fsync of the directory).
+  /// Makes the entries of `directory` durable (fsync of the directory).
   [[nodiscard]] virtual Result<void> sync_directory(const std::string& directory) = 0;
-  /// All that was written before to the file system that holds `path` is on stable storage
-  /// (syncfs): one call in place of thousands of File::sync.
+  /// Makes all earlier writes to the file system of `path` durable (syncfs). One call replaces
+  /// thousands of `File::sync` calls.
   [[nodiscard]] virtual Result<void> sync_all(const std::string& path) = 0;
-  /// Of the file system that holds `path`.
+  /// Returns the free and total space of the file system that holds `path`.
   [[nodiscard]] virtual Result<DiskSpace> space(const std::string& path) {
     return fail(Code::unsupported, "nobody knows how much room there is for " + path);
   }
-  /// Takes an exclusive lock on a file (made if absent), held until the result is destroyed or
-  /// the process dies. Failure: precondition_failed when another holds it.
+  /// Locks a file exclusively, creating it if needed, until the result is destroyed or the process
+  /// exits. Errors: precondition_failed if the file is already locked.
   [[nodiscard]] virtual Result<std::shared_ptr<void>> lock(const std::string& path) = 0;
 };
 
-/// A directory whose path may lead to another one: its disk is mounted, or not; a copy was put in
-/// its place. Thread-safe.
+/// Guards against a path that starts to refer to a different directory, for example because a disk
+/// was unmounted or the directory was replaced by a copy. Thread-safe.
 class Root {
  public:
   virtual ~Root() = default;
-  /// Names the directory to which the path leads now: the same after a rename and back, or when its
-  /// disk is mounted again; another one for a copy, and for what lies beneath a mount. Blocks.
-  /// Failure: not_found.
+  /// Returns an identifier of the directory now at the path. The identifier survives renames and
+  /// remounts, but differs for a copy and for the directory under a mount point. Blocks.
+  /// Errors: not_found.
   [[nodiscard]] virtual Result<std::string> name() = 0;
-  /// From now on the calls of `disk` reach below that directory and below no other: they fail with
-  /// `unavailable` while the path leads elsewhere, or nowhere. "": whatever is there. In a
-  /// simulation, where directories stay what they are, nothing is refused.
+  /// Pins `disk()` to the directory identified by `name`: calls fail with `unavailable` while the
+  /// path refers to another directory or is missing. "" accepts any directory. Has no effect in a
+  /// simulation.
   virtual void bind(std::string name) = 0;
   [[nodiscard]] virtual Disk& disk() = 0;
 };
 
-/// All of a small file. Failure: those of `Disk::open` and reading; invalid_argument when it has
-/// more than `most` bytes: a part of a file is never taken for all of it.
+/// Reads a whole small file, never a truncated part.
+/// Errors: invalid_argument if the file exceeds `most` bytes; any error from opening or reading.
 [[nodiscard]] Result<std::string> read_file(Disk& disk, const std::string& path, Bytes most);
-/// The same, and nothing where there is no such file.
+/// Like `read_file`, but returns nullopt if the file does not exist.
 [[nodiscard]] Result<std::optional<std::string>> read_file_if_there(Disk& disk,
                                                                     const std::string& path,
                                                                     Bytes most);
-/// As `read_file_if_there`, of a secret. Failure also: invalid_argument when others than the owner
-/// can read it.
+/// Like `read_file_if_there`, but fails with invalid_argument if the mode gives access to other
+/// users. Read access for the group is allowed.
 [[nodiscard]] Result<std::optional<std::string>> read_secret_if_there(Disk& disk,
                                                                       const std::string& path,
                                                                       Bytes most);
 
-/// Makes `bytes` the whole of the file at `path`, durably: a crash leaves the old file or the new
-/// one. The directory must be there; its own name is its maker's to sync. Writes `path`.new first,
-/// so one at a time for each path. Returns the new file, open for writing.
-/// Failure: those of `Disk` and `File`; outcome unknown once the new file may have the name.
+/// Atomically and durably replaces the file at `path` with `bytes`, and returns the new file open
+/// for writing. The directory must exist; the caller syncs the directory's own entry. Writes
+/// `path`.new first, so calls for the same path must not overlap.
+/// Errors: any from `Disk` and `File`, with an unknown outcome once the rename has started.
 [[nodiscard]] Result<std::unique_ptr<File>> replace_file(Disk& disk, const std::string& path,
                                                          ByteSpan bytes,
                                                          Access access = Access::shared);
 
-/// Whether group or others may do anything with what has these permission bits.
+/// Returns true if `mode` grants any permission to the group or to other users.
 [[nodiscard]] constexpr bool is_open_to_others(std::uint32_t mode) { return (mode & 077U) != 0; }
 
-/// Makes the directory for what is nobody else's business, or closes it to others. One that is
-/// there, open and not empty is closed only if one of the `known` paths is there too: else it may
-/// be somebody else's, or the system's. Failure: permission_denied and precondition_failed, with
-/// what to do; those of `Disk`.
+/// Creates an owner-only directory, or restricts an existing directory to its owner. An existing
+/// non-empty directory is restricted only if one of the `known` paths exists, because it might
+/// otherwise belong to another program or to the system.
+/// Errors: permission_denied and precondition_failed, both with a hint; any from `Disk`.
 [[nodiscard]] Result<void> make_private_directory(Disk& disk, const std::string& path,
                                                   std::span<const std::string> known);
 

@@ -27,7 +27,7 @@ void KeyLocks::release(const std::string& key) {
     keys_.erase(found);
     return;
   }
-  // It is handed over: who comes before the next one has woken up waits behind.
+  // Hand the lock over directly, so that a new arrival cannot overtake the woken waiter.
   CancelSource* const next = found->second.front();
   found->second.pop_front();
   next->cancel();

@@ -9,13 +9,13 @@
 
 namespace godwit {
 
-/// One holder for each key at a time, in the order of arrival: however many want a key, each gets
-/// it. Concurrency: engine executor.
+/// Per-key exclusive locks, granted in FIFO order so that no waiter starves.
+/// Use only on the engine executor.
 class KeyLocks {
  public:
   explicit KeyLocks(World& world) : world_(world) {}
 
-  /// Held until it is destroyed, which must be before the locks are.
+  /// Releases the lock on destruction. Must not outlive the `KeyLocks`.
   class Held {
    public:
     Held(KeyLocks& locks, std::string key) : locks_(&locks), key_(std::move(key)) {}
@@ -31,7 +31,7 @@ class KeyLocks {
     std::string key_;
   };
 
-  /// Failure: cancelled, timed_out.
+  /// Waits for the lock on `key`. Errors: cancelled, timed_out.
   [[nodiscard]] Task<Held> acquire(const Context& context, const std::string& key);
   [[nodiscard]] bool held(const std::string& key) const { return keys_.contains(key); }
 
@@ -39,7 +39,8 @@ class KeyLocks {
   void release(const std::string& key);
 
   World& world_;
-  std::unordered_map<std::string, std::deque<CancelSource*>> keys_;  ///< who waits: its turn
+  /// The waiters for each locked key. Cancelling a waiter's source grants it the lock.
+  std::unordered_map<std::string, std::deque<CancelSource*>> keys_;
 };
 
 }  // namespace godwit

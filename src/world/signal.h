@@ -11,15 +11,15 @@
 
 namespace godwit {
 
-/// A condition variable for coroutines of one executor: wait in a loop that tests the condition.
-/// Concurrency: engine executor only, so there is no lost wake-up between the test and `wait`.
+/// A condition variable for coroutines. Call `wait` in a loop that tests the condition.
+/// Use only on the engine executor, which guarantees that no wake-up is lost between test and wait.
 class Signal {
  public:
   explicit Signal(asio::any_io_executor executor);
   Signal(Signal&&) = delete;
   ~Signal();
 
-  /// Returns after the next notify that reaches this waiter.
+  /// Suspends until `notify_one` or `notify_all` wakes this waiter.
   [[nodiscard]] asio::awaitable<void> wait();
   /// Wakes the waiter that has waited longest. The waiter runs later, not inside this call.
   void notify_one();
@@ -30,20 +30,19 @@ class Signal {
   std::deque<std::move_only_function<void()>> waiters_;
 };
 
-/// The owner of coroutines that run side by side: every spawn is joined.
-///
-/// Destroy it only after `join` has returned (asserted): nothing here is ever detached.
+/// Owns concurrent coroutines. Tasks are never detached: `join` must return before the group is
+/// destroyed (asserted).
 class TaskGroup {
  public:
   explicit TaskGroup(asio::any_io_executor executor);
   TaskGroup(TaskGroup&&) = delete;
   ~TaskGroup();
 
-  /// Starts `work` on the executor; called from there, `work` runs up to its first wait, or to its
-  /// end, inside this call. It must hold its arguments by value, or refer to what outlives `join`.
-  /// An exception that escapes it is a bug: it ends the process.
+  /// Starts `work` on the executor. If called on that executor, runs `work` inline until it first
+  /// suspends. `work` must own its arguments or refer only to data that outlives `join`. An
+  /// escaping exception terminates the process.
   void spawn(asio::awaitable<void> work);
-  /// Returns when all that was spawned, also meanwhile, has ended.
+  /// Waits for all tasks, including tasks spawned during the wait.
   [[nodiscard]] asio::awaitable<void> join();
   [[nodiscard]] std::size_t running() const { return running_; }
 

@@ -9,19 +9,19 @@ namespace godwit {
 
 enum class Ready : std::uint8_t { to_read, to_write };
 
-/// Waits for the socket of a client library that speaks its protocol itself, so that no thread
-/// waits for a server. The library keeps the socket and closes it, after this is gone.
-/// Concurrency: engine executor, one wait at a time.
+/// Waits asynchronously on the socket of a third-party client library, so that no thread blocks on
+/// a server. The library owns the socket and must close it only after the watch is destroyed.
+/// Use only on the engine executor, one wait at a time.
 class SocketWatch {
  public:
   SocketWatch(World& world, int socket) : socket_(world.executor(), socket) {}
   SocketWatch(SocketWatch&&) = delete;
   ~SocketWatch() { (void)socket_.release(); }
 
-  /// Returns when the socket can be read or written, or has failed: the library's next call tells.
-  /// Failure: timed_out, cancelled.
+  /// Waits until the socket is ready or has failed. The library's next call reports any failure.
+  /// Errors: timed_out, cancelled.
   [[nodiscard]] Task<void> wait(const Context& context, Ready ready);
-  /// The server has ended the connection. Cost: one system call.
+  /// Returns true if the server has closed the connection. Costs one system call.
   [[nodiscard]] bool is_closed();
 
  private:

@@ -8,8 +8,8 @@ namespace godwit {
 
 namespace asio = boost::asio;
 
-/// A coroutine that yields a value or an Error. Await it at once; spawn only named functions that
-/// take their arguments by value (see TaskGroup).
+/// A coroutine that returns a value or an Error. Await a task immediately. Spawn only named
+/// functions that take their arguments by value (see TaskGroup).
 template <class T>
 using Task = asio::awaitable<Result<T>>;
 

@@ -6,7 +6,7 @@
 
 namespace godwit {
 
-/// A clock that only moves forward. What deadlines and rates are measured by.
+/// The monotonic clock, used for deadlines and rates.
 struct MonoClock {
   using duration = Duration;
   using rep = duration::rep;

@@ -4,9 +4,8 @@
 
 namespace godwit {
 
-/// The moment `seconds` and `nanoseconds` after 1970. File systems and services know others than
-/// WallTime, which reaches from 1677 to 2262: those become its first or its last second, the same
-/// wherever they are met.
+/// Converts a Unix time to a WallTime. File systems and services can report times outside
+/// WallTime's range (1677 to 2262); such times are clamped to the first or last second.
 [[nodiscard]] constexpr WallTime wall_time(std::chrono::seconds seconds,
                                            std::chrono::nanoseconds nanoseconds) {
   constexpr auto kFirst = std::chrono::ceil<std::chrono::seconds>(Duration::min());

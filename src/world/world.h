@@ -25,37 +25,37 @@ namespace godwit {
 
 class Disk;
 
-/// Everything that makes two runs differ: time, chance, threads, disk, environment.
+/// The interface to all sources of nondeterminism: time, randomness, threads, disk, environment.
 ///
-/// The engine takes a World and touches none of these otherwise, so the same code runs on the
-/// machine (`world/real/`) and in a simulation from a seed (`world/sim/`). The network is the
-/// seam `http::Transport`.
-/// Concurrency: one World has one engine executor; all engine code runs there, one at a time, so
-/// it needs no locks. Only `run_blocking` work runs elsewhere.
+/// The engine reaches these only through a World, so the same code runs in production
+/// (`world/real/`) and in a seeded simulation (`world/sim/`). The network has its own interface,
+/// `http::Transport`.
+/// Each World has one engine executor. All engine code runs there serially and needs no locks. Only
+/// `run_blocking` work runs on other threads.
 class World {
  public:
   virtual ~World() = default;
 
   [[nodiscard]] virtual WallTime wall_now() = 0;
   [[nodiscard]] virtual MonoTime mono_now() = 0;
-  /// 64 uniform bits; from the seed in a simulation.
+  /// Returns 64 uniformly random bits, derived from the seed in a simulation.
   [[nodiscard]] virtual std::uint64_t random() = 0;
-  /// Fills `into` with bytes that nobody can guess and that no other process will draw: for salts
-  /// of keys. From the seed in a simulation.
+  /// Fills `into` with cryptographically secure random bytes, for example for key salts. Derived
+  /// from the seed in a simulation.
   virtual void fill_unguessable(std::span<std::byte> into) = 0;
   [[nodiscard]] virtual asio::any_io_executor executor() = 0;
-  /// Returns at `deadline`, or earlier with Code::cancelled.
+  /// Sleeps until `deadline`. Fails early with Code::cancelled.
   [[nodiscard]] virtual Task<void> sleep_until(MonoTime deadline, CancelToken cancel) = 0;
-  /// Runs `work` on the bounded blocking pool, in order of arrival as threads get free.
+  /// Queues `work` on the bounded blocking pool, in FIFO order.
   virtual void post_blocking(std::move_only_function<void()> work) = 0;
   [[nodiscard]] virtual Disk& disk() = 0;
   [[nodiscard]] virtual std::optional<std::string> environment(const std::string& name) = 0;
-  /// A rare path was taken, by its name. Simulations count these, to show that they get there.
+  /// Records that the named rare code path was taken. Simulations count marks to check coverage.
   virtual void mark(std::string_view /*path*/) {}
 };
 
-/// Runs `work` on the blocking pool and resumes the awaiting coroutine with what it returned.
-/// The engine goes on meanwhile. `work` is not interrupted by cancellation: keep it short.
+/// Runs `work` on the blocking pool and returns its result, without blocking the engine executor.
+/// Cancellation does not interrupt `work`, so keep the work short.
 template <class F>
 [[nodiscard]] asio::awaitable<std::invoke_result_t<F&>> run_blocking(World& world, F work) {
   using R = std::invoke_result_t<F&>;
@@ -65,7 +65,7 @@ template <class F>
     where->post_blocking([job = std::optional<F>(std::move(job)), handler = std::move(handler),
                           guard = std::move(guard)]() mutable {
       auto result = (*job)();
-      // What the work held is gone before anyone goes on.
+      // Destroy the job's captures before the caller resumes.
       job.reset();
       asio::post(guard.get_executor(),
                  [handler = std::move(handler), result = std::move(result)]() mutable {

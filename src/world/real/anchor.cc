@@ -10,8 +10,8 @@
 namespace godwit {
 namespace {
 
-/// By inode and time of birth, which a copy does not keep, and not by device, whose number may
-/// change when a disk is mounted again.
+/// Identifies a directory by inode and birth time, which a copy does not preserve. The device
+/// number is left out because a remount can change it.
 std::string name_of(int directory) {
   struct statx found{};
   const int told = ::statx(directory, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &found);

@@ -8,7 +8,7 @@
 
 namespace godwit {
 
-/// An open descriptor, closed with this.
+/// Owns a file descriptor and closes it on destruction.
 class Descriptor {
  public:
   Descriptor() = default;
@@ -22,20 +22,20 @@ class Descriptor {
   int number_ = -1;
 };
 
-/// A directory that paths may have to go through: see Root::bind. It is opened for each call and
-/// held no longer, so that its disk can be unmounted. Thread-safe.
+/// Implements `Root::bind`: resolves paths through a directory after verifying its identity. The
+/// directory is open only during each call, so that its disk can be unmounted. Thread-safe.
 class Anchor {
  public:
   explicit Anchor(std::string path) : path_(std::move(path)) {}
 
-  /// Where a path begins, for the ...at() calls.
+  /// A directory descriptor and a relative path, for the *at() system calls.
   struct Start {
     Descriptor held;
-    int at = -1;  ///< -1: the anchor is another directory by now; errno is ESTALE
+    int at = -1;  ///< -1, with errno ESTALE, if the directory is missing or was replaced
     std::string rest;
   };
   [[nodiscard]] Start start(const std::string& path) const;
-  /// Of the directory that is there now; "" with errno where there is none.
+  /// Returns the identifier of the directory now at the path, or "" with errno set on failure.
   [[nodiscard]] std::string name() const;
   void bind(std::string name);
 

@@ -29,12 +29,12 @@ void BlockingPool::post(Work work) {
       try {
         begin_worker();
       } catch (const std::system_error&) {
-        // No thread to be had: those that there are do it.
+        // No new thread could start. The existing threads will run the work.
         if (workers_.empty()) throw;
       }
     }
   }
-  // Not under the lock: it would wake only to wait for that.
+  // Notify outside the lock, or the worker would wake only to block on the mutex.
   if (chosen != nullptr) chosen->woken.notify_one();
 }
 

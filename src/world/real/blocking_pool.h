@@ -12,25 +12,24 @@
 
 namespace godwit {
 
-/// Threads for work that blocks. They are begun as work needs them, and of those that rest the one
-/// that worked last is woken: what comes one at a time is done by one thread, whose memory is warm.
-/// Concurrency: any thread, but for the destructor.
+/// A thread pool for blocking work. Threads start on demand. The most recently active idle thread
+/// is woken first, so sequential work stays on one thread with warm caches.
+/// Thread-safe, except for the destructor.
 class BlockingPool {
  public:
   using Work = std::move_only_function<void()>;
 
-  /// Failure of beginning the first thread is thrown; with fewer than `most` it makes do.
+  /// Throws if the first thread cannot start. Tolerates failures to start more, up to `most`.
   explicit BlockingPool(std::size_t most);
   BlockingPool(BlockingPool&&) = delete;
-  /// Does what waits, and joins.
+  /// Runs the queued work and joins the threads.
   ~BlockingPool();
 
-  /// Runs `work`, which must not throw, on one of the threads; in order of arrival as they get
-  /// free.
+  /// Queues `work`, which must not throw. Work starts in FIFO order.
   void post(Work work);
-  /// That live: never fewer than 1, nor more than `most`.
+  /// Returns the number of threads, between 1 and `most`.
   [[nodiscard]] std::size_t threads();
-  /// Of them, those that wait for work.
+  /// Returns the number of idle threads.
   [[nodiscard]] std::size_t resting();
 
  private:
@@ -47,8 +46,8 @@ class BlockingPool {
   std::mutex mutex_;
   bool ended_ = false;
   std::deque<Work> waiting_;
-  std::vector<Worker*> resting_;                  ///< who worked last is last
-  std::vector<std::unique_ptr<Worker>> workers_;  ///< last: they are joined before the rest goes
+  std::vector<Worker*> resting_;  ///< idle workers, most recently active last
+  std::vector<std::unique_ptr<Worker>> workers_;  ///< declared last, so destroyed first
 };
 
 }  // namespace godwit

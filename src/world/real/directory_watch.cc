@@ -65,7 +65,7 @@ bool DirectoryWatch::add(const std::string& path) {
   return true;
 }
 
-/// Watched first and listed then, so that nothing can come in between.
+/// Watches each directory before listing it, so that no new file is missed.
 void DirectoryWatch::add_tree(const std::string& path, Files files, Changes& changes) {
   std::vector<std::string> directories{path};
   while (!directories.empty()) {
@@ -92,7 +92,7 @@ void DirectoryWatch::read_directory(const std::string& path, Files files,
     }
     each.increment(error);
   }
-  // It changed while it was read.
+  // The directory changed during the listing.
   if (error) changes.rescan = true;
 }
 
@@ -133,7 +133,7 @@ Result<DirectoryWatch::Changes> DirectoryWatch::wait(Duration at_most) {
 void DirectoryWatch::take(const inotify_event& event, const std::string& name, Changes& changes) {
   if ((event.mask & IN_Q_OVERFLOW) != 0) {
     changes.rescan = true;
-    // Directories may have come of which nothing was told.
+    // The lost events may include new directories.
     add_tree("", Files::known, changes);
     return;
   }
@@ -156,7 +156,7 @@ void DirectoryWatch::take(const inotify_event& event, const std::string& name, C
     }
     return;
   }
-  // Who creates a file goes on to write it, and closes it. A link is whole at once.
+  // A newly created file is reported later, on close. A new hard link is already complete.
   const bool begun = (event.mask & IN_CREATE) != 0 && !was_linked(path);
   if (!begun) changes.paths.push_back(path);
 }

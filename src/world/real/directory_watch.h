@@ -12,33 +12,32 @@ struct inotify_event;
 
 namespace godwit {
 
-/// Tells of files below a directory that are written, moved or removed, by the kernel (inotify).
+/// Reports files that are written, moved or removed under a directory, using inotify.
 ///
-/// A file that is written is told of when its writer closes it, one that is linked at once. A
-/// directory that comes is told of file by file, whatever was put in it before we saw it; one that
-/// is moved away only by `rescan`, for nobody knows any more what was in it. Links are not
-/// followed. Concurrency: one thread at a time. Cost: one watch of the kernel, and its path, per
+/// A written file is reported when the writer closes it, and a hard link immediately. For a new
+/// directory, every file is reported, including files created before the watch was added. A
+/// directory that is moved away only sets `rescan`, because its former contents are unknown.
+/// Symbolic links are not followed. Not thread-safe. Uses one inotify watch and one stored path per
 /// directory.
 class DirectoryWatch {
  public:
-  /// What has happened since the last call.
+  /// The changes since the last call to `wait`.
   struct Changes {
     std::vector<std::string> paths;  ///< relative to the root
-    bool rescan = false;             ///< more has happened than could be told
-    bool gone = false;               ///< the root is no more: open another watch
+    bool rescan = false;  ///< `paths` is incomplete
+    bool gone = false;  ///< the root was removed or unmounted; open a new watch
   };
 
-  /// `own`: a directory at the root of which nothing is told.
-  /// Failure: not_found; unavailable where the kernel has no more watches to begin with; what the
-  /// system says.
+  /// Starts watching `root`, ignoring its subdirectory `own`.
+  /// Errors: not_found; unavailable if the inotify limits are exhausted; otherwise internal.
   [[nodiscard]] static Result<std::unique_ptr<DirectoryWatch>> open(std::string root,
                                                                     std::string own);
   DirectoryWatch(DirectoryWatch&&) = delete;
   ~DirectoryWatch();
 
-  /// Waits for something to happen, at most so long. Failure: what the system says.
+  /// Waits up to `at_most` for changes.
   [[nodiscard]] Result<Changes> wait(Duration at_most);
-  /// False once the kernel had no watch left for a directory: what happens there is not told.
+  /// Returns false once the inotify watch limit has left some directory unwatched.
   [[nodiscard]] bool sees_all() const { return sees_all_; }
 
  private:
@@ -58,8 +57,8 @@ class DirectoryWatch {
   std::string root_;
   std::string own_;
   bool sees_all_ = true;
-  std::map<int, std::string> paths_;    // of the watched directories; "" is the root
-  std::map<std::string, int> watches_;  // the same the other way round
+  std::map<int, std::string> paths_;  // watch descriptor to directory; "" is the root
+  std::map<std::string, int> watches_;  // inverse of `paths_`
 };
 
 }  // namespace godwit

@@ -8,16 +8,16 @@
 
 namespace godwit {
 
-/// Concurrency: any thread.
+/// An Asio event loop with its own thread, which several worlds can share. Thread-safe.
 class EventLoop {
  public:
   EventLoop();
   EventLoop(EventLoop&&) = delete;
-  /// The worlds that had it are gone. Not from within it.
+  /// Requires that all worlds using the loop are destroyed. Must not run on the loop's thread.
   ~EventLoop();
 
   [[nodiscard]] boost::asio::io_context& io() { return io_; }
-  /// Whether the caller is its thread.
+  /// Returns true if called on the loop's thread.
   [[nodiscard]] bool is_this() const { return thread_.is_this(); }
 
  private:

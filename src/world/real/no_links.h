@@ -6,12 +6,12 @@
 
 namespace godwit {
 
-/// As openat(2), but no symbolic link is followed, neither in the last element
-/// nor on the way there, whatever others do to the tree meanwhile: a link gives ELOOP or ENOTDIR.
-/// -1 and errno on failure. `mode` counts only when `flags` has O_CREAT.
+/// Like openat(2), but follows no symbolic link in any path component, even if the tree changes
+/// concurrently. A link fails with ELOOP or ENOTDIR. Returns -1 and sets errno on failure. `mode`
+/// applies only with O_CREAT.
 [[nodiscard]] int open_without_links(int at, const std::string& path, int flags, mode_t mode = 0);
 
-/// The same on kernels before 5.6, which lack openat2(2): element by element.
+/// Fallback for kernels before 5.6, which have no openat2(2): opens one component at a time.
 [[nodiscard]] int open_by_steps(int at, const std::string& path, int flags, mode_t mode = 0);
 
 }  // namespace godwit

@@ -52,8 +52,8 @@ Code code_of(int number) {
 constexpr std::uint32_t kPrivateFile = 0600;
 constexpr int kUnnamed = O_TMPFILE | O_RDWR;
 
-/// As `open`. Where the directory has been removed since its name was looked up ext4 says EPERM:
-/// ENOENT here.
+/// Opens an O_TMPFILE file in `directory`. Maps the EPERM that ext4 returns for a removed directory
+/// to ENOENT.
 int open_unnamed_in(int directory) {
   const int opened = ::openat(directory, ".", kUnnamed | O_CLOEXEC, 0666);
   if (opened >= 0 || errno != EPERM) return opened;
@@ -63,7 +63,7 @@ int open_unnamed_in(int directory) {
   return -1;
 }
 
-/// The error of the call that just failed.
+/// Converts the current errno to an Error.
 std::unexpected<Error> failed(std::string_view what, const std::string& path) {
   const int number = errno;
   if (number == ESTALE) {
@@ -80,7 +80,7 @@ std::unexpected<Error> failed(std::string_view what, const std::string& path) {
   return fail(std::move(error));
 }
 
-/// Calls again while a signal interrupts it.
+/// Repeats `call` while it fails with EINTR.
 template <class F>
 auto uninterrupted(F call) {
   auto result = call();
@@ -127,7 +127,7 @@ FileType type_of(const dirent& entry, int directory) {
   return type_of(raw.st_mode);
 }
 
-/// Reads an attribute through `get(buffer, size)`, which works as getxattr does.
+/// Reads an attribute through `get(buffer, size)`, which behaves like getxattr.
 template <class F>
 Result<std::optional<std::string>> read_attribute(const std::string& path, F get) {
   std::array<char, 1024> small{};
@@ -142,13 +142,13 @@ Result<std::optional<std::string>> read_attribute(const std::string& path, F get
   return large;
 }
 
-/// Containers may lack /proc.
+/// Some containers have no /proc.
 bool has_proc() {
   static const bool there = ::access("/proc/self/fd", X_OK) == 0;
   return there;
 }
 
-/// The file system has no attributes, or shows this one to other users only.
+/// Returns true if extended attributes are unsupported, or this user may not read the attribute.
 bool is_for_others(const Error& error) {
   return error.code() == Code::unsupported || error.code() == Code::permission_denied;
 }
@@ -241,7 +241,7 @@ class RealFile final : public File {
 
   Result<void> set_attribute(const std::string& name, const std::string& value) override {
     if (::fsetxattr(fd(), name.c_str(), value.data(), value.size(), 0) == 0) return {};
-    // File systems limit all attributes of a file together: ext4 to a block.
+    // File systems limit the total size of a file's attributes; ext4 allows one block.
     if (errno == ENOSPC || errno == E2BIG || errno == ERANGE) {
       return fail(Code::unsupported, "write attribute of " + path_ + ": it does not fit");
     }
@@ -261,7 +261,7 @@ class RealFile final : public File {
     const auto keep = static_cast<uid_t>(-1);
     const bool grouped = wanted.group == group || ::fchown(fd(), keep, wanted.group) == 0;
     const mode_t narrowed = grouped ? wanted.mode : without_group(wanted.mode);
-    // Before the owner: who gives a file away may not be able to change it any more.
+    // Set the mode first: after changing the owner, chmod may no longer be permitted.
     if (narrowed != mode && ::fchmod(fd(), narrowed) != 0 && !may_not()) {
       return failed("set the mode of", path_);
     }
@@ -274,18 +274,18 @@ class RealFile final : public File {
  private:
   [[nodiscard]] int fd() const { return descriptor_.get(); }
 
-  /// The last call asked for what this process, or this file system, cannot give.
+  /// Returns true if errno shows that the process or file system cannot make the requested change.
   static bool may_not() { return errno == EPERM || errno == EINVAL || errno == EOPNOTSUPP; }
 
-  /// What everybody may, and no more, for a group that is not the one that was meant.
+  /// Limits the group bits to the bits of other users. Used when the group could not be set.
   static mode_t without_group(mode_t mode) { return mode & (07707U | (mode & 07U) << 3); }
 
   static std::unexpected<Error> ended_early(const std::string& path) {
     return fail(Code::precondition_failed, "read " + path + ": the file became shorter meanwhile");
   }
 
-  /// The next bytes from `offset` on that are no hole, up to `end`; none at `end` where there are
-  /// no more. All of them where the file system does not tell.
+  /// Returns the next data (non-hole) range in [offset, end), or an empty range at `end` if only a
+  /// hole remains. Without SEEK_DATA support, returns the whole range.
   [[nodiscard]] ByteRange data_at(Bytes offset, Bytes end) const {
     const off_t data = ::lseek(fd(), static_cast<off_t>(offset), SEEK_DATA);
     if (data < 0) return errno == ENXIO ? ByteRange{end, 0} : ByteRange{offset, end - offset};
@@ -295,7 +295,8 @@ class RealFile final : public File {
     return {begin, stop - begin};
   }
 
-  /// A file that became shorter looks like one that ends with a hole.
+  /// Extends the copy with a final hole. Checks the source size, because a truncated source also
+  /// appears to end in a hole.
   Result<void> end_with_hole(RealFile& from, Bytes end) {
     GODWIT_TRY(const FileStat there, from.stat());
     if (there.size < end) return ended_early(from.path_);
@@ -329,7 +330,7 @@ int open_flags(OpenMode mode) {
   std::unreachable();
 }
 
-/// Whether this process has the file open once more.
+/// Returns true if this process has another descriptor open for the same file.
 bool is_open_twice(const Descriptor& file) {
   struct stat wanted{};
   if (::fstat(file.get(), &wanted) != 0) return false;
@@ -347,8 +348,8 @@ bool is_open_twice(const Descriptor& file) {
 
 }  // namespace
 
-/// The directory that holds the last element of a path, and that element: what the ...at() calls
-/// take. Where links are followed, the whole path will do.
+/// The parent directory and last component of a path, for the *at() system calls. When links are
+/// followed, `name` may have several components.
 struct RealDisk::Place {
   Descriptor held;
   int at = AT_FDCWD;  ///< -1 with errno set when the directory could not be opened
@@ -357,7 +358,6 @@ struct RealDisk::Place {
   [[nodiscard]] const char* c_str() const { return name.c_str(); }
 };
 
-/// A directory through which the paths below it lead.
 class RealRoot final : public Root {
  public:
   RealRoot(const std::string& path, Links links)
@@ -426,7 +426,7 @@ RealDisk::Place RealDisk::place(const std::string& path) const {
 int RealDisk::link_flag() const { return links_ == Links::follow ? 0 : AT_SYMLINK_NOFOLLOW; }
 
 Result<std::unique_ptr<File>> RealDisk::open(const std::string& path, OpenMode mode) {
-  // O_NONBLOCK: opening a FIFO must not wait for its other end.
+  // O_NONBLOCK keeps the open of a FIFO from blocking.
   const std::uint32_t bits = mode == OpenMode::write_private ? kPrivateFile : 0666;
   Descriptor descriptor(open_path(path, open_flags(mode) | O_NONBLOCK, bits));
   if (descriptor.get() < 0) return failed("open", path);
@@ -441,7 +441,7 @@ Result<std::unique_ptr<File>> RealDisk::open_unnamed(const std::string& director
   }
   Descriptor descriptor(opened);
   if (descriptor.get() >= 0) return std::make_unique<RealFile>(std::move(descriptor), directory);
-  // Kernels and file systems that do not know O_TMPFILE see a directory opened for writing.
+  // Without O_TMPFILE support, the call appears to open a directory for writing.
   if (errno == EISDIR || errno == EINVAL) errno = EOPNOTSUPP;
   return failed("open a file in", directory);
 }
@@ -497,7 +497,7 @@ Result<Inspection> RealDisk::inspect(const std::string& directory,
   }
   Inspection found{.directory = to_stat(raw), .entries = {}};
   found.entries.reserve(names.size());
-  // Kernels before 6.13 have no getxattrat(2); this path leads through the open directory.
+  // Kernels before 6.13 have no getxattrat(2), so reach the open directory through /proc.
   const std::string here =
       has_proc() ? "/proc/self/fd/" + std::to_string(descriptor.get()) + "/" : directory + "/";
   const auto get = links_ == Links::follow ? ::getxattr : ::lgetxattr;
@@ -564,7 +564,7 @@ Result<void> RealDisk::rename(const std::string& from, const std::string& to,
       ::renameat2(source.at, source.c_str(), target.at, target.c_str(), RENAME_NOREPLACE);
   if (moved == 0) return {};
   if (errno != EINVAL && errno != ENOSYS) return failed("rename to", to);
-  // A file system without RENAME_NOREPLACE: a hard link is as exclusive.
+  // The file system has no RENAME_NOREPLACE. A hard link also fails if the target exists.
   if (::linkat(source.at, source.c_str(), target.at, target.c_str(), 0) != 0) {
     return failed("rename to", to);
   }

@@ -8,11 +8,11 @@
 
 namespace godwit {
 
-/// The machine's file system over POSIX and Linux calls. Thread-safe; every call blocks.
+/// The real file system, through POSIX and Linux system calls. Thread-safe; every call blocks.
 class RealDisk final : public Disk {
  public:
   explicit RealDisk(Links links = Links::follow);
-  /// Reaches what is below `anchor` only there.
+  /// Resolves paths under the anchor's directory through `anchor`.
   RealDisk(Links links, std::shared_ptr<Anchor> anchor);
 
   [[nodiscard]] Disk& without_links() override;
@@ -46,7 +46,7 @@ class RealDisk final : public Disk {
 
   Links links_;
   std::shared_ptr<Anchor> anchor_;    // may be null
-  std::unique_ptr<RealDisk> strict_;  // only in the one that follows
+  std::unique_ptr<RealDisk> strict_;  // the `without_links` view; null unless `Links::follow`
 };
 
 }  // namespace godwit

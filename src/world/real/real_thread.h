@@ -8,8 +8,8 @@
 
 namespace godwit {
 
-/// A thread of its own, for what must go on beside its maker. The work must not throw, and must end
-/// before this is destroyed, or soon after.
+/// A thread that is joined on destruction. The work must not throw, and must finish by the time of
+/// destruction or soon after.
 class RealThread {
  public:
   RealThread() = default;
@@ -18,19 +18,19 @@ class RealThread {
   RealThread& operator=(RealThread&&) noexcept = default;
   ~RealThread() { join(); }
 
-  /// That this machine can run at once.
+  /// Returns the number of hardware threads, at least 1.
   [[nodiscard]] static std::size_t most_at_once() {
     return std::max<std::size_t>(std::thread::hardware_concurrency(), 1);
   }
-  /// Waits for the end of the work. Not from within it.
+  /// Waits for the work to finish. Must not be called from this thread.
   void join() {
     if (thread_.joinable()) thread_.join();
   }
-  /// Nobody waits for the work, which must own all that it touches: it may go on for ever.
+  /// Runs `work` on a detached thread. The work may never finish, so it must own all its data.
   static void leave_alone(std::move_only_function<void()> work) {
     std::thread(std::move(work)).detach();
   }
-  /// Whether the caller is the work.
+  /// Returns true if called on this thread.
   [[nodiscard]] bool is_this() const { return thread_.get_id() == std::this_thread::get_id(); }
 
  private:

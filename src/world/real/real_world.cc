@@ -29,7 +29,7 @@ struct RealWorld::Impl {
         generator(std::random_device()()),
         blocking(options.blocking_threads) {}
 
-  /// Calls `action`, which outlives the run, at each signal of `set`.
+  /// Calls `action` for each signal in `set`. `action` must outlive the run.
   static void wait_for_signal(asio::signal_set& set, std::function<void()>& action) {
     set.async_wait([&set, &action](const boost::system::error_code& error, int) {
       if (error) return;
@@ -47,11 +47,11 @@ struct RealWorld::Impl {
   std::mt19937_64 generator;
   std::function<void()> interrupted;
   std::function<void()> hung_up;
-  BlockingPool blocking;  // last: what it does may use the rest
+  BlockingPool blocking;  // declared last, because queued work may use the other members
 };
 
 RealWorld::RealWorld(const RealWorldOptions& options) : impl_(std::make_unique<Impl>(options)) {
-  // A peer that went away is an error of the write, not the end of the process.
+  // A write to a closed connection must fail with EPIPE instead of killing the process.
   std::signal(SIGPIPE, SIG_IGN);
 }
 
@@ -94,7 +94,7 @@ MonoTime RealWorld::mono_now() { return real_mono_now(); }
 
 std::uint64_t RealWorld::random() { return impl_->generator(); }
 
-// Not from the generator: it was seeded with 32 bits, so that two processes may draw the same.
+// Avoids `generator`: with its 32-bit seed, two processes could produce the same values.
 void RealWorld::fill_unguessable(std::span<std::byte> into) {
   while (!into.empty()) {
     const ssize_t count = ::getrandom(into.data(), into.size(), 0);

@@ -9,29 +9,31 @@
 namespace godwit {
 
 struct RealWorldOptions {
-  /// The most threads for work that blocks: files, name lookups. They are begun as it comes. More
-  /// than cores: they wait for disks, and a file system makes many durable at once.
+  /// Maximum number of threads for blocking work (file I/O, DNS), started on demand. May exceed the
+  /// core count: the threads wait for disks, and file systems batch concurrent syncs.
   std::size_t blocking_threads = 8;
-  /// The engine thread, shared with other worlds. Null: the caller of `run` is it.
+  /// The engine thread, shared with other worlds. If null, the caller of `run` is the engine
+  /// thread.
   std::shared_ptr<EventLoop> loop;
 };
 
-/// The machine itself: its clocks, its chance, its disk, one engine thread and a bounded pool for
-/// work that blocks.
+/// The production World: real clocks, randomness and disk, one engine thread and a bounded pool for
+/// blocking work.
 ///
-/// The pool's queue is as long as its users allow: each holds one place per operation under way.
+/// The pool's queue has no limit of its own. Callers bound it, with one entry per operation in
+/// flight.
 class RealWorld final : public World {
  public:
   explicit RealWorld(const RealWorldOptions& options = {});
   RealWorld(RealWorld&&) = delete;
   ~RealWorld() override;
 
-  /// Runs `main` and all that it awaits on this thread; returns when it has ended. Not of a world
-  /// that has a loop.
+  /// Runs `main` to completion on the calling thread. Requires that `RealWorldOptions::loop` is
+  /// null.
   void run(asio::awaitable<void> main);
   /// Calls `action` on the engine thread at each SIGINT or SIGTERM while `run` is running.
   void on_interrupt(std::function<void()> action);
-  /// The same at each SIGHUP.
+  /// Like `on_interrupt`, for SIGHUP.
   void on_hangup(std::function<void()> action);
 
   [[nodiscard]] WallTime wall_now() override;

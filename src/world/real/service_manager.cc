@@ -17,7 +17,7 @@ void notify_service_manager(World& world, const std::string& state) {
   if (!named || path.size() >= sizeof address.sun_path) return;
   address.sun_family = AF_UNIX;
   std::memcpy(address.sun_path, path.data(), path.size());
-  // Names that begin with a zero byte are in no directory.
+  // A leading '@' denotes the abstract socket namespace.
   if (path[0] == '@') address.sun_path[0] = '\0';
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size());
   const int socket = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);

@@ -6,11 +6,11 @@
 
 namespace godwit {
 
-/// Tells systemd how the process stands ("READY=1", "STOPPING=1", "WATCHDOG=1"): one datagram to
-/// $NOTIFY_SOCKET. Does nothing where nobody listens. Does not block.
+/// Sends a state ("READY=1", "STOPPING=1", "WATCHDOG=1") to systemd as one datagram to
+/// $NOTIFY_SOCKET. Does nothing if there is no listener. Does not block.
 void notify_service_manager(World& world, const std::string& state);
 
-/// How often systemd wants to hear "WATCHDOG=1", from $WATCHDOG_USEC; nothing: never.
+/// Returns systemd's watchdog interval from $WATCHDOG_USEC, or nullopt if the watchdog is off.
 [[nodiscard]] std::optional<Duration> watchdog_interval(World& world);
 
 }  // namespace godwit

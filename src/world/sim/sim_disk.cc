@@ -59,7 +59,7 @@ Bytes bytes_in(const Inode& inode) {
 
 }  // namespace
 
-/// The disk as `Disk::without_links` promises it.
+/// Implements `Disk::without_links`.
 class SimDisk::WithoutLinks final : public Disk {
  public:
   explicit WithoutLinks(SimDisk& disk) : disk_(disk) {}
@@ -165,7 +165,7 @@ void SimDisk::crash(Crash kind, sim_storage::Losses losses) {
   down_ = true;
   locks_.clear();
   if (kind == Crash::process) return;
-  // How much the system had written back by itself differs from crash to crash.
+  // The fraction that the kernel had already written back varies from crash to crash.
   const double survival = 0.1 * static_cast<double>(random_() % 11);
   names_.lose_power(random_, survival);
   root_->lose_power(random_, losses, survival);
@@ -326,7 +326,7 @@ Result<FileStat> SimDisk::stat(const std::string& path) {
   GODWIT_TRY(const Place place, find(path, last));
   if (!place.inode) return not_there(path);
   FileStat found = stat_of(*place.inode);
-  // FUSE gives each name that leads to a file an inode number of its own.
+  // FUSE gives each name of a file its own inode number.
   const std::string asked = path.substr(0, path.find_last_not_of('/') + 1);
   if (folds_case_ && !asked.ends_with(place.name)) found.inode += kOtherName;
   return found;

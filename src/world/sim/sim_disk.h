@@ -12,35 +12,36 @@
 
 namespace godwit {
 
-/// How often what goes wrong with files below one path; shares between 0 and 1, drawn per call.
+/// Faults for the files under one path. The `double` fields are probabilities per call, from 0 to
+/// 1.
 struct DiskFaults {
   double read_error = 0;       ///< EIO
-  double write_error = 0;      ///< EIO, after a part of the bytes
-  double sync_error = 0;       ///< EIO; what was to be synced never reaches the platter
+  double write_error = 0;  ///< EIO after a partial write
+  double sync_error = 0;  ///< EIO; the unsynced data never becomes durable
   double list_error = 0;       ///< EIO
-  double attribute_error = 0;  ///< EIO, when an attribute is read
-  double no_descriptors = 0;   ///< EMFILE on open and list: passes
-  double no_space = 0;         ///< ENOSPC, after a part of the bytes
-  bool no_unnamed = false;     ///< files without a name are not known here
-  Duration longest_delay{};    ///< each visit to the blocking pool takes up to this long
-  /// Bytes that all files together may have; more is ENOSPC.
+  double attribute_error = 0;  ///< EIO when reading an attribute
+  double no_descriptors = 0;  ///< transient EMFILE on open and list
+  double no_space = 0;  ///< ENOSPC after a partial write
+  bool no_unnamed = false;  ///< O_TMPFILE is unsupported
+  Duration longest_delay{};  ///< maximum delay of a job on the blocking pool
+  /// Maximum total size of the files. Writing more fails with ENOSPC.
   Bytes capacity = std::numeric_limits<Bytes>::max();
-  bool attributes = true;  ///< false: the file system has none
+  bool attributes = true;  ///< whether extended attributes are supported
 };
 
-/// How a process ends that did not want to.
+/// The kind of simulated crash.
 enum class Crash : std::uint8_t {
-  process,  ///< kill -9: what was written is in the system's cache, and stays
-  power     ///< only what was synced is sure to stay; of the rest, what chance leaves
+  process,  ///< kill -9: written data survives in the page cache
+  power  ///< power loss: synced data and a random subset of the unsynced data survive
 };
 
-/// A file system in memory with an honest idea of what a crash leaves, and typed faults.
+/// A simulated in-memory file system with realistic crash behaviour and fault injection.
 ///
-/// Data, attributes and times of a file are sure after `File::sync`, names after
-/// `sync_directory` of the directory that has them, all of it after `sync_all`. Power loss keeps of
-/// the rest a subset that is drawn: a write may be torn at any sector (512 bytes), a rename is
-/// whole or not at all, a directory whose own name is lost is gone with all that is in it.
-/// Deterministic: listings come shuffled, but by the given chance. One thread only.
+/// A file's data, attributes and times are durable after `File::sync`, directory entries after
+/// `sync_directory`, and everything after `sync_all`. A power loss keeps a random subset of the
+/// rest: a write may be torn at any 512-byte sector, a rename is atomic, and a directory that loses
+/// its entry disappears with all its contents.
+/// Listings are shuffled deterministically using `random`. Not thread-safe.
 class SimDisk final : public Disk {
  public:
   using Random = sim_storage::Random;
@@ -48,25 +49,26 @@ class SimDisk final : public Disk {
   SimDisk(Random random, std::function<WallTime()> now);
   ~SimDisk() override;
 
-  // What a simulation does to it.
+  // Simulation controls.
 
-  /// Faults of files below `path`; the longest path holds. May be changed at any moment.
+  /// Returns the faults for files under `path`, which may be changed at any time. The longest
+  /// matching path applies.
   [[nodiscard]] DiskFaults& faults(const std::string& path);
-  /// The most that a blocking visit takes by the faults of any path.
+  /// Returns the largest `DiskFaults::longest_delay` of any path.
   [[nodiscard]] Duration longest_delay() const;
-  /// Called before each call of a process, in its midst: here others may change files, or the
-  /// process may crash.
+  /// Sets a hook that runs at the start of each call. The hook may change files or call `crash`.
   void on_call(std::function<void()> action) { on_call_ = std::move(action); }
-  /// The process ends now: from here on each call fails and changes nothing, until `restart`.
+  /// Simulates a crash. Until `restart`, every call fails and changes nothing.
   void crash(Crash kind, sim_storage::Losses losses = sim_storage::Losses::any_subset);
-  /// A new process begins; files and locks of the one before are closed.
+  /// Starts a new simulated process. The files and locks of the previous process stay closed.
   void restart() { down_ = false; }
-  /// From now on names that differ in the case of letters are one name.
+  /// Makes file names case-insensitive.
   void fold_case() { folds_case_ = true; }
-  /// A symbolic link, which no process here makes.
+  /// Creates a symbolic link. For tests only: godwit itself never creates any.
   [[nodiscard]] Result<void> plant_link(const std::string& path, const std::string& leads_to);
 
-  /// While it lives, calls meet no faults and call nobody: for who looks on, or is somebody else.
+  /// Disables faults and the `on_call` hook for its lifetime. For test code that inspects the disk
+  /// or acts as another process.
   class Undisturbed {
    public:
     explicit Undisturbed(SimDisk& disk) : disk_(disk) { ++disk_.undisturbed_; }
@@ -77,7 +79,7 @@ class SimDisk final : public Disk {
     SimDisk& disk_;
   };
 
-  // Disk.
+  // The `Disk` interface.
 
   [[nodiscard]] Disk& without_links() override;
   [[nodiscard]] Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override;
@@ -100,9 +102,9 @@ class SimDisk final : public Disk {
  private:
   friend class SimFile;
   class WithoutLinks;
-  /// What a link in the last element of a path does.
+  /// Whether to follow a symbolic link in the last path component.
   enum class Last : std::uint8_t { leads_on, stays };
-  /// A name in a directory, and what it leads to; null where there is nothing yet.
+  /// A directory entry. `inode` is null if the name does not exist.
   struct Place {
     sim_storage::InodePtr directory;
     std::string name;
@@ -133,7 +135,7 @@ class SimDisk final : public Disk {
   std::map<std::string, DiskFaults> faults_;
   std::map<const sim_storage::Inode*, std::weak_ptr<void>> locks_;
   std::uint64_t last_inode_ = 0;
-  std::uint64_t life_ = 0;  // counts processes: files of an earlier one are closed
+  std::uint64_t life_ = 0;  // process generation; files from earlier generations are closed
   int undisturbed_ = 0;
   bool down_ = false;
 };

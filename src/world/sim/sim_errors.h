@@ -5,7 +5,7 @@
 
 #include "base/result.h"
 
-/// The errors of a simulated disk, as the machine's disk says them.
+/// Errors of the simulated disk, worded like the errors of the real disk.
 namespace godwit::sim_storage {
 
 [[nodiscard]] inline std::unexpected<Error> failed(Code code, std::string_view what,

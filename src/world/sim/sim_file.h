@@ -7,14 +7,14 @@
 
 namespace godwit {
 
-/// An open file: of one process, dead with it.
+/// An open file on a `SimDisk`. Becomes invalid when the simulated process crashes.
 class SimFile final : public File {
  public:
   SimFile(SimDisk& disk, sim_storage::InodePtr inode, std::string path);
   [[nodiscard]] const sim_storage::InodePtr& inode() const { return inode_; }
 
   [[nodiscard]] Result<std::size_t> read_at(Bytes offset, MutableByteSpan into) override;
-  /// What fails has written a part.
+  /// A failed write may have written some of the bytes.
   [[nodiscard]] Result<void> write_at(Bytes offset, ByteSpan bytes) override;
   [[nodiscard]] Result<void> sync() override;
   [[nodiscard]] Result<void> truncate(Bytes size) override;

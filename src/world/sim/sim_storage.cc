@@ -27,7 +27,7 @@ void apply(Contents& contents, const FileChange& change) {
   contents.modified = change.modified;
 }
 
-/// A write reaches the platter sector by sector.
+/// Applies a random subset of the sectors of a write.
 void apply_torn(Contents& contents, const FileChange& change, const Random& random,
                 double survival) {
   const std::string_view text = change.bytes;
@@ -39,7 +39,7 @@ void apply_torn(Contents& contents, const FileChange& change, const Random& rand
   }
 }
 
-/// Whole sectors from its beginning.
+/// Applies a random prefix of a write, in whole sectors.
 void apply_beginning(Contents& contents, const FileChange& change, const Random& random) {
   if (change.kind != FileChange::Kind::write || change.bytes.empty()) return;
   const Bytes end = change.offset + random() % change.bytes.size();
@@ -60,7 +60,7 @@ void apply(const NameChange& change, std::map<std::string, InodePtr> Inode::* en
   }
 }
 
-/// The names that some changes touch, to find which others these build on.
+/// The names touched by a set of changes. Used to find dependencies between changes.
 class Touched {
  public:
   void add(const NameChange& change) {
@@ -140,7 +140,7 @@ void NameLog::apply(NameChange change) {
   unsynced_.push_back(std::move(change));
 }
 
-// From the newest back, so that each change knows who builds on it.
+// Walks from newest to oldest, so that a change is visited after the changes that depend on it.
 void NameLog::sync(const InodePtr& directory) {
   Touched needed;
   std::vector<NameChange> later;

@@ -10,19 +10,19 @@
 #include "base/bytes.h"
 #include "world/disk.h"
 
-/// What a simulated disk holds, twice: as processes see it, and as a power loss would leave it.
+/// The state of a simulated disk in two versions: live (visible to processes) and durable.
 namespace godwit::sim_storage {
 
-/// Draws 64 uniform bits.
+/// A source of 64 uniformly random bits.
 using Random = std::function<std::uint64_t()>;
 
-/// True with this probability; draws once.
+/// Returns true with probability `share`. Consumes one random number.
 [[nodiscard]] bool strikes(const Random& random, double share);
 
-/// What unsynced changes a power loss leaves.
+/// Which unsynced changes can survive a power loss.
 enum class Losses : std::uint8_t {
-  any_subset,  ///< each sector of each write, each attribute, each name on its own: what POSIX says
-  in_order     ///< of each file the changes up to a moment: what journaling file systems do
+  any_subset,  ///< each sector, attribute and name independently, as POSIX allows
+  in_order  ///< a prefix of each file's changes, as on journaling file systems
 };
 
 struct Contents {
@@ -31,60 +31,62 @@ struct Contents {
   std::map<std::string, std::string> attributes;
 };
 
-/// One change of a file that is not on the platter yet.
+/// A change to a file that is not durable yet.
 struct FileChange {
   enum class Kind : std::uint8_t { write, truncate, attribute, time };
   Kind kind = Kind::write;
-  Bytes offset = 0;   // of a write; the new size of a truncation
-  std::string bytes;  // of a write; an attribute's value
-  std::string name;   // of an attribute
+  Bytes offset = 0;  // write offset, or the new size after a truncation
+  std::string bytes;  // written data, or the attribute value
+  std::string name;  // attribute name
   WallTime modified{};
 };
 
 struct Inode {
   FileType type = FileType::regular;
   std::uint64_t number = 0;
-  std::string link;  // where a symbolic link leads
-  // Both come with the name that a link gives, so they outlive a power loss.
-  WallTime changed{};  // of anything
+  std::string link;  // target of a symbolic link
+  // The next two fields become durable with the directory entry, so a power loss keeps them.
+  WallTime changed{};  // ctime
   Permissions permissions;
   Contents live;
   Contents durable;
   std::vector<FileChange> unsynced;
-  std::map<std::string, std::shared_ptr<Inode>> entries;  // of a directory
+  std::map<std::string, std::shared_ptr<Inode>> entries;  // directories only
   std::map<std::string, std::shared_ptr<Inode>> durable_entries;
 
-  /// Changes `live`, and remembers that `durable` lacks it.
+  /// Applies `change` to `live` and records the change as unsynced.
   void change(FileChange change);
-  /// All changes reach the platter / are dropped as after a failed fsync, which marks them clean.
+  /// `sync` makes all changes durable. `drop_unsynced` models a failed fsync, which marks the
+  /// changes clean without writing them.
   void sync();
   void drop_unsynced() { unsynced.clear(); }
-  /// What a power loss leaves is all there is from now on.
+  /// Reverts to the durable state plus a random share (`survival`) of the unsynced changes.
   void lose_power(const Random& random, Losses losses, double survival);
 };
 using InodePtr = std::shared_ptr<Inode>;
 
 [[nodiscard]] FileStat stat_of(const Inode& inode);
 
-/// One change of names, which happens as a whole: a creation, a removal, a rename (two steps).
+/// An atomic change to directory entries: a creation, a removal or a rename (two steps).
 struct NameChange {
   struct Step {
     InodePtr directory;
     std::string name;
-    InodePtr inode;  // null: the name goes
+    InodePtr inode;  // null removes the entry
   };
   std::vector<Step> steps;
-  InodePtr emptied;  // a directory that goes: what was moved out of it went before
+  InodePtr emptied;  // a removed directory; depends on the changes that emptied it
 };
 
-/// The names that are not on the platter yet, in order.
+/// The directory changes that are not durable yet, in order.
 ///
-/// A change survives only with those before it that it builds on: of the same name, or that
-/// emptied the directory which it removes. Others are independent, as POSIX lets them be.
+/// A change survives a power loss only with its dependencies: earlier changes to the same name, and
+/// the changes that emptied a directory that it removes. Other changes are independent, as in
+/// POSIX.
 class NameLog {
  public:
   void apply(NameChange change);
-  /// Puts on the platter what concerns `directory`, with all that it builds on.
+  /// Makes the changes to `directory` durable, together with their dependencies.
   void sync(const InodePtr& directory);
   void sync_all();
   void lose_power(const Random& random, double survival);

@@ -12,7 +12,7 @@
 namespace godwit {
 namespace {
 
-/// Where simulated calendars begin: 2026-01-01.
+/// The simulated wall clock starts at 2026-01-01.
 constexpr WallTime kEpoch{std::chrono::sys_days{std::chrono::year(2026) / 1 / 1}};
 
 }  // namespace
@@ -28,7 +28,7 @@ struct SimWorld::Impl {
   }
   [[nodiscard]] WallTime wall() const { return kEpoch + ahead + now.time_since_epoch(); }
 
-  /// One by one, for they may go on for ever without any time to pass.
+  /// Runs at most `most` ready handlers, because handlers can loop forever without time advancing.
   std::uint64_t run_ready(std::uint64_t most) {
     io.restart();
     std::uint64_t done = 0;
@@ -45,7 +45,7 @@ struct SimWorld::Impl {
   MonoTime now{};
   Duration ahead{};
   std::mt19937_64 generator;
-  /// By time, then by order of arrival.
+  /// Timers, ordered by due time and then by arrival.
   std::map<std::pair<MonoTime, std::uint64_t>, std::move_only_function<void()>> due;
   std::uint64_t arrived = 0;
   std::uint64_t trace = 0xcbf29ce484222325ULL;
@@ -106,7 +106,7 @@ Task<void> SimWorld::sleep_until(MonoTime deadline, CancelToken cancel) {
   co_return Result<void>();
 }
 
-// Slow work begins later: what was asked for after it may be done before it.
+// A random delay lets later work overtake earlier work.
 void SimWorld::post_blocking(std::move_only_function<void()> work) {
   const Duration longest = impl_->disk.longest_delay();
   if (longest == Duration::zero()) {

@@ -11,10 +11,10 @@
 
 namespace godwit {
 
-/// A world from a seed: time jumps to the next sleeper when nobody has anything to do, chance is a
-/// generator, blocking work is an event like any other. Two runs of one seed are identical.
+/// A deterministic World: two runs with the same seed are identical. When all tasks are idle, time
+/// jumps to the next timer. Blocking work runs as an ordinary event.
 ///
-/// One thread, no clock, no system call; the disk is in memory (sim_disk.h).
+/// Uses one thread, no real clock and no system calls. The disk is in memory (sim_disk.h).
 class SimWorld final : public World {
  public:
   explicit SimWorld(std::uint64_t seed);
@@ -22,13 +22,13 @@ class SimWorld final : public World {
   ~SimWorld() override;
 
   static constexpr std::uint64_t kMostEvents = 50'000'000;
-  /// Runs `main` to its end. False when it can never end (nobody runs, nobody sleeps) or takes
-  /// `most_events`, as it does when it spins.
+  /// Runs `main` to completion. Returns false on deadlock (no runnable task and no timer) or after
+  /// `most_events` events, which indicates a busy loop.
   [[nodiscard]] bool run(asio::awaitable<void> main, std::uint64_t most_events = kMostEvents);
-  /// A fingerprint of all events so far: their order, their times, the chance they drew.
+  /// Returns a hash of all events so far: their order, their times and the random numbers drawn.
   [[nodiscard]] std::uint64_t trace() const;
 
-  /// Sets the wall clock ahead, or back; time that passes is not touched.
+  /// Sets the wall clock's offset, which may be negative. The monotonic clock is unaffected.
   void set_wall_clock(Duration ahead);
 
   [[nodiscard]] WallTime wall_now() override;
@@ -44,9 +44,9 @@ class SimWorld final : public World {
     ++marks_[std::string(path)];
     if (on_mark_) on_mark_(path);
   }
-  /// Called whenever a rare path is taken.
+  /// Sets a hook that runs on each call to `mark`.
   void on_mark(std::function<void(std::string_view path)> call) { on_mark_ = std::move(call); }
-  /// How often each rare path was taken.
+  /// Returns how often each marked code path was taken.
   [[nodiscard]] const std::map<std::string, std::uint64_t>& marks() const { return marks_; }
 
  private:
