@@ -13,8 +13,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 
-/// Ordered rows of bytes, embedded in the process: what the catalog and the `rocksdb:` store
-/// stand on.
+/// An embedded, ordered key-value database, used by the catalog and the `rocksdb:` store.
 namespace godwit::kv {
 
 struct Row {
@@ -23,25 +22,26 @@ struct Row {
   bool operator==(const Row&) const = default;
 };
 
-/// Changes that happen together or not at all, in their order.
+/// A list of changes that are applied atomically and in order.
 class Batch {
  public:
   enum class Kind : std::uint8_t { put, erase, erase_once, erase_range };
   struct Change {
     Kind kind = Kind::put;
-    std::string key;    ///< of a range: its first key
-    std::string value;  ///< of a range: its end, exclusive
+    std::string key;  ///< for `erase_range`: the first key
+    std::string value;  ///< for `erase_range`: the exclusive end
   };
 
   void put(std::string key, std::string value) {
     changes_.push_back({Kind::put, std::move(key), std::move(value)});
   }
-  /// Fine when there is no such row.
+  /// Deletes a row. A missing row is not an error.
   void erase(std::string key) { changes_.push_back({Kind::erase, std::move(key), {}}); }
-  /// Of a row that was put at most once since there was none of its key, and is put no more: then
-  /// nothing is left of both as soon as they meet. Else an older value may come back.
+  /// Deletes a row like RocksDB's SingleDelete: compaction drops both the put and the tombstone
+  /// when they meet. Requires that the key was put at most once since it was last absent, and is
+  /// not put again. Otherwise an older value may reappear.
   void erase_once(std::string key) { changes_.push_back({Kind::erase_once, std::move(key), {}}); }
-  /// All rows from `first` up to and without `end`.
+  /// Deletes all rows in [first, end).
   void erase_range(std::string first, std::string end) {
     changes_.push_back({Kind::erase_range, std::move(first), std::move(end)});
   }
@@ -54,57 +54,56 @@ class Batch {
 };
 
 enum class Durability : std::uint8_t {
-  now,   ///< on stable storage when `write` returns, with all that was written before
-  later  ///< survives the process at once, and a power loss some time later
+  now,  ///< this write and all earlier writes are on stable storage when `write` returns
+  later  ///< survives a process crash immediately, and a power loss only after some time
 };
 
-/// Where a scan goes.
+/// The bounds of a scan.
 struct Range {
   std::string first;        ///< inclusive
-  std::string end;          ///< exclusive; empty: to the last row
-  std::size_t most = 1000;  ///< rows
-  Bytes most_bytes = kMiB;  ///< of keys and values; the first row always comes
+  std::string end;  ///< exclusive; empty means no upper bound
+  std::size_t most = 1000;  ///< maximum number of rows
+  Bytes most_bytes = kMiB;  ///< maximum size of keys and values; the first row is exempt
 };
 
-/// One open database. Rows are ordered by the bytes of their keys.
+/// An open database. Rows are ordered bytewise by key.
 ///
-/// After a crash it holds what a prefix of the writes made, whole batches only, at least up to the
-/// last one with Durability::now.
-/// All calls block: make them on the blocking pool. Thread-safety: any number of calls at once.
-/// Failure of all: no_space, permission_denied, corrupted (with the file), unavailable. After a
-/// write that failed nothing of it is visible, and whether it comes back after a crash is
-/// unknown: `outcome()` says so. A later write ends that: once one has succeeded, none that failed
-/// before comes back; of those that failed one after the other at most one does.
+/// After a crash, the database holds a prefix of the written batches that includes at least the
+/// last batch written with Durability::now.
+/// Thread-safe. All calls block, so make them on the blocking pool.
+/// Errors: no_space, permission_denied, corrupted (names the file), unavailable. A failed write is
+/// not visible, but may reappear after a crash; its `outcome()` is then unknown. Of consecutive
+/// failed writes at most one can reappear, and none can once a later write has succeeded.
 class Database {
  public:
-  virtual ~Database() = default;  ///< closes; what was written stays
+  virtual ~Database() = default;  ///< closes the database, keeping its data
 
   [[nodiscard]] virtual Result<std::optional<std::string>> get(std::string_view key) = 0;
-  /// The value if it is cached and not empty; else ask `get`. The only call that never blocks.
+  /// Returns the value if it is cached and not empty. On nullopt, call `get`. Never blocks.
   [[nodiscard]] virtual std::optional<std::string> get_cached(std::string_view /*key*/) {
     return std::nullopt;
   }
-  /// One answer for each key, in order.
+  /// Returns one result per key, in the order of `keys`.
   [[nodiscard]] virtual Result<std::vector<std::optional<std::string>>> get_many(
       const std::vector<std::string>& keys) = 0;
   [[nodiscard]] virtual Result<void> write(const Batch& batch, Durability durability) = 0;
-  /// Rows in order, all of one moment. Fewer than `range.most` only where a limit in bytes or the
-  /// end of the range was reached; empty: there are no more.
+  /// Returns rows in key order from one snapshot. Returns fewer than `range.most` rows only at the
+  /// byte limit or the end of the range. An empty result means that the range has no more rows.
   [[nodiscard]] virtual Result<std::vector<Row>> scan(const Range& range) = 0;
 };
 
 struct DatabaseOptions {
-  Bytes memory = 64 * kMiB;  ///< of write buffers and cache together, about
+  Bytes memory = 64 * kMiB;  ///< approximate limit for write buffers and cache together
 };
 
-/// Opens databases: RocksDB (rocks_engine.h), or a simulated one (sim_engine.h).
+/// A factory for databases: RocksDB (rocks_engine.h) or a simulation (sim_engine.h).
 class Engine {
  public:
   virtual ~Engine() = default;
-  /// Opens the database in `directory`, or makes one. One process at a time. Blocks.
-  /// Failure: precondition_failed when another process has it open; corrupted when rows that were
-  /// sure are damaged (a tail that a crash has torn is none); permission_denied; no_space;
-  /// unsupported when a newer RocksDB wrote it.
+  /// Opens or creates the database in `directory`, for exclusive use by this process. Blocks.
+  /// Errors: precondition_failed if another process has the database open; corrupted if durable
+  /// rows are damaged (a log tail torn by a crash does not count); unsupported if a newer RocksDB
+  /// wrote the files; permission_denied; no_space.
   [[nodiscard]] virtual Result<std::unique_ptr<Database>> open(const std::string& directory,
                                                                const DatabaseOptions& options) = 0;
 };

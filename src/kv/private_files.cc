@@ -26,7 +26,7 @@ class PrivateFiles final : public rocksdb::FileSystemWrapper {
   }
 
  private:
-  /// A file system without such bits has another way to guard its files.
+  /// Restricts `path` to its owner. Ignores errors, because some file systems have no mode bits.
   static rocksdb::IOStatus close(const std::string& path, rocksdb::IOStatus made) {
     using std::filesystem::perms;
     std::error_code ignored;

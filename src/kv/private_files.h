@@ -6,9 +6,9 @@ class Env;
 
 namespace godwit::kv {
 
-/// The machine's files, as RocksDB sees them. It makes its own so that everybody may read them;
-/// here only their owner can, whatever the umask: they hold what was written. Lives as long as the
-/// process.
+/// Returns a RocksDB environment that makes new files accessible only to their owner, regardless of
+/// the umask. The files hold user data, and RocksDB would create them world-readable. The
+/// environment lives as long as the process.
 [[nodiscard]] rocksdb::Env& private_files();
 
 }  // namespace godwit::kv

@@ -32,7 +32,7 @@ rocksdb::Status add(const Batch::Change& change, rocksdb::WriteBatch& batch) {
     case Batch::Kind::erase: return batch.Delete(change.key);
     case Batch::Kind::erase_once: return batch.SingleDelete(change.key);
     case Batch::Kind::erase_range:
-      // RocksDB refuses a range that goes backwards.
+      // RocksDB rejects a reversed range.
       if (change.key >= change.value) return rocksdb::Status::OK();
       return batch.DeleteRange(change.key, change.value);
   }
@@ -51,8 +51,8 @@ std::size_t count_tables(rocksdb::Env& env, const std::string& directory) {
   return static_cast<std::size_t>(tables);
 }
 
-/// With all its tables open, where they may be: on its own RocksDB opens some first, and each of
-/// the others when it is first asked for.
+/// Opens the database and, if the file limit allows, all its tables. By default RocksDB opens only
+/// a few tables up front and the rest on first use.
 rocksdb::Status open_to_write(rocksdb::Options options, const std::string& directory,
                               rocksdb::DB** db) {
   constexpr std::size_t kOpenedAnyway = 16;
@@ -97,8 +97,8 @@ class RocksDatabase final : public Database {
     return value;
   }
 
-  /// Only a value counts. `KeyMayExist` also says "no" after an error, and may say "found" with an
-  /// empty value where a block is not cached.
+  /// Trusts only a non-empty value. `KeyMayExist` also returns false after an error, and may report
+  /// "found" with an empty value when a block is not cached.
   [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
     const std::shared_lock lock(use_, std::try_to_lock);
     if (!lock.owns_lock() || !check_open()) return std::nullopt;
@@ -136,7 +136,7 @@ class RocksDatabase final : public Database {
     const rocksdb::Status status = write_to(*db_, changes, durability);
     if (status.ok()) return {};
     stopped_ = true;
-    // All of its record may be in the log.
+    // The complete record may have reached the log.
     return fail(error_of(status, writing_).with(Retry::never).with(Outcome::unknown));
   }
 
@@ -173,8 +173,8 @@ class RocksDatabase final : public Database {
     return fail(Code::unavailable, directory_ + " could not be opened again after a write failed");
   }
 
-  /// After a failed write RocksDB takes none, and its own way back (`Resume`) goes on in a log
-  /// whose end may be torn.
+  /// Reopens the database after a failed write. RocksDB rejects all further writes, and its own
+  /// `Resume` would append to a log whose tail may be torn.
   [[nodiscard]] Result<void> recover() {
     if (!stopped_) return {};
     const std::unique_lock lock(use_);
@@ -195,7 +195,7 @@ class RocksDatabase final : public Database {
     return fail(std::move(again).error());
   }
 
-  /// Opening moves what is in write buffers to a table: try it only when there is space for that.
+  /// Checks that there is space to reopen, which flushes the write buffers to a table.
   [[nodiscard]] Result<void> check_space() const {
     std::uint64_t space = 0;
     const rocksdb::Status status = options_.env->GetFreeSpace(directory_, &space);
@@ -208,14 +208,14 @@ class RocksDatabase final : public Database {
   const std::string directory_;
   const std::string reading_;
   const std::string writing_;
-  /// Shared by all calls; `recover` has it alone.
+  /// Held shared by all calls, and exclusively by `recover`.
   mutable std::shared_mutex use_;
   std::unique_ptr<rocksdb::DB> db_;
-  std::uint64_t last_sequence_ = 0;  // of what is visible, when writing stopped
+  std::uint64_t last_sequence_ = 0;  // last visible sequence number when writes stopped
   std::atomic<bool> stopped_ = false;
 };
 
-/// Makes the directory and those above it, so that a power loss does not take their names.
+/// Creates the directory and its parents, and syncs the new directory entries.
 Result<void> make_directory(rocksdb::Env& env, const std::string& path) {
   if (env.FileExists(path).ok()) return {};
   const std::size_t slash = path.find_last_of('/');
@@ -228,9 +228,9 @@ Result<void> make_directory(rocksdb::Env& env, const std::string& path) {
   return check(names->Fsync(), doing);
 }
 
-/// Whether all that is whole in the logs would come back. A look that changes nothing, since
-/// opening drops what it does not take.
-/// Failure: corrupted; precondition_failed when another process has the database open.
+/// Checks that opening would recover every intact log record. The check is read-only, because a
+/// real open discards the records that it skips.
+/// Errors: corrupted; precondition_failed if another process has the database open.
 Result<void> check_logs(const rocksdb::Options& options, const std::string& directory) {
   const std::string doing = "open " + directory;
   rocksdb::FileLock* lock = nullptr;
@@ -253,7 +253,7 @@ Result<std::unique_ptr<Database>> RocksEngine::open(const std::string& directory
   const bool is_new = !env_.FileExists(directory).ok();
   GODWIT_CHECK(make_directory(env_, directory));
   if (is_new) {
-    // For its owner alone, as the files in it; those above it are not ours.
+    // Make the directory owner-only, like its files. Leave the parents alone.
     std::error_code ignored;
     std::filesystem::permissions(directory, std::filesystem::perms::owner_all, ignored);
   }

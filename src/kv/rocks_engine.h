@@ -8,18 +8,18 @@ class Env;
 
 namespace godwit::kv {
 
-/// Databases on disk, by RocksDB.
+/// Opens on-disk RocksDB databases.
 ///
-/// A batch is one record of a write-ahead log with a checksum. On opening, a last record that is
-/// not whole is what a crash has torn, and is dropped. Damage with whole records behind it is
-/// `corrupted`: the open fails and changes nothing.
-/// After a write that failed the database can be read. The next write first opens it anew inside,
-/// without what failed; it fails as long as there is no space, or the disk is broken.
+/// Each batch is one checksummed record in the write-ahead log. `open` drops an incomplete final
+/// record as torn by a crash. If intact records follow the damage, `open` fails with `corrupted`
+/// and changes nothing.
+/// After a failed write the database stays readable. The next write first reopens the database
+/// without the failed batch, and fails for as long as the disk is full or broken.
 class RocksEngine final : public Engine {
  public:
-  /// On the machine's files.
+  /// Uses the real file system.
   RocksEngine();
-  /// On the files of `env`, which outlives all databases: for tests that inject faults.
+  /// Uses `env`, which must outlive all databases. For tests that inject faults.
   explicit RocksEngine(rocksdb::Env& env) : env_(env) {}
 
   [[nodiscard]] Result<std::unique_ptr<Database>> open(const std::string& directory,

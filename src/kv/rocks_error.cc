@@ -20,7 +20,7 @@ bool says(std::string_view text, Words any) {
       any, [text](std::string_view word) { return text.find(word) != std::string_view::npos; });
 }
 
-// RocksDB tells these apart by their text only.
+// RocksDB distinguishes these errors only by their message text.
 constexpr std::array<std::string_view, 2> kLocked = {"While lock file", "lock hold by"};
 constexpr std::array<std::string_view, 1> kLockedHere = {"by current process"};
 constexpr std::array<std::string_view, 3> kDenied = {"Permission denied", "Operation not permitted",

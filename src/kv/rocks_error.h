@@ -10,13 +10,13 @@ class Status;
 
 namespace godwit::kv {
 
-/// What a failure of RocksDB asks of a caller, with what was done: "open /d: …". The one place
-/// where its words are read. Precondition: `status` is a failure.
-/// no_space; permission_denied; precondition_failed where somebody else holds the lock; corrupted,
-/// with what to do; unsupported for files of a newer RocksDB; else unavailable.
+/// Converts a failed RocksDB status to an Error whose message starts with `doing`: "open /d: …".
+/// This is the only place that parses RocksDB's messages.
+/// Codes: no_space; permission_denied; precondition_failed if the database is locked; corrupted,
+/// with a recovery hint; unsupported for files from a newer RocksDB; otherwise unavailable.
 [[nodiscard]] Error error_of(const rocksdb::Status& status, std::string_view doing);
 
-/// The same for bytes that we found damaged ourselves.
+/// Returns a `corrupted` error, with the recovery hint, for damage that godwit itself detected.
 [[nodiscard]] Error damaged(std::string_view doing, std::string_view what);
 
 }  // namespace godwit::kv

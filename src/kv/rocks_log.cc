@@ -15,9 +15,9 @@
 namespace godwit::kv {
 namespace {
 
-// The format of the logs, as LevelDB laid it down: blocks of 32 KiB, filled with records of
-// {masked CRC-32C of type and bytes: 4, length: 2, type: 1, bytes}; what is too long for a block
-// goes on in the next. The bytes of a whole record begin with the sequence number of its batch.
+// The log format, inherited from LevelDB: 32 KiB blocks filled with records of the form {masked
+// CRC-32C of type and payload: 4, length: 2, type: 1, payload}. A batch that does not fit in a
+// block continues in the next. Each batch starts with its sequence number.
 constexpr std::size_t kBlock = 32 * kKiB;
 constexpr std::size_t kHead = 7;
 constexpr std::size_t kSequence = 8;
@@ -45,7 +45,7 @@ struct Record {
   std::string_view bytes;
 };
 
-/// The record that begins where `block` does, if one does.
+/// Returns the record at the start of `block`, or nullopt if there is no valid record.
 std::optional<Record> record_at(std::string_view block) {
   if (block.size() < kHead) return std::nullopt;
   const auto type = static_cast<std::uint8_t>(block[6]);
@@ -57,10 +57,10 @@ std::optional<Record> record_at(std::string_view block) {
   return Record{static_cast<Part>(type), block.substr(kHead, length)};
 }
 
-/// Goes through the blocks of one log after the other.
+/// Scans the blocks of each log in turn.
 class Surveyor {
  public:
-  /// `last_wanted`: of which batches `beyond` does not speak.
+  /// `last_wanted` is the sequence number after which `beyond()` locates the first batch.
   explicit Surveyor(std::uint64_t last_wanted) : last_wanted_(last_wanted) {}
 
   void begin_file(std::string name) {
@@ -76,7 +76,7 @@ class Surveyor {
         add_record(*record, at);
         at += kHead + record->bytes.size();
       } else {
-        // From here on a record may begin anywhere.
+        // After damage, a record may start at any offset.
         note_damage(at);
         at = next_try(block, at);
       }
@@ -85,12 +85,12 @@ class Surveyor {
   }
 
   [[nodiscard]] LogSurvey take() { return std::move(survey_); }
-  /// Where the first batch begins whose sequence number is higher than wanted.
+  /// Returns the position of the first batch with a sequence number above `last_wanted`.
   [[nodiscard]] const std::optional<Place>& beyond() const { return beyond_; }
 
  private:
   static std::size_t next_try(std::string_view block, std::size_t at) {
-    // No record is nothing but zeros: skip them fast.
+    // A record is never all zeros, so skip runs of zeros.
     const std::size_t some = block.find_first_not_of('\0', at + 1);
     if (some == std::string_view::npos) return block.size();
     return std::max(at + 1, some - std::min(some, kHead - 1));
@@ -121,7 +121,7 @@ class Surveyor {
   std::optional<Place> beyond_;
   std::string name_;
   Bytes offset_ = 0;
-  std::optional<std::uint64_t> begun_;  // of the batch whose first part we have seen
+  std::optional<std::uint64_t> begun_;  // sequence number of the batch being read
 };
 
 Result<void> survey_file(rocksdb::Env& env, const std::string& path, Surveyor& surveyor) {
@@ -139,7 +139,7 @@ Result<void> survey_file(rocksdb::Env& env, const std::string& path, Surveyor& s
   return fail(error_of(status, "read " + path));
 }
 
-/// Names are numbers with leading zeros, and longer when there are none left.
+/// Orders log file names: zero-padded numbers that grow longer when the padding runs out.
 bool older(const std::string& a, const std::string& b) {
   return a.size() != b.size() ? a.size() < b.size() : a < b;
 }

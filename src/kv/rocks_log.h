@@ -11,22 +11,21 @@ class Env;
 
 namespace godwit::kv {
 
-/// What the write-ahead logs of a database that nobody has open hold.
+/// The result of scanning the write-ahead logs of a closed database.
 ///
-/// RocksDB can either stop at the first damage, and so lose in silence what was sure, or refuse
-/// every damage, and so also the tail that a power loss has torn. Which of the two it is we tell
-/// by this: a tail has nothing whole behind it.
+/// RocksDB can either stop at the first damage, silently losing durable records, or reject all
+/// damage, including a tail torn by a power loss. The scan distinguishes the two cases: no intact
+/// record follows a torn tail.
 struct LogSurvey {
-  std::uint64_t last_sequence = 0;  ///< of the last batch that is whole; 0: there is none
-  std::string damage;               ///< "FILE at byte N": the first that is no record, or empty
+  std::uint64_t last_sequence = 0;  ///< sequence number of the last intact batch; 0 if none
+  std::string damage;  ///< first damaged position, as "FILE at byte N"; empty if none
 };
 
-/// Reads all logs of `directory`. Failure: of reading files.
-/// Cost: one pass over them (about DatabaseOptions::memory at most).
+/// Scans all logs in `directory` in one pass (at most about DatabaseOptions::memory bytes).
 [[nodiscard]] Result<LogSurvey> survey_logs(rocksdb::Env& env, const std::string& directory);
 
-/// Cuts off the batches behind `last_sequence`: they failed, and must not come back by a reopen.
-/// Failure: of reading and cutting files. Cost: as survey_logs.
+/// Truncates the log after the batch `last_sequence`, so that reopening cannot resurrect failed
+/// writes. Scans all logs, like `survey_logs`.
 [[nodiscard]] Result<void> cut_logs(rocksdb::Env& env, const std::string& directory,
                                     std::uint64_t last_sequence);
 

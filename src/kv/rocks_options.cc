@@ -16,23 +16,21 @@ namespace {
 constexpr Bytes kLeastMemory = 8 * kMiB;
 constexpr Bytes kLargestWriteBuffer = 64 * kMiB;
 constexpr int kBackgroundJobs = 2;
-constexpr int kCacheShardBits = 3;  // each shard takes memory, also while it is empty
+constexpr int kCacheShardBits = 3;  // every shard uses memory, even when empty
 constexpr rlim_t kFewestOpenFiles = 20;
 constexpr rlim_t kMostOpenFiles = 2048;
 constexpr double kBloomBits = 10;
-/// Of a write buffer, for a filter of its own: most looks are for rows that are not there. Memory
-/// that each database takes at once; for rows of 150 bytes it is 12 bits each.
+/// Fraction of a write buffer used for its Bloom filter, because most lookups are for absent rows.
+/// Each database allocates the filter up front. With 150-byte rows this is 12 bits per row.
 constexpr double kBufferFilter = 0.01;
 constexpr Bytes kManifest = 16 * kMiB;
-/// Files are written back in such steps, so that no fsync waits for all of them.
+/// Writeback starts after this many bytes, so that no fsync has to flush a whole file.
 constexpr Bytes kWriteBack = kMiB;
-/// Values from here on lie in files of their own, so that compaction does not move them again and
-/// again.
+/// Values of at least this size go to blob files, so that compaction does not keep rewriting them.
 constexpr Bytes kLargeValue = 16 * kKiB;
 constexpr Bytes kValueFile = 64 * kMiB;
 
-/// A database that stopped for want of space goes on when the next write asks for it, not at a
-/// time of RocksDB's own.
+/// Disables RocksDB's background recovery from a full disk. The next write recovers instead.
 class NoAutomaticResume final : public rocksdb::EventListener {
  public:
   void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason /*reason*/, rocksdb::Status /*error*/,
@@ -41,7 +39,7 @@ class NoAutomaticResume final : public rocksdb::EventListener {
   }
 };
 
-/// No file of messages: what matters comes back as a Status.
+/// Disables the info log. Errors are reported through Status.
 class NoMessages final : public rocksdb::Logger {
  public:
   NoMessages() : Logger(rocksdb::InfoLogLevel::FATAL_LEVEL) {}
@@ -57,16 +55,16 @@ rocksdb::CompressionType fast_compression() {
 
 void set_memory(rocksdb::Options& options, Bytes memory) {
   const auto cache = rocksdb::NewLRUCache(memory, kCacheShardBits);
-  // Write buffers are charged to the cache: the more they hold, the less it keeps.
+  // Write buffers are charged to the cache, so the cache shrinks as they grow.
   options.write_buffer_manager =
       std::make_shared<rocksdb::WriteBufferManager>(memory / 2, cache, false);
   options.write_buffer_size = std::min(memory / 4, kLargestWriteBuffer);
   options.max_write_buffer_number = 2;
-  // What a compaction holds besides is uncharged, and seems to grow with its files.
+  // Compaction memory is not charged, and appears to grow with the file size.
   options.target_file_size_base = options.write_buffer_size;
   options.memtable_prefix_bloom_size_ratio = kBufferFilter;
   options.memtable_whole_key_filtering = true;
-  options.max_total_wal_size = memory;  // bounds what a reopen reads
+  options.max_total_wal_size = memory;  // bounds the log replay on reopen
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = cache;
   table.cache_index_and_filter_blocks = true;
@@ -78,7 +76,8 @@ void set_memory(rocksdb::Options& options, Bytes memory) {
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
 }
 
-/// Each that is not open costs a look some 100 us. A fourth of what the process may have.
+/// Returns the limit on open files: a quarter of the process limit, clamped. A lookup in a table
+/// that is not open costs about 100 us.
 int most_open_files() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return static_cast<int>(kFewestOpenFiles);
@@ -94,7 +93,7 @@ void set_files(rocksdb::Options& options) {
   options.enable_blob_garbage_collection = true;
   options.max_open_files = most_open_files();
   options.max_manifest_file_size = kManifest;
-  options.allow_fallocate = false;  // else an empty database takes 22 MB of its disk
+  options.allow_fallocate = false;  // otherwise an empty database occupies 22 MB
   options.bytes_per_sync = options.wal_bytes_per_sync = kWriteBack;
 }
 
@@ -104,7 +103,7 @@ rocksdb::Options rocks_options(const DatabaseOptions& wanted) {
   rocksdb::Options options;
   options.create_if_missing = true;
   options.paranoid_checks = true;
-  // rocks_log.h has seen to it that what comes behind the first damage is nothing.
+  // `check_logs` has verified that no intact record follows the first damage.
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
   options.listeners.push_back(std::make_shared<NoAutomaticResume>());
   options.max_bgerror_resume_count = 0;

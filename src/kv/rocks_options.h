@@ -6,8 +6,8 @@
 
 namespace godwit::kv {
 
-/// How RocksDB is set up. What it takes in memory is bounded by `options.memory` for write buffers
-/// and blocks together, and in background threads, open files and logs by constants of ours.
+/// Returns the RocksDB configuration. `options.memory` bounds write buffers and block cache
+/// together. Background threads, open files and logs have fixed limits.
 [[nodiscard]] rocksdb::Options rocks_options(const DatabaseOptions& options);
 
 }  // namespace godwit::kv

@@ -49,7 +49,7 @@ class SimDatabase final : public Database {
     return find(key);
   }
 
-  /// Of every second key, so that callers go both ways.
+  /// Treats half of the keys as cached, so that callers exercise both paths.
   [[nodiscard]] std::optional<std::string> get_cached(std::string_view key) override {
     if (life_ != engine_.life_ || key.empty() || key.back() % 2 != 0) return std::nullopt;
     auto value = find(key);
@@ -102,7 +102,7 @@ class SimDatabase final : public Database {
     return found->second.bytes;
   }
 
-  // The record may have reached the log although nobody sees it: a restart tells.
+  // The record may have reached the log. It stays invisible until a restart.
   [[nodiscard]] Result<void> write_fails(const Batch& batch) {
     if (engine_.strikes(0.5)) table_.failed = batch;
     return fail(Error(Code::unavailable, "write the database: Input/output error")

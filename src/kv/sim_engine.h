@@ -10,28 +10,27 @@
 
 namespace godwit::kv {
 
-/// How often what goes wrong with databases; shares between 0 and 1, drawn per call.
+/// Fault probabilities per call, from 0 to 1.
 struct EngineFaults {
-  double write_error = 0;  ///< a write fails: nothing is visible, whether it stays is drawn
-  double no_space = 0;     ///< a write is refused
+  double write_error = 0;  ///< a write fails and is invisible, but may reappear after a crash
+  double no_space = 0;  ///< a write is rejected
   double read_error = 0;   ///< get and scan fail
 };
 
-/// Databases in memory, with an honest idea of what a crash leaves, and typed faults.
+/// Simulated in-memory databases with realistic crash behaviour and fault injection.
 ///
-/// A power loss keeps of the writes since the last durable one a drawn number, the oldest first.
-/// One thread only.
+/// A power loss keeps a random prefix of the writes since the last durable write. Not thread-safe.
 class SimEngine final : public Engine {
  public:
   using Random = std::function<std::uint64_t()>;
   explicit SimEngine(Random random) : random_(std::move(random)) {}
 
   [[nodiscard]] EngineFaults& faults() { return faults_; }
-  /// Called before each call of a database: here the process may crash.
+  /// Sets a hook that runs before each database call. The hook may call `crash`.
   void on_call(std::function<void()> action) { on_call_ = std::move(action); }
-  /// The process ends now: each call fails and changes nothing from here on, until `restart`.
+  /// Simulates a crash. Until `restart`, every call fails and changes nothing.
   void crash(Crash kind);
-  /// A new process begins: databases can be opened again.
+  /// Starts a new simulated process, which can open the databases again.
   void restart() { down_ = false; }
 
   [[nodiscard]] Result<std::unique_ptr<Database>> open(const std::string& directory,
@@ -41,14 +40,14 @@ class SimEngine final : public Engine {
   friend class SimDatabase;
   struct Value {
     std::string bytes;
-    std::optional<std::string> before;  // what comes back if it is erased as if put once
+    std::optional<std::string> before;  // the value that `erase_once` would resurrect
   };
   using Rows = std::map<std::string, Value, std::less<>>;
   struct Table {
     Rows rows;
     Rows durable;
-    std::vector<Batch> unsynced;  // what `rows` has and `durable` lacks
-    std::optional<Batch> failed;  // what nobody sees and a restart may bring back
+    std::vector<Batch> unsynced;  // batches in `rows` but not yet in `durable`
+    std::optional<Batch> failed;  // an invisible failed write that a restart may resurrect
     bool open = false;
   };
   static void replay(const Batch& batch, Rows& rows);
@@ -60,7 +59,7 @@ class SimEngine final : public Engine {
   EngineFaults faults_;
   std::function<void()> on_call_;
   std::map<std::string, Table> tables_;
-  std::uint64_t life_ = 0;  // counts processes: databases of an earlier one are closed
+  std::uint64_t life_ = 0;  // process generation; handles from earlier generations are closed
   bool down_ = false;
 };
 
