@@ -13,7 +13,7 @@ using Json = nlohmann::json;
 
 struct IpAddress {
   int family = 0;
-  std::array<unsigned char, 16> bytes{};  ///< of IPv4 the first four
+  std::array<unsigned char, 16> bytes{};  ///< IPv4 uses the first four bytes
 };
 
 std::optional<IpAddress> parse_ip(const std::string& text) {
@@ -30,8 +30,8 @@ std::string text_of(const Json& rule, const char* name) {
   return found != rule.end() && found->is_string() ? found->get<std::string>() : "";
 }
 
-/// `all`, `samehost`, `samenet` and names have no netmask. Whether those are the address of a proxy
-/// only the server could tell; it often is.
+/// Returns true if `rule` may match `from`. Rules without a netmask (`all`, `samehost`, `samenet`,
+/// host names) count as matches: only the server can evaluate them, and they often match a proxy.
 bool matches(const Json& rule, const std::string& from) {
   const auto network = parse_ip(text_of(rule, "address"));
   const auto mask = parse_ip(text_of(rule, "netmask"));
@@ -49,7 +49,7 @@ bool has(const Json& rule, const char* list, const char* word) {
   return found != rule.end() && std::ranges::find(*found, Json(word)) != found->end();
 }
 
-/// The first line that matches decides: this one leaves nothing to those below it.
+/// Returns true if `rule` shadows later rules, since the first matching rule wins.
 bool hides_all_below(const Json& rule) {
   return text_of(rule, "type") == "host" && has(rule, "databases", "all") &&
          has(rule, "users", "all");
@@ -76,7 +76,7 @@ std::vector<std::string> trusting_lines(const Json& rules,
                                         const std::vector<std::string>& addresses) {
   std::vector<std::string> lines;
   for (const std::string& address : addresses) {
-    bool is_hidden = false;  // but for replication, which `all` does not mean
+    bool is_hidden = false;  // replication rules are exempt: `all` does not cover them
     for (const Json& rule : rules) {
       if (!matches(rule, address)) continue;
       const bool counts = !is_hidden || has(rule, "databases", "replication");

@@ -4,16 +4,16 @@
 #include <string>
 #include <vector>
 
-// Who gets into a server without a password. Pure.
+// Finds pg_hba.conf rules that allow access without a password. Does no I/O.
 namespace godwit::postgres {
 
-/// The lines of pg_hba.conf that let somebody in by `trust` who comes from one of `addresses`, each
-/// as "line 7: host all all 10.0.0.0/8 trust". `rules`: what `pg_hba_file_rules` says of `host`
-/// lines, in their order. A name in place of an address may be that of anybody, so it counts.
+/// Returns the `trust` rules that match any of `addresses`, formatted like "line 7: host all all
+/// 10.0.0.0/8 trust". `rules` holds the non-local rows of `pg_hba_file_rules`, in file order. A
+/// rule with a host name is assumed to match every address.
 [[nodiscard]] std::vector<std::string> trusting_lines(const nlohmann::json& rules,
                                                       const std::vector<std::string>& addresses);
 
-/// Whether it leads to the machine itself: "127.0.0.1", "::1".
+/// Returns true for a loopback address such as "127.0.0.1" or "::1".
 [[nodiscard]] bool is_loopback(const std::string& address);
 
 }  // namespace godwit::postgres

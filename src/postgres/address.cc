@@ -11,7 +11,7 @@ namespace {
 
 using Settings = std::vector<std::pair<std::string, std::string>>;
 
-/// As libpq takes such lists: "a,b" are two, and "" is one that is empty.
+/// Splits a comma-separated list as libpq does: "" yields one empty element.
 std::vector<std::string> split(const std::string& list) {
   std::vector<std::string> parts(1);
   for (const char c : list) {
@@ -43,7 +43,7 @@ Result<Settings> parse(const std::string& text) {
   return settings;
 }
 
-/// What libpq would take from the environment or its own defaults.
+/// Returns libpq's default for `keyword`, including values from the environment.
 std::string fallback(const std::string& keyword) {
   const std::unique_ptr<PQconninfoOption, void (*)(PQconninfoOption*)> defaults(PQconndefaults(),
                                                                                 &PQconninfoFree);

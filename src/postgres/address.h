@@ -9,34 +9,34 @@
 
 namespace godwit::postgres {
 
-/// How far a call came that failed.
+/// Whether a failed call reached the server.
 enum class Reached : std::uint8_t {
-  nobody,  ///< there was no answer
-  server   ///< it answers, and refuses
+  nobody,  ///< no response
+  server  ///< the server responded with an error
 };
 
-/// One server, and how to log in there.
+/// The address and login settings of one server.
 struct Address {
-  std::string name;  ///< "HOST:PORT", for people; has no secrets
-  std::vector<std::pair<std::string, std::string>> settings;  ///< of libpq
+  std::string name;  ///< "HOST:PORT" for display; contains no secrets
+  std::vector<std::pair<std::string, std::string>> settings;  ///< libpq keywords and values
 
-  /// What libpq is told of `keyword`, or "".
+  /// Returns the value of a libpq keyword, or "".
   [[nodiscard]] std::string setting(const std::string& keyword) const;
   void set(const std::string& keyword, const std::string& value);
-  /// For programs that take a connection string. Without the password, which others would see.
+  /// Returns a connection string for a command line. Omits the password, which `ps` would expose.
   [[nodiscard]] std::string connection_string() const;
 };
 
-/// Whether the address, a service that it names, or the environment may give `keyword` a value.
+/// Returns true if `keyword` may be set by the address, its `service`, or the environment.
 [[nodiscard]] bool is_given(const Address& address, const std::string& keyword);
 
-/// Where nobody has named a host and `directory` has the socket of that port, names it as the host.
-/// The servers of Debian and Red Hat listen there; the libpq of our releases looks in /tmp only.
+/// If no host is set and `directory` contains a socket for the port, uses that socket. Debian and
+/// Red Hat put the socket there, but the libpq in our release builds only searches /tmp.
 [[nodiscard]] Address with_local_socket(Address address,
                                         const std::string& directory = "/var/run/postgresql");
 
-/// Reads connection strings and URLs of libpq; several hosts in one are several servers.
-/// Failure: invalid_argument, in libpq's own words.
+/// Parses libpq connection strings and URLs. A multi-host string yields one address per host.
+/// Errors: invalid_argument with libpq's message.
 [[nodiscard]] Result<std::vector<Address>> parse_servers(const std::vector<std::string>& texts);
 
 }  // namespace godwit::postgres

@@ -8,11 +8,11 @@
 namespace godwit::postgres {
 namespace {
 
-/// Once there is something to go by, the opening waits no longer than this for the rest.
+/// Startup time limit once the primary is known or every server has been polled.
 constexpr Duration kForOthers = std::chrono::milliseconds(300);
-/// Until the lag of all standbys is known.
+/// Poll interval during startup, to measure the standbys' lag quickly.
 constexpr Duration kFirstInterval = std::chrono::milliseconds(10);
-/// Looks that a server misses after one that failed.
+/// After a failed poll, the interval is multiplied by this factor.
 constexpr int kRest = 5;
 
 std::vector<std::string> names_of(const std::vector<Address>& addresses) {
@@ -44,7 +44,7 @@ void Cluster::Impl::start() {
   const MonoTime begun = real_mono_now();
   while (!view.is_settled()) {
     const MonoTime now = real_mono_now();
-    // A primary is enough, but the others should have had a chance.
+    // The primary is enough to start, but give the standbys a moment to respond.
     const bool is_enough = view.are_all_known() || view.primary(now);
     const Duration limit = is_enough ? kForOthers : options.connect_timeout;
     if (now - begun > limit) break;
@@ -54,7 +54,7 @@ void Cluster::Impl::start() {
 }
 
 void Cluster::Impl::watch(std::size_t server) {
-  // Who follows a primary is asked of it where nobody has named the others.
+  // If only one server is configured, discover its standbys by querying it.
   const bool is_alone = servers.size() == 1;
   Watcher watcher(servers[server]->address(),
                   is_alone ? Watcher::Followers::named : Watcher::Followers::left_out);

@@ -15,34 +15,34 @@
 
 namespace godwit::postgres {
 
-/// Each costs a thread.
+/// Each server needs a watcher thread.
 inline constexpr std::size_t kMostServers = 32;
 
-/// What the calls of a cluster share. `view` needs `mutex`; the servers look after themselves.
+/// State shared by all calls on a cluster. `mutex` guards `view`; each `Server` has its own lock.
 struct Cluster::Impl {
   Impl(const ClusterOptions& given, std::vector<Address> addresses);
   Impl(Impl&&) = delete;
   ~Impl();
 
-  /// Begins to watch, and returns when there is something to be said of the servers.
+  /// Starts the watcher threads and waits for the first results.
   void start();
   void watch(std::size_t server);
   [[nodiscard]] MonoTime deadline(Duration timeout) const {
     return real_mono_now() + (timeout > Duration::zero() ? timeout : options.timeout);
   }
-  /// A connection on which the primary can be written to. Where there was a primary, it waits for
-  /// the next one.
+  /// Leases a write connection to the primary. If the cluster has lost its primary, waits for a new
+  /// one until `deadline`.
   [[nodiscard]] Result<Server::Lease> lease_primary(MonoTime deadline);
-  /// Ends the wait for a primary's answer when another one is there.
+  /// Returns a wait limit that also expires when another server becomes primary.
   [[nodiscard]] Patience patience_for_primary(const Server& server, MonoTime deadline);
 
   const ClusterOptions options;
   std::vector<std::unique_ptr<Server>> servers;
   std::mutex mutex;
-  std::condition_variable changed;  ///< something was heard of a server
+  std::condition_variable changed;  ///< notified after every poll
   View view;
-  std::size_t turn = 0;  ///< the standby that was asked last
-  bool is_open = false;  ///< the first looks are over
+  std::size_t turn = 0;  ///< round-robin position: the standby used last
+  bool is_open = false;  ///< startup has finished
   std::atomic<bool> is_stopping = false;
   std::vector<RealThread> watchers;
 };

@@ -14,14 +14,14 @@
 namespace godwit::postgres {
 namespace {
 
-/// How often a wait asks whether it is hopeless.
+/// How often `Patience::is_hopeless` is polled.
 constexpr Duration kSlice = std::chrono::milliseconds(50);
-/// Reads of what came unasked, before a connection is given up.
+/// Maximum reads of unsolicited data before an idle connection is discarded.
 constexpr int kMostNews = 10;
-/// Between two results there is one that is none; more of them mean that nothing is awaited.
+/// libpq returns one null between results. More nulls mean that no results are pending.
 constexpr int kMostGaps = 2;
 
-/// Waits for the socket, at most so long. False: nothing has happened.
+/// Waits up to `at_most` for the socket. Returns false on timeout.
 bool poll_for(int socket, short events, Duration at_most) {
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at_most);
   const timespec wait{.tv_sec = seconds.count(), .tv_nsec = (at_most - seconds).count()};
@@ -66,7 +66,7 @@ Connection::~Connection() { PQfinish(raw_); }
 
 Result<void> Connection::finish_opening(const Patience& patience, Reached& reached) {
   PostgresPollingStatusType wanted = PGRES_POLLING_WRITING;
-  bool is_connected = false;  // the kernel of a frozen server does that too
+  bool is_connected = false;  // TCP alone does not count: a frozen server's kernel accepts too
   while (PQstatus(raw_) != CONNECTION_BAD) {
     GODWIT_CHECK(await_socket(wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT, patience));
     wanted = PQconnectPoll(raw_);
@@ -84,7 +84,7 @@ Result<void> Connection::finish_opening(const Patience& patience, Reached& reach
 Result<void> Connection::greet(Use use, const Patience& patience) {
   PQsetNoticeReceiver(raw_, &Connection::take_notice, this);
   if (PQenterPipelineMode(raw_) != 1) return lost("no pipeline");
-  // Warnings must come through: one of them says that a commit may be lost.
+  // Enable warnings, because one of them reports that a commit may be lost.
   const std::string greeting =
       "select pg_is_in_recovery()::int, system_identifier, bytes_per_wal_segment, "
       "set_config('client_min_messages', 'warning', false), "
@@ -93,7 +93,7 @@ Result<void> Connection::greet(Use use, const Patience& patience) {
                                    : "") +
       " from pg_control_system(), pg_control_init()";
   std::vector<Statement> statements{{.sql = greeting}};
-  // So that a statement which nobody waits for any more ends within a second.
+  // Make the server abort a statement within a second after the client disconnects.
   constexpr int kFirstWithCheck = 140000;
   if (PQserverVersion(raw_) >= kFirstWithCheck) {
     statements.push_back({.sql = "set client_connection_check_interval = 1000"});
@@ -175,7 +175,7 @@ Result<void> Connection::await_result(const Patience& patience) {
       is_broken_ = true;
       return fail(std::move(waited).error().with(Outcome::unknown));
     }
-    // What it complains about is in the result that follows.
+    // The next result reports the error.
     if (PQconsumeInput(raw_) != 1) return {};
   }
   return {};
@@ -201,7 +201,7 @@ std::unexpected<Error> Connection::lost(std::string_view what) {
 
 bool Connection::is_reusable() {
   if (is_broken_ || PQtransactionStatus(raw_) != PQTRANS_IDLE) return false;
-  // Nothing is awaited: what is there to read is news of a setting, or a farewell and the end.
+  // On an idle connection, input is either a parameter status or a shutdown notice and EOF.
   for (int i = 0; i < kMostNews && PQstatus(raw_) == CONNECTION_OK; ++i) {
     if (!poll_for(PQsocket(raw_), POLLIN, Duration::zero())) return true;
     if (PQconsumeInput(raw_) != 1) return false;

@@ -13,60 +13,60 @@
 #include "postgres/address.h"
 #include "world/time.h"
 
-// As libpq-fe.h has them.
+// Forward declarations from libpq-fe.h.
 struct pg_conn;
 struct pg_result;
 
 namespace godwit::postgres {
 
-/// How long a caller waits for a server.
+/// Limits how long a call waits for a server.
 struct Patience {
   MonoTime deadline = kNoDeadline;
-  /// Asked a few times a second: true ends the wait early. Empty: only the deadline does.
+  /// Optional. Polled during the wait; returning true aborts the wait before the deadline.
   std::function<bool()> is_hopeless = {};
 };
 
-/// One statement, which is a transaction of its own unless the connection is in one.
+/// A SQL statement. Runs in its own transaction unless the connection has one open.
 struct Statement {
   std::string_view sql;
   const Values* parameters = nullptr;
 };
 
-/// One session at one server. Thread-safety: one thread at a time.
+/// A libpq connection with deadlines. Not thread-safe.
 class Connection {
  public:
   enum class Use : std::uint8_t {
-    read,  ///< PostgreSQL refuses what writes, also on a primary
+    read,  ///< read-only transactions, even on a primary
     write
   };
-  /// What the server was when the session began. It is a primary for as long as the session lives;
+  /// Server properties at connect time. A primary stays primary for the life of the connection, but
   /// a standby may be promoted.
   struct Greeting {
     bool is_standby = false;
     std::uint64_t cluster = 0;
-    std::uint64_t segment_size = 0;  ///< of its WAL, in bytes
+    std::uint64_t segment_size = 0;  ///< WAL segment size in bytes
   };
 
-  /// Failure: in the words of libpq or PostgreSQL. unavailable, timed_out; permission_denied where
-  /// a password is missing. `reached` says whether there is a server at all.
+  /// Connects to a server. `reached` reports whether the server responded.
+  /// Errors: unavailable, timed_out, permission_denied (missing password), with libpq's message.
   [[nodiscard]] static Result<std::unique_ptr<Connection>> open(const Address& address, Use use,
                                                                 const Patience& patience,
                                                                 Reached& reached);
   Connection(Connection&&) = delete;
   ~Connection();
 
-  /// Sends all statements at once and yields what each came to; one that fails holds up no other.
-  /// When the connection is lost, or patience ends, before the answer: unavailable or timed_out,
-  /// with Outcome::unknown, for it and all that follow.
+  /// Pipelines the statements and returns one result for each. A failed statement does not abort
+  /// the later ones. After a timeout or a lost connection, all outstanding statements fail with
+  /// timed_out or unavailable and `Outcome::unknown`.
   [[nodiscard]] std::vector<Result<Rows>> exchange(const std::vector<Statement>& statements,
                                                    const Patience& patience);
   [[nodiscard]] Result<Rows> run(const Statement& statement, const Patience& patience);
 
-  /// No transaction is open, and the server has not closed the session. Does not ask it.
+  /// Returns true if the connection is open and not in a transaction. Needs no round trip.
   [[nodiscard]] bool is_reusable();
   [[nodiscard]] bool is_in_transaction() const;
-  /// PostgreSQL has warned, in the last exchange, that a commit did not wait for its synchronous
-  /// standbys.
+  /// Returns true if, during the last exchange, PostgreSQL warned that a commit stopped waiting for
+  /// its synchronous standbys.
   [[nodiscard]] bool was_sync_wait_cancelled() const { return sync_wait_cancelled_; }
   [[nodiscard]] const Greeting& greeting() const { return greeting_; }
   [[nodiscard]] MonoTime opened() const { return opened_; }

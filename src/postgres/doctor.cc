@@ -15,8 +15,7 @@ namespace {
 using Json = nlohmann::json;
 using Findings = std::vector<Finding>;
 
-/// Who keeps watch over a cluster is known by its sessions, or by the roles of those who rent it
-/// out.
+/// Detects a failover manager by its sessions, and a managed cloud service by its admin role.
 constexpr std::string_view kFacts = R"(
 select json_build_object(
   'is_standby', pg_is_in_recovery(),
@@ -43,7 +42,7 @@ select json_build_object(
     union all select rolname from pg_roles where rolname in
       ('rdsadmin', 'cloudsqladmin', 'azuresu', 'alloydbadmin')) known (name))))";
 
-/// Only superusers may read it, and whom they let.
+/// A separate query, because it needs superuser rights or an explicit grant.
 constexpr std::string_view kAccess = R"(
 select coalesce(json_agg(json_build_object('line', line_number, 'type', type, 'databases', database,
     'users', user_name, 'address', address, 'netmask', netmask, 'method', auth_method)
@@ -62,7 +61,7 @@ long number(const ServerFacts& server, const char* name) {
 
 bool is_standby(const ServerFacts& server) { return server.told.value("is_standby", false); }
 
-/// Adds `finding`, or that all is well.
+/// Adds `finding` if `is_wrong`, otherwise a pass with the same ID.
 void add(Findings& findings, bool is_wrong, Finding finding) {
   if (!is_wrong) {
     finding = {.id = finding.id, .about = finding.about};
@@ -226,8 +225,8 @@ void check_manager(const std::vector<ServerFacts>& servers, Findings& findings) 
        .todo = "grant pg_monitor to the role that the application uses"});
 }
 
-/// Where proxies connect from: they run beside the servers, or where somebody looks after them.
-/// Never from loopback.
+/// Returns the likely source addresses of proxies: the servers' own and this machine's. The proxy
+/// never connects from loopback.
 std::vector<std::string> proxy_addresses(const std::vector<ServerFacts>& servers) {
   std::set<std::string> addresses;
   for (const ServerFacts& server : servers) {

@@ -7,42 +7,43 @@
 #include "base/result.h"
 #include "godwit/postgres.h"
 
-// What experience says of a cluster, held against how it is set up and stands.
+// Checks a cluster's configuration and state against best practices.
 namespace godwit::postgres {
 
 /// From best to worst.
 enum class Severity : std::uint8_t {
   ok,
-  advice,   ///< it could be better; nothing is wrong
-  warning,  ///< it is going to hurt one day
-  problem   ///< it hurts now
+  advice,  ///< a possible improvement
+  warning,  ///< likely to cause harm later
+  problem  ///< causing harm now
 };
 [[nodiscard]] std::string_view to_string(Severity severity);
 
-/// One thing that was looked at.
+/// The result of one check.
 struct Finding {
-  std::string id;  ///< for programs; stays as it is: "slot"
+  std::string id;  ///< stable identifier, such as "slot"
   Severity severity = Severity::ok;
-  std::string about;  ///< a server; "": the cluster
-  std::string what;   ///< how it stands
-  std::string why;    ///< why that matters; "" where it is well
+  std::string about;  ///< server name; empty for the whole cluster
+  std::string what;  ///< the finding
+  std::string why;  ///< why the finding matters; empty if the check passed
   std::string todo;
 };
 
-/// A server's settings, slots and so on, as `kFacts` of doctor.cc asks for them.
+/// A server's settings, slots and roles, as returned by the `kFacts` query in doctor.cc.
 struct ServerFacts {
   std::string name;
   nlohmann::json told;
 };
 
-/// All that can be told from the facts, the worst first; what is well too. Pure.
+/// Runs all checks. Returns the results, including passes, most severe first. Does no I/O.
 [[nodiscard]] std::vector<Finding> judge(const ClusterStatus& status,
                                          const std::vector<ServerFacts>& servers);
 
-/// Asks the servers and judges. Failure: as `Cluster::open`; unavailable when no server answers.
+/// Queries the servers and calls `judge`.
+/// Errors: those of `Cluster::open`; the last server's error if no server can be queried.
 [[nodiscard]] Result<std::vector<Finding>> examine(const ClusterOptions& options);
 
-/// {"severity", "checks": [...]}, as the doctor of the daemon tells it: the worst first.
+/// Returns {"severity", "checks": [...]}, most severe first, in the format of the daemon's doctor.
 [[nodiscard]] nlohmann::ordered_json to_json(std::vector<Finding> findings);
 
 }  // namespace godwit::postgres

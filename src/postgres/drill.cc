@@ -14,21 +14,21 @@
 namespace godwit::postgres {
 namespace {
 
-/// That are made before the crash, and again after it.
+/// Number of commits before the crash, and again after it.
 constexpr std::uint64_t kCommits = 100;
-/// A crashed server ends its sessions within milliseconds.
+/// Generous timeout for the crash, which closes sessions within milliseconds.
 constexpr Duration kDying = std::chrono::seconds(10);
 
-/// Between two tries of a commit that fails at once.
+/// Delay before retrying a failed commit.
 constexpr Duration kBetweenTries = std::chrono::milliseconds(10);
 
-/// SIGQUIT is an immediate shutdown: nothing is flushed, nobody is waited for. The command runs in
-/// the data directory. Then the session must break.
+/// SIGQUIT causes an immediate shutdown, without flushing or waiting for clients. The command runs
+/// in the data directory. `kWaitForEnd` must then fail with a broken connection.
 constexpr std::string_view kCrash =
     "copy (select) to program 'kill -QUIT $(head -n 1 postmaster.pid)'";
 constexpr std::string_view kWaitForEnd = "select pg_sleep(10)";
 
-/// Failure: what PostgreSQL says in place of dying.
+/// Crashes the primary. Fails if the server rejects the command or survives it.
 Result<void> crash(Connection& primary) {
   const Patience patience{.deadline = real_mono_now() + kDying};
   const std::vector<Result<Rows>> answers =
@@ -39,12 +39,12 @@ Result<void> crash(Connection& primary) {
   return fail(Code::internal, "the primary was told to end, and goes on");
 }
 
-/// Writes one commit after the other, and knows which were acknowledged.
+/// Writes commits sequentially and records which were acknowledged.
 class Commits {
  public:
   Commits(Cluster& cluster, Duration patience) : cluster_(cluster), patience_(patience) {}
 
-  /// Failure: as `Cluster::write`; then nobody knows whether the commit is there.
+  /// Writes one commit. After an error from `Cluster::write`, the commit may or may not exist.
   Result<Token> add() {
     GODWIT_TRY(const Written written,
                cluster_.write("insert into godwit_drill values ($1)", {std::to_string(++last_id_)},
@@ -55,7 +55,7 @@ class Commits {
     acknowledged_ += (count_++ == 0 ? "" : ",") + std::to_string(last_id_);
     return written.token;
   }
-  /// How many of the acknowledged ones are not there.
+  /// Counts the acknowledged commits that are missing from the table.
   Result<std::uint64_t> lost() {
     GODWIT_TRY(const Written counted,
                cluster_.write("select count(*) from unnest($1::bigint[]) as one (known) "
@@ -71,12 +71,12 @@ class Commits {
   Duration patience_;
   std::int64_t last_id_ = 0;
   std::uint64_t count_ = 0;
-  std::string acknowledged_;  ///< as PostgreSQL reads an array
+  std::string acknowledged_;  ///< comma-separated IDs
   std::optional<MonoTime> last_time_;
   Duration longest_pause_{};
 };
 
-/// A session with the primary of `cluster`, to crash it by.
+/// Opens the connection that will crash the primary.
 Result<std::unique_ptr<Connection>> reach_primary(const std::vector<Address>& servers,
                                                   const std::string& primary) {
   const auto found = std::ranges::find(servers, primary, &Address::name);
@@ -92,7 +92,7 @@ void rest() {
   std::condition_variable().wait_for(lock, kBetweenTries);
 }
 
-/// Better now than when there is a table already.
+/// Checks the role's privileges. Call before creating the table.
 Result<void> check_role(Connection& primary) {
   const Patience patience{.deadline = real_mono_now() + kDying};
   GODWIT_TRY(
@@ -103,7 +103,7 @@ Result<void> check_role(Connection& primary) {
                   .with_hint("log in as a superuser"));
 }
 
-/// Writes on until a commit was begun after the crash, and acknowledged.
+/// Crashes the primary while writing, until a commit started after the crash is acknowledged.
 Result<Token> write_through(Commits& commits, Connection& primary, const DrillOptions& options) {
   std::atomic<bool> is_dead = false;
   Result<void> crashed;
@@ -144,7 +144,7 @@ Result<DrillReport> drill(const DrillOptions& options) {
   GODWIT_TRY(const Token next, write_through(commits, *primary, options));
   report.timeline = next.timeline;
   report.after = cluster->health().primary;
-  // A failover that is not over yet would show here: as a longer pause.
+  // Keep writing: if the failover is not complete yet, a longer pause appears here.
   for (std::uint64_t i = 0; i < kCommits; ++i) (void)commits.add();
 
   report.silence = commits.longest_pause();

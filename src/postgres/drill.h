@@ -10,27 +10,28 @@
 namespace godwit::postgres {
 
 struct DrillOptions {
-  std::vector<std::string> servers;  ///< as `ClusterOptions::servers`; the role is a superuser
-  Duration patience = std::chrono::minutes(2);  ///< for the next commit
+  std::vector<std::string> servers;  ///< like `ClusterOptions::servers`; needs a superuser
+  /// Maximum wait for a successful commit after the crash.
+  Duration patience = std::chrono::minutes(2);
 };
 
-/// What a failover has cost the clients.
+/// The effect of a failover on clients.
 struct DrillReport {
-  std::string before;  ///< the primary that was crashed: "HOST:PORT"
-  std::string after;   ///< who took the next commit; maybe the same
+  std::string before;  ///< "HOST:PORT" of the crashed primary
+  std::string after;  ///< the primary after recovery; may be the same server
   std::uint32_t timeline = 0;
-  Duration silence{};         ///< from the last commit before to the first one after
-  std::uint64_t commits = 0;  ///< that were acknowledged
-  std::uint64_t lost = 0;     ///< of them: are not there any more
+  Duration silence{};  ///< longest gap between two acknowledged commits
+  std::uint64_t commits = 0;  ///< number of acknowledged commits
+  std::uint64_t lost = 0;  ///< acknowledged commits that are now missing
 };
 
-/// Crashes the primary for real, while it writes to it, and measures until somebody takes a commit
-/// again: its PostgreSQL ends at once, as `pg_ctl stop -m immediate` does it. Who promotes a
-/// standby, and brings back the crashed server, is the cluster's manager. Blocks.
+/// Runs a failover drill: crashes the real primary under write load, as `pg_ctl stop -m immediate`
+/// would, and measures the time until commits succeed again. The cluster's failover manager must
+/// promote a standby and restart the crashed server. Creates and drops the table `godwit_drill`.
+/// Blocks.
 ///
-/// It writes into a table `godwit_drill` of its own, which it removes again.
-/// Failure: as `Cluster::write` before anything was crashed; permission_denied for a role that may
-/// not run programs on the server; unavailable when nobody takes a commit in time.
+/// Errors: those of `Cluster::write` before the crash; permission_denied if the role may not run
+/// server programs; unavailable if no commit succeeds in time.
 [[nodiscard]] Result<DrillReport> drill(const DrillOptions& options);
 
 }  // namespace godwit::postgres

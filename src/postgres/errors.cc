@@ -9,7 +9,7 @@ namespace godwit::postgres {
 namespace {
 
 struct Meaning {
-  std::string_view prefix;  ///< of the SQLSTATE: the first that fits counts
+  std::string_view prefix;  ///< SQLSTATE prefix; the first match wins
   Code code;
 };
 
@@ -26,7 +26,7 @@ constexpr std::array kMeanings{
     Meaning{"55", Code::precondition_failed},
     Meaning{"57014", Code::cancelled},  // also statement_timeout
     Meaning{"57", Code::unavailable},   // shutdown, crash, starting up
-    Meaning{"58", Code::unavailable},   // the server's own disk
+    Meaning{"58", Code::unavailable},  // system errors, such as disk I/O
     Meaning{"XX001", Code::corrupted},
     Meaning{"XX002", Code::corrupted},
     Meaning{"XX", Code::unavailable},
@@ -55,7 +55,7 @@ Error error_of(const PGresult* result) {
   if (!detail.empty()) text += ": " + detail;
   if (!state.empty()) text += " (" + state + ")";
   Error error(state.empty() ? Code::unavailable : code_of(state), std::move(text));
-  // After these the same transaction may well succeed.
+  // Serialization failures and deadlocks may succeed on retry.
   if (state.starts_with("40")) error = std::move(error).with(Retry::later);
   return std::move(error).with_hint(field(result, PG_DIAG_MESSAGE_HINT));
 }

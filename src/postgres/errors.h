@@ -8,13 +8,13 @@ struct pg_result;
 
 namespace godwit::postgres {
 
-/// What PostgreSQL said, in its own words, with the SQLSTATE at the end.
+/// Converts a failed result to an Error with PostgreSQL's message, ending in the SQLSTATE.
 [[nodiscard]] Error error_of(const pg_result* result);
 
-/// By the SQLSTATE.
+/// Maps a SQLSTATE to an error code.
 [[nodiscard]] Code code_of(std::string_view state);
 
-/// "(25006)": a statement that writes was sent to a read.
+/// Returns true if an error from `error_of` has the SQLSTATE `state`, such as "25006".
 [[nodiscard]] bool says(const Error& error, std::string_view state);
 
 }  // namespace godwit::postgres

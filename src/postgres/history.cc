@@ -8,7 +8,7 @@ void History::add(MonoTime when, std::uint64_t position) {
   if (!moments_.empty()) {
     Moment& last = moments_.back();
     if (when <= last.when || position < last.position) return;
-    // While nobody writes, the beginning and the end of the pause say it all.
+    // For an idle period, keep only the first and last sample.
     const bool rests = moments_.size() > 1 && moments_[moments_.size() - 2].position == position;
     if (rests && last.position == position) {
       last.when = when;
@@ -28,7 +28,7 @@ std::optional<MonoTime> History::has_until(std::uint64_t position) const {
   if (after == moments_.begin()) return std::nullopt;
   const Moment& before = *std::prev(after);
   if (after == moments_.end()) return before.when;
-  // Between two moments the primary is taken to have written evenly.
+  // Interpolate linearly between the two samples.
   const double share = static_cast<double>(position - before.position) /
                        static_cast<double>(after->position - before.position);
   const auto passed = static_cast<double>((after->when - before.when).count());

@@ -8,28 +8,29 @@
 
 namespace godwit::postgres {
 
-/// When the primary stood where: turns a standby's position into the age of what it lacks. Pure.
+/// Samples of the primary's WAL position over time, used to convert a standby's position to lag.
 ///
-///     t=0 s   the primary stands at 100
-///     t=1 s   ... at 100: nobody writes
-///     t=2 s   ... at 300
-///     a standby at 100 has everything until t=1 s; one at 200 until about t=1.5 s
+///     t=0 s   primary at 100
+///     t=1 s   primary at 100 (no writes)
+///     t=2 s   primary at 300
+///     A standby at 100 has all writes up to t=1 s; a standby at 200, up to about t=1.5 s.
 ///
-/// Keeps `kMost` moments. When it is full, every other one of the older half goes: so it reaches
-/// back as long as needed, and knows the recent past best.
+/// Keeps at most `kMost` samples. When full, drops every second sample of the older half, so the
+/// history spans any length of time and is most precise for the recent past.
 class History {
  public:
   static constexpr std::size_t kMost = 1024;
 
-  /// Moments and positions only grow; what goes back is left out.
+  /// Adds a sample. Ignores it if time has not advanced or the position has gone backwards.
   void add(MonoTime when, std::uint64_t position);
-  /// The primary is another one, which has the past up to `position` only.
+  /// Drops the samples beyond `position`, where a new primary's timeline forked.
   void cut(std::uint64_t position);
 
-  /// Until when a standby at `position` has everything. Absent: since before the first moment.
+  /// Returns the time up to which a standby at `position` has all writes, or nullopt if `position`
+  /// precedes the first sample.
   [[nodiscard]] std::optional<MonoTime> has_until(std::uint64_t position) const;
   [[nodiscard]] bool is_empty() const { return moments_.empty(); }
-  /// The first moment, and the last. Precondition: not empty.
+  /// These three accessors require a non-empty history.
   [[nodiscard]] MonoTime first_time() const { return moments_.front().when; }
   [[nodiscard]] MonoTime last_time() const { return moments_.back().when; }
   [[nodiscard]] std::uint64_t last_position() const { return moments_.back().position; }

@@ -9,7 +9,7 @@ double milliseconds(Duration duration) {
   return std::chrono::duration<double, std::milli>(duration).count();
 }
 
-/// As everywhere; the names of other layers are not linked here.
+/// Duplicates the core's names for `Health`, because this library does not link the core.
 std::string_view name_of(Health health) {
   switch (health) {
     case Health::healthy: return "healthy";
@@ -44,7 +44,7 @@ std::string_view to_string(ServerRole role) {
 }
 
 std::string to_json(const ClusterStatus& status) {
-  // A text: JavaScript rounds numbers of this size.
+  // The cluster ID is a string because JavaScript would round such a large number.
   nlohmann::ordered_json json{{"cluster", std::to_string(status.cluster)},
                               {"primary", status.primary},
                               {"alarms", status.alarms},

@@ -9,7 +9,7 @@
 
 namespace godwit::postgres {
 
-/// One value of some rows as a number. Absent: it is NULL, or none.
+/// Parses one field as a number. Returns nullopt if it is NULL or not numeric.
 template <class T>
 [[nodiscard]] std::optional<T> number(const Rows& rows, std::size_t column, std::size_t row = 0) {
   const std::optional<std::string_view> text = rows.at(row, column);

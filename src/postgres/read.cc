@@ -1,4 +1,4 @@
-// The half of Cluster that changes nothing.
+// The read path of Cluster.
 #include "postgres/cluster_impl.h"
 #include "postgres/errors.h"
 #include "postgres/number.h"
@@ -6,30 +6,30 @@
 namespace godwit::postgres {
 namespace {
 
-/// For so long a read waits for a standby to replay its token's write. Then it asks the primary.
+/// How long a read waits for a standby to replay its token before falling back to the primary.
 constexpr Duration kWaitForStandby = std::chrono::milliseconds(6);
 constexpr Duration kFirstPause = std::chrono::microseconds(100);
 constexpr Duration kLongestPause = std::chrono::milliseconds(50);
 
-/// Asked before the read, and never in one statement with it: that one sees what was there when it
-/// began, and the position may have moved since.
+/// Must run as a separate statement before the read. A statement's snapshot is taken at its start,
+/// so a position read in the same statement could be newer than the snapshot.
 constexpr Statement kReplayed{.sql =
                                   "select pg_last_wal_replay_lsn() - '0/0', received_tli from"
                                   " (select 1) one left join pg_stat_wal_receiver on true"};
 
-/// It speaks of the server, and another one may do better.
+/// Returns true if the error is specific to one server, so the read can be retried on another.
 bool is_of_server(const Error& error) {
   switch (error.code()) {
     case Code::unavailable:
     case Code::throttled:
     case Code::corrupted: return true;
-    default: return says(error, "40001") || says(error, "40P01");  // replay had to go on
+    default: return says(error, "40001") || says(error, "40P01");  // recovery conflict
   }
 }
 
 }  // namespace
 
-/// One call of `read`, from server to server.
+/// The state of one `read` call as it tries different servers.
 class Cluster::Reading {
  public:
   Reading(Impl& cluster, const Statement& statement, const ReadOptions& options)
@@ -63,7 +63,7 @@ class Cluster::Reading {
     bool is_standby;
   };
 
-  /// Who is asked next. None: somebody was waited for, and it is to be tried again.
+  /// Picks the next server. Returns nullopt after waiting; the caller must then call again.
   Result<std::optional<Choice>> choose() {
     std::unique_lock lock(cluster_.mutex);
     const MonoTime now = real_mono_now();
@@ -79,7 +79,7 @@ class Cluster::Reading {
     const Wanted wanted = options_.max_lag ? Wanted::fresh : Wanted::usable;
     if (const auto found = next_standby(now, wanted)) return Choice{*found, true};
     if (!cluster_.view.has_seen_primary()) return nobody(primary);
-    // All have failed, or none is there: once more, when something was heard.
+    // No server is usable. Wait for the next poll, then retry them all.
     cluster_.changed.wait_for(lock, std::min(left, kLongestPause));
     has_failed_.assign(has_failed_.size(), false);
     return std::optional<Choice>();
@@ -100,7 +100,7 @@ class Cluster::Reading {
     return std::nullopt;
   }
 
-  /// Not one that has been replaced, and has not noticed.
+  /// Excludes a former primary whose timeline is older than the token's.
   bool may_ask_primary(std::size_t primary) const {
     const bool is_new_enough =
         !options_.token || cluster_.view.sight(primary)->timeline >= options_.token->timeline;
@@ -115,7 +115,7 @@ class Cluster::Reading {
     return fail(Code::unavailable, who + ", and " + primary.error().message());
   }
 
-  /// Nothing: the standby has not replayed the token's write yet.
+  /// Runs the read. Returns nullopt if the standby has not replayed the token's write yet.
   Result<std::optional<Rows>> ask(const Choice& choice) {
     const Patience patience{.deadline = deadline_, .is_hopeless = [this, &choice] {
                               const std::scoped_lock lock(cluster_.mutex);
@@ -131,7 +131,8 @@ class Cluster::Reading {
     return std::optional<Rows>(std::move(rows));
   }
 
-  /// What was seen during this session holds: a standby that restarts may go back, and ends it.
+  /// Returns true if the watcher saw the standby pass the token after `connection` was opened.
+  /// Older observations are invalid because a restart can move a standby backwards.
   bool was_seen_to_have_it(std::size_t server, const Connection& connection) const {
     const std::scoped_lock lock(cluster_.mutex);
     const Sight* sight = cluster_.view.sight(server);

@@ -41,7 +41,7 @@ std::optional<std::string_view> Rows::at(std::size_t row, std::size_t column) co
 std::uint64_t Rows::affected() const {
   std::uint64_t count = 0;
   if (!result_) return count;
-  // libpq has it as a text, in what it does not call const.
+  // PQcmdTuples returns a string and takes a non-const result.
   const std::string_view text = PQcmdTuples(static_cast<PGresult*>(result_.get()));
   std::from_chars(text.data(), text.data() + text.size(), count);
   return count;

@@ -11,15 +11,14 @@
 
 namespace godwit::postgres {
 
-/// The connections to one server, which are kept when they are not needed.
-/// Thread-safety: any thread.
+/// The connection pool for one server. Thread-safe.
 class Server {
  public:
   Server(Address address, std::size_t max_connections)
       : address_(std::move(address)), max_connections_(max_connections) {}
   Server(Server&&) = delete;
 
-  /// A connection, and the way back for it.
+  /// A borrowed connection, returned to the pool on destruction.
   class Lease {
    public:
     Lease(Server& server, Connection::Use use, std::unique_ptr<Connection> connection)
@@ -29,7 +28,7 @@ class Server {
     ~Lease() {
       if (connection_) server_->take_back(use_, std::move(connection_));
     }
-    /// Ends the connection.
+    /// Closes the connection instead of returning it.
     void discard() { server_->end(std::move(connection_)); }
     [[nodiscard]] const Server& server() const { return *server_; }
     [[nodiscard]] Connection* operator->() const { return connection_.get(); }
@@ -41,7 +40,8 @@ class Server {
     std::unique_ptr<Connection> connection_;
   };
 
-  /// Failure: as `Connection::open`; timed_out while all `max_connections` are in use.
+  /// Reuses or opens a connection, waiting while all `max_connections` are in use.
+  /// Errors: timed_out, and those of `Connection::open`.
   [[nodiscard]] Result<Lease> lease(Connection::Use use, const Patience& patience);
   [[nodiscard]] const Address& address() const { return address_; }
 
@@ -64,7 +64,7 @@ class Server {
   std::mutex mutex_;
   std::condition_variable left_;
   std::size_t in_use_ = 0;
-  Idle readers_;  ///< who worked last is last
+  Idle readers_;  ///< most recently used last
   Idle writers_;
 };
 

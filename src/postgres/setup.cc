@@ -45,14 +45,14 @@ max_standby_streaming_delay = 5s  # so long a reader may hold up replay, and wit
 #   grant pg_monitor to APPLICATION;   -- whose reads shall find the standbys after a failover
 )";
 
-/// One value that the primary says, or "".
+/// Runs a query and returns its first value, or "".
 Result<std::string> ask(Connection& primary, std::string_view sql, const Values& parameters = {}) {
   const Patience patience{.deadline = real_mono_now() + kAnswer};
   GODWIT_TRY(const Rows rows, primary.run({.sql = sql, .parameters = &parameters}, patience));
   return rows.size() == 0 ? "" : std::string(rows.at(0, 0).value_or(""));
 }
 
-/// Runs a program to its end, with our standard error. `password`: for PGPASSWORD, if it is any.
+/// Runs a program to completion, sharing our stderr. Passes a non-empty `password` as PGPASSWORD.
 Result<void> run_program(const std::string& program, const std::vector<std::string>& arguments,
                          const std::string& password = "", int output = STDOUT_FILENO) {
   std::string secret = "PGPASSWORD=" + password;
@@ -79,7 +79,7 @@ Result<void> run_program(const std::string& program, const std::vector<std::stri
   return fail(Code::unavailable, fs::path(program).filename().string() + " has failed");
 }
 
-/// "15" of a program that calls itself "pg_ctl (PostgreSQL) 15.4"; "" of any other.
+/// Returns "15" if `program --version` prints "pg_ctl (PostgreSQL) 15.4", or "" on any failure.
 std::string major_version_of(const std::string& program) {
   constexpr std::string_view kBefore = "(PostgreSQL) ";
   constexpr std::size_t kLongestLine = 256;
@@ -109,7 +109,7 @@ std::vector<std::string> program_directories(const NewReplica& replica,
   return places;
 }
 
-/// Only the primary's own major version can start its copy.
+/// Finds the binaries of the primary's major version, the only one that can start the copy.
 Result<std::string> find_programs(const NewReplica& replica, const std::string& version) {
   for (const std::string& place : program_directories(replica, version)) {
     if (replica.starts && major_version_of(place + "/pg_ctl") != version) continue;
@@ -163,7 +163,7 @@ Result<void> check_name(const std::string& name) {
 }
 
 Result<void> check_room(const NewReplica& replica, Connection& primary) {
-  // WAL comes in while the copy is made.
+  // Add 10% for the WAL written during the copy.
   GODWIT_TRY(const std::string size,
              ask(primary, "select (sum(pg_database_size(oid)) * 1.1)::bigint from pg_database"));
   const std::uint64_t needed = std::strtoull(size.c_str(), nullptr, 10);
@@ -191,7 +191,7 @@ Result<void> check_primary(const NewReplica& replica, Connection& primary) {
           .with_hint("take another --name, or drop it when its standby is gone for good"));
 }
 
-/// What the operator has yet to do. Precondition: `complete_settings` has not run.
+/// Lists the operator's remaining steps. Call before `complete_settings` creates the missing files.
 Result<std::vector<std::string>> advice_for(const NewReplica& replica, Connection& primary) {
   std::vector<std::string> advice;
   std::error_code error;
@@ -217,12 +217,13 @@ Result<std::vector<std::string>> advice_for(const NewReplica& replica, Connectio
   return advice;
 }
 
-/// Debian keeps these beside the data, so that a copy has none.
+/// Creates the config files that the copy lacks when, as on Debian, they are outside the data
+/// directory.
 Result<void> complete_settings(const NewReplica& replica, Connection& primary) {
   std::error_code error;
   const std::string own = replica.directory + "/postgresql.conf";
   if (!fs::exists(own, error)) {
-    // A standby must allow as much as its primary.
+    // A standby's limits must be at least as high as the primary's.
     GODWIT_TRY(const std::string settings,
                ask(primary,
                    "select string_agg(name || ' = ' || setting, e'\\n') from pg_settings "
@@ -261,7 +262,7 @@ Result<void> start(const NewReplica& replica, const std::string& programs, Conne
   return fail(Code::unavailable, "it has started, and does not follow the primary");
 }
 
-/// The copy may have taken hours, so it stays when it does not start.
+/// The copy may have taken hours, so it is kept if the standby fails to start.
 std::string hint_after_failed_start(const NewReplica& replica) {
   return "see " + replica.directory +
          "/startup.log. The copy and its slot are kept: mend it and "
@@ -295,7 +296,7 @@ Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
   GODWIT_TRY(const std::vector<Address> servers, parse_servers({replica.primary}));
   if (servers.size() != 1) return fail(Code::invalid_argument, "name one server: the primary");
   Address source = with_local_socket(servers.front());
-  // libpq would take the role's name, and a role for replication has no database of its own.
+  // libpq defaults to the role's name, but a replication role has no database of that name.
   if (!is_given(source, "dbname")) source.set("dbname", "postgres");
   Reached reached{};
   const Patience patience{.deadline = real_mono_now() + kAnswer};
@@ -321,7 +322,7 @@ Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
   if (Result<void> copied =
           run_program(programs + "/pg_basebackup", copy, source.setting("password"));
       !copied) {
-    // Else it would keep WAL for a standby that never comes.
+    // Drop the slot, which would otherwise retain WAL forever.
     (void)ask(*primary, "select pg_drop_replication_slot($1)", {replica.name});
     return fail(std::move(copied).error());
   }

@@ -10,32 +10,32 @@
 
 namespace godwit::postgres {
 
-/// How a standby is to reach its primary.
+/// How a standby connects to its primary.
 struct Link {
-  std::string primary = "PRIMARY";  ///< its host
-  std::string name = "standby_1";   ///< of the standby, and of its slot on the primary
+  std::string primary = "PRIMARY";  ///< host name
+  std::string name = "standby_1";  ///< name of the standby and of its replication slot
 };
 
-/// The lines of postgresql.conf for streaming replication, each with its reason.
+/// Returns commented postgresql.conf settings for streaming replication.
 [[nodiscard]] std::string settings_for(ServerRole role, const Link& link);
 
 struct NewReplica {
-  std::string primary;                ///< connection string; its role may replicate
-  std::string directory;              ///< for the data: empty, or not there yet
-  std::string name;                   ///< of the slot that is made on the primary; a-z, 0-9 and _
-  std::optional<std::uint16_t> port;  ///< absent: the primary's
-  std::string programs;     ///< directory of pg_basebackup; "": where this version usually has it
-  std::string search_path;  ///< as $PATH: where else to look for them
-  bool shows_progress = false;  ///< on standard error
+  std::string primary;  ///< connection string; the role needs REPLICATION
+  std::string directory;  ///< data directory; must be empty or absent
+  std::string name;  ///< name of the new replication slot: a-z, 0-9 and _
+  std::optional<std::uint16_t> port;  ///< defaults to the primary's port
+  std::string programs;  ///< directory of pg_basebackup; empty: search for it
+  std::string search_path;  ///< directories to search first, in $PATH format
+  bool shows_progress = false;  ///< print progress to standard error
   bool starts = true;
 };
 
-/// Makes a slot on the primary, copies the server, and starts the copy as a standby. Blocks.
-/// Yields what is left for the operator to do, a sentence each.
-/// Failure: invalid_argument, precondition_failed or no_space before anything is written, with what
-/// is in the way; unavailable when the copy broke off: then the slot is removed again;
-/// unavailable when the copy does not start or follow: then copy and slot stay, and the hint says
-/// so.
+/// Creates a replication slot, copies the primary with pg_basebackup, and starts the copy as a
+/// standby. Blocks. Returns the remaining manual steps for the operator.
+///
+/// Errors: invalid_argument, precondition_failed or no_space from the checks, before anything is
+/// written; unavailable if the copy fails (the slot is dropped); unavailable if the standby does
+/// not start or stream (the copy and the slot are kept).
 [[nodiscard]] Result<std::vector<std::string>> add_replica(const NewReplica& replica);
 
 }  // namespace godwit::postgres

@@ -10,8 +10,8 @@ namespace godwit::postgres {
 namespace {
 
 constexpr std::uint64_t kPage = 8192;
-constexpr std::uint64_t kHeader = 24;         // of a page
-constexpr std::uint64_t kSegmentHeader = 40;  // of the first page of a segment
+constexpr std::uint64_t kHeader = 24;  // WAL page header
+constexpr std::uint64_t kSegmentHeader = 40;  // header of a segment's first page
 
 template <class T>
 bool read_number(std::string_view& text, T& value, int base, char end) {

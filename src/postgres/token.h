@@ -4,11 +4,11 @@
 
 namespace godwit::postgres {
 
-/// The position that a standby reaches once it has replayed what ends at `position`.
+/// Converts a primary's WAL insert position to the position that a standby reports after replay.
 ///
-/// Where a record ends with its page, PostgreSQL tells a primary's position behind the next page's
-/// header, and a standby's before it. Nothing moves an idle standby over a header for 10 seconds
-/// and more.
+/// If a record ends exactly at a page boundary, the primary reports a position after the next
+/// page's header, but the standby reports the boundary. On an idle cluster the standby would then
+/// appear to lag for 10 seconds or more.
 [[nodiscard]] std::uint64_t before_page_header(std::uint64_t position, std::uint64_t segment_size);
 
 }  // namespace godwit::postgres

@@ -53,7 +53,7 @@ void View::learn_ends(const std::map<std::uint32_t, std::uint64_t>& ends) {
 }
 
 void View::take_primary(const Sight& sight, const std::optional<Sight>& before) {
-  if (sight.timeline < timeline_) return;  // a former primary: its past is not ours
+  if (sight.timeline < timeline_) return;  // ignore a former primary
   if (sight.timeline > timeline_) {
     const bool followed_the_last = before && before->is_standby && before->timeline == timeline_;
     if (sight.promoted_at && followed_the_last) ends_.emplace(timeline_, *sight.promoted_at);
@@ -78,7 +78,7 @@ void View::take_standby(Server& server, const Sight& sight) {
     server.lag = lag_by_commits(sight);
     server.is_guessed = true;
   }
-  // Where the lag is unknown, the standby lacks what the primary had at our first look.
+  // If the lag is unknown, the standby is behind our first sample, whose age is a lower bound.
   const bool is_before_history = server.is_guessed && !history_.is_empty();
   const Duration least_lag = server.lag.value_or(
       is_before_history ? sight.asked - history_.first_time() : Duration::zero());
@@ -89,7 +89,7 @@ void View::take_standby(Server& server, const Sight& sight) {
   }
 }
 
-/// What a standby lacks is no older than the last commit that it has.
+/// Returns an upper bound on the lag: the age of the last replayed commit.
 std::optional<Duration> View::lag_by_commits(const Sight& sight) const {
   if (!sight.last_commit) return std::nullopt;
   const Duration now =
@@ -111,7 +111,7 @@ bool View::claims_writes(const Server& server, MonoTime now) const {
   return is_heard(server, now) && !server.sight->is_standby;
 }
 
-/// It went on with a timeline beyond the point where the others left it.
+/// Returns true if the server continued an old timeline past the point where the cluster forked.
 bool View::is_diverged(const Server& server) const {
   const auto end = ends_.find(server.sight->timeline);
   return server.sight->timeline < timeline_ && end != ends_.end() &&
@@ -127,7 +127,7 @@ Result<std::size_t> View::primary(MonoTime now) const {
     all += (all.empty() ? "" : ", ") + describe(server, now);
     if (!claims_writes(server, now)) continue;
     claims += (claims.empty() ? "" : " and ") + server.name + timeline_of(*server.sight);
-    // A cloned machine looks the same, so this takes no writes either.
+    // Probably one server under two names. A cloned machine looks the same, so refuse writes.
     if (found && server.sight->started &&
         server.sight->started == servers_[*found].sight->started) {
       return fail(Error(Code::precondition_failed, "the primary seems to be named twice: " + claims)
@@ -178,7 +178,7 @@ Result<void> View::check(const Token& token) const {
                     .with_hint("read without its token, and look"));
   }
   if (token.position <= end->second) return {};
-  // Others may have written between its commit and its token, so that it may just have been saved.
+  // The write may still have survived: a token can be later than its commit.
   return fail(Error(Code::precondition_failed,
                     "lost: the failover from " + from +
                         " went on from a point before this token, so the write may be undone")

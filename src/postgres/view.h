@@ -13,68 +13,66 @@
 
 namespace godwit::postgres {
 
-/// What a primary says of a standby that follows it, or has a slot there.
+/// A standby as reported by the primary, from a replication connection or an inactive slot.
 struct Follower {
   std::string name;
   bool is_streaming = false;
-  std::optional<std::uint64_t> position;  ///< that it has replayed; absent: we may not know
+  std::optional<std::uint64_t> position;  ///< replay position; absent if we lack permission
 };
 
-/// What a server said of itself.
+/// The result of polling one server.
 struct Sight {
-  MonoTime asked{};  ///< just before
+  MonoTime asked{};  ///< taken just before the query was sent
   bool is_standby = false;
   std::uint64_t cluster = 0;
   std::uint32_t timeline = 0;
-  std::uint64_t position = 0;  ///< written by a primary, replayed by a standby
-  /// Of a primary that was promoted while we looked: where the timeline that it followed has ended.
+  std::uint64_t position = 0;  ///< WAL flushed (primary) or replayed (standby)
+  /// If the server was promoted while being watched: the end position of its previous timeline.
   std::optional<std::uint64_t> promoted_at;
-  Duration clock{};                     ///< the server's, since 1970
-  std::optional<Duration> last_commit;  ///< that a standby has replayed, by the primary's clock
-  std::optional<Duration> started;      ///< when the server was, by its clock
-  std::vector<Follower> followers;      ///< of a primary that is the only server we know
+  Duration clock{};  ///< the server's clock, since the Unix epoch
+  std::optional<Duration> last_commit;  ///< last replayed commit, by the primary's clock
+  std::optional<Duration> started;  ///< server start time, by its own clock
+  std::vector<Follower> followers;  ///< set only for a primary that is the only configured server
 };
 
-/// What is known of the servers of a cluster: from what they say to who may take which call. Pure:
-/// the time is given.
-///
-/// Thread-safety: none.
+/// The known state of a cluster's servers. Takes poll results and decides which server may serve
+/// each call. Does no I/O and reads no clock. Not thread-safe.
 class View {
  public:
   View(std::vector<std::string> names, Duration max_lag, Duration check_interval);
 
-  // What happens.
+  // Inputs from the watchers.
   void asked(std::size_t server, MonoTime now);
   void answered(std::size_t server, const Sight& sight);
   void failed(std::size_t server, const Error& why, Reached reached);
-  /// Where timelines have ended, as the primary's own record has it.
+  /// Records the end positions of earlier timelines, from the primary's history file.
   void learn_ends(const std::map<std::uint32_t, std::uint64_t>& ends);
 
-  // What follows from it.
+  // Queries.
 
-  /// Who takes writes. Failure: precondition_failed for two that say they do; unavailable for none,
-  /// with all their names and roles.
+  /// Returns the primary's index. Errors: precondition_failed if two servers claim to be primary;
+  /// unavailable, listing every server's state, if there is none.
   [[nodiscard]] Result<std::size_t> primary(MonoTime now) const;
-  /// There was a primary, so that another one may come.
+  /// Returns true if there has ever been a primary, so that waiting for a new one makes sense.
   [[nodiscard]] bool has_seen_primary() const { return timeline_ != 0; }
-  /// Whether a standby can answer a read; `max_lag`: none, the cluster's own.
+  /// Returns true if a standby is usable and lags at most `max_lag` (default: the cluster's limit).
   [[nodiscard]] bool is_fresh(std::size_t server, std::optional<Duration> max_lag,
                               MonoTime now) const;
-  /// A standby that answers, however much it lags.
+  /// Returns true for a reachable standby that has not diverged, regardless of its lag.
   [[nodiscard]] bool is_usable(std::size_t server, MonoTime now) const;
   [[nodiscard]] bool is_silent(std::size_t server, MonoTime now) const;
   [[nodiscard]] std::optional<Duration> lag(std::size_t server, MonoTime now) const;
-  /// Failure: invalid_argument for a token of another cluster; precondition_failed for a write that
-  /// was lost.
+  /// Validates a token. Errors: invalid_argument if it is from another cluster; precondition_failed
+  /// if its write may have been lost in a failover.
   [[nodiscard]] Result<void> check(const Token& token) const;
-  /// Whether a standby that has replayed `timeline` up to `position` has the write.
+  /// Returns true if a standby at `timeline` and `position` has the token's write.
   [[nodiscard]] bool has(const Token& token, std::uint32_t timeline, std::uint64_t position) const;
-  /// What a standby has said last; null before.
+  /// Returns the server's last successful poll, or null.
   [[nodiscard]] const Sight* sight(std::size_t server) const;
   [[nodiscard]] bool knows_end(std::uint32_t timeline) const { return ends_.contains(timeline); }
-  /// Every server was heard of, or has failed.
+  /// Returns true once every server has responded or failed.
   [[nodiscard]] bool are_all_known() const;
-  /// And no lag is a guess that the next look may mend.
+  /// Like `are_all_known`, but also requires that no lag is merely estimated.
   [[nodiscard]] bool is_settled() const;
   [[nodiscard]] Result<void> check_one_cluster() const;
   [[nodiscard]] ClusterStatus status(MonoTime now) const;
@@ -82,14 +80,14 @@ class View {
  private:
   struct Server {
     std::string name;
-    std::optional<Sight> sight;         ///< the last one
-    std::optional<Error> error;         ///< since then
-    Reached reached = Reached::nobody;  ///< of `error`
-    std::optional<MonoTime> asked;      ///< and not heard of since
-    std::optional<Duration> lag;        ///< when it said `sight`
-    bool has_all = false;               ///< it had all that the primary had said by then
-    bool is_guessed = false;            ///< `lag` is by commits
-    bool is_behind = false;  ///< it has lagged more than `max_lag_`, and not yet less than half
+    std::optional<Sight> sight;  ///< last successful poll
+    std::optional<Error> error;  ///< set if the latest poll failed
+    Reached reached = Reached::nobody;  ///< qualifies `error`
+    std::optional<MonoTime> asked;  ///< start of the outstanding poll
+    std::optional<Duration> lag;  ///< lag at the time of `sight`
+    bool has_all = false;  ///< had reached the primary's last known position
+    bool is_guessed = false;  ///< `lag` is estimated from commit timestamps
+    bool is_behind = false;  ///< set above `max_lag_`, cleared at half of it
   };
   void take_primary(const Sight& sight, const std::optional<Sight>& before);
   void take_standby(Server& server, const Sight& sight);
@@ -104,12 +102,12 @@ class View {
 
   std::vector<Server> servers_;
   Duration max_lag_;
-  Duration silence_;  ///< after which a server that does not answer counts as away
+  Duration silence_;  ///< a poll pending this long marks the server unreachable
   std::uint64_t cluster_ = 0;
-  std::uint32_t timeline_ = 0;                   ///< the latest that a primary has written
-  std::map<std::uint32_t, std::uint64_t> ends_;  ///< of earlier timelines, where it is known
+  std::uint32_t timeline_ = 0;  ///< newest timeline seen on a primary
+  std::map<std::uint32_t, std::uint64_t> ends_;  ///< known end positions of earlier timelines
   History history_;
-  /// The primary's clock, since 1970, less ours.
+  /// The primary's wall clock minus our monotonic clock.
   std::optional<Duration> clock_offset_;
 };
 

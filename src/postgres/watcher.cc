@@ -11,8 +11,8 @@
 namespace godwit::postgres {
 namespace {
 
-/// The timeline that a standby follows is told to members of pg_monitor. To others the control file
-/// tells it, some minutes late.
+/// Only members of pg_monitor can see a standby's current timeline. Other roles fall back to the
+/// control file, which lags by minutes.
 constexpr std::string_view kLook = R"(
 select pg_is_in_recovery()::int,
   case when pg_is_in_recovery() then pg_last_wal_replay_lsn()
@@ -27,7 +27,7 @@ select pg_is_in_recovery()::int,
   extract(epoch from pg_last_xact_replay_timestamp()),
   extract(epoch from pg_postmaster_start_time()))";
 
-/// A slot that nobody reads tells how far its standby had come.
+/// An inactive slot shows how far its disconnected standby got.
 constexpr std::string_view kFollowers = R"(
 select coalesce(nullif(application_name, 'walreceiver'), host(client_addr), 'a standby'), 1,
   replay_lsn - '0/0' from pg_stat_replication where state in ('streaming', 'catchup')
@@ -81,7 +81,7 @@ Result<Watcher::Look> Watcher::ask(const Patience& patience) {
   sight.position = number<std::uint64_t>(rows, 1).value_or(0);
   timeline_ = std::max(timeline_, number<std::uint32_t>(rows, 2).value_or(0));
   sight.timeline = timeline_;
-  // After a restart it tells the end of another recovery.
+  // Valid only if promoted during this connection. After a restart it refers to another recovery.
   if (connection_->greeting().is_standby) sight.promoted_at = number<std::uint64_t>(rows, 3);
   sight.clock = seconds(rows, 4).value_or(Duration::zero());
   sight.last_commit = seconds(rows, 5);
@@ -109,7 +109,7 @@ Result<std::vector<Follower>> Watcher::read_followers(const Patience& patience) 
 
 std::map<std::uint32_t, std::uint64_t> Watcher::read_ends(std::uint32_t timeline,
                                                           const Patience& patience) {
-  // Asked first: a refusal would be an error in the server's log.
+  // Check the privilege first, to avoid an error in the server's log.
   const Result<Rows> may = connection_->run(
       {.sql = "select has_function_privilege('pg_read_file(text,bigint,bigint,boolean)', "
               "'execute')::int"},

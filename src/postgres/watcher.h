@@ -10,19 +10,20 @@
 
 namespace godwit::postgres {
 
-/// Looks again and again how one server is, over a session of its own. Thread-safety: one thread.
+/// Polls one server over a dedicated connection. Not thread-safe.
 class Watcher {
  public:
-  /// Whether a primary is also asked who follows it.
+  /// Whether to also ask a primary for its standbys.
   enum class Followers : std::uint8_t { left_out, named };
   Watcher(const Address& address, Followers followers) : address_(address), followers_(followers) {}
 
   struct Look {
     Sight sight;
-    /// Where the timelines before that of a new primary have ended; empty where it may not be read.
+    /// End positions of earlier timelines. Read once per new timeline, if the role has permission.
     std::map<std::uint32_t, std::uint64_t> ends;
   };
-  /// Failure: as `Connection::open` and `run`. `reached`: how far it came.
+  /// Polls the server once. `reached` reports whether it responded.
+  /// Errors: those of `Connection::open` and `Connection::run`.
   [[nodiscard]] Result<Look> look(const Patience& patience, Reached& reached);
 
  private:
@@ -34,12 +35,12 @@ class Watcher {
   const Address& address_;
   const Followers followers_;
   std::unique_ptr<Connection> connection_;
-  /// Of this session: a standby's timeline only grows, though it does not always say so.
+  /// Highest timeline seen on this connection. A standby sometimes reports an outdated one.
   std::uint32_t timeline_ = 0;
   std::optional<std::uint32_t> read_history_of_;
 };
 
-/// "1\t0/40262A8\tno recovery target specified": a line for each timeline before.
+/// Parses a timeline history file, with lines like "1\t0/40262A8\tno recovery target specified".
 [[nodiscard]] std::map<std::uint32_t, std::uint64_t> parse_timeline_history(std::string_view text);
 
 }  // namespace godwit::postgres

@@ -1,4 +1,4 @@
-// The half of Cluster that changes something.
+// The write path of Cluster.
 #include "postgres/cluster_impl.h"
 #include "postgres/number.h"
 #include "postgres/token.h"
@@ -6,17 +6,17 @@
 namespace godwit::postgres {
 namespace {
 
-/// Between two tries to reach a primary that is known, and yet takes no connection.
+/// Retry delay when the known primary does not accept a connection.
 constexpr Duration kBetweenTries = std::chrono::milliseconds(50);
 
-/// Sent with a write, and run after it: a position that was asked earlier may lie before the
-/// commit.
+/// Reads the WAL position for a token. Pipelined after the write, since an earlier position could
+/// precede the commit.
 constexpr Statement kWhere{
     .sql =
         "select pg_current_wal_insert_lsn() - '0/0',"
         " ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::int"};
 
-/// `where`: the answer to kWhere, after a commit that PostgreSQL calls a success.
+/// Builds the token from the result of `kWhere`, after PostgreSQL reported a successful commit.
 Result<Token> token_of(const Connection& connection, const Result<Rows>& where) {
   if (connection.was_sync_wait_cancelled()) {
     return fail(Error(Code::cancelled,
@@ -50,7 +50,7 @@ Result<Server::Lease> Cluster::Impl::lease_primary(MonoTime deadline) {
     Result<Server::Lease> lease =
         servers[*who]->lease(Connection::Use::write, {.deadline = deadline});
     if (lease && !(*lease)->greeting().is_standby) return lease;
-    // Nothing was sent: it may be tried again. A session that began at a standby stays one.
+    // Nothing was sent, so retry. Discard a connection opened before the server's promotion.
     if (lease) lease->discard();
     if (real_mono_now() + kBetweenTries >= deadline) {
       return lease ? fail(Code::unavailable, servers[*who]->address().name + " is a standby")
@@ -86,8 +86,8 @@ Result<Written> Cluster::write(std::string_view sql, const Values& parameters,
   return Written{.rows = *std::move(answers[0]), .token = token};
 }
 
-/// A transaction under way. Whatever ends it before its commit undoes it: the server does so when a
-/// connection ends, and none goes back that is in a transaction.
+/// An open transaction. Any exit before the commit rolls it back: the pool closes a connection that
+/// is still in a transaction, and the server then aborts the transaction.
 class Transaction::Session {
  public:
   Session(Server::Lease lease, Patience patience)
