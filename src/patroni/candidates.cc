@@ -9,10 +9,10 @@
 namespace godwit::patroni {
 namespace {
 
-/// A member that is well answers at once.
+/// Timeout per member. A healthy member responds immediately.
 constexpr Duration kAnswer = std::chrono::seconds(2);
 
-/// In the WAL: a leader says what it has written, a standby what it has received.
+/// Returns the WAL position written by a leader or received by a standby.
 std::optional<std::uint64_t> position_of(const MemberReport& report) {
   const auto wal = report.told.find("xlog");
   if (wal == report.told.end() || !wal->is_object()) return std::nullopt;
@@ -22,8 +22,8 @@ std::optional<std::uint64_t> position_of(const MemberReport& report) {
   return static_cast<std::uint64_t>(position);
 }
 
-/// One that was the leader itself is there for a moment with all that it wrote, before it is
-/// rewound. 0: it does not say.
+/// Returns the timeline, or 0 if not reported. Needed because a former leader briefly reports its
+/// own diverged position before it is rewound.
 std::int64_t timeline_of(const MemberReport& report) { return number_of(report.told, "timeline"); }
 
 std::string why_not(const State& state, const Candidate& candidate, const MemberReport& report) {
@@ -63,7 +63,7 @@ std::vector<Candidate> candidates_of(const State& state, const Reports& reports)
       const auto received = position_of(report->second);
       const bool follows =
           leader != reports.end() && timeline_of(leader->second) == timeline_of(report->second);
-      // It was asked later, and may have more by now.
+      // The standby was queried after the leader, so its position may be higher.
       if (written && received && follows) {
         candidate.lag = *written - std::min(*written, *received);
       }

@@ -8,27 +8,28 @@
 #include "patroni/member_api.h"
 #include "patroni/state.h"
 
-// Who could take over from the leader now.
+// Determines which standbys could replace the leader now.
 namespace godwit::patroni {
 
 struct Candidate {
   std::string name;
-  std::optional<Bytes> lag;  ///< what it lacks; absent: nobody knows
-  std::string why_not;       ///< "": it could take over
+  std::optional<Bytes> lag;  ///< WAL not yet received; absent if unknown
+  std::string why_not;  ///< why the standby is ineligible; empty if it is eligible
 };
 
-/// What each member said of itself just now, the leader first; who did not answer is not there.
+/// Current reports by member name. Unreachable members are missing.
 using Reports = std::map<std::string, MemberReport>;
 
-/// The standbys, as Patroni would judge them. Pure.
+/// Evaluates each standby by Patroni's promotion rules. Does no I/O.
 [[nodiscard]] std::vector<Candidate> candidates_of(const State& state, const Reports& reports);
 
-/// Asks all members. Whoever does not answer is no candidate.
+/// Queries all members, the leader first, and evaluates them. Unreachable members are ineligible.
 [[nodiscard]] Task<std::vector<Candidate>> ask_candidates(const Context& context,
                                                           const MemberApi& api, const State& state);
 
-/// Failure: precondition_failed where `to` could not take over ("": nobody could), where nobody
-/// leads, or Patroni is paused; with the lag of each standby. Pure.
+/// Checks that `to` (or any standby, if empty) could take over. Errors: not_found for an unknown
+/// member; precondition_failed if there is no leader, Patroni is paused, or no suitable standby is
+/// eligible. In the last case the message lists each standby's lag.
 [[nodiscard]] Result<void> check_candidates(const State& state,
                                             const std::vector<Candidate>& candidates,
                                             const std::string& to);

@@ -5,7 +5,7 @@
 namespace godwit::patroni {
 namespace {
 
-/// "a:5432" is none of libpq's connection strings.
+/// Converts the shorthand "a:5432" to a libpq connection string.
 std::string connection_string(const std::string& server) {
   const std::size_t colon = server.rfind(':');
   const bool is_libpqs = server.find_first_of("=/") != std::string::npos;

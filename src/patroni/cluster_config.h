@@ -12,25 +12,25 @@ namespace godwit::patroni {
 /// [postgres.NAME] of godwit.toml.
 struct ClusterConfig {
   std::string name;
-  /// Connection strings of libpq, or "HOST:PORT": the same servers as Patroni's.
+  /// The servers that Patroni manages, as libpq connection strings or "HOST:PORT".
   std::vector<std::string> servers;
   etcd::Options etcd;
   std::string scope;
   std::string name_space = "/service";
-  Login login;  ///< of Patroni's API
+  Login login;  ///< credentials for Patroni's REST API
   ProxyOptions proxy;
-  /// Run where a leader has fallen silent, with its name and host as arguments; exit code 0 says
-  /// that the machine has ended. "": only Patroni's lease decides.
+  /// Command to fence an unreachable leader, called with the leader's name and host. Exit code 0
+  /// confirms that the machine is off. If empty, failover waits for Patroni's lease to expire.
   std::string fence_command;
   Duration fence_timeout = std::chrono::seconds(30);
 };
 
-/// Failure: invalid_argument beginning with the key of godwit.toml that is wrong.
+/// Validates the config. Errors: invalid_argument, starting with the name of the offending key.
 [[nodiscard]] Result<void> check(const ClusterConfig& config);
 
-/// The servers as libpq takes them. Has passwords.
+/// Returns `servers` as libpq connection strings, which may contain passwords.
 [[nodiscard]] std::vector<std::string> connection_strings(const ClusterConfig& config);
-/// How to log in at each server. Failure: as `check`.
+/// Returns the parsed `servers`. Errors: see `check`.
 [[nodiscard]] Result<std::vector<postgres::Address>> addresses_of(const ClusterConfig& config);
 
 }  // namespace godwit::patroni

@@ -18,8 +18,8 @@ namespace {
 constexpr std::size_t kMostOutput = 4096;
 constexpr Duration kPoll = std::chrono::milliseconds(10);
 
-/// Else a child would keep our ports and files open. glibc has one call for this only since 2.34,
-/// and releases run on 2.28. `posix_spawn` ignores a descriptor that is closed by then.
+/// Stops the child from inheriting our sockets and files. glibc's closefrom action needs 2.34, but
+/// releases must run on 2.28. `posix_spawn` ignores descriptors that are already closed.
 void close_our_files(posix_spawn_file_actions_t& files) {
   std::error_code error;
   for (std::filesystem::directory_iterator each("/proc/self/fd", error), end; each != end;
@@ -29,7 +29,7 @@ void close_our_files(posix_spawn_file_actions_t& files) {
   }
 }
 
-/// A process with all that it begins, and the pipe to which they print.
+/// A child process group and its output pipe.
 class Process {
  public:
   explicit Process(int output) : output_(output) {}
@@ -63,7 +63,7 @@ class Process {
     return error == 0;
   }
 
-  /// How it has ended, as `waitpid` says. Absent: it goes on.
+  /// Returns the `waitpid` status, or nullopt if the process is still running.
   [[nodiscard]] std::optional<int> look() {
     read();
     int status = 0;

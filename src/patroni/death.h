@@ -7,29 +7,30 @@
 
 namespace godwit::patroni {
 
-/// What came of connecting to a port.
+/// The result of connecting to a port.
 enum class Port : std::uint8_t {
   open,
-  refused,  ///< the machine answers, and nobody listens
-  silent    ///< nothing is proven
+  refused,  ///< the machine is up, but nothing listens on the port
+  silent  ///< no response, which proves nothing
 };
 
-/// What one look at a leader that seems to be gone has found.
+/// The observations from one round of probing a suspected leader.
 struct Evidence {
-  Port postgres = Port::silent;       ///< of the leader
-  Port patroni = Port::silent;        ///< the same
-  bool patroni_says_stopped = false;  ///< it answers, and says that PostgreSQL does not run
-  std::size_t others = 0;             ///< members beside the leader
-  std::size_t answering = 0;          ///< of them: have told whether WAL reaches them
-  std::size_t streaming = 0;          ///< of them: get WAL
-  std::size_t hearing = 0;            ///< of them: have just got something from the leader
+  Port postgres = Port::silent;  ///< the leader's PostgreSQL port
+  Port patroni = Port::silent;  ///< the leader's Patroni port
+  bool patroni_says_stopped = false;  ///< Patroni reports that PostgreSQL is not running
+  std::size_t others = 0;  ///< members other than the leader
+  std::size_t answering = 0;  ///< of `others`, those that reported their WAL status
+  std::size_t streaming = 0;  ///< of `answering`, those streaming from the leader
+  std::size_t hearing = 0;  ///< of `streaming`, those with a very recent message
   bool is_paused = false;
 };
 
-/// "": it is dead. Else why that is not proven.
+/// Returns "" if the evidence proves that the leader is dead, otherwise the reason for doubt.
 [[nodiscard]] std::string what_speaks_for_life(const Evidence& evidence);
 
-/// Whether the leader's machine may have ended, which only a fence command can prove.
+/// Returns true if neither this node nor the standbys can reach the leader's machine. Only a fence
+/// command can then confirm that the machine is off.
 [[nodiscard]] bool is_silent(const Evidence& evidence);
 
 }  // namespace godwit::patroni

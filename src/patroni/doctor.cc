@@ -15,18 +15,18 @@ using postgres::Finding;
 using postgres::Severity;
 using Findings = std::vector<Finding>;
 
-/// After that nobody remembers how it went.
+/// Warn if the last drill is older than this.
 constexpr auto kDrillAge = std::chrono::days(31);
 
-/// Adds `finding`, or that all is well.
+/// Adds `finding` if `is_wrong`, otherwise a pass with the same ID.
 void add(Findings& findings, bool is_wrong, Finding finding) {
   if (!is_wrong) finding = {.id = finding.id};
   findings.push_back(std::move(finding));
 }
 
-/// A setting that godwit makes where it sets up a cluster, and what happens without.
+/// A setting that `godwit pg setup` recommends, and the consequence of not having it.
 struct Wanted {
-  const char* place;  ///< in the dynamic configuration
+  const char* place;  ///< JSON pointer into the dynamic configuration
   Severity severity;
   const char* why;
 };
@@ -40,13 +40,13 @@ constexpr Wanted kWanted[] = {
     {"/postgresql/parameters/wal_retrieve_retry_interval", Severity::advice,
      "standbys look for the new leader every 5s only, and commits wait for them"}};
 
-/// What Patroni does where nothing is said.
+/// Returns Patroni's default for a setting.
 json fallback_of(const std::string& place) {
   if (place.ends_with("_timeout")) return 300;
   return place.ends_with("_interval") ? json("5s") : json(false);
 }
 
-/// In the form of `patronictl edit-config --set`.
+/// Converts a JSON pointer to the notation of `patronictl edit-config --set`.
 std::string dotted(std::string place) {
   std::ranges::replace(place, '/', '.');
   return place.substr(1);
@@ -56,7 +56,7 @@ void check_settings(const State& state, const json& settings, Findings& findings
   const nlohmann::ordered_json good = dynamic_settings({});
   for (const Wanted& each : kWanted) {
     const std::string place = each.place;
-    // Where standbys may lack something, it is better to wait for the leader.
+    // With asynchronous replication, waiting for the leader to restart avoids data loss.
     if (place.ends_with("_timeout") && state.synchronous == Synchronous::off) continue;
     const json::json_pointer pointer(place);
     const json now = settings.contains(pointer) ? settings[pointer] : fallback_of(place);

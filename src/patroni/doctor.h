@@ -8,10 +8,10 @@
 
 namespace godwit::patroni {
 
-/// What experience says of how Patroni is set up and stands; what is well too. Pure.
+/// Checks Patroni's configuration and state against best practices. Includes passes. Does no I/O.
 [[nodiscard]] std::vector<postgres::Finding> judge(const State& state, WallTime now);
 
-/// How much of what was acknowledged a failover may lose, in words; "": nothing.
+/// Describes how much acknowledged data a failover could lose. Returns "" if none.
 [[nodiscard]] std::string possible_loss(const State& state);
 
 }  // namespace godwit::patroni

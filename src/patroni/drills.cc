@@ -12,7 +12,7 @@ using nlohmann::json;
 
 constexpr std::size_t kMost = 20;
 
-/// As they are kept; an empty list where there are none.
+/// Returns the stored drill array, or an empty array.
 json list_of(const json& settings) {
   const auto ours = settings.find("godwit");
   if (ours == settings.end() || !ours->is_object()) return json::array();

@@ -9,23 +9,23 @@
 
 namespace godwit::patroni {
 
-/// A failover that somebody has caused to see that it works.
+/// The record of a deliberate test failover.
 struct Drill {
   WallTime when{};
-  std::uint32_t timeline = 0;  ///< that began with it
-  Duration silence{};          ///< from the last commit before it to the first one after it
-  std::uint64_t lost = 0;      ///< commits that had been acknowledged
+  std::uint32_t timeline = 0;  ///< the timeline that the failover started
+  Duration silence{};  ///< how long commits were interrupted
+  std::uint64_t lost = 0;  ///< acknowledged commits that were lost
 };
 
-/// Patroni's dynamic configuration; an empty object where it has none. Pure.
+/// Returns Patroni's dynamic configuration, or an empty object if there is none.
 [[nodiscard]] nlohmann::json settings_of(const State& state);
 
-// Drills are kept there, so that each node knows of them. Patroni leaves alone what is not its own.
-// Pure.
+// Drills are stored in the dynamic configuration, where all nodes can read them. Patroni ignores
+// unknown keys.
 
-/// The oldest first.
+/// Returns the recorded drills, oldest first.
 [[nodiscard]] std::vector<Drill> drills_of(const nlohmann::json& settings);
-/// What `MemberApi::configure` is to be given, so that `drill` is kept, and a few older ones.
+/// Returns a patch for `MemberApi::configure` that appends `drill` and keeps the latest records.
 [[nodiscard]] nlohmann::json with_drill(const nlohmann::json& settings, const Drill& drill);
 
 }  // namespace godwit::patroni

@@ -15,23 +15,24 @@ using namespace std::chrono_literals;
 constexpr int kProofs = 2;
 const std::string kDead = "its PostgreSQL does not run";
 constexpr Duration kBetweenProofs = 50ms;
-constexpr Duration kLook = 500ms;  ///< so long all have to answer
-/// Between two looks at a leader that is no longer well, but not dead either: first and last.
+constexpr Duration kLook = 500ms;  ///< timeout for one round of probes
+/// Initial and maximum delay between probes of a leader that is unhealthy but not proven dead.
 constexpr Duration kPause = 25ms;
 constexpr Duration kLongestPause = 1s;
-/// A leader that was proven dead and is back, and dies again, is left to Patroni for so long.
+/// After revoking a member's lease, leave further failures of that member to Patroni for this long.
 constexpr Duration kCooldown = 10s;
-/// A machine that is there accepts or refuses a connection within this time.
+/// A live machine accepts or refuses a connection within this time.
 constexpr Duration kPortAnswers = 300ms;
 constexpr Duration kBetweenPings = 200ms;
 constexpr Duration kBetweenChecks = 30s;
-/// A connection that says nothing is replaced at this age, long before PostgreSQL would end it
-/// (`authentication_timeout`, a minute).
+/// The idle connection is replaced at this age, well before PostgreSQL's `authentication_timeout`
+/// (one minute by default) would close it.
 constexpr Duration kHeldFor = 10s;
 
-/// Whether Patroni says that its PostgreSQL has died ("unknown": it has not found out why), or was
-/// stopped. One that was stopped has sent its last commits to who was there, and Patroni keeps the
-/// key until it knows of one that has them. Where commits are synchronous, one always has.
+/// Returns true if Patroni reports that PostgreSQL has crashed ("unknown" means that the cause is
+/// unknown) or, with synchronous replication, has been stopped. After a clean stop Patroni keeps
+/// the leader key until a standby has the last commits; with synchronous replication one already
+/// does.
 bool says_ended(const MemberReport& report, Synchronous synchronous) {
   constexpr std::array<std::string_view, 3> kDied{"crashed", "unknown", "start failed"};
   constexpr std::array<std::string_view, 2> kWasStopped{"stopping", "stopped"};
@@ -41,7 +42,7 @@ bool says_ended(const MemberReport& report, Synchronous synchronous) {
   return is_one_of(kDied) || (synchronous != Synchronous::off && is_one_of(kWasStopped));
 }
 
-/// Whether WAL reaches a standby, as its Patroni says since 3.1.
+/// Returns a standby's WAL streaming status, which Patroni reports since version 3.1.
 WalStream stream_of(const MemberReport& report) {
   const auto patroni = report.told.find("patroni");
   const std::string version = patroni == report.told.end() ? "" : text_of(*patroni, "version");
@@ -136,7 +137,7 @@ void Failover::note_next_leader() {
 }
 
 asio::awaitable<void> Failover::guard(const Context& context, const Leader& leader) {
-  // So that there is a session with each standby when seconds count.
+  // Connect to each standby in advance, to save time during a failure.
   (void)co_await look(context, leader);
   Duration pause = kPause;
   while (!context.cancel().cancelled()) {
@@ -157,8 +158,8 @@ asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leade
   const Context limited = context.with_timeout(kLook);
   Connected postgres = co_await machines_.connect(limited, leader.member.host, leader.member.port);
   if (postgres.port != Port::open) co_return false;
-  // One that shuts down does not end before a client who says nothing has gone. If it runs now, it
-  // did when we connected, and will end us first.
+  // An idle connection opened during shutdown would delay the shutdown, so hold it only if the
+  // server is still running. A later shutdown closes existing connections first.
   const Result<MemberReport> report = co_await api_.look(limited, leader.member);
   if (report && report->state == "stopping") watch_.doubt_leader();
   if (!report || report->state != "running") co_return true;
@@ -170,7 +171,8 @@ asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leade
   const MonoTime replaced = world_.mono_now() + kHeldFor;
   co_await machines_.wait_for_end(held.with_timeout(kHeldFor), std::move(postgres.line));
   const bool has_fallen_silent = silence.token().cancelled();
-  // Where none has lasted, `authentication_timeout` may be that short.
+  // Trust an early close only if the previous connection lasted: `authentication_timeout` may be
+  // short.
   const bool has_lasted = world_.mono_now() >= replaced;
   if (!has_lasted && !has_fallen_silent && lasting_ == leader.session) watch_.doubt_leader();
   lasting_ = has_lasted ? leader.session : 0;
@@ -216,7 +218,7 @@ asio::awaitable<void> Failover::examine(const Context& context, const Leader& le
     const MonoTime asked = world_.mono_now();
     const Result<Evidence> seen = co_await look(context, leader);
     if (context.cancel().cancelled()) co_return;
-    // We have stood still, and what was seen may be long over.
+    // This process was stalled, so the evidence may be stale.
     if (world_.mono_now() - asked > 2 * kLook) {
       proofs = 0;
       silences = 0;
@@ -285,13 +287,13 @@ asio::awaitable<void> Failover::ask_standby(const Context& context, const Member
                                             const State& state, Evidence& evidence) {
   Wal wal = co_await machines_.ask_standby(context, standby);
   if (wal.stream == WalStream::unknown) {
-    // Where we cannot log in, its Patroni can.
+    // We may be unable to log in, so ask the standby's Patroni.
     const Result<MemberReport> report = co_await api_.look(context, standby);
     if (report) wal.stream = stream_of(*report);
   }
   if (wal.stream == WalStream::unknown) co_return;
   ++evidence.answering;
-  // One that follows another standby does not hear the leader.
+  // A cascading standby streams from another standby, which says nothing about the leader.
   const auto is_sender = [&](const Member& each) {
     return each.name != state.leader && wal.sender == each.host + ":" + std::to_string(each.port);
   };
@@ -317,7 +319,7 @@ asio::awaitable<void> Failover::end_session(const Leader& leader) {
   const MonoTime proven = world_.mono_now();
   if (is_spared(leader)) co_return;
   spared_ = leader.member.name;
-  // Before the answer comes the key may be gone, and another one lead.
+  // Use `context_`: the leader may change, cancelling the caller's context, before etcd responds.
   const Result<void> ended = co_await etcd_.revoke(context_, leader.session);
   if (ended) {
     ++counts_.sessions_ended;
@@ -329,7 +331,7 @@ asio::awaitable<void> Failover::end_session(const Leader& leader) {
     note_next_leader();
     co_return;
   }
-  // Where there is no such session, another node has been first.
+  // Another node has already revoked the lease.
   if (ended.error().code() == Code::not_found) co_return;
   spared_until_ = proven + kLongestPause;
   const std::string why = ended.error().to_string() + "; Patroni's lease decides";

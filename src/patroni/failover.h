@@ -11,34 +11,35 @@
 
 namespace godwit::patroni {
 
-/// Ends the session of a leader that is proven dead, so that Patroni need not wait for its lease.
+/// Speeds up failover by revoking the etcd lease ("session") of a leader that is proven dead, so
+/// that Patroni need not wait for the lease to expire.
 ///
-/// A connection that says nothing is held to the leader's PostgreSQL. When it ends, new clients
-/// wait until Patroni says that PostgreSQL runs (`LeaderWatch::doubt_leader`). Where no other comes
-/// about:
-///   1. The evidence is gathered (`what_speaks_for_life`), again and again until it is no proof of
-///      life any more, the server takes connections, or another one leads.
-///   2. Two proofs of death, 50 ms apart, are enough: its session in etcd is ended, and no other.
-///   3. Where the machine is silent, the fence command is run, once for each session. It is called
-///      silent when nothing there answers three times in a row, while its standbys answer and hear
-///      nothing of it either.
-/// Patroni then promotes a standby. If the leader lives after all, it takes its key back.
-/// Concurrency: the World's executor. Await `stop` before destroying it.
+/// An idle connection to the leader's PostgreSQL detects failures. When it closes, new clients wait
+/// until Patroni reports PostgreSQL as running (`LeaderWatch::doubt_leader`). If reconnecting
+/// fails:
+/// 1. Evidence is gathered (`what_speaks_for_life`) until the leader is proven dead, accepts
+///    connections again, or is replaced.
+/// 2. After two consecutive proofs of death, 50 ms apart, that leader's lease is revoked.
+/// 3. If two consecutive rounds show the machine unreachable for us and for the standbys
+///    (`is_silent`), the fence command runs, once per lease. Its success counts as proof.
+///
+/// Patroni then promotes a standby. A leader that is alive after all reacquires the leader key.
+/// Use only on the World's executor. Await `stop` before destroying this object.
 class Failover {
  public:
   using OnEvent = std::function<void(Event)>;
   struct Options {
-    std::string prefix;              ///< as of `prefix_of`
-    bool has_fence_command = false;  ///< else `Machines::fence` is never called
+    std::string prefix;  ///< from `prefix_of`
+    bool has_fence_command = false;  ///< if false, `Machines::fence` is never called
     Duration fence_timeout{};
   };
   struct Counts {
     std::uint64_t sessions_ended = 0;
-    std::optional<Duration> last_failover;  ///< from the proof to the next leader
-    std::string trouble;                    ///< why no session could be ended now; else ""
+    std::optional<Duration> last_failover;  ///< time from proof of death to the next leader
+    std::string trouble;  ///< why leases cannot be revoked; empty if they can
   };
 
-  /// All outlive this.
+  /// The referenced objects must outlive this object.
   Failover(World& world, LeaderWatch& watch, etcd::Client& etcd, const MemberApi& api,
            Machines& machines, Options options, OnEvent on_event);
   Failover(Failover&&) = delete;
@@ -48,7 +49,7 @@ class Failover {
   [[nodiscard]] const Counts& counts() const { return counts_; }
 
  private:
-  /// A member for as long as it has the key.
+  /// A member and the etcd lease with which it holds the leader key.
   struct Leader {
     Member member;
     std::int64_t session = 0;
@@ -57,14 +58,15 @@ class Failover {
   [[nodiscard]] bool is_spared(const Leader& leader) const;
 
   [[nodiscard]] asio::awaitable<void> run();
-  /// Says to the others when another one leads.
+  /// Cancels `over_` when the leader changes.
   [[nodiscard]] asio::awaitable<void> follow();
   [[nodiscard]] asio::awaitable<void> guard(const Context& context, const Leader& leader);
-  /// Returns when it does not take connections, or its machine is silent. False: it may be well.
+  /// Holds an idle connection to the leader. Returns false if the leader needs examining: the
+  /// connection failed or the machine became unreachable.
   [[nodiscard]] asio::awaitable<bool> hold(const Context& context, const Leader& leader);
-  /// Whether etcd lets us end its session: said before it matters, and again each minute or so.
+  /// Warns in advance if etcd would not let us revoke the lease. Checks at most every 30 seconds.
   [[nodiscard]] asio::awaitable<void> check_permission(Context context, std::int64_t session);
-  /// Cancels `silence` when the machine has answered before, and does not any more.
+  /// Probes the leader's machine and cancels `silence` if it stops responding.
   [[nodiscard]] asio::awaitable<void> ping(Context context, Member leader, CancelSource& silence);
   [[nodiscard]] asio::awaitable<void> examine(const Context& context, const Leader& leader);
   [[nodiscard]] Task<Evidence> look(const Context& context, const Leader& leader);
@@ -72,7 +74,7 @@ class Failover {
                                                        Evidence& evidence);
   [[nodiscard]] asio::awaitable<void> look_at_patroni(const Context& context, const Member& leader,
                                                       Synchronous synchronous, Evidence& evidence);
-  /// Whether it hears the leader. `state`: the others.
+  /// Adds to `evidence` whether `standby` still receives WAL from the leader.
   [[nodiscard]] asio::awaitable<void> ask_standby(const Context& context, const Member& standby,
                                                   const State& state, Evidence& evidence);
   [[nodiscard]] asio::awaitable<bool> fence(const Context& context, const Leader& leader);
@@ -89,16 +91,17 @@ class Failover {
   const OnEvent on_event_;
 
   Counts counts_;
-  std::optional<Leader> ended_;  ///< its session was; absent: the next leader is there
-  MonoTime proven_{};            ///< when that one was dead
-  std::string spared_;           ///< a member whose session is not ended ...
-  MonoTime spared_until_{};      ///< ... before this
-  std::string told_;             ///< why the last one could not be ended
-  MonoTime next_check_{};        ///< of the permission
-  std::int64_t fenced_ = 0;      ///< the session for which the command was run
-  std::int64_t guarded_ = 0;     ///< the session of the leader that is watched
-  std::int64_t lasting_ = 0;     ///< the session of a leader to which a connection has lasted
-  CancelSource over_;            ///< another one leads
+  std::optional<Leader> ended_;  ///< the leader whose lease we revoked, until a leader reappears
+  MonoTime proven_{};  ///< when `ended_` was proven dead
+  std::string spared_;  ///< do not revoke this member's lease ...
+  MonoTime spared_until_{};  ///< ... before this time
+  std::string told_;  ///< last reported revocation error
+  MonoTime next_check_{};  ///< time of the next permission check
+  std::int64_t fenced_ = 0;  ///< lease for which the fence command last ran
+  std::int64_t guarded_ = 0;  ///< lease of the leader being monitored
+  /// lease of the leader, if the last idle connection lasted `kHeldFor`
+  std::int64_t lasting_ = 0;
+  CancelSource over_;  ///< cancelled when the leader changes
   CancelSource stop_;
   Context context_ = Context(world_).with_cancel(stop_.token()).with_request_id("patroni");
   TaskGroup tasks_;

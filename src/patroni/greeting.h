@@ -4,27 +4,27 @@
 #include <string>
 #include <string_view>
 
-/// What a client of PostgreSQL says first, and how it is refused:
+/// The startup messages of a PostgreSQL client, and the error that rejects a client:
 /// https://www.postgresql.org/docs/current/protocol-message-formats.html
 namespace godwit::patroni {
 
 enum class Greeting : std::uint8_t {
-  start,       ///< user and database; the server asks for the password next
-  encryption,  ///< asks whether the server takes TLS or GSSAPI; what follows depends on the answer
-  cancel,      ///< ends the query of another session, and is answered by the end of the connection
-  unknown      ///< TLS at once, or another protocol: for the server to judge
+  start,  ///< StartupMessage, with user and database
+  encryption,  ///< SSLRequest or GSSENCRequest; the server's reply determines what follows
+  cancel,  ///< CancelRequest; the server just closes the connection
+  unknown  ///< direct TLS or another protocol; passed on to the server
 };
 
-/// So many bytes tell what it is.
+/// Number of bytes that identify the message type.
 constexpr std::size_t kGreetingHead = 8;
-/// No greeting is longer; PostgreSQL's own limit.
+/// PostgreSQL's limit on the size of a startup message.
 constexpr std::size_t kLongestGreeting = 10'000;
 
 [[nodiscard]] Greeting greeting_of(std::string_view head);
-/// With the head; of an unknown one the head only, as its end is not known.
+/// Returns the message size including `head`, or just the size of `head` for an unknown type.
 [[nodiscard]] std::size_t greeting_size(std::string_view head);
 
-/// An ErrorResponse that ends the session. `state`: SQLSTATE.
+/// Builds a FATAL ErrorResponse with the SQLSTATE `state`.
 [[nodiscard]] std::string refusal(std::string_view state, std::string_view message,
                                   std::string_view hint);
 

@@ -4,7 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
-/// What Patroni writes, read without a failure for what is not there or of another type.
+/// Lenient accessors for Patroni's JSON: missing or mistyped fields yield a default value.
 namespace godwit::patroni {
 
 [[nodiscard]] inline std::string text_of(const nlohmann::json& object, const char* name) {
@@ -17,7 +17,7 @@ namespace godwit::patroni {
   return found != object.end() && found->is_number() ? found->get<std::int64_t>() : 0;
 }
 
-/// As Patroni reads a switch.
+/// Parses a boolean setting as Patroni does.
 [[nodiscard]] inline bool is_on(const nlohmann::json& object, const char* name) {
   const auto found = object.find(name);
   if (found == object.end()) return false;
@@ -25,7 +25,7 @@ namespace godwit::patroni {
   return *found == "on" || *found == "true" || *found == "yes" || *found == "1" || *found == 1;
 }
 
-/// Patroni before 4 says "master".
+/// Normalizes a role name. Patroni before version 4 reports "master".
 [[nodiscard]] inline std::string role_of(const std::string& told) {
   return told == "master" ? "primary" : told;
 }

@@ -12,26 +12,26 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kInterval = 1s;
-/// The same while a new leader is being promoted.
+/// Poll interval while a new leader is being promoted.
 constexpr Duration kShortInterval = 20ms;
-/// The watch of the key is begun anew, for its endpoint may have fallen silent.
+/// The watch on the key is restarted this often, in case its endpoint has silently failed.
 constexpr Duration kLongestWatch = 20s;
-/// Patroni is asked when etcd has said nothing for so long.
+/// Poll Patroni once etcd has been unreachable for this long.
 constexpr Duration kSilence = 2s;
 constexpr Duration kAskPatroni = 500ms;
-/// What Patroni says of its key holds for so long: much less than a `ttl`, which is 20 s or more.
+/// How long Patroni's claim to hold the key is trusted. Far below `ttl`, which is at least 20 s.
 constexpr Duration kTrust = 4s;
 constexpr Duration kPatroniAnswers = 2s;
 
 bool takes_writes(const std::string& role) {
-  return role == "primary" || role == "standby_leader";  // the latter as far as anybody there does
+  return role == "primary" || role == "standby_leader";  // a standby cluster's leader counts
 }
 
 ServerAddress address_of(const Member& member) {
   return {.name = member.name, .host = member.host, .port = member.port};
 }
 
-/// The standbys that run and follow, as their Patroni wrote it.
+/// Returns the running standbys, according to the state that Patroni published.
 std::vector<ServerAddress> followers(const State& state) {
   std::vector<ServerAddress> found;
   for (const Member& each : state.members) {
@@ -42,7 +42,7 @@ std::vector<ServerAddress> followers(const State& state) {
   return found;
 }
 
-/// What a Patroni says of itself now, in place of what was known.
+/// Updates a member with a fresh report from its Patroni.
 Member as_told(Member member, const MemberReport& report) {
   member.role = report.role;
   member.state = report.state;
@@ -50,7 +50,7 @@ Member as_told(Member member, const MemberReport& report) {
   if (is_on(report.told, "quorum_standby")) member.role = "quorum_standby";
   const auto patroni = report.told.find("patroni");
   if (patroni == report.told.end()) return member;
-  // Before 4 it does not say its name.
+  // Patroni before version 4 does not report its name.
   if (std::string name = text_of(*patroni, "name"); !name.empty()) member.name = std::move(name);
   return member;
 }
@@ -67,7 +67,7 @@ void LeaderWatch::start() {
   if (sources_.etcd != nullptr) {
     tasks_.spawn(follow());
     tasks_.spawn(watch_key());
-    heard_ = world_.mono_now();  // it is given time to answer
+    heard_ = world_.mono_now();  // give etcd time to respond first
   }
   tasks_.spawn(tell_ends());
   tasks_.spawn(ask_patroni());
@@ -116,7 +116,7 @@ asio::awaitable<void> LeaderWatch::follow() {
     const std::uint64_t before = changes_;
     const Result<void> asked = co_await ask_etcd();
     trouble_ = asked ? "" : asked.error().to_string();
-    // The key has changed meanwhile: who leads is asked again at once.
+    // The key changed during the poll, so poll again immediately.
     if (before != changes_) continue;
     pause_ = CancelSource(stop_.token());
     Duration pause = awaits_promotion_ ? kShortInterval : until_next(world_, kInterval);
@@ -147,7 +147,7 @@ Task<void> LeaderWatch::ask_etcd() {
   GODWIT_CO_TRY(State state, parse_state(snapshot, sources_.prefix));
   if (has_outlived_session()) {
     if (is_missing(state)) {
-      state_->revision = state.revision;  // the key is watched from here on
+      state_->revision = state.revision;  // resume the watch from this revision
       changed_.notify_all();
       co_return Result<void>();
     }
@@ -168,7 +168,7 @@ Task<void> LeaderWatch::ask_etcd() {
   awaits_promotion_ = state.leading() != nullptr && !takes_them;
   if (!takes_them) until = MonoTime::min();
   heard_ = begun;
-  // What was read before the key changed is not believed.
+  // Discard the result if the key changed during the poll.
   if (before == changes_) accept(std::move(state), until);
   co_return Result<void>();
 }
@@ -202,14 +202,14 @@ asio::awaitable<void> LeaderWatch::watch_key() {
     if (revision != 0)
       seen = co_await sources_.etcd->wait(context, sources_.prefix + "leader", revision);
     if (seen) {
-      // Where the session has ended by itself, the next state tells who has the key.
+      // An already expired lease explains the change, so keep the leader until the next poll.
       if (has_outlived_session()) {
         ++changes_;
       } else {
         forget_leader();
       }
       pause_.cancel();
-      // From here on the next state tells more.
+      // Wait for the next poll before watching again.
       while (!is_stopped() && state_->revision == revision) co_await changed(stop_.token());
     } else if (seen.error().code() != Code::timed_out) {
       (void)co_await context_.sleep(kInterval / 10);
@@ -252,7 +252,7 @@ asio::awaitable<void> LeaderWatch::ask_members() {
   co_await looks.join();
   const bool is_silent = std::ranges::count(keys, Key::unknown) == std::ssize(keys);
   if (sources_.etcd == nullptr) trouble_ = is_silent ? "no Patroni answers" : "";
-  // If etcd answers again, it knows better.
+  // Discard the result if etcd has responded meanwhile, since etcd is authoritative.
   if (is_silent || is_stopped() || changes != changes_ || heard != heard_) co_return;
   MonoTime until = certain_until_;
   const auto lead = [&](const std::string& name) {
@@ -267,7 +267,7 @@ asio::awaitable<void> LeaderWatch::ask_members() {
     lead(state.members[static_cast<std::size_t>(held - keys.begin())].name);
     until = std::max(until, asked + kTrust);
   } else if (holders == 0) {
-    // Who does not answer may still have the key.
+    // Clear the leader only if it denies holding the key. An unreachable member may still hold it.
     for (std::size_t i = 0; i < keys.size(); ++i) {
       if (keys[i] == Key::not_held && state.members[i].name == state.leader) lead("");
     }

@@ -10,53 +10,52 @@
 
 namespace godwit::patroni {
 
-/// Follows the leader's key in etcd, as `Leadership` says.
+/// Implements `Leadership` by watching the leader key in etcd.
 ///
-/// Worked example, with a `ttl` of 30 s:
-///   - t=0: etcd has the key of `a`, whose session has 27 s left. So `a` leads until t=27.
-///   - t=1: the same, 26 s left. `a` leads until t=27.
-///   - t=1.2: etcd falls silent. Each Patroni is asked twice a second. While that of `a` says that
-///     it has the key, `a` leads for four more seconds, also after t=27.
-///   - It falls silent too: nobody leads from t=27, or four seconds after its last word.
-/// etcd ends the session at t=27 or later, so nobody else can lead before that.
-///   - t=60: etcd is back, without the key. As long as the Patroni of `a` says that it leads on,
-///   `a`
-///     does. It takes its key back at its next step; if another one does, `a` leads no more.
+/// Example with a `ttl` of 30 s:
+/// - t=0: `a` holds the key, and its lease has 27 s left. `a` is the leader until t=27.
+/// - t=1.2: etcd becomes unreachable, so each Patroni is polled twice a second. Every report from
+///   `a` that it holds the key makes `a` the leader for the next four seconds, even past t=27.
+/// - If the Patroni of `a` also becomes unreachable, there is no leader after t=27 or four seconds
+///   after its last report, whichever is later. etcd cannot expire the lease before t=27, so no
+///   other member can lead before then.
+/// - t=60: etcd is back, without the key. `a` stays the leader while its Patroni says so, and
+///   normally reacquires the key. If another member acquires it, `a` is no longer the leader.
 ///
-/// Where Patroni uses no etcd, only Patroni is asked.
+/// If Patroni does not use etcd, only Patroni is polled.
 class LeaderWatch final : public Leadership {
  public:
   struct Sources {
-    etcd::Client* etcd = nullptr;  ///< null: Patroni uses another store
-    std::string prefix;            ///< there, as of `prefix_of`
+    etcd::Client* etcd = nullptr;  ///< null if Patroni does not use etcd
+    std::string prefix;  ///< etcd key prefix, from `prefix_of`
     const MemberApi* api = nullptr;
-    std::vector<Member> members;  ///< whose Patroni is asked before etcd has named any
-    /// Whether a standby that follows is fit for readers. Empty: each is.
+    std::vector<Member> members;  ///< members to poll until etcd provides the list
+    /// Optional filter for the standbys that may serve reads.
     std::function<bool(const ServerAddress&)> is_fit;
   };
-  /// The sources outlive this.
+  /// The objects in `sources` must outlive the watch.
   LeaderWatch(World& world, Sources sources);
   LeaderWatch(LeaderWatch&&) = delete;
 
   void start();
-  /// Nobody leads from now on.
+  /// Stops watching. Afterwards there is no leader.
   [[nodiscard]] asio::awaitable<void> stop();
 
   [[nodiscard]] const ServerAddress* leader() const override;
   [[nodiscard]] const std::vector<ServerAddress>& standbys() const override { return standbys_; }
   [[nodiscard]] asio::awaitable<void> changed(CancelToken cancel) override;
 
-  /// Its PostgreSQL seems to stop: nobody leads until its Patroni says that it runs. If that does
-  /// not answer for four seconds, it leads again as long as it has the key.
+  /// Reports that the leader's PostgreSQL may be stopping. There is then no leader until its
+  /// Patroni reports it as running, or for at most four seconds if the member still holds the key.
   void doubt_leader();
 
-  /// What etcd has said last, or Patroni where it has no etcd. Absent: nothing yet.
+  /// Returns the latest state from etcd, or from Patroni if etcd is unavailable. Initially absent.
   [[nodiscard]] const std::optional<State>& state() const { return state_; }
-  /// Why etcd does not answer; "": it does.
+  /// Returns why etcd (without etcd: Patroni) is unreachable, or "".
   [[nodiscard]] const std::string& trouble() const { return trouble_; }
 
  private:
-  /// The leader's, as a Patroni says.
+  /// Whether a member holds the leader key, according to its Patroni.
   enum class Key : std::uint8_t { unknown, not_held, held };
 
   [[nodiscard]] asio::awaitable<void> follow();
@@ -68,11 +67,11 @@ class LeaderWatch final : public Leadership {
   [[nodiscard]] asio::awaitable<void> ask_members();
   [[nodiscard]] asio::awaitable<void> ask_member(const Context& context, Member& member, Key& key);
   void accept(State state, MonoTime until);
-  /// Only its Patroni says that it leads: its session may have ended while etcd was away.
+  /// Returns true if only Patroni vouches for the leader, whose lease may have expired.
   [[nodiscard]] bool has_outlived_session() const;
-  /// Etcd does not know the leader yet that has outlived its session.
+  /// Returns true if etcd names neither a known leader nor a rival to the current leader.
   [[nodiscard]] bool is_missing(const State& state) const;
-  /// Nobody leads until etcd or Patroni says who.
+  /// Clears the leader until etcd or Patroni reports one again.
   void forget_leader();
   [[nodiscard]] bool is_doubted() const { return world_.mono_now() < doubted_until_; }
   [[nodiscard]] bool is_stopped() const { return stop_.token().cancelled(); }
@@ -84,18 +83,18 @@ class LeaderWatch final : public Leadership {
   std::string trouble_ = "etcd has not answered yet";
   std::optional<ServerAddress> leader_;
   MonoTime certain_until_ = MonoTime::min();
-  MonoTime session_end_ = MonoTime::min();  ///< the earliest, as etcd has said last
-  std::int64_t promoted_ = 0;  ///< the session of a leader that has said it takes writes
+  MonoTime session_end_ = MonoTime::min();  ///< earliest expiry of the leader's lease
+  std::int64_t promoted_ = 0;  ///< lease of the last leader that confirmed its promotion
   bool awaits_promotion_ = false;
   MonoTime doubted_until_ = MonoTime::min();
-  bool is_forgotten_ = false;  ///< since the last state
+  bool is_forgotten_ = false;  ///< forget_leader() was called since the last state update
   std::vector<ServerAddress> standbys_;
-  MonoTime heard_ = MonoTime::min();  ///< when etcd was asked that has answered last
-  std::uint64_t changes_ = 0;         ///< of the leader's key, as far as they were seen
+  MonoTime heard_ = MonoTime::min();  ///< start of the last successful etcd poll
+  std::uint64_t changes_ = 0;  ///< counts observed changes of the leader key
   Signal changed_;
 
   CancelSource stop_;
-  CancelSource pause_;  ///< between two looks at etcd
+  CancelSource pause_;  ///< cancel to poll etcd immediately
   Context context_ = Context(world_).with_cancel(stop_.token()).with_request_id("patroni");
   TaskGroup tasks_;
 };

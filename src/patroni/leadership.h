@@ -10,7 +10,7 @@
 
 namespace godwit::patroni {
 
-/// A server that takes connections.
+/// The name and address of a PostgreSQL server.
 struct ServerAddress {
   std::string name;
   std::string host;
@@ -19,23 +19,21 @@ struct ServerAddress {
   friend bool operator==(const ServerAddress&, const ServerAddress&) = default;
 };
 
-/// Who leads a cluster, as far as that is certain now.
+/// Reports a cluster's leader only while that leader is certain.
 ///
-/// It follows the leader's key in etcd. While etcd does not answer it asks the leader's Patroni,
-/// which knows in failsafe mode. Where neither answers, `leader` is nobody before the leader's
-/// session can have ended, as it was seen last: so who asks before each step never acts on a former
-/// leader, however long this process stood still.
-/// Concurrency: the World's executor.
+/// The source is the leader key in etcd or, while etcd is unreachable, the leader's Patroni in
+/// failsafe mode. If neither responds, `leader` becomes null before the last known lease can
+/// expire. A caller that checks before each step therefore never uses a former leader, even after a
+/// long process stall. Use only on the World's executor.
 class Leadership {
  public:
   virtual ~Leadership() = default;
 
-  /// Absent: nobody leads, or nobody knows. Cost: one look at the clock.
+  /// Returns the leader, or null if there is none or it is unknown. Costs one clock read.
   [[nodiscard]] virtual const ServerAddress* leader() const = 0;
-  /// Standbys that answer and follow, the leader left out; may be empty.
+  /// Returns the running standbys, if any.
   [[nodiscard]] virtual const std::vector<ServerAddress>& standbys() const = 0;
-  /// Returns when another one leads, or nobody, or the standbys have changed, and when `cancel` is
-  /// cancelled. May return for less.
+  /// Waits until the leader or the standbys change, or `cancel` is cancelled. May wake spuriously.
   [[nodiscard]] virtual asio::awaitable<void> changed(CancelToken cancel) = 0;
 };
 

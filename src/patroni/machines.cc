@@ -16,7 +16,7 @@
 namespace godwit::patroni {
 namespace {
 
-/// A connection that is held tells after so many probes that the machine has fallen silent.
+/// TCP keepalive settings, so that the idle connection detects an unreachable machine in seconds.
 constexpr int kFirstProbeSeconds = 1;
 constexpr int kMostProbes = 2;
 constexpr Duration kAfterRefusal = std::chrono::seconds(5);
@@ -47,24 +47,24 @@ asio::awaitable<Port> try_address(const Context& context, const SocketAddress& a
   co_return error == ECONNREFUSED ? Port::refused : Port::silent;
 }
 
-/// The session with one standby, which is kept from one question to the next.
+/// A connection to one standby, reused between queries.
 struct Session {
   postgres::Address address;
   std::unique_ptr<postgres::Connection> connection;
-  MonoTime next_login{};  ///< none before, since the last was refused
+  MonoTime next_login{};  ///< earliest retry after a rejected login
 };
 
-/// Blocks, from `now` until `deadline` at most.
+/// Queries a standby's WAL receiver. Blocks until `deadline` at most.
 Wal ask(Session& session, MonoTime now, MonoTime deadline) {
   using postgres::Connection;
   const postgres::Patience until{.deadline = deadline};
-  // A session that was kept may have ended long ago.
+  // The server may have closed the cached connection.
   if (session.connection && !session.connection->is_reusable()) session.connection.reset();
   if (!session.connection) {
     if (now < session.next_login) return {};
     postgres::Reached reached{};
     auto opened = Connection::open(session.address, Connection::Use::read, until, reached);
-    // Each refusal is a line in its log.
+    // Back off, because the server logs every rejected login.
     if (!opened && reached == postgres::Reached::server) session.next_login = now + kAfterRefusal;
     if (!opened) return {};
     session.connection = *std::move(opened);

@@ -14,56 +14,55 @@
 
 namespace godwit::patroni {
 
-/// Whether a standby gets WAL.
+/// Whether a standby is receiving WAL.
 enum class WalStream : std::uint8_t {
-  unknown,  ///< it does not answer, or may not say so: its user needs pg_monitor
+  unknown,  ///< unreachable, or the user lacks pg_monitor
   runs,
   ended
 };
 
 struct Wal {
   WalStream stream = WalStream::unknown;
-  std::string sender;                 ///< "HOST:PORT" of the server that it streams from
-  std::optional<Duration> heard_ago;  ///< since that one's last message
+  std::string sender;  ///< "HOST:PORT" of the upstream server
+  std::optional<Duration> heard_ago;  ///< time since the last message from `sender`
 };
 
-/// A connection; ends with its last copy.
+/// A shared connection, closed with its last reference.
 using Line = std::shared_ptr<Socket>;
 
 struct Connected {
   Port port = Port::silent;
-  Line line;  ///< null: it is not open
+  Line line;  ///< null unless `port` is open
 };
 
-/// What the machines of a cluster are asked when their leader may be dead. Tests answer themselves.
-/// Concurrency: the World's executor. No call outlives its context by more than a moment.
+/// Probes the machines of a cluster whose leader may be dead. Tests substitute a fake.
+/// Use only on the World's executor. Every call returns promptly once its context ends.
 class Machines {
  public:
   virtual ~Machines() = default;
 
-  /// Sends nothing.
+  /// Opens a TCP connection without sending anything.
   [[nodiscard]] virtual asio::awaitable<Connected> connect(const Context& context,
                                                            const std::string& host,
                                                            std::uint16_t port) = 0;
-  /// Returns when the other side has ended the connection: within a moment when the server dies,
-  /// some seconds after its machine has fallen silent, and after a minute in any case, for
-  /// PostgreSQL waits no longer for a client's first word.
+  /// Waits until the peer closes the connection: immediately if the server dies, within seconds if
+  /// its machine becomes unreachable, and at the latest after PostgreSQL's authentication timeout.
   [[nodiscard]] virtual asio::awaitable<void> wait_for_end(const Context& context, Line line) = 0;
   [[nodiscard]] virtual asio::awaitable<Wal> ask_standby(const Context& context,
                                                          const Member& standby) = 0;
-  /// Runs the fence command: success says that the machine has ended.
-  /// Failure: with what the command has printed; timed_out, and then it is killed.
+  /// Runs the fence command. Success means that the machine is off.
+  /// Errors include the command's output. On timeout the command is killed.
   [[nodiscard]] virtual Task<void> fence(const Context& context, const Member& leader) = 0;
 };
 
-/// The login of a member's server, by its name or its address. Null: there is none.
-/// Failure: unavailable where a name cannot be looked up, so that nobody knows.
+/// Finds the entry of `logins` for a member, by host name or IP address. Returns null if none
+/// matches. Errors: unavailable if a DNS lookup fails.
 [[nodiscard]] Task<const postgres::Address*> find_login(
     const Context& context, Names& names, const std::vector<postgres::Address>& logins,
     const Member& member);
 
-/// `logins`: how to log in to the servers; one that is not among them is asked as the first.
-/// `names` outlives it.
+/// Creates the real implementation. A server missing from `logins` is queried with the first
+/// entry's credentials. `names` must outlive the result.
 [[nodiscard]] std::unique_ptr<Machines> make_machines(World& world, Names& names,
                                                       std::vector<postgres::Address> logins,
                                                       std::string fence_command);

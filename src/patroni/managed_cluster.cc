@@ -13,10 +13,10 @@
 namespace godwit::patroni {
 namespace {
 
-/// The opening waits for etcd so long, and goes on without it.
+/// How long `open` waits for etcd before continuing without it.
 constexpr Duration kOpening = std::chrono::seconds(5);
 
-/// Where each server's Patroni usually answers.
+/// Guesses the members from the configured servers, assuming Patroni's default port.
 std::vector<Member> members_of(const std::vector<postgres::Address>& logins) {
   std::vector<Member> members;
   for (const postgres::Address& each : logins) {
@@ -30,22 +30,23 @@ std::vector<Member> members_of(const std::vector<postgres::Address>& logins) {
   return members;
 }
 
-/// What is opened before anything runs.
+/// The components that are created before any task starts.
 struct Parts {
   std::unique_ptr<Names> hosts;
   std::vector<postgres::Address> logins;
-  std::unique_ptr<etcd::Client> etcd;  ///< null: Patroni uses another store
+  std::unique_ptr<etcd::Client> etcd;  ///< null if Patroni does not use etcd
   std::unique_ptr<Machines> machines;
   std::unique_ptr<postgres::Cluster> servers;
-  std::map<std::string, std::string> names;  ///< that `servers` has, by that of Patroni
+  /// maps Patroni's "HOST:PORT" to the name in `servers`
+  std::map<std::string, std::string> names;
 };
 
 std::string name_of(const std::string& host, std::uint16_t port) {
   return host + ":" + std::to_string(port);
 }
 
-/// Failure: invalid_argument, with the servers that Patroni looks after and the config does not
-/// name. A server of the config that is down may be missing in etcd, and so is no difference.
+/// Fails with invalid_argument if Patroni has members that the config lacks. The reverse is
+/// allowed, because a server that is down may be missing from etcd.
 Task<void> compare_servers(const Context& context, Parts& parts, const State& state) {
   std::string missing;
   for (const Member& each : state.members) {
@@ -64,7 +65,7 @@ Task<void> compare_servers(const Context& context, Parts& parts, const State& st
           .with_hint("name the same servers, as Patroni's `connect_address` does"));
 }
 
-/// Whether etcd and the config speak of the same cluster. An etcd that is away is no failure.
+/// Checks that etcd and the config describe the same cluster. Succeeds if etcd is unreachable.
 Task<void> look_into_etcd(World& world, const ClusterConfig& config, Parts& parts) {
   const Context context = Context(world).with_timeout(kOpening);
   const Result<State> state =
@@ -94,7 +95,7 @@ class OpenCluster final : public ManagedCluster {
     failover_.emplace(world, watch_, *parts_.etcd, api_, *parts_.machines, options, on_event);
   }
 
-  /// Failure: as `Proxy::listen`; then nothing is begun.
+  /// Starts all tasks, or none if `Proxy::listen` fails.
   Result<void> start() {
     if (!config_.proxy.read_write.empty() || !config_.proxy.read_only.empty()) {
       GODWIT_TRY(proxy_, Proxy::listen(world_, watch_, config_.proxy));
@@ -125,7 +126,7 @@ class OpenCluster final : public ManagedCluster {
     if (failover_) co_await failover_->stop();
     co_await watch_.stop();
     co_await parts_.hosts->close();
-    // It waits for threads.
+    // Destroying `servers` joins threads, so do it on the blocking pool.
     auto end = [servers = std::move(parts_.servers)]() mutable {
       servers.reset();
       return true;
@@ -134,7 +135,7 @@ class OpenCluster final : public ManagedCluster {
   }
 
  private:
-  /// Where we may not log in nobody knows, and it is.
+  /// Returns true if the standby may serve reads. A standby of unknown health is assumed to be fit.
   bool is_fit(const ServerAddress& standby) const {
     const auto known = parts_.names.find(name_of(standby.host, standby.port));
     if (known == parts_.names.end()) return true;
@@ -152,11 +153,11 @@ class OpenCluster final : public ManagedCluster {
   Parts parts_;
   const MemberApi api_;
   LeaderWatch watch_;
-  std::optional<Failover> failover_;  ///< absent where there is no session that it could end
-  std::unique_ptr<Proxy> proxy_;      ///< null: it has no port
+  std::optional<Failover> failover_;  ///< absent without etcd
+  std::unique_ptr<Proxy> proxy_;  ///< null if no port is configured
 };
 
-/// Failure: as `ManagedCluster::open`.
+/// Errors: see `ManagedCluster::open`.
 Task<void> open_parts(World& world, http::Transport& transport, const ClusterConfig& config,
                       Parts& parts) {
   GODWIT_CO_TRY(parts.logins, addresses_of(config));

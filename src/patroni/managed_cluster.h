@@ -12,29 +12,29 @@
 
 namespace godwit::patroni {
 
-/// How a cluster stands, for people and metrics.
+/// A cluster's status, for display and metrics.
 struct Status {
-  std::optional<State> state;  ///< absent: etcd has not answered yet
-  std::string trouble;         ///< etcd does not answer, its user may not end sessions; else ""
+  std::optional<State> state;  ///< absent until the first successful poll
+  std::string trouble;  ///< etcd is unreachable or denies lease revocation; otherwise empty
   postgres::ClusterStatus servers;
-  std::string leader;                 ///< who gets new sessions now; "": nobody, or nobody knows
-  std::vector<std::string> standbys;  ///< the same of those that only read
+  std::string leader;  ///< receives new read-write sessions; empty if none or unknown
+  std::vector<std::string> standbys;  ///< receive new read-only sessions
   ProxyCounts proxy;
-  std::uint64_t sessions_ended = 0;         ///< of leaders that were proven dead
-  std::optional<Duration> last_failover{};  ///< from the proof to the next leader
+  std::uint64_t sessions_ended = 0;  ///< leases revoked from dead leaders
+  std::optional<Duration> last_failover{};  ///< time from proof of death to the next leader
 };
 
-/// Looks after one cluster that Patroni manages: follows who leads, ends the session of a leader
-/// that is proven dead, so that Patroni need not wait for its lease, and passes clients on.
-/// It never promotes, and stores nothing. Any number of nodes may do this for one cluster.
-/// Concurrency: the World's executor. Await `close` before destroying it.
+/// Serves one Patroni cluster: tracks its leader, revokes the lease of a dead leader to speed up
+/// failover, and proxies clients. Never promotes a server and stores no state, so any number of
+/// nodes may serve the same cluster.
+/// Use only on the World's executor. Await `close` before destroying this object.
 class ManagedCluster {
  public:
   using OnEvent = std::function<void(Event)>;
 
-  /// Takes clients from when this returns, and goes on while etcd or servers are away.
-  /// Failure: not_found for a scope that etcd does not have, with those it has; invalid_argument
-  /// where Patroni's servers are others than the config's; as `Proxy::listen`.
+  /// Starts serving the cluster, even if etcd or the servers are unreachable.
+  /// Errors: not_found if etcd lacks the scope (listing the existing scopes); invalid_argument if
+  /// Patroni has a member that the config lacks; those of `Proxy::listen`.
   [[nodiscard]] static Task<std::unique_ptr<ManagedCluster>> open(World& world,
                                                                   http::Transport& transport,
                                                                   ClusterConfig config,

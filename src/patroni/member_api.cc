@@ -13,7 +13,7 @@ using nlohmann::json;
 
 constexpr unsigned kUnauthorized = 401;
 constexpr unsigned kForbidden = 403;
-constexpr unsigned kOther = 503;  ///< also: the server has another role than was asked for
+constexpr unsigned kOther = 503;  ///< also returned when the server lacks the requested role
 
 Error refusal_of(const Member& member, unsigned status, std::string words) {
   while (words.ends_with('\n')) words.pop_back();
@@ -54,7 +54,7 @@ Task<MemberApi::Answer> MemberApi::ask(const Context& context, const Member& mem
 }
 
 Task<MemberReport> MemberApi::look(const Context& context, const Member& member) const {
-  // It answers at once, where `GET /patroni` waits a second for a server that has died.
+  // `GET /leader` responds immediately, whereas `GET /patroni` waits a second for a dead server.
   const Question question{.method = "GET", .path = "/leader", .body = nullptr};
   GODWIT_CO_TRY(const Answer answer, co_await ask(context, member, question));
   json told = json::parse(answer.told, nullptr, false);

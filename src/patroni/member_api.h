@@ -7,36 +7,35 @@
 
 namespace godwit::patroni {
 
-/// Who may change something at Patroni: `restapi.authentication` of its config.
+/// Credentials for Patroni's REST API, from `restapi.authentication` in its config.
 struct Login {
   std::string user;
   std::string password;  ///< never printed
   http::TlsOptions tls;
 };
 
-/// What a Patroni says of its server.
+/// A Patroni's report about its server.
 struct MemberReport {
-  std::string role;   ///< as in `Member`
+  std::string role;  ///< see `Member::role`
   std::string state;  ///< "running", "stopped", "crashed"
   bool has_leader_key = false;
-  nlohmann::json told;  ///< the whole of it
+  nlohmann::json told;  ///< the complete response
 };
 
-/// Patroni's REST API: https://patroni.readthedocs.io/en/latest/rest_api.html
-/// Failure of all calls: unavailable, `refused` where its port refuses connections; what Patroni
-/// says, in its words: precondition_failed, permission_denied.
-/// Concurrency: the World's executor.
+/// Client for Patroni's REST API: https://patroni.readthedocs.io/en/latest/rest_api.html
+/// Errors: those of the transport; precondition_failed or permission_denied with Patroni's message.
+/// Use only on the World's executor.
 class MemberApi {
  public:
-  /// `transport` outlives it.
+  /// `transport` must outlive this object.
   MemberApi(http::Transport& transport, Login login)
       : transport_(transport), login_(std::move(login)) {}
 
   [[nodiscard]] Task<MemberReport> look(const Context& context, const Member& member) const;
-  /// Returns when the switchover is over. `to`: "" lets Patroni choose.
+  /// Performs a switchover and waits until it completes. An empty `to` lets Patroni choose.
   [[nodiscard]] Task<void> switch_over(const Context& context, const State& state,
                                        const std::string& to) const;
-  /// Of the dynamic configuration: {"pause": true}.
+  /// Patches the dynamic configuration, for example with {"pause": true}.
   [[nodiscard]] Task<void> configure(const Context& context, const State& state,
                                      const nlohmann::json& changes) const;
 
@@ -44,7 +43,7 @@ class MemberApi {
   struct Question {
     std::string method;
     std::string path;
-    nlohmann::json body;  ///< null: none
+    nlohmann::json body;  ///< null for no body
   };
   struct Answer {
     unsigned status = 0;

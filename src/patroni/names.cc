@@ -10,7 +10,7 @@ namespace {
 
 constexpr Duration kFresh = std::chrono::seconds(10);
 
-/// Blocks; in the order that the system prefers (RFC 6724).
+/// Resolves a host name (blocking). Returns the addresses in the system's order (RFC 6724).
 Result<Names::Addresses> ask_system(const std::string& host) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;

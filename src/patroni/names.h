@@ -10,29 +10,29 @@
 
 namespace godwit::patroni {
 
-/// The addresses of the servers' names, as the system knows them.
+/// A DNS cache for the servers' host names.
 ///
-/// Each name is looked up by one at a time, however many sessions begin, and again when the answer
-/// is 10 s old. Until there is a newer one the last holds, also while no name server answers.
-/// Concurrency: the World's executor. Await `close` before destroying it.
+/// Runs at most one lookup per name at a time, and refreshes entries after 10 s. Serves the old
+/// addresses during a refresh and while DNS is down.
+/// Use only on the World's executor. Await `close` before destroying the cache.
 class Names {
  public:
   using Addresses = std::vector<asio::ip::address>;
 
   explicit Names(World& world) : world_(world), tasks_(world.executor()) {}
 
-  /// `host`: a name, or an address, which is its own answer.
-  /// Failure: unavailable, in the system's words; timed_out; cancelled.
+  /// Resolves a host name or IP address.
+  /// Errors: unavailable (with the resolver's message), timed_out, cancelled.
   [[nodiscard]] Task<Addresses> look_up(const Context& context, const std::string& host);
-  /// A look-up that is under way cannot be interrupted: this waits for it.
+  /// Waits for in-flight lookups, which cannot be interrupted.
   [[nodiscard]] asio::awaitable<void> close() { return tasks_.join(); }
 
  private:
   struct Name {
     Addresses addresses;
-    std::string trouble;  ///< why there are none
+    std::string trouble;  ///< last lookup error
     MonoTime answered_at{};
-    CancelSource answered;  ///< made anew with each question
+    CancelSource answered;  ///< cancelled when the current lookup completes
     bool is_asked = false;
   };
 

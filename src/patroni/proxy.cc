@@ -18,35 +18,35 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A client has so long to say what it wants.
+/// Timeout for a client's startup message.
 constexpr Duration kGreetingLimit = 60s;
-/// A server that does not answer is passed over after this.
+/// Connect timeout, after which the next address or server is tried.
 constexpr Duration kConnectLimit = 2s;
-/// A session that no server takes tries again after this, and later where many wait: all of them
-/// together not more often than so many times a second. The first that succeeds wakes the others.
+/// Retry delay for a session without a server. Grows with the number of waiters, to keep the total
+/// below `kMostTries` per second. The first success wakes all waiters.
 constexpr Duration kTryAgain = 100ms;
 constexpr Duration::rep kMostTries = 1000;
 constexpr Duration kCancelLimit = 5s;
-/// No descriptor is left, say: those in use will come back.
+/// Delay after a failed accept, for example when out of file descriptors.
 constexpr Duration kAcceptPause = 100ms;
-/// So many above `max_sessions` are told that there is no room; others are told nothing.
+/// Up to this many clients above `max_sessions` get an error message. The rest are just closed.
 constexpr std::size_t kMostRefused = 100;
 
-/// A server that has taken the connection.
+/// An established connection to a server.
 struct Found {
   Socket socket;
   std::shared_ptr<Server> server;
 };
 
-/// Sessions take at most half of the descriptors that the process may have.
+/// Caps `wanted` so that sessions use at most half of the file descriptor limit.
 std::size_t most_sessions(std::size_t wanted) {
-  constexpr std::size_t kDescriptors = 2;  // of one session
+  constexpr std::size_t kDescriptors = 2;  // per session
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return wanted;
   return std::min(wanted, static_cast<std::size_t>(limit.rlim_cur) / 2 / kDescriptors);
 }
 
-/// All of it that tells where it ends.
+/// Reads a startup message, or only its first bytes if the type is unknown.
 Task<std::string> read_greeting(const Context& context, const Socket& client) {
   std::string greeting;
   GODWIT_CO_CHECK(co_await read_exactly(context, client, kGreetingHead, greeting));
@@ -55,7 +55,7 @@ Task<std::string> read_greeting(const Context& context, const Socket& client) {
   co_return std::move(greeting);
 }
 
-/// Little to a socket that has got little: it is always taken whole.
+/// Sends a short message, which always fits in the nearly empty socket buffer.
 void tell(const Socket& socket, std::string_view text) {
   (void)::send(socket.number(), text.data(), text.size(), MSG_NOSIGNAL);
 }
@@ -103,8 +103,8 @@ class PostgresProxy final : public Proxy {
   Names names_;
   Sessions sessions_;
   CancelSource stopping_;
-  CancelSource waiting_;       // sleeps of all sessions that wait for a server
-  std::size_t beginning_ = 0;  // clients without a server yet
+  CancelSource waiting_;  // cancel to wake the sessions waiting for a server
+  std::size_t beginning_ = 0;  // clients not yet connected to a server
   std::size_t turn_ = 0;
   ProxyCounts counts_;
   TaskGroup tasks_;
@@ -150,7 +150,7 @@ asio::awaitable<void> PostgresProxy::follow(PostgresProxy& proxy) {
 
 asio::awaitable<void> PostgresProxy::serve(PostgresProxy& proxy, Socket client, Access access) {
   ++proxy.beginning_;
-  // Its only failure is a client that has gone.
+  // Fails only if the client disconnects.
   (void)co_await proxy.begin(client, access);
   --proxy.beginning_;
 }
@@ -183,7 +183,7 @@ Task<void> PostgresProxy::begin(Socket& client, Access access) {
   co_return Result<void>();
 }
 
-/// Waits for one that takes it, at most as long as the options say.
+/// Connects to a suitable server, retrying for up to `options_.patience`.
 Task<Found> PostgresProxy::find_server(Access access) {
   const Context patient = until_closed().with_timeout(options_.patience);
   Result<Found> found = co_await connect_to_one(patient, access);
@@ -237,7 +237,7 @@ Task<Socket> PostgresProxy::connect(const Context& context, const ServerAddress&
   co_return std::move(socket);
 }
 
-/// The best first.
+/// Returns the servers to try, in order: standbys by load (read-only port), then the leader.
 std::vector<ServerAddress> PostgresProxy::servers_for(Access access) {
   std::vector<ServerAddress> servers;
   if (access == Access::read_only) {
@@ -254,8 +254,8 @@ std::vector<ServerAddress> PostgresProxy::servers_for(Access access) {
   return servers;
 }
 
-/// Passes on a client's request for encryption and the server's answer. To a "no" the client says
-/// more in plain words, which this returns: it may want to cancel what another server does.
+/// Relays the encryption negotiation. If the server declines, returns the client's next plaintext
+/// message, which may be a cancel request meant for another server. Returns "" if it accepts.
 Task<std::string> PostgresProxy::ask_for_encryption(const Socket& client, const Found& found,
                                                     std::string greeting) {
   const Context context = until_closed().with_timeout(kGreetingLimit);
@@ -271,8 +271,8 @@ Task<std::string> PostgresProxy::ask_for_encryption(const Socket& client, const 
   co_return std::move(greeting);
 }
 
-/// Tells the client why. Where it asks for encryption it would not believe that, so it gets a "no"
-/// first.
+/// Sends the error `response`. Declines encryption first, because clients ignore an error sent in
+/// reply to an encryption request.
 Task<void> PostgresProxy::refuse(const Socket& client, std::string greeting, std::string response) {
   ++counts_.refused;
   const Context context = until_closed().with_timeout(kGreetingLimit);
@@ -284,7 +284,7 @@ Task<void> PostgresProxy::refuse(const Socket& client, std::string greeting, std
   co_return Result<void>();
 }
 
-/// Only the server of the session knows its key: each that it may have is asked.
+/// Sends a cancel request to every possible server, since only the right one recognizes the key.
 asio::awaitable<void> PostgresProxy::cancel_at_all(Access access, std::string request) {
   TaskGroup requests(world_.executor());
   const std::vector<ServerAddress> servers = servers_for(access);
@@ -300,7 +300,7 @@ asio::awaitable<void> PostgresProxy::cancel_at(PostgresProxy& proxy, std::shared
   const Result<Socket> socket = co_await proxy.connect(context, server->address);
   if (!socket || !proxy.sessions_.may_pass(*server)) co_return;
   tell(*socket, request);
-  std::string answer;  // there is none: it closes the connection when it is done
+  std::string answer;  // no reply comes; the server closes the connection when done
   (void)co_await read_exactly(context, *socket, 1, answer);
 }
 

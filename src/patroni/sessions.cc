@@ -40,7 +40,7 @@ void Sessions::begin(Socket client, Socket server, std::shared_ptr<Server> with,
               .with = std::move(with)});
   sessions_.push_front(session);
   session->self = sessions_.begin();
-  boost::system::error_code full;  // the system watches as many as it may
+  boost::system::error_code full;  // set if the system cannot watch more descriptors
   for (End* end : {&session->client, &session->server}) {
     if (!full) end->watch.assign(end->socket.number(), full);
   }
@@ -60,7 +60,7 @@ asio::awaitable<void> Sessions::pass(Sessions& sessions, std::shared_ptr<Session
     const auto ready = is_held_back ? Watch::wait_write : Watch::wait_read;
     boost::system::error_code ended;
     co_await next.watch.async_wait(ready, asio::redirect_error(asio::use_awaitable, ended));
-    // The session may have ended when this was under way already.
+    // The session may have ended after this wakeup was queued.
     if (ended || !next.socket.is_open()) co_return;
     if (is_held_back) {
       const std::string unsent = std::exchange(to.unsent, {});
@@ -75,7 +75,7 @@ bool Sessions::pass_piece(Session& session, const End& from, End& to) {
   const auto count = ::recv(from.socket.number(), buffer_.data(), buffer_.size(), 0);
   if (count > 0) return send(session, to, {buffer_.data(), static_cast<std::size_t>(count)});
   if (count < 0 && errno == EAGAIN) return true;
-  // A client that says no more may still wait for an answer.
+  // A client that has closed its sending side may still be waiting for a response.
   if (count == 0 && &from == &session.client) {
     (void)::shutdown(to.socket.number(), SHUT_WR);
   } else {
@@ -85,14 +85,14 @@ bool Sessions::pass_piece(Session& session, const End& from, End& to) {
 }
 
 bool Sessions::send(Session& session, End& to, std::string_view bytes) {
-  // After the reading: this process may have stood still until now.
+  // Check as late as possible, because the process may have stalled since the read.
   if (!may_pass(*session.with)) {
     cut(session);
     return false;
   }
   const auto count = ::send(to.socket.number(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
   if (count < 0 && errno != EAGAIN) {
-    // A server that has gone may have said why: that is passed on before the session ends.
+    // If the server is gone, keep the session so that its final error still reaches the client.
     if (&to == &session.client) end(session);
     return false;
   }
@@ -110,7 +110,7 @@ bool Sessions::may_pass(const Server& server) const {
 
 void Sessions::end(Session& session) {
   for (End* end : {&session.client, &session.server}) {
-    // Closing is not enough: a child process that is about to begin may have the socket too.
+    // Deregister explicitly, because a newly spawned child may briefly share the descriptor.
     if (end->watch.is_open()) (void)end->watch.release();
     end->socket.close();
   }
@@ -120,7 +120,7 @@ void Sessions::end(Session& session) {
 
 void Sessions::cut(Session& session) {
   ++cuts_;
-  // What the kernel has not delivered yet must not arrive when the server can be reached again.
+  // Discard unsent data, which must not reach the server if it becomes reachable again.
   session.server.socket.reset_when_closed();
   end(session);
 }

@@ -15,40 +15,39 @@ namespace godwit::patroni {
 
 enum class Access : std::uint8_t { read_write, read_only };
 
-/// A server with sessions, which hold it: so many as hold it, it has.
+/// A backend server. Each session holds one reference, so the use count gives the load.
 struct Server {
   ServerAddress address;
-  bool has_led = false;  ///< since the first of them began
+  bool has_led = false;  ///< was the leader at some time during its sessions
 };
 
-/// Passes bytes between clients and their servers, both ways, until one of them ends.
+/// Relays bytes between clients and their servers.
 ///
-/// A server that has led may get nothing when it leads no more, and no client may hear of it: what
-/// it says to be committed may be lost. So it asks who leads before each piece that it passes on.
-/// Cost: three system calls a piece. One buffer serves all sessions; one of its own has only who is
-/// sent more than he takes.
-/// Concurrency: the World's executor. Await `close` before destroying it.
+/// Checks leadership before every write: no data may pass to or from a former leader, because
+/// commits that it acknowledges may be lost. Each relayed block costs three system calls. Sessions
+/// share one buffer, and allocate their own only when the receiver is slow.
+/// Use only on the World's executor. Await `close` before destroying this object.
 class Sessions {
  public:
-  /// `leadership` outlives it.
+  /// `leadership` must outlive this object.
   Sessions(World& world, const Leadership& leadership);
   Sessions(Sessions&&) = delete;
 
-  /// For a session that is about to begin. `address` leads now where the session may write.
+  /// Returns the `Server` for a new session. For read-write access, `address` must be the leader.
   [[nodiscard]] std::shared_ptr<Server> server_at(const ServerAddress& address, Access access);
-  /// Of those that have begun, and are about to.
+  /// Returns the number of sessions on a server, including those being set up.
   [[nodiscard]] std::size_t count_at(const ServerAddress& address) const;
-  /// Cost: one look at the clock.
+  /// Returns false if `server` is a former leader. Costs one clock read.
   [[nodiscard]] bool may_pass(const Server& server) const;
-  /// `first`: what was read of the client, for the server.
+  /// Starts relaying. `first` holds the bytes already read from the client.
   void begin(Socket client, Socket server, std::shared_ptr<Server> with, std::string_view first);
-  /// To be called whenever the leader has changed: ends sessions with the former one.
+  /// Closes the sessions of former leaders. Call whenever the leader changes.
   void cut_former();
 
   [[nodiscard]] std::size_t count() const { return sessions_.size(); }
   [[nodiscard]] std::uint64_t cuts() const { return cuts_; }
   [[nodiscard]] Bytes bytes() const { return bytes_; }
-  /// Ends all.
+  /// Closes all sessions.
   [[nodiscard]] asio::awaitable<void> close();
 
  private:
@@ -57,8 +56,8 @@ class Sessions {
   /// One side of a session.
   struct End {
     Socket socket;
-    Watch watch;         ///< tells when the socket is ready, and does not own it
-    std::string unsent;  ///< what it could not take yet; until then the other is not read
+    Watch watch;  ///< readiness notification; does not own the socket
+    std::string unsent;  ///< pending output; the other side is not read until it drains
   };
   struct Session {
     End client;
@@ -67,10 +66,10 @@ class Sessions {
     std::list<std::shared_ptr<Session>>::iterator self;
   };
 
-  /// One way of a session.
+  /// Relays one direction of a session.
   static asio::awaitable<void> pass(Sessions& sessions, std::shared_ptr<Session> session, End& from,
                                     End& to);
-  // These return whether more may go this way.
+  // These two return false when this direction is finished.
   [[nodiscard]] bool pass_piece(Session& session, const End& from, End& to);
   [[nodiscard]] bool send(Session& session, End& to, std::string_view bytes);
   void end(Session& session);

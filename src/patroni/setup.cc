@@ -31,12 +31,12 @@ std::string at(const std::string& host, std::uint16_t port) {
 
 std::string url(const std::string& host, std::uint16_t port) { return "http://" + at(host, port); }
 
-/// What etcd and Patroni call a machine: "orders-1".
+/// Returns a machine's member name in etcd and Patroni: "orders-1".
 std::string name_of(const Plan& plan, std::size_t machine) {
   return plan.scope + "-" + std::to_string(machine + 1);
 }
 
-/// Patroni calls the slot of a member so.
+/// Returns the name of the replication slot that Patroni uses for a member.
 std::string slot_of(const Plan& plan, std::size_t machine) {
   std::string name = name_of(plan, machine);
   std::ranges::replace(name, '-', '_');
@@ -49,7 +49,7 @@ bool is_address(const std::string& text) {
          ::inet_pton(AF_INET6, text.c_str(), bytes.data()) == 1;
 }
 
-/// Blocks of YAML, in which each value is as JSON writes it.
+/// Writes `value` as block-style YAML, with JSON syntax for the leaves.
 void add_yaml(std::ostream& out, const Json& value, const std::string& indent) {
   for (const auto& [name, each] : value.items()) {
     out << indent << (value.is_array() ? "-" : name + ":");
@@ -99,7 +99,7 @@ Json patroni_config(const Plan& plan, std::size_t machine, const Passwords& pass
   return {{"scope", plan.scope},
           {"name", name_of(plan, machine)},
           {"etcd3", {{"hosts", std::move(etcd)}}},
-          // Without a password, for who may write to etcd can do the same. But only to its members.
+          // No password, since write access to etcd gives the same control. Limited to members.
           {"restapi",
            {{"listen", at(own, kPatroniPort)},
             {"connect_address", at(own, kPatroniPort)},
@@ -132,7 +132,7 @@ std::string patroni_file(const Plan& plan, std::size_t machine, const Passwords&
   return out.str();
 }
 
-/// What Patroni does not make by itself.
+/// Returns the SQL for the monitoring role, which Patroni does not create.
 std::string roles_file(const Passwords& passwords) {
   const std::string role = kMonitor;
   return "-- Written by godwit pg setup; run once, when the cluster is made.\ncreate role " + role +

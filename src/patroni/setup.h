@@ -7,52 +7,52 @@
 
 #include "world/world.h"
 
-// What empty machines need to run etcd, Patroni and PostgreSQL, as Debian packages them. Pure, but
-// for chance.
+// Generates the files that new machines need to run Debian's etcd, Patroni and PostgreSQL packages.
+// Does no I/O.
 namespace godwit::patroni {
 
-/// A cluster that is to be.
+/// The description of a cluster to create.
 struct Plan {
   std::string scope = "orders";
-  std::vector<std::string> machines;  ///< their addresses; each runs all of it
-  std::string postgres = "15";        ///< its version
-  unsigned patroni = 3;               ///< the same; quorum commit begins with 4
+  std::vector<std::string> machines;  ///< IP addresses; each machine runs all components
+  std::string postgres = "15";  ///< major version
+  unsigned patroni = 3;  ///< major version; quorum commit needs 4
 };
 
-/// Failure: invalid_argument for a scope that is no name, for other than 3 or 5 machines, for the
-/// same one twice, and for what is no IP address: etcd listens at nothing else.
+/// Validates a plan. Errors: invalid_argument for a bad scope, a machine count other than 3 or 5, a
+/// duplicate machine, or a host name (etcd listens only on IP addresses).
 [[nodiscard]] Result<void> check(const Plan& plan);
 
 /// The password of each role: kSuperuser, kReplicator, kMonitor.
 using Passwords = std::map<std::string, std::string>;
 inline constexpr const char* kSuperuser = "postgres";
 inline constexpr const char* kReplicator = "replicator";
-inline constexpr const char* kMonitor = "godwit";  ///< what a daemon logs in as
+inline constexpr const char* kMonitor = "godwit";  ///< the daemon's login role
 
 [[nodiscard]] Passwords make_passwords(World& world);
-/// As a password file of libpq, which psql takes too.
+/// Formats the passwords as a libpq password file (.pgpass).
 [[nodiscard]] std::string password_file(const Passwords& passwords);
-/// Failure: corrupted where one is missing.
+/// Parses the output of `password_file`. Errors: corrupted if a role is missing.
 [[nodiscard]] Result<Passwords> parse_passwords(const std::string& text);
 
-/// Patroni's dynamic configuration, as it should be.
+/// Returns the recommended dynamic configuration for Patroni.
 [[nodiscard]] nlohmann::ordered_json dynamic_settings(const Plan& plan);
 
-/// A file that a machine needs.
+/// A file to install on a machine.
 struct SetupFile {
   std::string path;
-  std::string owner;  ///< who alone may read it; "": everybody may
+  std::string owner;  ///< the only user who may read the file; empty: world-readable
   std::string text;
 };
-/// Those of one machine, but for godwit.toml. Precondition: `check` has passed.
+/// Returns one machine's files, except godwit.toml. REQUIRES: `check(plan)` has passed.
 [[nodiscard]] std::vector<SetupFile> files_of(const Plan& plan, std::size_t machine,
                                               const Passwords& passwords);
-/// For godwit.toml of that machine: [postgres.SCOPE].
+/// Returns the [postgres.SCOPE] section for one machine's godwit.toml.
 [[nodiscard]] std::string config_section(const Plan& plan, std::size_t machine);
 
-/// Where the etcd of a machine answers.
+/// Returns the client URL of a machine's etcd.
 [[nodiscard]] std::string etcd_url(const std::string& machine);
-/// Where all passwords are on the machine that made them: "/etc/godwit/orders.passwords".
+/// Returns the path of the generated passwords: "/etc/godwit/orders.passwords".
 [[nodiscard]] std::string passwords_path(const std::string& scope);
 
 }  // namespace godwit::patroni

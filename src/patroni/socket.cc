@@ -16,7 +16,7 @@
 namespace godwit::patroni {
 namespace {
 
-// A machine that has vanished is noticed after about a minute.
+// TCP keepalive settings that detect a vanished machine in about a minute.
 constexpr int kSilenceSeconds = 30;
 constexpr int kProbeSeconds = 10;
 constexpr int kProbes = 3;
@@ -49,7 +49,7 @@ bool is_loopback(const asio::ip::address& address) {
   return address.is_loopback();
 }
 
-/// Of this machine, as the one that `like` belongs to; absent: it has loopback only.
+/// Returns a local non-loopback address of the same family as `like`, if there is one.
 std::optional<SocketAddress> outside_address(const SocketAddress& like) {
   ifaddrs* raw = nullptr;
   if (::getifaddrs(&raw) != 0) return std::nullopt;
@@ -81,7 +81,7 @@ std::string name_of(const SocketAddress& address) {
   return (address.address().is_v6() ? "[" + host + "]" : host) + port;
 }
 
-/// Of a connection that was begun: how it went.
+/// Checks that a non-blocking connect succeeded and did not use a loopback source address.
 Result<void> check_connected(const Socket& socket, const std::string& server) {
   int error = 0;
   socklen_t size = sizeof error;
@@ -152,7 +152,7 @@ Task<Socket> connect_from_outside(const Context& context, const SocketAddress& s
   if (is_loopback(server.address())) {
     const std::optional<SocketAddress> own = outside_address(server);
     if (!own) co_return only_loopback(name);
-    // Else the kernel gives each connection a port that no other has, whatever its server.
+    // Defer port selection to connect(), so that ports can be shared between destinations.
     set(socket.number(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
     if (::bind(socket.number(), own->data(), static_cast<socklen_t>(own->size())) != 0) {
       co_return fail(Code::unavailable, "cannot connect to " + name + " from " +

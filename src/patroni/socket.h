@@ -9,7 +9,7 @@
 
 namespace godwit::patroni {
 
-/// A TCP connection, or a port that takes them. Never blocks; closed with this.
+/// Owns a non-blocking TCP socket, either connected or listening.
 class Socket {
  public:
   Socket() = default;
@@ -24,7 +24,7 @@ class Socket {
   [[nodiscard]] int number() const { return number_; }
   [[nodiscard]] bool is_open() const { return number_ >= 0; }
   void close();
-  /// Closing it resets the connection, and drops what the other side has not got yet.
+  /// Makes close() reset the connection and discard unsent data.
   void reset_when_closed();
 
  private:
@@ -33,24 +33,23 @@ class Socket {
 
 using SocketAddress = asio::ip::tcp::endpoint;
 
-/// "10.0.0.1:5432", "[::1]:5432". Failure: invalid_argument, also for names.
+/// Parses "10.0.0.1:5432" or "[::1]:5432". Errors: invalid_argument, also for host names.
 [[nodiscard]] Result<SocketAddress> parse_socket_address(const std::string& text);
 
-/// Failure: precondition_failed when the port is taken; permission_denied; invalid_argument for
-/// an address of another machine.
+/// Opens a listening socket. Errors: precondition_failed (port in use), permission_denied,
+/// invalid_argument (not a local address).
 [[nodiscard]] Result<Socket> listen_at(const SocketAddress& address);
 
-/// Connects from an address of this machine that is not loopback, wherever the server is.
-/// Failure: unavailable, `Retry::never` where this machine has no such address; timed_out;
-/// cancelled.
+/// Connects from a non-loopback source address, even to a local server.
+/// Errors: unavailable (not retryable if there is no such address), timed_out, cancelled.
 [[nodiscard]] Task<Socket> connect_from_outside(const Context& context,
                                                 const SocketAddress& server);
 
-/// Waits until the socket can be read or written. Failure: timed_out, cancelled.
+/// Waits until the socket is readable or writable. Errors: timed_out, cancelled.
 [[nodiscard]] Task<void> wait_for(const Context& context, const Socket& socket, Ready ready);
 
-/// Reads exactly `size` bytes behind what `into` has.
-/// Failure: timed_out, cancelled; unavailable when the other side ends before.
+/// Appends exactly `size` bytes to `into`.
+/// Errors: timed_out, cancelled; unavailable if the peer closes first.
 [[nodiscard]] Task<void> read_exactly(const Context& context, const Socket& socket,
                                       std::size_t size, std::string& into);
 

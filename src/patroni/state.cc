@@ -24,7 +24,7 @@ Result<json> parse(const etcd::KeyValue& key) {
   return fail(Error(Code::corrupted, "Patroni does not write this").at({.key = key.key}));
 }
 
-/// "postgres://10.0.0.1:5432/postgres", where IPv6 has brackets.
+/// Parses a URL such as "postgres://10.0.0.1:5432/postgres". IPv6 addresses are in brackets.
 void read_address(std::string_view url, Member& member) {
   if (const auto scheme = url.find("://"); scheme != url.npos) url.remove_prefix(scheme + 3);
   url = url.substr(0, url.find_first_of("/?"));
@@ -48,7 +48,7 @@ Member read_member(std::string name, const json& told) {
   const std::string api = text_of(told, "api_url");
   const std::size_t host = api.find("://");
   member.api = api.substr(0, host == api.npos ? host : api.find('/', host + 3));
-  // Since Patroni 3.1.
+  // Reported since Patroni 3.1.
   const std::string follows = text_of(told, "replication_state");
   if (member.state == "running" && !follows.empty()) member.state = follows;
   return member;
@@ -68,7 +68,7 @@ void read_config(const json& told, State& state) {
   if (text_of(told, "synchronous_mode") == "quorum") state.synchronous = Synchronous::quorum;
 }
 
-/// "a,b"
+/// Splits "a,b".
 std::vector<std::string> read_names(std::string_view list) {
   std::vector<std::string> names;
   while (!list.empty()) {
@@ -78,7 +78,7 @@ std::vector<std::string> read_names(std::string_view list) {
   return names;
 }
 
-/// [[1, 67108864, "no recovery target specified", "2026-01-31T05:00:00+00:00", "b"], ...]
+/// Parses [[1, 67108864, "no recovery target specified", "2026-01-31T05:00:00+00:00", "b"], ...].
 std::vector<Promotion> read_history(const json& told) {
   const auto word = [](const json& line, std::size_t at) {
     return line.size() > at && line[at].is_string() ? line[at].get<std::string>() : "";
@@ -97,7 +97,7 @@ std::vector<Promotion> read_history(const json& told) {
   return history;
 }
 
-/// Patroni itself calls them replicas, and names them in a list of their own.
+/// Sets the roles of the synchronous standbys, which Patroni stores as "replica" and lists apart.
 void name_synchronous(State& state) {
   if (state.synchronous == Synchronous::off) state.synchronous_standbys.clear();
   for (Member& member : state.members) {

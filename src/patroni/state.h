@@ -7,45 +7,45 @@
 
 #include "coordination/etcd.h"
 
-/// Clusters of PostgreSQL that Patroni manages: https://patroni.readthedocs.io
+/// Support for PostgreSQL clusters managed by Patroni: https://patroni.readthedocs.io
 namespace godwit::patroni {
 
-/// A server, and the Patroni beside it.
+/// A PostgreSQL server and its Patroni agent.
 struct Member {
   std::string name;
-  std::string host;  ///< where PostgreSQL listens
+  std::string host;  ///< PostgreSQL's address
   std::uint16_t port = 0;
-  std::string api;    ///< Patroni's own address: "http://10.0.0.1:8008"
+  std::string api;  ///< Patroni's REST API: "http://10.0.0.1:8008"
   std::string role;   ///< "primary", "replica", "sync_standby", "quorum_standby", "standby_leader"
   std::string state;  ///< "running", "streaming", "stopped", "starting"
   std::uint32_t timeline = 0;
-  std::uint64_t position = 0;  ///< in the WAL, when it was written there
+  std::uint64_t position = 0;  ///< WAL position at the last update in etcd
 };
 
-/// The leader of a time.
+/// One entry of Patroni's timeline history.
 struct Promotion {
-  std::uint32_t timeline = 0;  ///< that has ended
-  std::uint64_t position = 0;  ///< where
+  std::uint32_t timeline = 0;  ///< the timeline that ended
+  std::uint64_t position = 0;  ///< WAL position at which it ended
   std::string why;
   std::string when;    ///< ISO 8601
-  std::string leader;  ///< of the timeline that began; "" before Patroni 3
+  std::string leader;  ///< leader of the next timeline; empty before Patroni 3
 };
 
 enum class Synchronous : std::uint8_t { off, on, quorum };
-/// As in Patroni's `synchronous_mode`: "quorum".
+/// Returns "off", "on" or "quorum", as in Patroni's `synchronous_mode`.
 [[nodiscard]] std::string_view to_string(Synchronous synchronous);
 
-/// What Patroni keeps in etcd of one cluster.
+/// A cluster's state, as Patroni stores it in etcd.
 struct State {
   std::int64_t revision = 0;
-  std::string leader;        ///< who has the leader's key; "": nobody
-  std::int64_t session = 0;  ///< the leader's lease; 0: nobody has the key
+  std::string leader;  ///< holder of the leader key; empty if none
+  std::int64_t session = 0;  ///< etcd lease ID of the leader key; 0 if none
   std::vector<Member> members;
-  std::vector<std::string> synchronous_standbys;  ///< those who may take over
-  std::vector<Promotion> history;                 ///< the oldest first
+  std::vector<std::string> synchronous_standbys;  ///< the members eligible for promotion
+  std::vector<Promotion> history;  ///< oldest first
 
-  std::string settings;  ///< its dynamic configuration, in JSON; "": it has none
-  // Of that:
+  std::string settings;  ///< dynamic configuration as JSON; empty if none
+  // Parsed from `settings`:
   Duration ttl = std::chrono::seconds(30);
   Duration loop_wait = std::chrono::seconds(10);
   bool is_paused = false;
@@ -54,17 +54,18 @@ struct State {
   Bytes max_lag_on_failover = Bytes{1} << 20;
 
   [[nodiscard]] const Member* find(const std::string& name) const;
-  /// Null: nobody leads, or its member has not said where it is.
+  /// Returns the leader, or null if there is none or it has no member entry.
   [[nodiscard]] const Member* leading() const { return find(leader); }
 };
 
-/// Where Patroni keeps a cluster: "/service/orders/".
+/// Returns a cluster's key prefix in etcd: "/service/orders/".
 [[nodiscard]] std::string prefix_of(const std::string& name_space, const std::string& scope);
 
-/// Failure: corrupted for what Patroni does not write, with the key.
+/// Parses a cluster's keys. Errors: corrupted, naming the key that holds invalid JSON.
 [[nodiscard]] Result<State> parse_state(const etcd::Snapshot& snapshot, const std::string& prefix);
 
-/// Asks etcd. Failure: as `etcd::Client::list`; not_found with the scopes that there are.
+/// Reads a cluster's state from etcd.
+/// Errors: those of `etcd::Client::list`; not_found, listing the existing scopes.
 [[nodiscard]] Task<State> read_state(const Context& context, etcd::Client& etcd,
                                      const std::string& name_space, const std::string& scope);
 
