@@ -101,8 +101,8 @@ struct ReplicationConfig {
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   ReadPreference read_preference = ReadPreference::primary;  ///< default for reads
   ConflictPolicy conflict_resolution = ConflictPolicy::last_write_wins;
-  /// The merger for ConflictPolicy::merge: `json`, `counter`, `set`, `max`, `min`, or a name from
-  /// `mergers`.
+  /// The merger for ConflictPolicy::merge: `json`, `join`, `counter`, `set`, `max`, `min`, or a
+  /// name from `mergers`.
   std::string merger = "json";
   std::map<std::string, Merger> mergers;  ///< custom mergers; built-in names are reserved
   /// How long the losing version of a conflict is kept and can be restored. 0 keeps losers forever,

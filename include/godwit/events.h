@@ -26,7 +26,7 @@ enum class EventType : std::uint8_t {
   removals_held,  ///< too many external deletes at `target`; the rest await review
   primary_healthy,  ///< the primary, `target`, is reachable again
   primary_unhealthy,  ///< the primary is unreachable, or its identity does not match
-  failover_triggered,  ///< a failover began because the primary is unreachable
+  failover_triggered,  ///< a failover has replaced the primary `target`
   failover_failed,  ///< no target could be promoted; see `message`
   primary_moved,  ///< `target` is the new primary; `message` lists writes that it lacks
   taken_over  ///< another process now serves the store `target`

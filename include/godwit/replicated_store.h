@@ -289,7 +289,7 @@ class ReplicatedStore {
                                              const std::stop_token& stop = {},
                                              const ProgressSink& progress = {});
   /// Replaces the peer `token` and reloads the certificate files. The listen address does not
-  /// change. Does nothing in a primary-replica group.
+  /// change.
   /// Errors: invalid_argument, which names the bad file; precondition_failed if a certificate is
   /// given but the group was opened without one. Nothing changes on error.
   [[nodiscard]] Result<void> renew_nodes(const NodeLink& nodes);

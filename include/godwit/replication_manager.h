@@ -19,7 +19,7 @@ struct ReplicationStatus {
   bool running = false;  ///< false after the store is closed; the other fields are then empty
   std::string primary;
   std::string primary_region;  ///< region of the current primary
-  std::vector<std::string> secondary_regions;  ///< distinct target regions, in order
+  std::vector<std::string> secondary_regions;  ///< distinct target regions, sorted
   std::uint64_t queue_size = 0;  ///< queued and in-flight tasks of all targets
   std::uint64_t active_replications = 0;  ///< copies in flight
   std::uint64_t workers = 0;  ///< sum over all targets
