@@ -17,8 +17,7 @@ namespace godwit {
 /// Maximum size of each input and of the result of a merge.
 inline constexpr Bytes kLargestMergeBody = 4 * kMiB;
 
-/// A merger that returns a complete MergeSide (body, newer version and note), so that the result
-/// can be merged again.
+/// A merger that also returns the newer version and a note, so its result can be merged again.
 using Joiner = std::function<Result<MergeSide>(const MergeInput&)>;
 [[nodiscard]] Joiner joiner_of(Merger merger);
 
@@ -33,8 +32,7 @@ class Mergers {
  public:
   Mergers();
 
-  /// Registers a merger. Errors: invalid_argument if `name` or `merger` is empty;
-  /// precondition_failed if the name is already registered.
+  /// Errors: invalid_argument for an empty argument; precondition_failed if `name` is in use.
   [[nodiscard]] Result<void> add(const std::string& name, Merger merger);
   /// Returns the named merger, wrapped in `call_merger`.
   /// Errors: invalid_argument, with the closest valid name.
