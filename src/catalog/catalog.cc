@@ -224,8 +224,7 @@ Result<void> Catalog::carry_out(Batch& batch) {
   if (!tables_) {
     GODWIT_TRY(tables_, CatalogTables::load(*database_, fresh_id_));
   }
-  // A failed step may leave the tables half updated. Take them out, so that an error forces a
-  // reload from the database.
+  // A failed step may leave the tables half updated. Taking them out forces a reload on error.
   auto tables = std::exchange(tables_, std::nullopt);
   if (!batch.reads.empty() && !is_synced_) batch.durability = kv::Durability::now;
   if (!batch.steps.empty() || batch.durability == kv::Durability::now) {

@@ -38,12 +38,10 @@ struct Row {
 /// share one fsync (group commit).
 ///
 /// Errors: all calls can fail with a database error. The call then has no effect; in particular, an
-/// intent that a failed `finish` should have ended remains.
-/// Thread safety: engine executor only.
+/// intent that a failed `finish` should have ended remains. Thread safety: engine executor only.
 class Catalog {
  public:
-  /// Opens or creates the catalog in `directory`.
-  /// Additional errors: precondition_failed if another process has the catalog open.
+  /// Opens or creates a catalog. Fails with precondition_failed if another process has it open.
   [[nodiscard]] static Task<std::unique_ptr<Catalog>> open(World& world, kv::Engine& engine,
                                                            const std::string& directory);
   Catalog(Catalog&&) = delete;
@@ -65,12 +63,10 @@ class Catalog {
     co_return *std::move(result);
   }
   [[nodiscard]] Task<void> set(CatalogTables::Flag flag, bool value, kv::Durability durability);
-  /// `write_behind` is like `write`, but does not wait. It calls `ended` on the executor with the
-  /// result of the commit.
+  /// `write_behind` does not wait: it calls `ended` on the executor with the commit's result.
   using Ended = std::move_only_function<void(const Result<void>&)>;
   void write_behind(Step step, Ended ended);
-  /// Returns up to `most` feed rows after position `after`. Syncs first, so that peers only ever
-  /// see durable state.
+  /// Returns up to `most` feed rows after `after`. Syncs first, so peers see only durable state.
   [[nodiscard]] Task<Page> read_feed(FeedPosition after, std::size_t most);
   /// Like `read_feed`, for a single key.
   [[nodiscard]] Task<Offer> read_key(const std::string& key);

@@ -13,7 +13,6 @@ BOOST_DESCRIBE_STRUCT(LastComparison, (), (when, by, compared, differ, extra, pr
 namespace godwit::catalog {
 namespace {
 
-// Flags of ReplicaState.
 constexpr std::uint64_t kComplete = 1;
 constexpr std::uint64_t kNewcomer = 2;
 
@@ -37,8 +36,7 @@ bool read_versions(Unpacker& row, std::vector<Version>& versions) {
   return !row.is_broken();
 }
 
-// Trailing fields with default values are omitted. Most rows have no gap or epoch, and their key
-// was written only once.
+// Trailing default fields are omitted: most keys have no gap or epoch and were written once.
 
 bool has_epochs(const std::vector<Version>& versions) {
   return std::ranges::any_of(versions, [](const Version& each) { return each.epoch != 1; });

@@ -94,8 +94,7 @@ struct Intent {
   std::uint64_t number = 0;  ///< the number in the row's key
   /// The dot of a local write. Absent if the write copies a version from a peer.
   std::optional<Dot> own;
-  /// For a local write: the new version (none for a delete) and the context that it replaces. For a
-  /// copy: the peer's record.
+  /// A local write's new version (if any) and replaced context, or for a copy the peer's record.
   Record change;
   Dot shows;  ///< the version in the store after the write; counter 0 means no object
   /// The expected part sizes of an S3 client's object. For a multipart upload also the expected
@@ -136,8 +135,7 @@ class Changes {
   [[nodiscard]] Result<std::optional<std::string>> get(const std::string& key) const;
   void put(const std::string& key, std::string value) { rows_[key] = {std::move(value), true}; }
   void erase(const std::string& key) { rows_[key] = {std::nullopt, true}; }
-  /// Deletes a row that was put exactly once. The put and the delete cancel out without leaving a
-  /// tombstone (RocksDB's SingleDelete).
+  /// Deletes a row that was put exactly once, leaving no tombstone (RocksDB's SingleDelete).
   void erase_once(const std::string& key);
   /// Returns all changes as a database batch. The object must not be used afterwards.
   [[nodiscard]] kv::Batch take_batch();

@@ -61,8 +61,7 @@ struct Version {
 /// A replica's causal state for one key.
 struct Record {
   std::vector<Version> versions;  ///< concurrent versions that no write has replaced, sorted by dot
-  /// The causal context: covers the current and replaced versions that the replica's clock does
-  /// not.
+  /// The causal context: current and replaced versions beyond the replica's clock.
   Clock context;
   bool operator==(const Record&) const = default;
 };

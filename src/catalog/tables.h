@@ -27,8 +27,7 @@ struct Page {
   Clock clock;
 };
 
-/// A write that was sent to the store. `shows` is the version that the store holds after the write,
-/// or absent if the intent has ended.
+/// A write sent to the store. `shows` is the resulting version, or absent once the intent ends.
 struct PendingWrite {
   std::string key;
   std::optional<Dot> shows;
@@ -49,8 +48,7 @@ class CatalogTables {
   /// Creates the intent for a local write. Make the intent durable before writing to the store.
   /// `time` is absent for a delete. `context` is what the writer has read, and defaults to
   /// everything that this replica has seen. `epoch` is raised to the highest epoch of the key's
-  /// versions.
-  /// REQUIRES: the key has no intent.
+  /// versions. REQUIRES: the key has no intent.
   [[nodiscard]] Result<Intent> begin(Changes& changes, const std::string& key,
                                      std::optional<HybridTime> time, std::optional<Clock> context,
                                      std::uint32_t epoch = 1, StoredObject foreseen = {});
@@ -66,8 +64,7 @@ class CatalogTables {
   /// Updates the stored attributes of the key without changing its version.
   [[nodiscard]] Result<void> note_stored(Changes& changes, const std::string& key,
                                          const StoredObject& stored);
-  /// Records that the feed of `peer` was read up to `position`. Pass the page's `clock` only if the
-  /// page was the last of the feed.
+  /// Records the position read in `peer`'s feed. Pass `clock` only from the feed's last page.
   void advance(ReplicaId peer, FeedPosition position, const Clock* clock);
   /// Records that `peer` has read this replica's feed up to `position`.
   [[nodiscard]] Result<void> note_read_by(ReplicaId peer, FeedPosition position);
