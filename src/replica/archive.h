@@ -22,8 +22,7 @@ struct Archived {
 
 /// Returns the archive key for version `dot` of `key`, truncated to the maximum key length.
 [[nodiscard]] std::string archive_key(const catalog::Dot& dot, const std::string& key);
-/// Like `archive_key`, for a version that an operator's action replaced. Such a version is kept but
-/// needs no review.
+/// Like `archive_key`, for a version replaced by an operator, which needs no review.
 [[nodiscard]] std::string resolved_key(const catalog::Dot& dot, const std::string& key);
 [[nodiscard]] bool is_resolved(std::string_view name);
 /// Prepares the options of an archive copy. Saves `key` in the metadata if the name is truncated.

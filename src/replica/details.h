@@ -19,8 +19,7 @@ inline std::optional<catalog::Version> copy_of(const catalog::Version* version) 
   return version == nullptr ? std::nullopt : std::optional(*version);
 }
 
-/// Returns the precondition that the store still holds the object with `etag` (empty if unknown),
-/// or, if `is_there` is false, still holds no object.
+/// Returns the precondition that the object is still absent, or still has `etag` (if known).
 inline transfer::Precondition unchanged(bool is_there, const std::string& etag) {
   if (!is_there) return {.condition = Condition::absent, .etag = {}};
   return {.condition = etag.empty() ? Condition::none : Condition::matches, .etag = etag};

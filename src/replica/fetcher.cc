@@ -22,8 +22,7 @@ bool can_check(const Store& store, Condition condition) {
   return condition == Condition::matches ? can.put_if_match : can.put_if_absent;
 }
 
-/// Converts any error of a peer to unavailable. The original code, such as not_found, could be
-/// mistaken for a statement about the object.
+/// Converts a peer's error to unavailable, so that it is not mistaken for a missing object.
 Error not_heard(const Peer& peer, const Error& why) {
   return Error(Code::unavailable,
                peer.name() + " may have the object, and does not answer: " + why.message());
@@ -76,8 +75,7 @@ Fetcher::Fetcher(World& world, const Parts& parts, Peer& own, const Verifier& ve
                       .part_size = options_.part_size,
                       .state_directory = options_.state_directory}) {}
 
-/// Lists the possible sources of a version: first the replicas whose catalogs have it as the
-/// current version, then the conflict archives.
+/// Lists a version's sources: replicas where it is current, then the conflict archives.
 Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wanted) {
   const bool is_for_archive = wanted.target_key != wanted.key;
   std::vector<Peer*> shown_by = peers_;
@@ -179,12 +177,10 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   };
   const transfer::StorePair stores{from, store_};
   auto copier = copies_.between(stores, &annotate);
-  // Stream small objects even if a server-side copy is possible; see kStreamed.
   const bool is_small = row.size <= std::min(kStreamed, options_.part_size);
   const bool is_moved = is_older_version && source.replica == &own_;
   const bool is_in_service = (!is_small || is_moved) && transfer::same_service(stores);
-  // Clearing the ETag forces a multipart copy even of a single-part object, so that a failure loses
-  // only one part.
+  // Clearing the ETag forces a multipart copy, so that a failure loses only one part.
   if (row.size > options_.part_size && !is_in_service && source.cuts.empty()) row.etag.clear();
   copier.keep_etag(source.cuts);
   const transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};

@@ -95,8 +95,7 @@ Task<Got> Merging::with_others(const Context& context, const std::string& key,
     if (is_large || !joined) co_return co_await part_of(options, std::move(shown), own);
     all = *std::move(joined);
   }
-  // The merged body is in no store, so it needs its own ETag.
-  shown.object.info.etag += "+" + std::to_string(others.size());
+  shown.object.info.etag += "+" + std::to_string(others.size());  // no store has the merged body
   shown.object.info.metadata.user[kMergedMetadata] = to_record(all);
   co_return co_await part_of(options, std::move(shown), std::move(all.body));
 }

@@ -21,10 +21,9 @@ class Merging {
 
   /// Merges `shown`, the store's complete current object, with the key's other versions, and
   /// returns the range that `options` selects. Returns only the latest version if the merger fails
-  /// or a body is too large.
-  /// Errors: store errors; not_found if no store holds one of the versions, because a write that
-  /// has not arrived yet replaced it or an operator dropped it. If `is_last` (the caller's last
-  /// attempt) is true, such a version is skipped instead.
+  /// or a body is too large. Errors: store errors; not_found if no store holds one of the versions,
+  /// because a write that has not arrived yet replaced it or an operator dropped it. If `is_last`
+  /// (the caller's last attempt) is true, such a version is skipped instead.
   [[nodiscard]] Task<Got> with_others(const Context& context, const std::string& key,
                                       const GetOptions& options, Got shown, bool is_last);
   /// Merges the complete current object `there` into the `body` and `metadata` of a put.

@@ -210,8 +210,7 @@ Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Of
   co_return write_in_doubt(*store_, key);
 }
 
-/// Applies the change of an offer to the store.
-/// REQUIRES: the key's lock is held and its intent is durable.
+/// Applies an offer's change to the store. REQUIRES: the key's lock and a durable intent.
 Task<StoredObject> Replica::carry_out(const Context& context, Peer& peer, const Offer& offer,
                                       const Change& change) {
   const std::string& key = offer.key;
@@ -251,8 +250,7 @@ Task<Replica::Change> Replica::begin_apply(const Offer& offer,
   co_return co_await catalog_->write(step, kv::Durability::now);
 }
 
-/// Returns true if the local and the offered object are identical, as when two stores held the same
-/// data before they joined the group. Identical objects are not a conflict.
+/// Returns true if the local and offered objects are identical, which is not a conflict.
 Task<bool> Replica::is_equal(const Context& context, const Change& change,
                              const Fetcher::Source& source) {
   // The key of a retained version determines its content, whichever store created it.

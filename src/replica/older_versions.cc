@@ -14,8 +14,7 @@ bool Replica::has_expired(HybridTime replaced) const {
   return replaced.wall() + options_.keep_versions <= world_.wall_now();
 }
 
-/// Retains the current version before a local write at `time` replaces it.
-/// REQUIRES: the key's lock is held.
+/// Retains the current version before a local write at `time`. REQUIRES: the key's lock is held.
 Task<void> Replica::keep_current(const Context& context, const std::string& key, HybridTime time) {
   GODWIT_CO_TRY(const catalog::Entry entry, co_await catalog_->find_latest(key));
   const catalog::Version* const current = chosen(options_.policy, entry.record.versions);
@@ -53,8 +52,7 @@ Task<void> Replica::keep_replaced(const Context& context, Peer& peer, const cata
   co_return done;
 }
 
-/// Copies the current version to its version key, as a local write. Lock order: a key first, then
-/// its version keys.
+/// Retains a version as a local write. Lock order: a key first, then its version keys.
 Task<void> Replica::keep_version(const Context& context, const std::string& key, const Shown& shown,
                                  HybridTime replaced) {
   const std::string kept = version_key(key, version_id(shown.version));

@@ -60,16 +60,14 @@ class Peer {
                                                       const std::string& key) = 0;
   /// Returns the peer's record of `key`, after checking the record against its store.
   [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
-  /// Reports that `reader` has durably applied the feed up to `position`, which lets the peer
-  /// collect tombstones.
+  /// Reports that `reader` durably applied the feed up to `position`, for tombstone collection.
   [[nodiscard]] virtual Task<void> note_read(const Context& context, catalog::ReplicaId reader,
                                              catalog::FeedPosition position) = 0;
   /// Returns the peer's store, for reading objects.
   [[nodiscard]] virtual Store& store() = 0;
   /// Reports a failed call, which triggers an early health check.
   virtual void note_failure() = 0;
-  /// Reports that the peer's store did not hold the version of `key` that the peer offered. The
-  /// peer reconciles the key shortly afterwards.
+  /// Asks the peer to reconcile `key` soon, because its store did not hold the offered version.
   virtual void recheck(const std::string& key) = 0;
 };
 
@@ -88,8 +86,7 @@ class RemoteReplica : public Peer {
   /// that it knows another process under this node's name. Other codes mean that the settings
   /// differ or that it does not know this node.
   [[nodiscard]] virtual const std::optional<Error>& refusal() const = 0;
-  /// Returns true if two processes claim to be the remote node. One is followed, the other
-  /// rejected.
+  /// Returns true if a second process claimed to be the remote node and was rejected.
   [[nodiscard]] virtual bool has_duplicate() const = 0;
   /// Returns true if the remote node has rejected a second process that claims to be this node.
   [[nodiscard]] virtual bool has_met_duplicate() const = 0;

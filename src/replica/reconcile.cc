@@ -43,8 +43,7 @@ bool has_replaced(const Record& record, const Dot& dot) {
   return record.context.covers(dot) && !holds(record, dot);
 }
 
-/// Returns true if a write other than `lost` has replaced version `dot` at some peer. Such a
-/// version must not take the place of the lost version.
+/// Returns true if a write other than `lost` replaced version `dot`, which then cannot survive.
 bool is_replaced(const std::vector<Record>& answers, const Dot& lost, const Dot& dot) {
   return std::ranges::any_of(answers, [&](const Record& each) {
     return !each.context.covers(lost) && has_replaced(each, dot);
@@ -293,8 +292,7 @@ Task<void> Replica::import_external(const ObjectInfo& there, HybridTime time) {
   return record_external(there.key, time, {there.size, there.etag});
 }
 
-/// Records a delete if the object was deleted externally before any peer copied it, so that peers
-/// stop waiting for the version.
+/// Records a delete if an externally deleted version reached no peer, so no peer waits for it.
 Task<void> Replica::drop_if_nowhere(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
@@ -369,8 +367,7 @@ HybridTime Replica::time_of_external(const ObjectInfo& there) const {
   return is_first_kept ? HybridTime::at(world_.wall_now()) : kTimeOfStrays;
 }
 
-/// Replaces `there` (null: no object) with the `expected` version, or deletes it if none is
-/// expected.
+/// Replaces `there` (null: no object) with the `expected` version, or with no object.
 Task<void> Replica::restore_expected(const Context& context, const std::string& key,
                                      const std::optional<catalog::Version>& expected,
                                      const ObjectInfo* there, const Fetcher::Source& source) {

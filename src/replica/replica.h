@@ -125,9 +125,8 @@ class Replica final : public Peer {
                                                      std::size_t most) const {
     return catalog_->gaps(gap, after, most);
   }
-  /// Copies the missing object of a key that has `gap` into the store.
-  /// Additional errors: not_found if the key has no such gap; unsupported if the store rejects the
-  /// object again.
+  /// Copies the missing object of a key that has `gap` into the store. Additional errors: not_found
+  /// if the key has no such gap; unsupported if the store rejects the object again.
   [[nodiscard]] Task<void> fill_gap(const Context& context, const std::string& key,
                                     catalog::Gap gap);
   /// Turns an object's absence from the store into a delete for the whole group.

@@ -68,8 +68,7 @@ class Verifier {
   /// because comparing a bucket can take hours. Until `is_known`, each operation must first
   /// reconcile its key.
   [[nodiscard]] Task<void> until_open(const Context& context);
-  /// Returns true if the store holds its marker and is not being refilled. A missing object was
-  /// then deleted deliberately rather than lost.
+  /// Returns true if the store is intact, so that a missing object was deleted rather than lost.
   [[nodiscard]] Task<bool> is_whole(const Context& context);
   /// Returns why this replica must not serve the store, if there is a reason.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
@@ -91,8 +90,7 @@ class Verifier {
 
   /// Returns why the replica may not vote yet, or an empty string if it may.
   [[nodiscard]] std::string missing_for_vote();
-  /// Durably records that the replica votes, if it meets the conditions.
-  /// Additional errors: unavailable, with the unmet condition.
+  /// Durably makes the replica a voter. Fails with unavailable, naming any unmet condition.
   [[nodiscard]] Task<void> begin_to_vote();
   /// Like `begin_to_vote`, but waits briefly for the conditions to be met.
   [[nodiscard]] Task<void> until_voting(const Context& context);

@@ -13,8 +13,8 @@
 ///   10:00  `plan` is written as version 0193...-3fa9.
 ///   10:05  `plan` is overwritten. The primary first copies the old object to
 ///          `.godwit/versions/plan/~0193...-3fa9`, with the timestamp 10:05.
-///          A target reads both writes from the feed, and copies the old version from its own `plan`.
-///   30 days later, the primary deletes the retained version, and the targets replicate the delete.
+///          A target reads both writes from the feed, and makes the copy from its own `plan`.
+///   30 days later, the primary deletes the retained version, and the targets follow.
 namespace godwit::replica {
 
 inline constexpr std::string_view kVersionKeys = ".godwit/versions/";
