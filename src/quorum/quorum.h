@@ -22,8 +22,7 @@ class Acks {
     std::string store;
     bool seems_away = false;
     std::function<Task<void>(const Context&)> replicate_now;
-    /// for `replicate_now`; 0: none. After a timeout the feed delivers the write
-    Duration timeout{};
+    Duration timeout{};  ///< 0: none. After a timeout, the feed delivers the write
   };
 
   /// `wanted` is the number of acknowledgements required from `others`.
