@@ -13,26 +13,26 @@
 namespace godwit::topology {
 namespace {
 
-/// Keys that are looked at, or mended, at once.
+/// Number of keys that are examined or repaired concurrently.
 constexpr std::size_t kAtOnce = 16;
 constexpr Duration kBetweenReports = std::chrono::milliseconds(200);
 
-/// How one key stands in both stores.
+/// The result of comparing one key in the two stores.
 struct Difference {
   std::string key;
-  std::optional<FindingKind> kind = {};  ///< absent: they are the same
-  std::optional<Error> error = {};       ///< of `unreadable`
-  bool is_in_flight = false;             ///< the feed brings it
-  bool is_hidden = false;                ///< both objects have the tokens that their catalogs know
-  bool is_stray = false;                 ///< the group has no such key
+  std::optional<FindingKind> kind = {};  ///< absent if the copies are equal
+  std::optional<Error> error = {};  ///< set for `unreadable`
+  bool is_in_flight = false;  ///< being written, or awaiting replication
+  bool is_hidden = false;  ///< silent corruption: both ETags match the catalogs
+  bool is_stray = false;  ///< an unmanaged object: the group has no such key
   bool is_mended = false;
 };
 
-/// One verify, or one repair. `transfer::verify` names the keys that may differ; each is looked at
-/// again, beside what the catalogs know of it.
+/// Runs one verify or repair. `transfer::verify` reports the keys that may differ, and this class
+/// checks each of them again against the catalogs.
 class Examiner final : public transfer::Observer {
  public:
-  /// `repair`: null where nothing is mended. All arguments outlive this.
+  /// `repair` is null for a verify. All arguments must outlive this object.
   Examiner(const Context& context, MultiPrimary& stores, const MultiPrimary::Pair& pair,
            const VerifyOptions& options, const RepairOptions* repair, const FindingSink& sink)
       : context_(context),
@@ -79,8 +79,8 @@ class Examiner final : public transfer::Observer {
   const FindingSink& sink_;
   RepairReport report_;
   std::vector<Difference> named_;
-  transfer::KeySpool extras_;                 ///< that are to be removed
-  const transfer::Progress* live_ = nullptr;  ///< while the stores are listed
+  transfer::KeySpool extras_;  ///< extra objects to delete
+  const transfer::Progress* live_ = nullptr;  ///< set while the stores are being listed
   LastComparison left_;
 };
 
@@ -178,7 +178,8 @@ asio::awaitable<void> Examiner::examine(Difference& one) {
   one.is_mended = mended && seen_again && !after.kind;
 }
 
-/// What the stores show counts if neither catalog has changed meanwhile, and both know the same.
+/// Compares one key again. A difference counts only if both catalogs agree on the key's versions
+/// and the key did not change during the comparison.
 Task<void> Examiner::look_again(Difference& one) {
   replica::Replica& target = *target_.replica;
   const auto writer = stores_.find(source_.name());
@@ -233,23 +234,23 @@ asio::awaitable<void> Examiner::compare(Difference& one, const catalog::Offer& o
     one.kind = FindingKind::different;
   } else if (!transfer::same_metadata(from, to, replica::without_stamp((*here)->metadata),
                                       replica::without_stamp((*there)->metadata))) {
-    // Copies of what others have written carry a stamp, which their original lacks.
+    // Stamps are ignored, because the copy of an external write has one and the original does not.
     one.kind = FindingKind::metadata_only;
   }
 }
 
-/// Each store is put right by its own catalog, where that tells which of them is wrong.
+/// Repairs one key, using the catalogs to decide which store is wrong where possible.
 Task<void> Examiner::mend(const Difference& one) {
   GODWIT_CO_CHECK(co_await source_.state_of(context_, one.key));
   GODWIT_CO_TRY(const catalog::Offer known, co_await source_.read_key(context_, one.key));
   GODWIT_CO_CHECK(co_await stores_.follower(target_, source_).replicate_now(context_, known));
   if (one.is_hidden) co_return co_await replace_damaged(one);
   GODWIT_CO_CHECK(co_await target_.replica->reconcile(context_, one.key));
-  GODWIT_CO_CHECK(co_await target_.replica->read_key(context_, one.key));  // until it is recorded
+  GODWIT_CO_CHECK(co_await target_.replica->read_key(context_, one.key));  // waits for the commit
   co_return Result<void>();
 }
 
-/// The source is believed, unless a third store has the bytes of the target.
+/// Replaces the target's copy, or the source's copy if a third store agrees with the target.
 Task<void> Examiner::replace_damaged(const Difference& one) {
   replica::Replica& target = *target_.replica;
   const std::vector<replica::Peer*> peers = stores_.peers();
@@ -281,7 +282,7 @@ Task<void> Examiner::count(Difference one) {
     if (is_extra && repair_->extra == Extra::remove) extras_.add(one.key);
     GODWIT_CO_CHECK(co_await extras_.spill());
   }
-  // What others remove at the primary may be meant to stay here.
+  // An object deleted externally at the primary may be kept at the target by design.
   const bool is_meant = is_extra && !one.is_stray && stores_.options().detection.others_write;
   if (!one.is_mended && !is_meant) ++(one.is_stray ? left_.extra : left_.differ);
   if (!one.is_mended && one.is_hidden) left_.level = options_.level;
@@ -289,7 +290,7 @@ Task<void> Examiner::count(Difference one) {
   co_return co_await sink_(std::move(finding));
 }
 
-/// Last, when it is known how many they are: a primary that was emptied must not empty the others.
+/// Deletes extras last, once they are counted, so an emptied primary cannot empty its targets.
 Task<void> Examiner::remove_extras() {
   if (extras_.size() == 0 || report_.found.error) co_return Result<void>();
   const std::uint64_t most = repair_->max_delete.value_or(report_.found.target_count / 2);
@@ -331,7 +332,7 @@ Task<void> Examiner::remove_extra(const std::string& key) {
   co_return Result<void>();
 }
 
-/// With a source that is being filled, all that the target has would be extra.
+/// Returns the stores to compare. Rejects a refilling source, as every object would look extra.
 Task<MultiPrimary::Pair> pair_to_compare(const Context& context, MultiPrimary& stores,
                                          const std::string& target) {
   GODWIT_CO_TRY(const MultiPrimary::Pair pair, stores.pair_of(target));
@@ -341,7 +342,7 @@ Task<MultiPrimary::Pair> pair_to_compare(const Context& context, MultiPrimary& s
   const Context patient = context.with_timeout(stores.options().health_check_timeout);
   GODWIT_CO_CHECK(co_await verifier.until_known(patient));
   GODWIT_CO_TRY(const bool is_whole, co_await verifier.is_whole(patient));
-  // One whose catalog was lost has all its objects.
+  // A store whose catalog was lost still has all its objects.
   if (is_whole || verifier.is_renewed()) co_return pair;
   co_return fail(Error(Code::precondition_failed,
                        pair.source.name() + " was emptied or set back, and is being filled")

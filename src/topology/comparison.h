@@ -6,27 +6,27 @@
 #include "godwit/verification.h"
 #include "topology/multi_primary.h"
 
-/// Whether a target holds what the primary holds, as the stores themselves say; and how it is made
-/// to. See ReplicationManager for effect, cost and failure of each call. `progress` is called on
-/// the engine's executor. Concurrency: engine executor; any number at once.
+/// Verify, repair and sync: comparing the objects of a target with those of the primary, and fixing
+/// the differences. See ReplicationManager for the effects, costs and errors.
+/// Thread safety: engine executor only, where `progress` also runs. Calls may run concurrently.
 namespace godwit::topology {
 
-/// Takes a finding; the comparison goes on when it returns. A failure ends the comparison.
+/// Receives one finding. The comparison waits for the call, and an error aborts the comparison.
 using FindingSink = std::function<Task<void>(Finding)>;
 
-/// Fills `found` alone.
+/// Compares without repairing. Sets only the `found` field of the report.
 [[nodiscard]] Task<RepairReport> verify(const Context& context, MultiPrimary& stores,
                                         std::string target, VerifyOptions options,
                                         const FindingSink& sink);
 [[nodiscard]] Task<RepairReport> repair(const Context& context, MultiPrimary& stores,
                                         std::string target, RepairOptions options,
                                         const FindingSink& sink);
-/// `only`: one target; "": all.
+/// Syncs the target named `only`, or all targets if `only` is empty.
 [[nodiscard]] Task<SyncAllReport> sync(const Context& context, MultiPrimary& stores,
                                        std::string only, const ProgressSink& progress);
 
-/// Nothing can be brought there now. Failure: not_found for one that was removed;
-/// precondition_failed for one that is paused; unavailable for one that does not answer.
+/// Checks that objects can be copied to `target` now. Errors: not_found if the target was removed;
+/// precondition_failed if it is paused; unavailable if it is unreachable.
 [[nodiscard]] Result<void> check_takes_copies(const Member& target);
 
 }  // namespace godwit::topology

@@ -12,7 +12,7 @@ EventRank rank_of(const Event& event) {
 
 void Events::emit(Event event) {
   event.at = world_.wall_now();
-  // So that they go on growing after a restart.
+  // Derive event numbers from the time, so that they keep increasing across restarts.
   const auto since_1970 =
       std::chrono::floor<std::chrono::microseconds>(event.at.time_since_epoch());
   last_ = std::max(last_ + 1, static_cast<std::uint64_t>(since_1970.count()));
@@ -21,7 +21,7 @@ void Events::emit(Event event) {
   kept.push_back(std::move(event));
   if (kept.size() > kMost) kept.pop_front();
   if (handlers_.empty()) return;
-  // A handler may emit, subscribe and unsubscribe.
+  // Work on copies, because a handler may emit, subscribe and unsubscribe.
   const Event told = kept.back();
   const auto handlers = handlers_;
   for (const auto& [name, handler] : handlers) {

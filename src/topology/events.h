@@ -12,35 +12,35 @@
 
 namespace godwit {
 
-/// How rare events of its kind are.
+/// Event classes by frequency. Each class has its own history.
 enum class EventRank : std::uint8_t {
-  arrival,  ///< one comes for each write
-  key,      ///< about a single key: a conflict, a write that failed
-  group     ///< all others: who is away, who is primary
+  arrival,  ///< `write_replicated`: one event per write
+  key,  ///< concerns a single key, such as a conflict or a failed write
+  group  ///< all other events, such as changes of health or of the primary
 };
 [[nodiscard]] EventRank rank_of(const Event& event);
 
-/// What happens to a group, kept for a while and told to whoever listens.
-/// Concurrency: engine executor.
+/// A group's event log: keeps recent events and passes new events to subscribers.
+/// Thread safety: engine executor only.
 class Events {
  public:
-  /// Kept of each rank: what happens to single writes pushes out no news of the group.
+  /// Events kept per rank, so that frequent per-write events cannot evict events about the group.
   static constexpr std::size_t kMost = 1000;
 
   explicit Events(World& world) : world_(world) {}
 
-  /// Numbers the event, dates it and keeps it; calls the handlers, who must be quick. What they
-  /// throw is counted.
+  /// Assigns a number and a time to the event, stores it, and calls the handlers synchronously.
+  /// Handlers must be fast. Their exceptions are counted.
   void emit(Event event);
   [[nodiscard]] std::vector<Event> recent() const;
-  /// Returns its name for `unsubscribe`, which may be called from within a handler.
+  /// Registers a handler and returns an ID for `unsubscribe`, which a handler may call.
   std::uint64_t subscribe(EventHandler handler);
   void unsubscribe(std::uint64_t handler) { handlers_.erase(handler); }
   [[nodiscard]] std::uint64_t handler_errors() const { return errors_; }
 
  private:
   World& world_;
-  std::array<std::deque<Event>, 3> kept_;  ///< by rank
+  std::array<std::deque<Event>, 3> kept_;  ///< indexed by rank
   std::map<std::uint64_t, std::shared_ptr<EventHandler>> handlers_;
   std::uint64_t last_ = 0;
   std::uint64_t last_handler_ = 0;

@@ -7,22 +7,22 @@
 namespace godwit::topology {
 namespace {
 
-/// Keys that are read of a feed at once.
+/// Maximum number of keys per feed page.
 constexpr std::size_t kPage = 1000;
-/// Keys that are brought at once ahead of the feed.
+/// Maximum number of concurrent `replicate_now` calls.
 constexpr std::size_t kMostUrgent = 1000;
-/// After a failure.
+/// Delay after a failure.
 constexpr Duration kPause = std::chrono::seconds(1);
-/// For one key, beside what its bytes take on the slowest way. A large object that takes longer
-/// goes on in the next try; what moves no byte at all is given up by the transport, much sooner.
+/// Timeout per key, plus the transfer time at the rate kSlowest. A large object that times out
+/// resumes in the next attempt. The transport aborts stalled transfers much sooner.
 constexpr Duration kPatience = std::chrono::minutes(10);
-constexpr Bytes kSlowest = 16 * kKiB;  // a second
-/// While keys are always under way, the position is made durable so often.
+constexpr Bytes kSlowest = 16 * kKiB;  // bytes per second
+/// Interval for saving the feed position while the window never drains.
 constexpr Duration kSave = std::chrono::seconds(1);
-/// Between two pages that reach the feed's end. Each costs a sync here and one there, however few
-/// keys it has; a write after a quiet moment does not wait.
+/// Minimum interval between two pages that reach the end of the feed. Each page costs an fsync on
+/// both sides, however few keys it has. A write after an idle period is not delayed.
 constexpr Duration kBetweenPages = std::chrono::milliseconds(10);
-/// Doubles from one try to the next.
+/// Initial retry delay of `replicate_now`. Doubles with each attempt.
 constexpr Duration kFirstPause = std::chrono::milliseconds(1);
 
 bool is_gone(const Result<void>& taken) {
@@ -61,7 +61,7 @@ asio::awaitable<void> Follower::run(Context context) {
       continue;
     }
     if (of_ != peer_.self().id) begin_feed();
-    // Each begins a key before `spawn` returns.
+    // Each worker takes a key before `spawn` returns, so this loop terminates.
     while (window_.may_begin(world_.mono_now())) tasks_.spawn(work(context));
     Result<void> done;
     if (has_progress()) {
@@ -78,7 +78,7 @@ asio::awaitable<void> Follower::run(Context context) {
   co_await tasks_.join();
 }
 
-/// Wakes `run` when the peer has news.
+/// Wakes `run` whenever the peer changes.
 asio::awaitable<void> Follower::listen(Context context) {
   while (context.check()) {
     co_await peer_.changed();
@@ -86,14 +86,14 @@ asio::awaitable<void> Follower::listen(Context context) {
   }
 }
 
-/// Wakes `run` when what has failed may be tried again.
+/// Wakes `run` when a failed key may be due for a retry.
 asio::awaitable<void> Follower::remind(Context context) {
   (void)co_await context.sleep(std::clamp(member_.limits.retry_delay, kBetweenPages, kPause));
   is_reminded_ = false;
   news_.notify_all();
 }
 
-/// Applies one key after the other, beside others that do the same, until none may begin.
+/// One of several concurrent workers. Applies keys until none may start.
 asio::awaitable<void> Follower::work(Context context) {
   moving_.begin(world_.mono_now());
   while (context.check() && !is_paused()) {
@@ -116,7 +116,7 @@ Task<void> Follower::apply(const Context& context, const Window::Turn& turn) {
   if (!turn.has_failed) {
     const Result<void> applied = co_await apply(context, turn.offer);
     if (!is_gone(applied)) co_return applied;
-    // It was written again meanwhile.
+    // The key was overwritten in the meantime, so fetch its current state.
   }
   GODWIT_CO_TRY(const catalog::Offer known, co_await peer_.read_key(context, turn.offer.key));
   co_return co_await apply(context, known);
@@ -124,7 +124,7 @@ Task<void> Follower::apply(const Context& context, const Window::Turn& turn) {
 
 asio::awaitable<Fault> Follower::fault_of(const Context& context, const Window::Turn& turn,
                                           const Error& error) const {
-  // What is not found is written again and again: it may rest any moment.
+  // not_found means that the key keeps being overwritten. That can stop at any time.
   constexpr std::array kOfStore{Code::not_found, Code::cancelled, Code::throttled, Code::no_space};
   if (std::ranges::find(kOfStore, error.code()) != kOfStore.end()) co_return Fault::of_store;
   if (member_.health.health() != Health::healthy) co_return Fault::of_store;
@@ -135,7 +135,7 @@ asio::awaitable<Fault> Follower::fault_of(const Context& context, const Window::
   }
   if (!turn.has_failed) member_.replica->note_failure();
   if (may_pass && member_.replica->status().in_doubt > 0) co_return Fault::of_store;
-  // A store that answers for the key has a reason not to take it.
+  // If the store responds to a HEAD of the key, the failure is specific to the key.
   const Context patient = context.with_timeout(kPause);
   const auto there = co_await look(patient, store, turn.offer.key);
   if (!there) member_.replica->note_failure();
@@ -201,13 +201,13 @@ bool Follower::knows_clock() const {
   return member_.replica->self().clock.covers(peer_.self().clock);
 }
 
-/// The feed goes on, and it is time to read that.
+/// Returns true if the feed has unread changes and the next page should be read now.
 bool Follower::has_news() const {
   if (read_ < peer_.self().last) return window_.wants_more(world_.mono_now());
   return window_.empty() && !knows_clock();
 }
 
-/// More is applied than has been made durable, or told.
+/// Returns true if there is progress that should now be saved or reported to the peer.
 bool Follower::has_progress() const {
   const bool is_end = end_ && position() >= end_->position;
   const Reader now{member_.replica->self().id, position()};
@@ -229,25 +229,25 @@ std::uint64_t Follower::waiting() const {
   return std::max<std::uint64_t>(lacks, window_.size());
 }
 
-/// Up to where the peer's feed is applied for good.
+/// Returns the feed position that is saved in the catalog.
 catalog::FeedPosition Follower::saved() const {
   return catalog::position_of(member_.replica->self().read_from, peer_.self().id);
 }
 
-/// Up to where it is applied now.
+/// Returns the feed position up to which all changes are applied.
 catalog::FeedPosition Follower::position() const {
   if (of_ != peer_.self().id) return saved();
   const auto oldest = window_.oldest();
   return oldest ? *oldest - 1 : read_;
 }
 
-/// A peer that has another id than before is read from the start.
+/// Starts reading the feed of the peer's current ID. The feed of a new ID is read from the start.
 void Follower::begin_feed() {
   of_ = peer_.self().id;
   read_ = last_end_ = applied_end_ = saved();
   clear();
   end_.reset();
-  // After a restart once more: the last report may have been lost.
+  // Report the position again, because the last report before a restart may have been lost.
   acknowledged_position_ = {};
 }
 
@@ -266,13 +266,13 @@ Task<void> Follower::read_on(const Context& context) {
   for (catalog::Offer& each : page.offers) window_.add(std::move(each));
   read_ = page.end;
   if (page.is_last) last_end_ = page.end;
-  // An earlier end stays: where there is always news, the latest would never be reached.
+  // Keep an earlier end: under constant writes, the latest end would never be reached.
   if (page.is_last && !end_) end_ = {.position = page.end, .clock = std::move(page.clock)};
   co_return Result<void>();
 }
 
-/// How far the member is: durable there before the peer hears of it, which then may forget removed
-/// keys.
+/// Saves the feed position and reports it to the peer. The position must be durable first, because
+/// the peer may then collect tombstones.
 Task<void> Follower::save(const Context& context) {
   const catalog::ReplicaId peer = of_;
   const Reader now{member_.replica->self().id, position()};
@@ -296,7 +296,7 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::Offer&
   }
   ++urgent_;
   auto taken = co_await apply(context, known);
-  // Where it was replaced while it was copied, by a write that has seen it, that one will do.
+  // If a later write replaced the version during the copy, copying that write is sufficient.
   catalog::FeedPosition tried = known.position;
   for (Duration pause = kFirstPause; !taken; pause *= 2) {
     const auto slept = co_await context.sleep(pause);
@@ -308,7 +308,7 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::Offer&
   }
   --urgent_;
   if (!is_gone(taken)) co_return taken;
-  // For a reader that would mean that there is no object.
+  // A reader would take not_found to mean that the object does not exist.
   co_return fail(Code::unavailable, "replaced while it was copied: " + taken.error().to_string());
 }
 
@@ -319,7 +319,7 @@ Task<void> Follower::apply(const Context& context, const catalog::Offer& offer) 
   const auto moving = std::chrono::seconds(offer.stored.size / kSlowest);
   const Context patient = context.with_timeout(kPatience + moving);
   const auto applied = co_await member_.replica->apply(patient, peer_, offer);
-  // Older versions are no writes of clients. What another follower has brought was no try.
+  // Do not count retained versions, or keys that another follower has already copied.
   const bool is_of_client = !offer.key.starts_with(kOwnKeys);
   const bool was_tried = !applied || applied->is_shown || !applied->refusal.empty();
   if (is_of_client && was_tried) ++member_.counts.attempts;

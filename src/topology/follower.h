@@ -12,7 +12,7 @@
 
 namespace godwit::topology {
 
-/// A time that follows its samples, each by an eighth; 0 until there is one.
+/// An exponential moving average of durations with weight 1/8. Zero until the first sample.
 struct Smoothed {
   Duration value{};
   void add(Duration sample) {
@@ -20,82 +20,84 @@ struct Smoothed {
   }
 };
 
-/// A replica of a group, and what is known of how it does.
+/// A replica that this node serves, with its health and statistics.
 struct Member {
   std::unique_ptr<replica::Replica> replica;
   Bytes part_size = 0;  ///< see replica::ReplicaOptions
   CopyLimits limits = {};
-  bool is_stopping = false;  ///< no further copy to it begins
-  bool is_removed = false;   ///< from the group. Calls under way may still use it
+  bool is_stopping = false;  ///< no new copies to this replica may start
+  bool is_removed = false;  ///< removed from the group; in-flight calls may still use it
   HealthTracker health = {};
-  TargetCounts counts = {};  ///< of what others have brought there
+  TargetCounts counts = {};  ///< writes replicated to this replica
   WallTime counted_since{};
-  /// Keys that are dead letters in the window of one of its followers, or of several.
+  /// The keys that are dead letters in at least one of this replica's followers.
   std::set<std::string> dead_letters = {};
   Smoothed round_trip = {};
   Smoothed read_time = {};
-  /// Under ConflictPolicy::manual: the first names in its conflict archive, as of when it had
-  /// archived so many objects. Absent: not listed yet.
+  /// Under ConflictPolicy::manual: the first unresolved names in the conflict archive, and the
+  /// replica's archive counter when they were listed (absent: not listed yet).
   std::vector<std::string> conflicts = {};
   std::optional<std::uint64_t> conflicts_as_of = {};
 
   [[nodiscard]] const std::string& name() const { return replica->name(); }
-  /// It takes writes, and exchanges nothing with the others.
+  /// Returns true if replication to and from this replica is paused. It still accepts writes.
   [[nodiscard]] bool is_paused() const { return replica->self().is_paused; }
 };
 
-/// Whether a store knows of a change of the key that another one lacks, or may have made one that
-/// nobody has answered yet. Asks the catalogs alone. Failure: theirs.
+/// Returns true if `store` has a change of `key`, possibly still pending, that `other` lacks. Reads
+/// only the catalogs. Errors: catalog errors.
 [[nodiscard]] Task<bool> has_news(const Member& store, const Member& other, const std::string& key);
 
-/// Brings one member what another one has: it reads the other's feed from where it stood, applies
-/// each key, and remembers how far it is.
+/// Replicates from one peer to one member: reads the peer's change feed from the saved position,
+/// applies each key, and saves its progress.
 ///
-/// The feed is read on while keys are under way or wait to be tried again (Window). Until they are
-/// applied the peer is told of no position behind the oldest of them, and its clock is not taken
-/// over. After a restart the feed is read again from there. Concurrency: engine executor.
+/// The follower keeps reading the feed while earlier keys are in flight or await a retry (see
+/// Window). It never reports a position past the oldest unapplied key, and joins the peer's clock
+/// only after those keys are applied. After a restart it resumes from the saved position.
+/// Thread safety: engine executor only.
 class Follower {
  public:
   Follower(World& world, Member& member, replica::Peer& peer, Events& events, BusyTime& moving);
 
-  /// Until `context` is cancelled, and the peer's catalog wakes it.
+  /// Replicates until `context` is cancelled. After cancelling, call the peer's `wake`.
   [[nodiscard]] asio::awaitable<void> run(Context context);
-  /// Brings the member at once what the peer tells of a key (Peer::read_key), ahead of the feed.
-  /// Failure: as Replica::apply; limit_exceeded where a thousand are being brought: the feed will.
+  /// Applies `known`, a result of Peer::read_key, immediately and ahead of the feed.
+  /// Errors: as for Replica::apply; limit_exceeded if 1000 such calls are in flight, in which case
+  /// the feed delivers the write later.
   [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::Offer& known);
   [[nodiscard]] const Member& member() const { return member_; }
   [[nodiscard]] replica::Peer& peer() const { return peer_; }
-  /// The member knows all that the peer does.
+  /// Returns true if the member has every write that the peer has.
   [[nodiscard]] bool has_all() const;
-  /// The member knows all that the peer did when its feed ended at `end`, which was after this
-  /// process began. A position behind `end` does not prove that: a key that has changed again since
-  /// has moved on in the feed.
+  /// Returns true if the member has every write that the peer had when its feed ended at `end`.
+  /// Having read past `end` is not enough, because a key that changed again has moved to a later
+  /// position. REQUIRES: `end` was read after this process started.
   [[nodiscard]] bool has_all_up_to(catalog::FeedPosition end) const;
-  /// The age of the peer's oldest change that is not there yet; 0 where there is none.
+  /// Returns the age of the peer's oldest unapplied change, or 0 if there is none.
   [[nodiscard]] Duration lag(WallTime now) const;
-  /// Writes that the peer has and the member lacks, as their clocks tell: at most so many.
+  /// Returns an upper bound on the number of the peer's writes that the member is missing.
   [[nodiscard]] std::uint64_t waiting() const;
-  /// What the feed has told, and is not applied yet.
+  /// Returns the keys that were read from the feed but are not yet applied.
   [[nodiscard]] const Window& window() const { return window_; }
-  /// Whether it has read the feed up to there.
+  /// Returns true if the feed has been read, though not necessarily applied, up to `position`.
   [[nodiscard]] bool has_read(catalog::FeedPosition position) const;
-  /// As `has_all_up_to`, but for dead letters.
+  /// Like `has_all_up_to`, but ignores dead letters.
   [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
-  /// Tries a dead letter now. Failure: why it is one still.
+  /// Retries a dead letter now. Errors: the error of the new attempt.
   [[nodiscard]] Task<void> retry(const Context& context, const std::string& key);
-  /// One of the two has left the group, or is back: then the feed is read from where the catalog
-  /// says.
+  /// Retires the follower when the member or the peer leaves the group, or reactivates it when both
+  /// are back. Reading then resumes from the position saved in the catalog.
   void set_retired(bool is_retired);
   [[nodiscard]] bool is_retired() const { return is_retired_; }
-  /// Its limits have changed.
+  /// Wakes the follower after the member's limits have changed.
   void wake() { news_.notify_all(); }
-  /// Why a key has failed that is tried again; absent where none is.
+  /// Returns the latest error while any key awaits a retry, and nullopt otherwise.
   [[nodiscard]] const std::optional<Error>& trouble() const { return trouble_; }
 
  private:
-  /// Who has read the peer's feed, and up to where.
+  /// A reader's replica ID and its position in the peer's feed.
   using Reader = std::pair<catalog::ReplicaId, catalog::FeedPosition>;
-  /// The end of the feed at some moment, and what the peer knew then.
+  /// An end position of the feed, and the peer's clock at that time.
   struct FeedEnd {
     catalog::FeedPosition position = 0;
     catalog::Clock clock;
@@ -129,16 +131,16 @@ class Follower {
   Events& events_;
   BusyTime& moving_;
   Window window_;
-  catalog::ReplicaId of_ = 0;           ///< whose feed that is
-  catalog::FeedPosition read_ = 0;      ///< up to where
-  std::optional<FeedEnd> end_;          ///< its clock is taken over once all up to there is applied
-  catalog::FeedPosition last_end_ = 0;  ///< of the feed, as it was read
-  catalog::FeedPosition applied_end_ = 0;  ///< the last one up to which all is applied
-  Reader acknowledged_position_;           ///< what the peer knows of that
+  catalog::ReplicaId of_ = 0;  ///< the peer's replica ID when its feed was read
+  catalog::FeedPosition read_ = 0;  ///< the position read so far
+  std::optional<FeedEnd> end_;  ///< join its clock once everything up to it is applied
+  catalog::FeedPosition last_end_ = 0;  ///< the latest end of the feed that was read
+  catalog::FeedPosition applied_end_ = 0;  ///< the latest end up to which everything is applied
+  Reader acknowledged_position_;  ///< the position last reported to the peer
   MonoTime next_save_{};
   MonoTime next_page_{};
   std::optional<Error> trouble_;
-  std::size_t urgent_ = 0;  ///< at this moment, by `replicate_now`
+  std::size_t urgent_ = 0;  ///< `replicate_now` calls in flight
   bool is_reminded_ = false;
   bool is_retired_ = false;
   Signal news_;

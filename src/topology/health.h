@@ -8,21 +8,21 @@
 
 namespace godwit::topology {
 
-/// A failure that another store may not have.
+/// Returns true if `error` is specific to one store, so that trying another store may succeed.
 [[nodiscard]] bool goes_on(const Error& error);
 
-/// What is observed of a store: see `Health` for when it changes.
+/// Derives a store's health from the results of requests. See `Health` for the transitions.
 class HealthTracker {
  public:
-  /// What a probe, or a call, has come to.
+  /// Records the result of a health check or another request.
   void note(const Result<void>& answer);
   [[nodiscard]] Health health() const { return health_; }
-  [[nodiscard]] const std::string& last_error() const { return last_error_; }  ///< "" when healthy
+  [[nodiscard]] const std::string& last_error() const { return last_error_; }  ///< "" if healthy
 
  private:
   Health health_ = Health::unknown;
-  std::uint32_t failures_ = 0;   ///< in a row
-  std::uint32_t successes_ = 0;  ///< the same
+  std::uint32_t failures_ = 0;  ///< consecutive
+  std::uint32_t successes_ = 0;  ///< consecutive
   std::string last_error_;
 };
 

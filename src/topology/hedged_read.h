@@ -10,32 +10,32 @@
 
 namespace godwit::topology {
 
-/// Reads of which a further store was asked, since the one before took long.
+/// Counts the reads that were also sent to another store because the first was slow.
 struct Hedges {
   std::uint64_t begun = 0;
-  std::uint64_t won = 0;  ///< that further one answered first
+  std::uint64_t won = 0;  ///< reads to which the later store responded first
 };
 
-/// Another store would say the same.
+/// Returns true if `got` is a result that another store would return too.
 template <class T>
 [[nodiscard]] bool is_final(const Result<T>& got) {
   return got || got.error().code() == Code::not_found ||
          got.error().code() == Code::invalid_argument;
 }
 
-/// One read of which several stores may be asked: the next one when a store fails, and also when it
-/// is silent for `patience`. The first answer counts, and the other requests are cancelled.
-/// `Read`: Task<T>(const Context&, Member&).
+/// A read that may query several stores. Starts a request to the next store when a store fails or
+/// has not responded within `patience`. The first final result wins, and the other requests are
+/// cancelled. `Read` has the signature Task<T>(const Context&, Member&).
 ///
-/// Source: Dean, Barroso: "The Tail at Scale", CACM 2013. Concurrency: engine executor.
+/// Source: Dean, Barroso: "The Tail at Scale", CACM 2013. Thread safety: engine executor only.
 template <class T, class Read>
 class HedgedRead {
  public:
-  /// All arguments outlive this.
+  /// All arguments must outlive this object.
   HedgedRead(const Context& context, const std::vector<Member*>& order, const Read& read)
       : context_(context), order_(order), read_(read), tasks_(context.world().executor()) {}
 
-  /// Once. Failure: that of the last store.
+  /// Performs the read; call only once. Errors: the error of the last store.
   [[nodiscard]] Task<T> run(Duration patience, Hedges& hedges) {
     World& world = context_.world();
     std::size_t first_hedge = order_.size();
@@ -58,7 +58,7 @@ class HedgedRead {
     const Context own = context_.with_cancel(requests_[rank].token());
     const MonoTime begun = own.world().mono_now();
     Result<T> got = co_await read_(own, *order_[rank]);
-    // One that was cancelled would have taken at least so long.
+    // For a cancelled request, the elapsed time is a lower bound of the store's latency.
     Smoothed& usual = order_[rank]->read_time;
     const Duration taken = own.world().mono_now() - begun;
     if (!winner_ || taken > usual.value) usual.add(taken);
@@ -75,7 +75,7 @@ class HedgedRead {
   const std::vector<Member*>& order_;
   const Read& read_;
   std::deque<CancelSource> requests_;
-  CancelSource heard_;  ///< some store has answered or failed since the last one was asked
+  CancelSource heard_;  ///< cancelled when any request finishes; reset for each new request
   std::optional<std::size_t> winner_;
   std::optional<Result<T>> got_;
   TaskGroup tasks_;

@@ -6,7 +6,7 @@
 namespace godwit::topology {
 namespace {
 
-/// Between looks at a job: it doubles.
+/// Initial interval for polling a job. Doubles up to kLongestLook.
 constexpr Duration kFirstLook = std::chrono::milliseconds(2);
 constexpr Duration kLongestLook = std::chrono::milliseconds(250);
 
@@ -75,7 +75,8 @@ asio::awaitable<void> Jobs::watch(Part part) {
   }
 }
 
-/// `failures`: of its copy, as far as the job has counted them. Failure: it will not by itself.
+/// Returns true once the target holds the job's version. `failures` is the number of failed
+/// attempts that the job has already counted. An error means that the copy has failed permanently.
 Task<bool> Jobs::has_arrived(const Context& context, Part& part, std::uint32_t& failures) {
   const std::string& key = part.job.key;
   const std::vector<replica::Peer*> stores = stores_.peers();
@@ -99,7 +100,7 @@ Task<bool> Jobs::has_arrived(const Context& context, Part& part, std::uint32_t& 
       co_return false;
     }
   }
-  // Which also brings it back where the store has lost it.
+  // `state_of` also restores the object if the store has lost it.
   const Context patient = context.with_timeout(stores_.options().health_check_timeout);
   const auto there = co_await part.target.state_of(patient, key);
   if (!there && there.error().code() == Code::unsupported) co_return fail(Error(there.error()));

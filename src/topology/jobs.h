@@ -9,32 +9,32 @@
 
 namespace godwit::topology {
 
-/// Keys of which callers want to know when all stores have them: ReplicationManager::replicate. The
-/// feed brings them like all others; a job only watches.
-/// Concurrency: engine executor. Await `stop` before the stores are closed.
+/// Tracks the jobs of ReplicationManager::replicate. The feed replicates a job's key like any
+/// other; the job only observes the progress.
+/// Thread safety: engine executor only. Await `stop` before closing the stores.
 class Jobs {
  public:
-  /// Jobs that are remembered. The oldest of those that have ended are forgotten first.
+  /// Maximum number of jobs kept. The oldest finished job is evicted first.
   static constexpr std::size_t kMost = 10'000;
 
-  /// `stores` outlives this.
+  /// `stores` must outlive this object.
   Jobs(World& world, MultiPrimary& stores)
       : world_(world), stores_(stores), tasks_(world.executor()) {}
 
-  /// Imports the key durably, and yields the number of the job. Failure: not_found where the
-  /// primary has no such object; its own; precondition_failed where another node serves it;
-  /// limit_exceeded.
+  /// Imports the key durably, starts a job and returns its number.
+  /// Errors: not_found if the primary has no such object; the primary's errors; precondition_failed
+  /// if another node serves the primary; limit_exceeded.
   [[nodiscard]] Task<std::uint64_t> begin(const Context& context, const std::string& key,
                                           Priority priority);
-  /// Failure: not_found for one that is forgotten.
+  /// Returns a job's status. Errors: not_found if the job was evicted.
   [[nodiscard]] Result<JobStatus> status(std::uint64_t number) const;
-  /// Returns when each target has ended it. Failure: that of a target; timed_out, cancelled: then
-  /// it goes on by itself.
+  /// Waits until the job has finished at every target.
+  /// Errors: a target's error; timed_out or cancelled, in which case the job continues.
   [[nodiscard]] Task<JobStatus> wait(const Context& context, std::uint64_t number) const;
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:
-  /// What one target is to get.
+  /// The part of a job that concerns one target.
   struct Part {
     JobStatus& job;
     TargetJob& state;

@@ -7,7 +7,7 @@
 
 namespace godwit {
 
-/// The time in which at least one of something was under way.
+/// Measures the total time during which at least one operation was in flight.
 class BusyTime {
  public:
   void begin(MonoTime now) {
@@ -26,17 +26,17 @@ class BusyTime {
   Duration before_{};
 };
 
-/// Counts of a group, those of its targets aside.
+/// Group-wide counters, excluding the per-target counters.
 struct GroupCounts {
   std::uint64_t writes_to_primary = 0;
   std::uint64_t writes_degraded = 0;
-  std::uint64_t conflicts_resolved = 0;  ///< by a person
+  std::uint64_t conflicts_resolved = 0;  ///< by an operator
   DurationHistogram write_time;
   DurationHistogram read_time;
-  BusyTime moving;  ///< of bodies to targets
+  BusyTime moving;  ///< time spent copying objects to targets
 };
 
-/// The metrics of a group whose targets are as `targets` say.
+/// Combines the group's counters and the statuses of its targets into metrics.
 [[nodiscard]] ReplicationMetrics make_metrics(const GroupCounts& counts,
                                               const std::vector<TargetStatus>& targets,
                                               MonoTime now);

@@ -11,7 +11,7 @@
 namespace godwit::topology {
 namespace {
 
-/// Each store must be a place of its own.
+/// Checks that two stores do not have equal or nested locations.
 Result<void> check_beside(const ReplicaStore& one, const std::string& name, const Store& other) {
   auto apart = check_apart(one.store->identity(), other.identity());
   if (apart) return {};
@@ -80,7 +80,7 @@ Task<std::unique_ptr<MultiPrimary>> MultiPrimary::open(const Context& context, k
   co_return std::unexpected(std::move(started).error());
 }
 
-/// It is no member until it is connected.
+/// Opens a store's replica. The Member starts as removed, until the caller connects it.
 Task<Member*> MultiPrimary::open_member(ReplicaStore store) {
   replica::ReplicaOptions options{
       .group = options_.group,
@@ -131,7 +131,7 @@ Task<void> MultiPrimary::add(const Context& context, ReplicaStore store, TargetR
                          .with_hint("give it another name, or restart with it in the config"));
     }
   }
-  // One that does not answer is found out later.
+  // An unreachable store is checked later.
   const auto own = co_await member->replica->verifier().is_outdated(context);
   if (!own && own.error().code() == Code::precondition_failed) co_return fail(Error(own.error()));
   has_forgotten_ = false;
@@ -153,7 +153,7 @@ Task<void> MultiPrimary::remove(const std::string& store) {
   GODWIT_CO_TRY(Member* const member, find(store));
   member->is_removed = true;
   connect_members();
-  // If it is added again, it may be on a new disk.
+  // Forget the location, because the store may be added again on a new disk.
   if (MountPoint* const mount = member->replica->store().mount_point()) mount->bind("");
   if (markers_->of(store)) GODWIT_CO_CHECK(co_await markers_->move(store, ""));
   has_forgotten_ = false;
@@ -167,8 +167,8 @@ Result<void> MultiPrimary::set_workers(const std::string& store, std::size_t wor
   return {};
 }
 
-/// A store that returns to the group after a while may have what was removed since. So its feed is
-/// read from the start then.
+/// Makes the catalogs forget peers that left the group. A returning store may hold objects that
+/// were deleted while it was away, so its feed must be read from the start.
 Task<void> MultiPrimary::forget_others() {
   const auto is_known = [](const replica::Peer* each) { return each->self().id != 0; };
   if (has_forgotten_ || !std::ranges::all_of(options_.remote, is_known)) co_return Result<void>();
@@ -181,7 +181,7 @@ Task<void> MultiPrimary::forget_others() {
   co_return Result<void>();
 }
 
-/// The others have forgotten it, and so what they have removed meanwhile.
+/// Returns true if another member has forgotten `member`, which may then have missed deletes.
 bool MultiPrimary::was_away(const Member& member) const {
   const catalog::ReplicaId id = member.replica->self().id;
   return std::ranges::any_of(members_, [&](const auto& each) {
@@ -190,7 +190,7 @@ bool MultiPrimary::was_away(const Member& member) const {
   });
 }
 
-/// Each follows all others.
+/// Rebuilds the list of members, and gives each member a follower for every other replica.
 void MultiPrimary::connect_members() {
   members_.clear();
   for (Member& each : all_members_) {
@@ -234,8 +234,8 @@ Task<void> MultiPrimary::start(const Context& opening) {
   co_return Result<void>();
 }
 
-/// The stores whose marker is later than this `data_dir` knows: that is new or was restored, or
-/// another process serves them. Asks all at once.
+/// Returns the stores whose marker is newer than this `data_dir` knows, either because `data_dir`
+/// is new or restored, or because another process serves them. Queries all stores concurrently.
 asio::awaitable<std::vector<Member*>> MultiPrimary::marked_by_others(const Context& context) {
   std::vector<Member*> marked;
   TaskGroup looks(world_.executor());
@@ -244,7 +244,7 @@ asio::awaitable<std::vector<Member*>> MultiPrimary::marked_by_others(const Conte
   co_return marked;
 }
 
-/// From the process that has marked these stores, unless it answers.
+/// Takes over `stores` from the process that marked them. Fails if that process is still running.
 Task<void> MultiPrimary::take_over(const Context& context,
                                    const std::vector<Member*>& stores) const {
   const Duration patience = options_.other_process_patience;
@@ -258,15 +258,16 @@ Task<void> MultiPrimary::take_over(const Context& context,
             .with_hint("one process serves a store, and others go through it (`godwit run` "
                        "serves many): call that one; to serve the group here, stop it first"));
   }
-  // One that fails now is marked after its comparison.
+  // If a claim fails, the store is marked after its comparison.
   const Context patient = context.with_timeout(options_.health_check_timeout);
   for (const Member* const each : stores) (void)co_await each->replica->verifier().claim(patient);
   co_return Result<void>();
 }
 
-/// A `data_dir` that was restored has old catalogs of all stores, and any of the stores may tell:
-/// so none takes writes before all have been asked. Where the stores were restored with it only
-/// other nodes can tell. `marked`: absent if the stores were not asked yet.
+/// Checks at startup whether the catalogs are outdated. A restored `data_dir` has old catalogs of
+/// all stores, and any one store may reveal that, so no store accepts writes until all have been
+/// checked. If the stores were restored too, only other nodes can detect it. `marked` is the result
+/// of `marked_by_others`, if already known.
 asio::awaitable<void> MultiPrimary::verify_catalogs(Context context,
                                                     std::optional<std::vector<Member*>> marked) {
   const std::vector<Member*> members = members_;
@@ -278,13 +279,13 @@ asio::awaitable<void> MultiPrimary::verify_catalogs(Context context,
       co_await replica::was_restored_from_backup(patient, own, options_.remote);
   const bool is_outdated = !marked->empty() || was_restored.value_or(false);
   if (is_outdated) co_await renew_all(nullptr, replica::Outdated::yes);
-  // It goes on voting: else, when all nodes begin anew, the first one would wait for all others.
+  // Keep voting, or after a full restart the first node would have to wait for all other nodes.
   const bool is_unsure = !is_outdated && !was_restored;
   if (is_unsure) co_await renew_all(nullptr, replica::Outdated::maybe);
   for (Member* const member : members) tasks_.spawn(look_after(context, *member));
 }
 
-/// But of one that is renewed already.
+/// Gives every member a new replica ID, except `renewed`, which already has one.
 asio::awaitable<void> MultiPrimary::renew_all(const Member* renewed, replica::Outdated outdated) {
   const std::vector<Member*> members = members_;
   for (Member* const member : members) {
@@ -393,12 +394,12 @@ Result<Member*> MultiPrimary::find(const std::string& store) const {
                   .with_hint(suggest(store, names)));
 }
 
-/// Those of a region first ("": this node's), then in the order of the config; who does not answer
-/// comes last.
+/// Returns the members in order of preference: those in `region` (default: this node's) first, then
+/// in config order. Unhealthy members come last.
 std::vector<Member*> MultiPrimary::nearest(const std::string& region) const {
   std::vector<Member*> order = members_;
   const std::string& home = region.empty() ? options_.region : region;
-  // Where any store may take any write, who seems to be away is asked last at once.
+  // If any store may accept any write, move a store to the end after a single failure.
   const bool is_bound = options_.topology == Topology::multi_primary;
   const auto comes_last = [is_bound](const Member& member) {
     const Health health = member.health.health();
@@ -413,7 +414,7 @@ std::vector<Member*> MultiPrimary::nearest(const std::string& region) const {
   return order;
 }
 
-/// Who does not answer, or does not vote yet, comes last.
+/// Returns the remote replicas, with unreachable and non-voting replicas last.
 std::vector<replica::Peer*> MultiPrimary::remote_peers() const {
   std::vector<replica::Peer*> peers(options_.remote.begin(), options_.remote.end());
   std::ranges::stable_partition(

@@ -17,68 +17,69 @@
 
 namespace godwit::topology {
 
-/// One store of a group whose stores all take writes.
+/// A store of a group, with its name and region.
 struct ReplicaStore {
   std::string name;
   std::string region;
   std::unique_ptr<Store> store;
 };
 
-/// What a store is to a group with a primary while it is a target.
+/// The settings that apply to a store while it is a target in a primary-replica group.
 struct TargetRole {
-  int priority = 1;              ///< in a failover: lower first
-  bool is_read_replica = false;  ///< never primary, and does not count for Mode::semi_sync
-  Duration sync_timeout{};       ///< that a write waits for its ack; 0: as long as the call may
+  int priority = 1;  ///< failover order: the lowest value is preferred
+  bool is_read_replica = false;  ///< never promoted; does not count for Mode::semi_sync
+  Duration sync_timeout{};  ///< maximum wait for its ack; 0: the call's timeout
   CopyLimits limits = {};
 };
 
 struct MultiPrimaryOptions {
   std::string group;
-  std::string region;    ///< of this node; "": that of the first store
-  std::string data_dir;  ///< catalogs are kept there
+  std::string region;  ///< this node's region; empty: the first store's
+  std::string data_dir;  ///< the directory of the catalogs
   Topology topology = Topology::multi_primary;
-  std::string primary = {};  ///< of primary_replica, until `set_primary`; "": not known yet
-  Mode mode = Mode::async;   ///< of writes that name none
+  std::string primary = {};  ///< primary_replica: the initial primary; empty if unknown
+  Mode mode = Mode::async;  ///< default for writes that specify no mode
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
-  std::size_t min_sync_replicas = 1;  ///< stores beside the first one that semi_sync waits for
-  std::size_t read_quorum = 1;        ///< stores that must answer a read
+  std::size_t min_sync_replicas = 1;  ///< acks that semi_sync needs in addition to the first store
+  std::size_t read_quorum = 1;  ///< stores that must respond to a read
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
-  Joiner joiner = {};  ///< of ConflictPolicy::merge
+  Joiner joiner = {};  ///< the merger for ConflictPolicy::merge
   Duration late_write_window = std::chrono::minutes(1);
   Duration max_clock_drift = std::chrono::minutes(1);
   Duration health_check_interval = std::chrono::seconds(30);
   Duration health_check_timeout = std::chrono::seconds(5);
   Bytes part_size = 16 * kMiB;  ///< see replica::ReplicaOptions
   AlertLimits alerts = {};
-  Duration max_replication_lag = std::chrono::seconds(5);  ///< where `alerts` has no other limit
-  Duration archive_retention = std::chrono::days(30);      ///< of lost conflicts; 0: for ever
-  Duration keep_versions{};                                ///< 0: none are
+  Duration max_replication_lag = std::chrono::seconds(5);  ///< default for `alerts.lag`
+  Duration archive_retention = std::chrono::days(30);  ///< for conflict losers; 0: forever
+  Duration keep_versions{};  ///< 0: keep no older versions
   Detection detection = {};
-  std::vector<replica::RemoteReplica*> remote = {};  ///< they outlive the group
-  std::map<std::string, TargetRole> roles = {};      ///< by store
-  /// Where one process serves all stores, and pings them (store_check.h): so long `open`
-  /// waits for such a process to answer, if one has marked the stores. 0: this one takes over.
+  std::vector<replica::RemoteReplica*> remote = {};  ///< must outlive the group
+  std::map<std::string, TargetRole> roles = {};  ///< by store name
+  /// For a group whose stores are all served and pinged by one process (store_check.h): if another
+  /// process has marked the stores, how long `open` waits for its response. 0: do not wait.
   Duration other_process_patience{};
-  std::function<void(Duration)> on_wait = {};  ///< is told when `open` begins to wait for that
+  std::function<void(Duration)> on_wait = {};  ///< called when `open` starts that wait
 };
 
-/// Stores that all take writes, served by one process: each has a replica (replica/replica.h), and
-/// follows the feeds of all others.
+/// A set of writable stores. Each store has a replica (replica/replica.h) and follows the feeds of
+/// all other stores. This class implements the multi_primary and leaderless topologies, and is the
+/// base on which PrimaryReplica builds.
 ///
-/// A write goes to the store of its region, and is acknowledged when that has it, and as many
-/// others as the mode says. A read is answered by the nearest store that has the version it was
-/// asked for, or the newest of `read_quorum` stores.
+/// A write goes to the store of its region, and is acknowledged when that store and as many others
+/// as the mode requires hold it. A read is served by the nearest store that has the requested
+/// version, or the newest version among `read_quorum` stores.
 ///
-/// `leaderless` is the same with two numbers that make each read see all that was acknowledged
-/// before. There any store may take any write.
+/// In a `leaderless` group, any store may accept any write, and overlapping read and write quorums
+/// make each read see all previously acknowledged writes.
 ///
-/// A write that has a condition is checked against the newest that all stores know, and no other
-/// write of its key begins meanwhile: so one of several wins. Other nodes would not wait: where
-/// there are some it is refused.
+/// A conditional write is checked against the newest version in any store, and excludes other
+/// writes of its key, so exactly one of several concurrent attempts wins. The exclusion covers only
+/// this node, so conditional writes are rejected if other nodes accept writes too.
 class MultiPrimary final : public ReplicaGroup {
  public:
-  /// `engine` outlives the group. Failure: the catalogs'; precondition_failed where another process
-  /// answers.
+  /// Opens the group. `engine` must outlive it.
+  /// Errors: catalog errors; precondition_failed if another running process serves the stores.
   [[nodiscard]] static Task<std::unique_ptr<MultiPrimary>> open(const Context& context,
                                                                 kv::Engine& engine,
                                                                 MultiPrimaryOptions options,
@@ -104,73 +105,74 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) override;
   [[nodiscard]] Task<void> close() override;
 
-  // For a topology that says itself which stores take a write, or answer a read: those of `order`,
-  // the best first; the others only where these do not answer.
+  // Operations for a topology that chooses the stores itself. The stores in `order` are tried in
+  // turn, moving to the next store only after a failure.
 
-  /// After a failure `write.replaced` has what this try may have left.
+  /// After a failure, `write.replaced` covers any version that this attempt may have stored.
   [[nodiscard]] Task<Receipt> write_to(const Context& context, const std::vector<Member*>& order,
                                        ClientWrite& write);
   [[nodiscard]] Task<Answer> get_from(const Context& context, std::vector<Member*> order,
                                       const std::string& key, const ReadOptions& options);
   [[nodiscard]] Task<Head> head_from(const Context& context, std::vector<Member*> order,
                                      const std::string& key, const ReadOptions& options);
-  /// Of the first that answers. Fails as `order` does.
+  /// Lists the first store in `order` that responds, or fails with the error in `order`.
   [[nodiscard]] static std::unique_ptr<Listing> list_of(Result<std::vector<Member*>> order,
                                                         const ListOptions& range);
-  /// Failure: not_found, with the nearest name.
+  /// Returns this node's member with the given name. Errors: not_found, with a suggestion.
   [[nodiscard]] Result<Member*> find(const std::string& store) const;
-  /// Who brings `member` what `peer` has.
+  /// Returns the follower that replicates from `peer` to `member`.
   [[nodiscard]] Follower& follower(const Member& member, const replica::Peer& peer);
-  /// All replicas of the group, this node's first.
+  /// Returns all replicas of the group, starting with this node's.
   [[nodiscard]] std::vector<replica::Peer*> peers() const;
-  /// It is paused, or has failed its last check.
+  /// Returns true if `peer` is paused, unreachable, or failed its last health check.
   [[nodiscard]] bool is_away(const replica::Peer& peer) const;
   [[nodiscard]] TargetRole role_of(const std::string& store) const;
   [[nodiscard]] const MultiPrimaryOptions& options() const { return options_; }
-  /// From now on what others put into the other stores replaces no version of the group.
+  /// Sets the primary. From now on, external writes to the other stores replace no versions.
   void set_primary(const std::string& store, std::uint32_t epoch);
-  /// With whom a store is compared: the primary; without one the first other store, of this node if
-  /// it has one. Failure: not_found for a name that is no target's; precondition_failed for one
-  /// that another node serves.
+  /// `pair_of` returns a target and the store to compare it with: the primary, or in a group
+  /// without a primary the first other store, preferring this node's. Errors: not_found for an
+  /// unknown target; precondition_failed if another node serves the target.
   struct Pair {
     replica::Peer& source;
     Member& target;
   };
   [[nodiscard]] Result<Pair> pair_of(const std::string& target) const;
-  /// The store of this node whose catalog is best asked: the primary, else the nearest.
+  /// Returns the primary if it is local, and otherwise the nearest local member.
   [[nodiscard]] Member& home() const;
-  /// That gives the writes of this node their times.
+  /// Returns the clock that timestamps this node's writes.
   [[nodiscard]] HybridClock& clock() { return clock_; }
-  /// Failure: unavailable where the others take another process for this node, or where half of the
-  /// group has other settings: what it takes or shows is of no use then.
+  /// Checks that the other nodes accept this node, without which its reads and writes are useless.
+  /// Errors: unavailable if they know another process under this node's name, or if at least half
+  /// of the group has different settings.
   [[nodiscard]] Result<void> check_membership() const;
 
-  /// From now on, also after the next opening, the store takes writes and exchanges nothing with
-  /// the others; or it does again. Failure: not_found.
+  /// Durably pauses or resumes replication to and from `store`. A paused store still accepts
+  /// writes. Errors: not_found.
   [[nodiscard]] Task<void> set_paused(const std::string& store, bool is_paused);
 
-  /// Before `close`: begins no further copy, and waits a moment for those under way. One that is
-  /// cut off would leave its key in doubt after the restart.
+  /// Stops starting copies, and waits briefly for the copies in flight. Call before `close`,
+  /// because an interrupted copy leaves its key in doubt after the restart.
   [[nodiscard]] asio::awaitable<void> finish_copies(const Context& context);
 
-  /// A store more, of this node; it is filled by the feeds. Failure: as `open`; invalid_argument
-  /// for a name that is taken; precondition_failed for a store of another group, and for a name
-  /// that was removed with another URL.
+  /// Adds a store on this node. The feeds then fill it.
+  /// Errors: as for `open`; invalid_argument if the name is in use; precondition_failed if the
+  /// store belongs to another group, or if a removed store had the same name and a different URL.
   [[nodiscard]] Task<void> add(const Context& context, ReplicaStore store, TargetRole role);
-  /// Its objects stay. It is closed with the group. Failure: not_found.
+  /// Removes a store, keeping its objects. It stays open until `close`. Errors: not_found.
   [[nodiscard]] Task<void> remove(const std::string& store);
-  /// See CopyLimits. Failure: not_found.
+  /// Sets CopyLimits::workers for `store`. Errors: not_found.
   [[nodiscard]] Result<void> set_workers(const std::string& store, std::size_t workers);
 
   /// See ReplicatedStore::import_change.
   [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
                                                    const ChangeHint& hint);
-  /// Compares each store with its catalog: what others have written there is imported. A store that
-  /// cannot be compared is in `skipped`.
+  /// Compares each store with its catalog and imports external changes. Stores that cannot be
+  /// compared are listed in the report's `skipped`.
   [[nodiscard]] asio::awaitable<ScanReport> scan(const Context& context);
 
-  /// Has a store of this node take at once what `from`, one of another node, knows of a key.
-  /// Failure also: not_found for a store that is none.
+  /// Makes the local `store` apply `known`, an offer from the remote store `from`, ahead of the
+  /// feed. Additional errors: not_found for an unknown store.
   [[nodiscard]] Task<void> take(const Context& context, const std::string& store,
                                 const std::string& from, const catalog::Offer& known);
 
@@ -179,12 +181,12 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Task<void> resolve(const Context& context, const std::string& id,
                                    ReviewAction action);
 
-  /// How a store of this node is doing, for those of others.
+  /// Returns the status of a local store, for reporting to other nodes.
   [[nodiscard]] replica::SelfReport report_of(const std::string& store) const;
   void set_alerts(const AlertLimits& alerts) { options_.alerts = alerts; }
 
-  /// In the order of the stores. Copy it before you wait: stores come and go. Each lives as long as
-  /// the group.
+  /// Returns this node's members in config order. Copy the vector before suspending, because stores
+  /// can be added and removed. Each Member stays valid for the lifetime of the group.
   [[nodiscard]] const std::vector<Member*>& members() const { return members_; }
 
  private:
@@ -256,13 +258,13 @@ class MultiPrimary final : public ReplicaGroup {
   StatusWatch watch_;
   std::unique_ptr<LastMarkers> markers_;
   replica::Roles roles_;
-  std::deque<Member> all_members_;  ///< also those that were removed
+  std::deque<Member> all_members_;  ///< includes removed members
   std::vector<Member*> members_;
-  std::deque<Follower> all_followers_;  ///< the same
+  std::deque<Follower> all_followers_;  ///< includes retired followers
   std::vector<Follower*> followers_;
   WriteTurns turns_;
   GroupCounts counts_;
-  bool has_forgotten_ = false;  ///< those who have left the group
+  bool has_forgotten_ = false;  ///< the catalogs have forgotten the peers that left the group
   CancelSource stopped_;
   TaskGroup tasks_;
 };

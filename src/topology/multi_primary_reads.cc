@@ -9,7 +9,7 @@
 namespace godwit::topology {
 namespace {
 
-/// Until a store is asked again for what it shows and has not recorded. Doubles each time.
+/// Initial delay before asking again for a version not yet in a source's catalog. Doubles.
 constexpr Duration kFirstAgain = std::chrono::milliseconds(1);
 
 std::vector<Member*> among(std::vector<Member*> order, const std::vector<replica::Peer*>& peers) {
@@ -19,7 +19,7 @@ std::vector<Member*> among(std::vector<Member*> order, const std::vector<replica
   return order;
 }
 
-/// What the first store has that answers, and is as new as it is wanted; and which one that is.
+/// Returns the first result in `order` that satisfies `options.at_least`, and its store.
 template <typename T, typename Read>
 Task<std::pair<T, const Member*>> read_first(const std::vector<Member*>& order,
                                              const ReadOptions& options, const Read& read) {
@@ -48,7 +48,7 @@ Result<std::vector<Member*>> MultiPrimary::readers(const ReadOptions& options) c
   return std::vector{from};
 }
 
-/// The stores of this node that can answer a read, the best first.
+/// Returns the local stores that can serve a read of `key`, in order of preference.
 Task<std::vector<Member*>> MultiPrimary::holders(const Context& context, const std::string& key,
                                                  const ReadOptions& options) const {
   GODWIT_CO_TRY(std::vector<Member*> order, readers(options));
@@ -78,7 +78,7 @@ Task<std::vector<Member*>> MultiPrimary::holders(const Context& context, const s
   co_return order;
 }
 
-/// Has a store take what the others have answered.
+/// Read repair: copies the result of a quorum read to the store `to`.
 Task<void> MultiPrimary::replicate_newest(const Context& context, const std::string& key,
                                           const quorum::Newest& newest, const Member& to) const {
   const auto& sources = newest.holders.empty() ? newest.answered : newest.holders;
@@ -90,7 +90,7 @@ Task<void> MultiPrimary::replicate_newest(const Context& context, const std::str
       GODWIT_CO_TRY(const catalog::Offer known, co_await follower->peer().read_key(context, key));
       GODWIT_CO_CHECK(co_await follower->replicate_now(context, known));
     }
-    // A source may show it already, and not have heard so from its store.
+    // A source's store may hold the version before the source's catalog has recorded it.
     GODWIT_CO_TRY(const auto record,
                   co_await to.replica->record_of(key, replica::Pending::left_out));
     if (record.context.covers(newest.version->dot)) co_return Result<void>();
@@ -131,8 +131,8 @@ Task<Head> MultiPrimary::head_from(const Context& context, std::vector<Member*> 
   co_return std::move(got.first);
 }
 
-/// The objects of one store, without our own. When it fails the next one goes on behind the last
-/// key that was listed.
+/// Lists one store, omitting keys under ".godwit/". If the store fails, continues on the next store
+/// after the last listed key.
 class MultiPrimary::Walk final : public Listing {
  public:
   Walk(Result<std::vector<Member*>> order, ListOptions range)
@@ -156,7 +156,7 @@ class MultiPrimary::Walk final : public Listing {
   }
 
  private:
-  /// A short list would be taken for the whole one.
+  /// Fails while the store is being refilled, as a partial listing would pass for a full one.
   Task<std::vector<ListEntry>> next_of(const Context& context, replica::Replica& replica) {
     GODWIT_CO_CHECK(co_await replica.verifier().until_open(context));
     const std::string folder = range_.prefix.substr(0, range_.prefix.rfind('/') + 1);
@@ -169,7 +169,7 @@ class MultiPrimary::Walk final : public Listing {
   }
 
   Result<std::vector<Member*>> order_;
-  ListOptions range_;  ///< what is left of it
+  ListOptions range_;  ///< the part that remains to be listed
   std::size_t asked_ = 0;
   std::unique_ptr<Listing> listing_;
 };

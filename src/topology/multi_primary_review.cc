@@ -1,4 +1,4 @@
-// What a person should look at: godwit/review.h.
+// MultiPrimary: the review list. See godwit/review.h.
 #include <algorithm>
 #include <utility>
 
@@ -13,7 +13,8 @@ std::string id_of(ReviewKind kind, const std::string& rest) {
   return std::string(to_string(kind)) + "/" + rest;
 }
 
-/// Of ids that begin with `prefix`: behind what the page goes on. Absent: none of them is wanted.
+/// Returns the position after which the page continues within the items of `kind` and `store`, or
+/// nullopt if the query selects none of them.
 std::optional<std::string> start_below(const ReviewQuery& query, ReviewKind kind,
                                        const std::string& store) {
   const std::string prefix = id_of(kind, store.empty() ? "" : store + "/");
@@ -51,7 +52,7 @@ Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& qu
   co_return Result<void>();
 }
 
-/// What others have put to a target counts as the oldest of all.
+/// Returns true for an unmanaged object, which is archived with the oldest possible timestamp.
 bool is_of_others(const replica::Archived& kept) { return kept.version.time.value <= 1; }
 
 std::string reason_of(const replica::Archived& kept) {
@@ -60,13 +61,13 @@ std::string reason_of(const replica::Archived& kept) {
   return "another version has taken its place";
 }
 
-/// What a store cannot hold under its key is in its archive too, and has lost nothing.
+/// Returns true if the archive entry is an object that the store rejected, not a conflict loser.
 Task<bool> is_dead_letter(const Context& context, const Member& member, const std::string& name) {
   const std::string key = name.substr(name.find('/') + 1);
   const auto is_of = [&](const catalog::Dot& dot) {
     return replica::archive_key(dot, key).ends_with("/" + name);
   };
-  // It is archived before the refusal is recorded.
+  // The object is archived before the rejection is recorded, so check the pending write too.
   const auto& pending = member.replica->status().pending;
   if (pending.contains(key) && is_of(*pending.at(key).shows)) co_return true;
   if (member.replica->self().refused == 0) co_return false;
@@ -75,7 +76,7 @@ Task<bool> is_dead_letter(const Context& context, const Member& member, const st
   co_return now.record.versions.size() == 1 && is_of(now.record.versions.front().dot);
 }
 
-/// Before work that may take long: a store may have begun to hang since its last check.
+/// Pings a store before a long operation, because it may have hung since its last health check.
 Task<void> check_answers(const Context& context, Member& member) {
   constexpr Duration kPatience = std::chrono::seconds(2);
   if (member.health.health() == Health::unhealthy) co_return fail(Code::unavailable, "it is away");
@@ -127,7 +128,7 @@ std::unexpected<Error> not_listed(const std::string& id) {
 
 }  // namespace
 
-/// Those that are tried again.
+/// Returns the member's dead letters that are retried automatically.
 std::vector<ReviewItem> MultiPrimary::dead_letters(const Member& member) const {
   const auto wall_of = [this](MonoTime time) {
     return world_.wall_now() + (time - world_.mono_now());
@@ -164,7 +165,7 @@ Task<ReviewPage> MultiPrimary::review(const Context& context, const ReviewQuery&
       if (item.id > query.start_after) page.items.push_back(std::move(item));
     }
   }
-  // Each store that saw a version lose has kept it.
+  // Remove duplicates: every store that saw a version lose has archived it.
   std::ranges::stable_sort(page.items, {}, &ReviewItem::id);
   const auto twice = std::ranges::unique(page.items, {}, &ReviewItem::id);
   page.items.erase(twice.begin(), twice.end());
@@ -257,7 +258,7 @@ Task<void> MultiPrimary::restore_conflict(const Context& context, Member& keeper
   co_return Result<void>();
 }
 
-/// Only where they wait for a person, and only when they may have changed: it takes a listing.
+/// Refreshes `member.conflicts` under the manual policy. Lists the archive only after a change.
 asio::awaitable<void> MultiPrimary::count_conflicts(const Context& context, Member& member) const {
   const std::uint64_t archived = member.replica->status().archived + member.replica->self().refused;
   if (options_.policy != ConflictPolicy::manual || member.conflicts_as_of == archived) co_return;

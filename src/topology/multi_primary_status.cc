@@ -19,7 +19,7 @@ const std::string kDuplicate =
 bool MultiPrimary::is_away(const replica::Peer& peer) const {
   if (peer.self().is_paused || !peer.trouble().empty()) return true;
   const auto remote = std::ranges::find(options_.remote, &peer);
-  Health health = Health::unhealthy;  // of one that was removed meanwhile
+  Health health = Health::unhealthy;  // the default applies to a store that was just removed
   if (remote != options_.remote.end()) health = (*remote)->report().health;
   if (const auto member = find(peer.name())) health = (*member)->health.health();
   return health == Health::degraded || health == Health::unhealthy;
@@ -48,20 +48,20 @@ TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
     if (verifier.refusal()) status.state = State::failed;
     if (verifier.refusal()) status.why_failed = verifier.refusal()->to_string();
   }
-  // It may have been emptied while no process of ours ran.
+  // The store may have been emptied while godwit was not running.
   if (status.health == Health::unknown) status.caught_up = false;
   status.counts.put_back = member.replica->status().put_back;
   for (Follower* const follower : followers_) {
     if (&follower->member() != &member) continue;
-    // What another target alone has, and cannot give now, shows in the status of that one.
+    // Writes that only an unreachable target holds are reported in that target's status.
     const bool is_of_target =
         member.replica->is_target() && follower->peer().name() != roles_.primary;
     if (is_of_target && is_away(follower->peer())) continue;
     const bool is_recorded = follower->peer().unrecorded() == 0;
     status.caught_up = status.caught_up && is_recorded && follower->has_all();
-    // Mostly they are at the same keys.
+    // Take the maximum, because a store's followers mostly work on the same keys.
     status.active = std::max(status.active, follower->window().active());
-    // That a peer is paused is not this store's lag.
+    // The backlog from a paused peer does not count as this store's lag.
     if (follower->peer().self().is_paused) continue;
     status.tasks = std::max(status.tasks, follower->waiting());
     const std::optional<Error>& trouble = follower->trouble();
@@ -94,7 +94,7 @@ replica::SelfReport MultiPrimary::report_of(const std::string& store) const {
   if (!found) return {};
   const WallTime now = world_.wall_now();
   const TargetStatus status = status_of(**found, now);
-  // A time that stays: news of a lag that only grows would be sent all the time.
+  // Report a fixed time instead of the lag. A growing lag would make every report differ.
   const bool is_behind = status.lag > Duration::zero();
   return {.health = status.health,
           .last_error = status.last_error,
@@ -107,8 +107,8 @@ replica::SelfReport MultiPrimary::report_of(const std::string& store) const {
           .counted_since = status.counted_since};
 }
 
-/// A replica of another node: as that sees it, and as far as it follows those of this one. Of one
-/// that does not answer only the latter is known.
+/// Returns the status of a remote replica, from its node's report and from its progress in the
+/// local feeds. If the node is unreachable, only that progress is known.
 TargetStatus MultiPrimary::status_of(const replica::RemoteReplica& remote, WallTime now) const {
   const replica::SelfReport& report = remote.report();
   const bool answers = remote.trouble().empty();
@@ -172,7 +172,7 @@ GroupStatus MultiPrimary::status() const {
 ReplicationMetrics MultiPrimary::metrics() const {
   std::vector<TargetStatus> stores = status().targets;
   for (TargetStatus& each : stores) {
-    if (each.is_remote) each.counts = {};  // its own node tells them
+    if (each.is_remote) each.counts = {};  // reported by the store's own node
   }
   ReplicationMetrics metrics = make_metrics(counts_, stores, world_.mono_now());
   const bool is_by_policy = options_.policy != ConflictPolicy::manual;

@@ -8,19 +8,19 @@
 namespace godwit::topology {
 namespace {
 
-/// How often what was removed, or was not answered, is looked after.
+/// Interval for collecting tombstones and resolving in-doubt writes.
 constexpr Duration kTidy = std::chrono::seconds(5);
-/// Between probes of a store that is not well.
+/// Interval between health checks of a store that is not healthy.
 constexpr Duration kProbeWhenDown = std::chrono::seconds(2);
-/// How soon others, and the events, tell of a store that comes or goes.
+/// Interval for checking the status and emitting events about changes.
 constexpr Duration kWatch = std::chrono::seconds(1);
-/// Of conflicts that were kept long enough. The first time comes soon, for a process that is begun
-/// anew each day would never get to it.
+/// Schedule for deleting expired conflict losers. The first run comes early, because a process that
+/// restarts daily would otherwise never reach it.
 constexpr Duration kFirstDrop = std::chrono::hours(1);
 constexpr Duration kBetweenDrops = std::chrono::days(1);
-/// Of older versions, at most.
+/// Maximum interval between runs that delete expired versions.
 constexpr Duration kBetweenExpiries = std::chrono::hours(1);
-/// How often a store is compared with its catalog at least: others may have removed much there.
+/// Maximum interval between full scans of a store, which detect external deletes.
 constexpr Duration kScan = std::chrono::hours(24);
 
 }  // namespace
@@ -39,7 +39,8 @@ Task<ExternalChange> MultiPrimary::import_change(const Context& context, const s
   const std::vector<Member*> members = members_;
   for (Member* const member : members) {
     if (member->replica->is_target()) continue;
-    // Nobody has said of which store the hint is. One that fails does not keep the others back.
+    // Without a primary, the hint's ETag may refer to any store, so drop it. A failing store does
+    // not stop the import at the other stores.
     const ChangeHint own{.may_be_removed = hint.may_be_removed,
                          .etag = roles_.has_primary ? hint.etag : std::nullopt};
     auto change = co_await member->replica->import_change(context, key, own);
@@ -77,7 +78,7 @@ asio::awaitable<void> MultiPrimary::scan(const Context& context, Member& member,
     report.failed += scanned->failed;
   } else {
     report.skipped.push_back(member.name());
-    // A target has nothing to import.
+    // Errors at a target are not reported, because a target has nothing to import.
     if (!report.error && !member.replica->is_target()) report.error = scanned.error();
   }
 }
@@ -103,7 +104,7 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
       (void)co_await replica.scan(context);
       next_scan = world_.mono_now() + kScan;
     }
-    // The first failure of a call is looked into at once.
+    // Wake up early if a request to a healthy store fails.
     const Duration pause =
         std::min(is_well ? kTidy : kProbeWhenDown, options_.health_check_interval);
     const Duration least = is_well ? std::min(pause, kWatch / 4) : pause;
@@ -126,14 +127,14 @@ asio::awaitable<void> MultiPrimary::check_store(const Context& context, Member& 
                   .target = member.name(),
                   .message = verifier.refusal()->to_string()});
   }
-  // A store that could not be asked at first.
+  // A store that was unreachable at startup has revealed that the catalogs are outdated.
   if (id != member.replica->self().id) co_await renew_all(&member, replica::Outdated::yes);
 }
 
 asio::awaitable<void> MultiPrimary::watch(Context context) {
   MonoTime last = world_.mono_now();
   for (Result<void> slept; slept; slept = co_await context.sleep(kWatch)) {
-    // A process that was frozen may have been replaced meanwhile: the markers tell.
+    // If this process was frozen, another may have replaced it. Check the markers.
     const bool was_frozen = world_.mono_now() - std::exchange(last, world_.mono_now()) > 3 * kWatch;
     for (Member* const member : members_) {
       if (was_frozen) member->replica->note_failure();
@@ -156,7 +157,7 @@ asio::awaitable<void> MultiPrimary::drop_old_conflicts(Context context) {
   Duration pause = kFirstDrop;
   while (co_await context.sleep(pause)) {
     const WallTime oldest = world_.wall_now() - options_.archive_retention;
-    // A store that fails is looked at again the next time.
+    // A store that fails is retried in the next run.
     const std::vector<Member*> members = members_;
     for (Member* const member : members) {
       (void)co_await replica::drop_archived_before(context, member->replica->store(), oldest,
@@ -182,7 +183,7 @@ asio::awaitable<void> MultiPrimary::expire_versions(Context context) {
   for (Result<void> slept = co_await context.sleep(kWatch); slept;) {
     const std::vector<Member*> members = members_;
     for (Member* const member : members) {
-      // One that fails is looked at again the next time.
+      // A store that fails is retried in the next run.
       if (!member->replica->is_target()) (void)co_await member->replica->expire_versions(context);
     }
     slept = co_await context.sleep(pause);

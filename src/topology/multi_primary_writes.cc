@@ -10,36 +10,36 @@
 namespace godwit::topology {
 namespace {
 
-/// A write that another store may take. One that has a condition takes effect once at most.
+/// Returns true if another store may retry the write. A conditional write applies at most once.
 bool goes_elsewhere(const Context& context, const Error& error, const WriteOptions& options) {
   const bool may_repeat = error.outcome() == Outcome::not_applied ||
                           (error.outcome() == Outcome::unknown && !options.expected);
   return may_repeat && goes_on(error) && context.check().has_value();
 }
 
-/// How long one store is waited for, where another one can take the write.
+/// Returns the timeout for one store when another store can accept the write instead.
 Duration patience_for(Duration probe, const ClientWrite& write) {
-  constexpr Bytes kSlowest = kMiB;  // a second
+  constexpr Bytes kSlowest = kMiB;  // bytes per second
   const Bytes size = write.body == nullptr ? 0 : write.body->rest.size.value_or(0);
   return 2 * probe + std::chrono::seconds(size / kSlowest);
 }
 
-/// A write of the future would win over all that is written until then.
+/// Rejects a timestamp in the future, which would win over every write until that time.
 Result<void> check_time(const std::optional<WallTime>& time, WallTime latest) {
   if (!time || *time <= latest) return {};
   return fail(Error(Code::invalid_argument, "the time of the write is in the future")
                   .with_hint("it counts from 1970, and may be ahead by max_clock_drift"));
 }
 
-/// Nobody waits for it: what fails, the feed brings.
+/// Replicates a write in the background. If that fails, the feed delivers the write.
 asio::awaitable<void> push(Context context, quorum::Acks::Ask store) {
   if (!store.seems_away) (void)co_await store.replicate_now(context);
 }
 
 }  // namespace
 
-/// The store of the write's region. If it names none: that of this node's, and then the others, for
-/// while that one does not answer.
+/// Returns the stores to try for a write, starting with the store in the write's region (default:
+/// this node's). A multi_primary write that names a region has no fallback stores.
 Result<std::vector<Member*>> MultiPrimary::writers(const WriteOptions& options) const {
   GODWIT_CHECK(check_membership());
   std::vector<Member*> order = nearest(options.region);
@@ -59,7 +59,7 @@ Receipt MultiPrimary::receipt_of(const Member& member, replica::Written written)
                   .etag = std::move(written.etag),
                   .superseded = written.is_superseded};
   for (Member* const each : members_) {
-    // A primary is no target.
+    // The primary is not listed as a target.
     if (each == &member && options_.topology == Topology::primary_replica) continue;
     Ack ack = each->is_paused() ? Ack::excluded : Ack::pending;
     if (each == &member) ack = Ack::acknowledged;
@@ -113,7 +113,8 @@ Task<Receipt> MultiPrimary::write_to(const Context& context, const std::vector<M
   const WriteOptions& options = write.options;
   const bool is_put = write.body != nullptr;
   GODWIT_CO_TRY(WriteTurns::Turn turn, co_await take_turn(context, key, options.expected));
-  // What others have is joined when it is read; and what a former primary alone has, a put keeps.
+  // Deletes and leaderless puts replace every known version. A merging put leaves other versions to
+  // be merged on read, and a put at a primary keeps versions that only a former primary has.
   if (!is_put || (!options.merge && options_.topology == Topology::leaderless)) {
     GODWIT_CO_TRY(const catalog::Clock known, co_await known_of(context, key));
     write.replaced.join(known);
@@ -154,7 +155,7 @@ Task<WriteTurns::Turn> MultiPrimary::take_turn(const Context& context, const std
                      .with_hint("keep such keys in a group with a primary"));
 }
 
-/// To one of the stores, which may fail.
+/// Makes one attempt at the store `to`.
 Task<replica::Written> MultiPrimary::write_at(const Context& context, const Member& to,
                                               const ClientWrite& write) {
   const WriteOptions& options = write.options;
@@ -175,8 +176,8 @@ Task<replica::Written> MultiPrimary::write_at(const Context& context, const Memb
   co_return co_await to.replica->put(context, write.key, request);
 }
 
-/// Where there is a condition, has the store learn all that the others know of the key. With the
-/// key's turn.
+/// For a conditional write, copies the other local stores' changes of the key to `to`.
+/// REQUIRES: the key's WriteTurns lock is held.
 Task<void> MultiPrimary::prepare(const Context& context, const Member& to, const std::string& key,
                                  const std::optional<Expected>& expected) {
   if (!expected) co_return Result<void>();
@@ -184,7 +185,7 @@ Task<void> MultiPrimary::prepare(const Context& context, const Member& to, const
   for (Member* const each : members_) {
     if (each != &to) others.push_back(each);
   }
-  // Who is busy with the key may be so with what one of the others has.
+  // Query stores with a pending write last: they may only be copying another store's version.
   std::ranges::stable_partition(others, [&key](const Member* each) {
     return !each->replica->status().pending.contains(key);
   });
@@ -195,7 +196,7 @@ Task<void> MultiPrimary::prepare(const Context& context, const Member& to, const
   co_return Result<void>();
 }
 
-/// Has a store take what another one knows of a key, once that is certain.
+/// Copies the state of `key` from `from` to `to`, once any in-doubt write at `from` is resolved.
 Task<void> MultiPrimary::replicate_from(const Context& context, const Member& from,
                                         const Member& to, const std::string& key) {
   world_.mark("a store learns what others know before it checks a condition");
@@ -214,8 +215,9 @@ Follower& MultiPrimary::follower(const Member& member, const replica::Peer& peer
   });
 }
 
-/// Where any store may take any write, each replaces all that the group knows of its key; and so
-/// does a removal where there is a primary. One of a region replaces what that region has seen.
+/// Returns the versions of `key` that a write must replace in addition to those that its store
+/// knows. Leaderless writes, and deletes at a primary, replace everything that the group knows. A
+/// multi_primary write replaces only what its own region has seen.
 Task<catalog::Clock> MultiPrimary::known_of(const Context& context, const std::string& key) const {
   catalog::Clock all;
   if (options_.topology == Topology::multi_primary) co_return all;
@@ -230,8 +232,8 @@ Task<catalog::Clock> MultiPrimary::known_of(const Context& context, const std::s
   if (options_.topology == Topology::primary_replica) co_return all;
   const std::size_t asked = members_.size() - others.size();
   std::ranges::copy(remote_peers(), std::back_inserter(others));
-  // So many have no write that was acknowledged without one of the others. Where one store is
-  // enough for a write, it waits for none: the later one counts.
+  // At most N-W replicas lack an acknowledged write, so query N-W+1. If W is 1, query none: the
+  // write must not wait for other stores, and the later timestamp wins.
   const std::size_t enough = stores_of(options_.mode);
   const std::size_t without = members_.size() + options_.remote.size() - enough;
   if (enough == 1 || asked > without) co_return all;
@@ -244,14 +246,14 @@ Task<catalog::Clock> MultiPrimary::known_of(const Context& context, const std::s
   co_return all;
 }
 
-/// Whether a read misses no write that was acknowledged before it.
+/// Returns true if the quorums overlap, so that a read sees all previously acknowledged writes.
 bool MultiPrimary::reads_see_all() const {
   const std::size_t stores = members_.size() + options_.remote.size();
   return options_.topology == Topology::leaderless &&
          stores_of(options_.mode) + options_.read_quorum > stores;
 }
 
-/// How many must have a write of this mode.
+/// Returns the number of stores that must hold a write in `mode`.
 std::size_t MultiPrimary::stores_of(Mode mode) const {
   if (mode == Mode::async) return 1;
   if (mode == Mode::semi_sync) return 1 + options_.min_sync_replicas;
@@ -262,20 +264,20 @@ std::size_t MultiPrimary::stores_of(Mode mode) const {
   return std::max<std::size_t>(1, static_cast<std::size_t>(count));
 }
 
-/// Once as many stores as the mode says have the write that `writer` has taken.
+/// Waits until as many stores as the mode requires hold the write that `writer` accepted.
 Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& writer,
                                         const std::string& key, replica::Written written,
                                         const WriteOptions& options) {
   ++counts_.writes_to_primary;
   const Mode mode = options.mode.value_or(options_.mode);
-  // Else a read could miss it.
+  // A leaderless write always needs the group's write quorum, or a read could miss it.
   const std::size_t least =
       options_.topology == Topology::leaderless ? stores_of(options_.mode) : 1;
   std::size_t enough = std::max(stores_of(mode), least);
   std::vector<quorum::Acks::Ask> others;
   if (enough > 1 && !writer.is_paused()) {
     GODWIT_CO_TRY(others, co_await others_of(context, writer, key, mode));
-    // Who follows now: one may have been paused, or resumed, since the write began.
+    // Count again, because a store may have been paused or resumed since the write began.
     if (mode == Mode::sync) enough = std::max(1 + others.size(), least);
   }
   if (enough == 1 && options.priority == Priority::urgent && !writer.is_paused()) {
@@ -301,7 +303,7 @@ Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& wr
     ++counts_.writes_degraded;
     co_return receipt;
   }
-  // With a primary it is one answer, whether a target has failed or was too slow.
+  // With a primary, the error code is the same whether a target failed or was too slow.
   const Code of_failures = roles_.has_primary ? Code::timed_out : Code::unavailable;
   const Code code = waited ? of_failures : waited.error().code();
   const std::string reason = acks->trouble().empty() ? "" : "; " + acks->trouble();
@@ -311,7 +313,7 @@ Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& wr
                      .with_hint("it stays, and the others get it when they answer"));
 }
 
-/// All that can take a write of `writer`, and count for its mode.
+/// Returns the stores that can acknowledge a write of `writer` and that count for `mode`.
 Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& context,
                                                              const Member& writer,
                                                              const std::string& key, Mode mode) {

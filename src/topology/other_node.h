@@ -9,38 +9,39 @@
 
 namespace godwit::topology {
 
-/// What the nodes of a group with a primary tell one another, several times a second.
+/// The message that the nodes of a primary-replica group exchange several times per second.
 struct Heartbeat {
-  std::string store;  ///< that the sender serves
-  GroupState state;   ///< the newest that it knows
+  std::string store;  ///< the store that the sender serves
+  GroupState state;  ///< the newest state that the sender knows
   bool store_answers = false;
   bool coordinator_answers = false;
-  bool is_serving = false;  ///< it is the primary, and may take writes
-  /// In an answer to the primary: the sender starts no failover for as long as a lease lasts.
+  bool is_serving = false;  ///< the sender is the primary and may accept writes
+  /// In a response to the primary: a promise not to start a failover for one lease period.
   bool follows = false;
-  bool finds_primary_dead = false;  ///< the primary refuses its connections, and sends nothing
+  bool finds_primary_dead = false;  ///< the primary refuses connections and sends no heartbeats
   bool is_stopping = false;
 };
 
-/// What a target must know of a key to answer a read. Absent: the key is being written, and only
-/// the primary can answer.
+/// The primary's record of a key, which a target must have applied in order to serve a read. Absent
+/// while the key is being written, in which case only the primary can serve the read.
 using NewestRecord = std::optional<catalog::Record>;
 
-/// Another node of a group with a primary (src/peers).
+/// The interface to another node of a primary-replica group. Implemented in src/peers.
 ///
-/// Failure of all calls: that of PrimaryReplica there; unavailable, timed_out where the node does
-/// not answer, with Outcome::unknown if it may have got a write. Concurrency: engine executor.
+/// Errors of all calls: those of the remote PrimaryReplica; unavailable or timed_out if the node
+/// does not respond, with Outcome::unknown if it may have received a write.
+/// Thread safety: engine executor only.
 class OtherNode {
  public:
   virtual ~OtherNode() = default;
 
   [[nodiscard]] virtual replica::RemoteReplica& replica() = 0;
   [[nodiscard]] virtual Task<Heartbeat> exchange(const Context& context, const Heartbeat& own) = 0;
-  /// At the last exchange its machine answered, and nobody listened there.
+  /// Returns true if the last exchange was refused: the machine is up, but no process is listening.
   [[nodiscard]] virtual bool refuses_connections() const = 0;
 
-  // Calls of PrimaryReplica that are forwarded to the primary of `state`. That node learns `state`
-  // first, so it forwards a call further only to a later primary.
+  // PrimaryReplica calls that are forwarded to the primary named in `state`. The receiver learns
+  // `state` first, so it forwards a call again only to a newer primary, and calls cannot loop.
 
   [[nodiscard]] virtual Task<Receipt> write(const Context& context, const GroupState& state,
                                             const ClientWrite& write) = 0;
@@ -50,9 +51,10 @@ class OtherNode {
                                         const std::string& key, const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<NewestRecord> newest(const Context& context, const GroupState& state,
                                                   const std::string& key) = 0;
-  /// Those of its store, while that is the primary. It completes and copies nothing.
+  /// Returns the multipart uploads of the node's store, usable while that store is the primary.
+  /// Completing an upload and copying parts are not supported.
   [[nodiscard]] virtual Multipart& uploads() = 0;
-  /// The first page of a listing.
+  /// Returns the first page of a listing.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> list(const Context& context,
                                                           const GroupState& state,
                                                           const ListOptions& range) = 0;

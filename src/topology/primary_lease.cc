@@ -87,7 +87,7 @@ asio::awaitable<void> PrimaryLease::exchange(Context context, Neighbour& other) 
   other.heard = *std::move(answer);
   other.answers_until = world_.mono_now() + ttl_;
   other.follows_until = other.heard.follows ? end_of_lease(asked) : MonoTime();
-  (void)role_.learn(other.heard.state);  // `keep` tells of a primary that is not in the config
+  (void)role_.learn(other.heard.state);  // `keep` reports a primary that is not in the config
 }
 
 Heartbeat PrimaryLease::own_heartbeat() const {
@@ -109,7 +109,7 @@ Heartbeat PrimaryLease::receive(const Heartbeat& heartbeat) {
   return answer;
 }
 
-// At the primary.
+// The primary's side.
 
 bool PrimaryLease::may_serve() const {
   if (!is_primary() || is_replaced()) return false;
@@ -123,7 +123,7 @@ bool PrimaryLease::may_serve() const {
 Task<void> PrimaryLease::keep(const Context& context) {
   const Context patient = context.with_timeout(ttl_);
   GODWIT_CO_CHECK(co_await role_.sync(patient));
-  // A node that the others refuse lets its lease run out.
+  // A node that the other nodes reject lets its lease expire.
   if (!is_primary() || !stores_.check_membership()) co_return Result<void>();
   if (has_lease()) {
     const MonoTime asked = world_.mono_now();
@@ -135,9 +135,10 @@ Task<void> PrimaryLease::keep(const Context& context) {
   co_return co_await acquire(context);
 }
 
-/// The lease stands in the state: so taking it and replacing the primary exclude each other.
+/// Acquires a lease. The lease ID is part of the group state, so the compare-and-swap makes
+/// acquiring a lease and replacing the primary mutually exclusive.
 Task<void> PrimaryLease::acquire(const Context& context) {
-  // The others may know of a later primary, or take this process for a clone.
+  // The other nodes may know of a newer primary, or reject this process as a duplicate.
   co_await exchange_all(context);
   const auto is_wanted = [this] {
     return is_primary() && !role_.is_held() && stores_.check_membership();
@@ -156,13 +157,13 @@ Task<void> PrimaryLease::acquire(const Context& context) {
   co_return Result<void>();
 }
 
-// At the others.
+// The targets' side.
 
 Duration PrimaryLease::silence() const {
   return world_.mono_now() - std::max(primary_heard_, role_.since());
 }
 
-/// Behind a firewall that refuses new connections a living primary still sends heartbeats.
+/// Also requires silence: a live primary behind a firewall may refuse only new connections.
 bool PrimaryLease::finds_primary_dead() const {
   const Neighbour* const primary = find(role_.primary());
   return primary != nullptr && primary->refusals >= kRefusalsOfDead && silence() >= 3 * kHeartbeat;
@@ -172,7 +173,7 @@ bool PrimaryLease::is_primary_dead() const {
   const auto agrees = [this](const Neighbour& other) {
     return !other.failure && other.heard.state == role_.state() && other.heard.finds_primary_dead;
   };
-  // There are as many nodes beside the primary as beside this one.
+  // The number of non-primary nodes, including this one, equals the size of `others_`.
   return finds_primary_dead() &&
          2 * (1 + std::ranges::count_if(others_, agrees)) > std::ssize(others_);
 }

@@ -10,74 +10,77 @@
 
 namespace godwit::topology {
 
-/// With a node for each store: whether the primary's node may serve, and when the others may
-/// replace it. Two rules exclude each other:
+/// Decides, in a group with one node per store, whether the primary's node may serve and when the
+/// other nodes may replace it. The two rules are mutually exclusive:
 ///
-/// 1. The primary serves while it holds a lease, or while all other nodes follow it: each has
-///    answered one of its heartbeats within the time of a lease. So it needs no etcd to go on.
-/// 2. A node replaces it when its lease has ended, and it has sent that node no heartbeat for the
-///    time of a lease.
+/// 1. The primary serves while it holds a lease, or while every other node has acknowledged one of
+///    its heartbeats within the last lease period. It therefore survives an etcd outage.
+/// 2. A node may replace the primary once the lease has expired and the node has received no
+///    heartbeat from the primary for one lease period.
 ///
-///   t=0    S renews its lease of 3 s; N and F answer its heartbeats. Then S is cut off.
-///   t=2.7  S stops serving. It counts from when it asked, and leaves a tenth for clock drift.
-///   t=3    The lease ends. N and F both swap the state at the coordinator; one of them wins.
-///   t=3.1  The new primary tells the others, takes a lease, and serves.
+///   t=0    S renews its 3 s lease, and N and F acknowledge its heartbeats. Then S is partitioned.
+///   t=2.7  S stops serving. It counts from its request, and allows 10% for clock drift.
+///   t=3    The lease expires. N and F both try to swap the coordinator's state, and one wins.
+///   t=3.1  The new primary notifies the other nodes, acquires a lease, and serves.
 ///
-/// A primary that is proven dead is not waited for: it sends nothing, and more than half of the
-/// others find their connections refused. Where that proof is wrong there are two primaries until
-/// the former one asks the coordinator; that costs conflicts, and no write.
+/// The nodes do not wait for the lease if the primary is evidently dead: it sends no heartbeats and
+/// refuses connections from a majority of the other nodes. If that evidence is wrong, there are two
+/// primaries until the old one contacts the coordinator. This can cause conflicts, but loses no
+/// write.
 ///
-/// Without etcd each node has a coordinator of its own, which always grants it a lease. A primary
-/// that was stopped or frozen then still asks the others before it serves again.
+/// Without etcd, each node has a local coordinator that always grants the lease. A primary that was
+/// stopped or frozen still contacts the other nodes before it serves again.
 ///
-/// Source: Gray, Cheriton: "Leases", SOSP 1989; the second half of rule 1 is Patroni's failsafe
-/// mode. Concurrency: engine executor.
+/// Source: Gray, Cheriton: "Leases", SOSP 1989. The second half of rule 1 is Patroni's failsafe
+/// mode. Thread safety: engine executor only.
 class PrimaryLease {
  public:
   struct Options {
-    std::vector<OtherNode*> others;  ///< they outlive this
+    std::vector<OtherNode*> others;  ///< must outlive this object
     std::chrono::seconds ttl{};
-    Duration timeout{};  ///< of a heartbeat
+    Duration timeout{};  ///< per heartbeat
   };
-  /// `stores` has one member, this node's. All references outlive this.
+  /// REQUIRES: `stores` has exactly one local member. All references outlive this object.
   PrimaryLease(World& world, Coordinator& coordinator, PrimaryRole& role,
                const MultiPrimary& stores, const Options& options);
 
-  /// Sends heartbeats, and keeps the lease while this node is the primary, until `context` ends.
+  /// Sends heartbeats, and renews the lease while this node is the primary, until `context` ends.
   [[nodiscard]] asio::awaitable<void> run(Context context);
-  /// Takes the heartbeat of another node, and yields the answer.
+  /// Handles a heartbeat from another node and returns the response.
   [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat);
-  /// Exchanges heartbeats now: with the node of a store; or with all but a lost primary's.
+  /// Exchange heartbeats now, with the node of `store` or with all nodes that are not fenced.
   [[nodiscard]] asio::awaitable<void> exchange(const Context& context, const std::string& store);
   [[nodiscard]] asio::awaitable<void> exchange_all(const Context& context);
   void set_store_answers(bool answers) { store_answers_ = answers; }
   void set_stopping() { is_stopping_ = true; }
 
-  /// What is known of another node.
+  /// This node's view of another node.
   struct Neighbour {
     OtherNode* node = nullptr;
-    Heartbeat heard = {};  ///< its last answer
-    std::optional<Error> failure = Error(Code::unavailable, "it has not answered yet");  ///< since
-    MonoTime answers_until{};  ///< so long it is not taken for silent
-    MonoTime follows_until{};  ///< this node, in the epoch of `heard`
-    int refusals = 0;          ///< of connections, in a row
+    Heartbeat heard = {};  ///< the last heartbeat response
+    /// The error of the last exchange, if it failed.
+    std::optional<Error> failure = Error(Code::unavailable, "it has not answered yet");
+    MonoTime answers_until{};  ///< the node counts as reachable until this time
+    MonoTime follows_until{};  ///< end of its promise not to fail over, in the epoch of `heard`
+    int refusals = 0;  ///< consecutive refused connections
   };
-  /// Null for the store of this node.
+  /// Returns the node that serves `store`, or null for this node's store.
   [[nodiscard]] const Neighbour* find(const std::string& store) const;
-  /// Why the coordinator could not be used the last time; absent: it could.
+  /// Returns the error of the last coordinator operation, or nullopt if it succeeded.
   [[nodiscard]] const std::optional<Error>& trouble() const { return trouble_; }
 
-  /// Rule 1.
+  /// Returns true if this node is the primary and may serve under rule 1.
   [[nodiscard]] bool may_serve() const;
-  /// Before this node moves the primary elsewhere: a move without an answer may have been made, so
-  /// it serves again only with a new lease.
+  /// Stops serving until a new lease is acquired. Call before handing over the primary role,
+  /// because the change may take effect even if its response is lost.
   void let_go() { replaced_ = role_.state(); }
 
-  /// Of another node: it is proven dead, or has been silent for the time of a lease.
+  /// Returns true if the remote primary is evidently dead or has been silent for one lease period.
   [[nodiscard]] bool is_primary_lost() const;
-  /// Rule 2: makes `to` the primary in place of another node. An operator (`automatic` false) waits
-  /// for no lease. Failure: the coordinator's; precondition_failed where the primary lives, with
-  /// Retry::later while its lease may be about to end.
+  /// Promotes `to` in place of the remote primary, under rule 2. A manual failover (`automatic` is
+  /// false) revokes the lease instead of waiting for it.
+  /// Errors: coordinator errors; precondition_failed if the primary is alive, with Retry::later
+  /// while its lease may be about to expire.
   [[nodiscard]] Task<void> replace_primary(const Context& context, const std::string& to,
                                            const MoveOptions& options);
 
@@ -103,14 +106,14 @@ class PrimaryLease {
   Coordinator& coordinator_;
   PrimaryRole& role_;
   const MultiPrimary& stores_;
-  const std::string own_;  ///< the store of this node
+  const std::string own_;  ///< the name of this node's store
   const std::chrono::seconds ttl_;
   const Duration timeout_;
   std::vector<Neighbour> others_;
   LeaseId lease_ = 0;
   MonoTime lease_until_{};
-  MonoTime primary_heard_{};  ///< its last heartbeat
-  /// The state whose primary this node has tried to replace.
+  MonoTime primary_heard_{};  ///< when the primary's last heartbeat arrived
+  /// The state whose primary this node has tried to replace or has given up.
   std::optional<GroupState> replaced_;
   std::optional<Error> trouble_;
   bool store_answers_ = false;

@@ -5,17 +5,17 @@
 
 #include "topology/primary_replica.h"
 
-// How another store becomes the primary.
+// PrimaryReplica: switchover and failover.
 namespace godwit::topology {
 namespace {
 
 constexpr Duration kLook = std::chrono::milliseconds(5);
-/// Of a feed, at once.
+/// Maximum number of keys per feed page.
 constexpr std::size_t kPage = 1000;
-/// In a failover: with writes that were given up, and with nodes that are asked for their keys.
+/// During a failover, the timeout for abandoned writes to end and for other nodes to report keys.
 constexpr Duration kPatienceWithOthers = std::chrono::milliseconds(500);
 
-/// For people, who must hear of what they may have lost.
+/// Describes a role change for operators, including the writes that may be lost.
 std::string story_of(const MoveReport& report) {
   constexpr std::size_t kMostNames = 20;
   std::string story = "from " + report.from;
@@ -32,7 +32,7 @@ std::string story_of(const MoveReport& report) {
   return count > kMostNames ? story + " and others" : story;
 }
 
-/// Until the target has all that the primary has now.
+/// Waits until `target` has applied everything that the primary has now.
 Task<void> until_caught_up(const Context& context, replica::Peer& primary,
                            const replica::Peer& target) {
   GODWIT_CO_TRY(const catalog::Page feed,
@@ -50,8 +50,8 @@ Task<void> until_caught_up(const Context& context, replica::Peer& primary,
   }
 }
 
-/// Keys of the primary's feed behind what a target has read, and those that are being written; with
-/// the time of each change.
+/// Returns the keys that `target` has not yet read from the primary's feed, and the keys being
+/// written, each with the time of its change.
 Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replica::Replica& primary,
                                                   const replica::Peer& target, HybridTime now) {
   std::map<std::string, HybridTime> keys;
@@ -64,14 +64,14 @@ Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replic
   co_return keys;
 }
 
-/// Whether a store is known to have what `record` says of a key.
+/// Returns true if `store` responds and has applied `record`.
 asio::awaitable<bool> is_known_at(const Context& context, replica::Peer& store,
                                   const std::string& key, const catalog::Record& record) {
   const auto known = co_await store.read_key(context, key);
   co_return known && !is_news(record, known->record);
 }
 
-/// A store that has only just come back answers, and is unhealthy until its next two checks.
+/// Waits for a store that has just recovered, which stays unhealthy until it passes two checks.
 asio::awaitable<void> until_checked(const Context& context, const Member& store) {
   const Context patient = context.with_timeout(std::chrono::seconds(5));
   for (Result<void> slept; slept && store.health.health() == Health::unhealthy;) {
@@ -87,9 +87,9 @@ asio::awaitable<void> note_if_silent(Context context, Member& member, Duration t
 
 }  // namespace
 
-// Who takes over.
+// Choosing the new primary.
 
-/// Those whose store or node does not answer.
+/// Returns the targets whose store or node does not respond.
 asio::awaitable<std::set<std::string>> PrimaryReplica::silent_targets(const Context& context) {
   std::set<std::string> silent;
   TaskGroup pings(world_.executor());
@@ -106,7 +106,7 @@ asio::awaitable<std::set<std::string>> PrimaryReplica::silent_targets(const Cont
   co_return silent;
 }
 
-/// "": it can become the primary.
+/// Returns why `target` cannot become the primary, or an empty string if it can.
 std::string PrimaryReplica::why_not(const replica::Peer& target,
                                     const std::set<std::string>& silent) const {
   if (target.name() == role_.primary()) return "is the primary already";
@@ -121,7 +121,7 @@ std::string PrimaryReplica::why_not(const replica::Peer& target,
   return heard.is_stopping ? "is stopping" : "";
 }
 
-/// Who lacks least of what any store has, then by priority.
+/// Returns `wanted`, or if it is empty the most up-to-date eligible target, then by priority.
 Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
                                                  const std::set<std::string>& silent) const {
   std::vector<replica::Peer*> stores = stores_->peers();
@@ -149,8 +149,8 @@ Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
   return fail(Code::unavailable, "no target can become primary: " + reasons);
 }
 
-/// For a failover that nobody has asked for. A node that does not answer cannot tell the next
-/// primary which writes it has acknowledged.
+/// Checks that enough targets respond for an automatic failover. An unreachable node cannot tell
+/// the new primary which writes it has acknowledged.
 Result<void> PrimaryReplica::check_enough_answer(const std::set<std::string>& silent) const {
   const std::size_t targets = stores_->peers().size() - 1;
   if (silent.size() == targets) return fail(Code::unavailable, "no target answers either");
@@ -163,15 +163,15 @@ Result<void> PrimaryReplica::check_enough_answer(const std::set<std::string>& si
       *silent.begin() + " does not answer either, and may have writes that no other store has");
 }
 
-// The move.
+// Changing the primary.
 
-/// What `to` lacks, and nobody who answers can give it.
+/// Adds to `report` the writes that `to` lacks and that no reachable target can supply.
 Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& to,
                                         const std::set<std::string>& silent,
                                         MoveReport& report) const {
   const Member* const here = locate().here;
   if (here == nullptr) {
-    // The names are in the catalog of the lost node.
+    // The keys are known only to the catalog of the failed node.
     report.lacking = to.self().clock.lacks_of(primary_peer().self().clock);
     report.exact = false;
     co_return Result<void>();
@@ -206,7 +206,7 @@ Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& t
   co_return Result<void>();
 }
 
-/// Holds the writes once `to` is near, and returns when it has all of them.
+/// Blocks writes once `to` has nearly caught up, and returns when it has all writes.
 Task<void> PrimaryReplica::drain_to(const Context& context, const MoveOptions& options,
                                     const replica::Peer& to) {
   replica::Peer& primary = primary_peer();
@@ -214,7 +214,7 @@ Task<void> PrimaryReplica::drain_to(const Context& context, const MoveOptions& o
     return fail(Error(error.code(), "a write is still under way: nothing was changed")
                     .with_hint("try again, or give more time"));
   };
-  // Large uploads and the backlog may take long: other calls go on meanwhile.
+  // Large uploads and the backlog can take a long time, so do not block other calls yet.
   Context patient = context.with_timeout(options.patience);
   Result<void> waited;
   while (waited && uploads_ > 0) waited = co_await patient.sleep(kLook);
@@ -227,7 +227,8 @@ Task<void> PrimaryReplica::drain_to(const Context& context, const MoveOptions& o
   co_return co_await until_caught_up(patient, primary, to);
 }
 
-/// At the primary's node, or at any where that does not answer. Leaves the writes held.
+/// Changes the primary. Runs on the primary's node, or on any node if the primary's node is
+/// unreachable. Leaves writes blocked; the caller releases them.
 Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
                                                 const MoveOptions& options) {
   const bool is_here = locate().here != nullptr;
@@ -253,13 +254,13 @@ Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
   report.to = to->name();
   if (options.dry_run) {
     GODWIT_CO_CHECK(co_await find_at_risk(context, *to, silent, report));
-    // A switchover waits until nothing is lacking.
+    // A switchover would wait for the missing writes, so none are at risk.
     if (!is_failover) report.at_risk.clear();
     co_return report;
   }
   if (is_failover && is_here) {
     role_.give_up();
-    // One that waits for its client ends later. Its key is named at risk.
+    // A write that is blocked on its client may not end in time. Its key is reported as at risk.
     (void)co_await role_.hold_writes(context.with_timeout(kPatienceWithOthers));
   }
   if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, silent, report));
@@ -312,7 +313,7 @@ asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
   if (!lease_) co_return;
   lease_->set_stopping();
   const bool is_wanted = options_.failover.automatic && !role_.state().failover_is_paused;
-  // The others may be stopping too.
+  // Refresh the view of the other nodes, which may be stopping too.
   co_await lease_->exchange_all(context);
   if (is_wanted && locate().here != nullptr) {
     const MoveOptions options;
@@ -323,7 +324,7 @@ asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
                      .message = "it stops, and could not hand over: " + moved.error().message()});
     }
     co_await lease_->exchange_all(context);
-    // What the others have forwarded before they knew is still on its way.
+    // Requests that other nodes forwarded before they learned of the change are still in flight.
     (void)co_await context.sleep(options_.failover.check_timeout / 2);
   }
   co_await stores_->finish_copies(context);

@@ -3,7 +3,7 @@
 
 #include "topology/primary_replica.h"
 
-// Which store of a group with a primary answers a read.
+// PrimaryReplica: choosing the store that serves a read.
 namespace godwit::topology {
 namespace {
 
@@ -11,7 +11,7 @@ std::unexpected<Error> no_target() {
   return fail(Error(Code::unavailable, "no target can answer now").with(Retry::later));
 }
 
-/// How long one store is waited for, before the next one is asked too.
+/// Returns how long to wait for one store before also querying the next.
 Duration patience_of(ReadPreference preference, const std::vector<Member*>& order) {
   constexpr Duration kSilence = std::chrono::seconds(1);
   constexpr Duration kUnmeasured = std::chrono::milliseconds(100);
@@ -49,7 +49,7 @@ Task<T> after_fetch(const Context& context, Takeover& takeover, Member& primary,
   co_return co_await read(primary);
 }
 
-/// What `read` yields once the primary has all that others have acknowledged of the key.
+/// Calls `read` once the primary has every version of the key that other stores have acknowledged.
 template <class T, class Read>
 Task<T> when_fresh(const Context& context, Takeover& takeover, Member& primary,
                    const std::string& key, const Read& read) {
@@ -59,7 +59,7 @@ Task<T> when_fresh(const Context& context, Takeover& takeover, Member& primary,
 
 }  // namespace
 
-/// Calls `here` with the primary, or `there` with its node; where that is lost, with the next one.
+/// Calls `here` with a local primary, or `there` with its node, retrying after a failover.
 template <class T, class Here, class There>
 Task<T> PrimaryReplica::at_primary(const Context& context, const Here& here, const There& there) {
   return lease_ ? at_leaseholder<T>(context, here, there) : here(*locate().here);
@@ -98,7 +98,7 @@ bool PrimaryReplica::may_be_read(const Member& target) const {
   return is_well && !target.is_paused() && lag <= stores_->options().max_replication_lag;
 }
 
-/// Of ReadOptions::from.
+/// Returns the store that ReadOptions::from names.
 Result<std::vector<Member*>> PrimaryReplica::named(const std::string& store) const {
   const auto from = stores_->find(store);
   if (!from) {
@@ -110,8 +110,8 @@ Result<std::vector<Member*>> PrimaryReplica::named(const std::string& store) con
       Error(Code::precondition_failed, "'" + store + "' is paused").with_hint("resume it first"));
 }
 
-/// The stores of this node that the preference allows, the best first; none where it wants the
-/// primary alone.
+/// Returns the local stores that the read preference allows, in order of preference. Returns an
+/// empty list if only the primary may serve the read.
 std::vector<Member*> PrimaryReplica::in_order(const ReadOptions& options) {
   const ReadPreference preference = options.preference.value_or(options_.read_preference);
   if (preference == ReadPreference::primary || !options.from.empty()) return {};
@@ -131,7 +131,7 @@ std::vector<Member*> PrimaryReplica::in_order(const ReadOptions& options) {
   return order;
 }
 
-/// `from` reads at a store of this node, `there` at another node.
+/// Routes a read. `from` reads from a local store, and `there` from another node.
 template <class T, class From, class There>
 Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
                              const ReadOptions& options, const From& from, const There& there) {
@@ -157,7 +157,7 @@ Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
     if (lacks_primary && !spares_primary) order.push_back(primary);
     HedgedRead<T, From> hedged(context, order, from);
     Result<T> got = co_await hedged.run(patience_of(preference, order), hedges_);
-    // A target that knows nothing of the key may just have got a version that was removed since.
+    // A target with no record of the key may just have received a version that was since deleted.
     const bool is_removed = got && wanted->versions.empty();
     if (!is_removed && (is_final(got) || spares_primary)) co_return got;
   }
@@ -191,7 +191,7 @@ Task<Head> PrimaryReplica::head(const Context& context, const std::string& key,
   co_return co_await read<Head>(context, key, options, from, there);
 }
 
-/// A listing. Only the primary's node knows which stores have everything, so that one answers.
+/// A listing. It is served by the primary's node, which alone knows which stores are caught up.
 class PrimaryReplica::Pages final : public Listing {
  public:
   using Page = std::vector<ListEntry>;
@@ -212,7 +212,7 @@ class PrimaryReplica::Pages final : public Listing {
 
  private:
   Task<Page> begin_here(const Context& context, Member& primary) {
-    // A new primary cannot ask the others about all keys: it gets some time to read their feeds.
+    // A new primary cannot query every key, so give it time to read the other stores' feeds.
     constexpr Duration kLongestTakeover = std::chrono::seconds(5);
     const Context patient = context.with_deadline(group_.role_.since() + kLongestTakeover);
     for (Result<void> slept; slept && !group_.takeover_.is_done();) {
@@ -239,7 +239,7 @@ class PrimaryReplica::Pages final : public Listing {
   }
 
   PrimaryReplica& group_;
-  ListOptions range_;  ///< what is left of it
+  ListOptions range_;  ///< the part that remains to be listed
   ReadOptions options_;
   std::unique_ptr<Listing> local_;
 };

@@ -35,7 +35,7 @@ PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, MultiPri
 }
 
 PrimaryLease::Options lease_options(const PrimaryReplicaOptions& options) {
-  // etcd takes up to two seconds to replace its own leader.
+  // etcd takes up to two seconds to elect a new leader, and the lease must survive that.
   constexpr std::chrono::seconds kShortest(3);
   const auto window = std::chrono::ceil<std::chrono::seconds>(options.failover.detection_window);
   return {.others = options.nodes,
@@ -43,7 +43,7 @@ PrimaryLease::Options lease_options(const PrimaryReplicaOptions& options) {
           .timeout = options.failover.check_timeout};
 }
 
-/// How often a call that waits for a primary looks again.
+/// Poll interval of a call that waits for a primary.
 constexpr Duration kLookForPrimary = std::chrono::milliseconds(20);
 
 }  // namespace
@@ -90,7 +90,7 @@ Task<void> PrimaryReplica::close() {
   co_return co_await stores_->close();
 }
 
-// Where the primary is.
+// Locating the primary.
 
 PrimaryReplica::Primary PrimaryReplica::locate() const {
   const auto* const other = lease_ ? lease_->find(role_.primary()) : nullptr;
@@ -104,7 +104,7 @@ replica::Peer& PrimaryReplica::primary_peer() const {
   return primary.there->replica();
 }
 
-/// Whether the primary's node takes calls, as far as this one knows.
+/// Checks that the primary's node accepts calls, as far as this node knows.
 Result<void> PrimaryReplica::check_serving() const {
   if (!lease_ || lease_->may_serve()) return {};
   const auto* const other = lease_->find(role_.primary());
@@ -121,7 +121,7 @@ Result<void> PrimaryReplica::check_serving() const {
   return fail(Code::unavailable, std::move(why));
 }
 
-/// Waits while the primary is being moved, and for as long as a failover may take.
+/// Waits for a serving primary, throughout a switchover or for the duration of a failover.
 Task<PrimaryReplica::Primary> PrimaryReplica::until_serving(const Context& context) {
   constexpr Duration kLongestFailover = std::chrono::seconds(8);
   const MonoTime until = world_.mono_now() + options_.failover.detection_window + kLongestFailover;
@@ -139,8 +139,8 @@ Task<PrimaryReplica::Primary> PrimaryReplica::until_serving(const Context& conte
   }
 }
 
-/// After a call to the primary of `epoch` has failed. A primary that answers had a reason for that;
-/// one that does not may come back, or be replaced.
+/// Returns true if a call that failed at the primary of `epoch` should be retried. If the primary
+/// still responds, the error stands. Otherwise waits for the primary to recover or be replaced.
 asio::awaitable<bool> PrimaryReplica::is_worth_retrying(const Context& context, const Error& error,
                                                         std::uint32_t epoch) {
   const bool may_pass = goes_on(error) || error.code() == Code::cancelled;
@@ -194,7 +194,7 @@ Task<Receipt> PrimaryReplica::write(const Context& context, ClientWrite& write) 
   GODWIT_CO_CHECK(check_options(write.options));
   Outcome so_far = Outcome::not_applied;
   while (true) {
-    // A move waits for large uploads, so none begins meanwhile.
+    // A switchover waits for large uploads to finish, so do not start new ones during it.
     while (is_moving_ && write.is_large())
       GODWIT_CO_CHECK(co_await role_.until_changed(context, kLookForPrimary));
     auto primary = co_await until_serving(context);
@@ -205,7 +205,7 @@ Task<Receipt> PrimaryReplica::write(const Context& context, ClientWrite& write) 
     bool is_repeated = !write.is_large();
     if (written.error().outcome() == Outcome::unknown) {
       so_far = Outcome::unknown;
-      // The next try must replace this one, and only its own node knows its dot.
+      // A retry must replace this attempt, and only the node that made the attempt knows its dot.
       is_repeated = is_repeated && primary->here != nullptr && !write.options.expected;
     }
     if (is_repeated) is_repeated = co_await is_worth_retrying(context, written.error(), epoch);
@@ -261,7 +261,7 @@ Result<void> PrimaryReplica::check_writer(const std::string& store) const {
   return fail(Code::unavailable, role_.primary() + " has taken over from " + store);
 }
 
-// What there is to see.
+// Status and metrics.
 
 GroupStatus PrimaryReplica::status() const {
   GroupStatus status = stores_->status();
@@ -272,17 +272,17 @@ GroupStatus PrimaryReplica::status() const {
   status.read_quorum = 0;
   const auto primary = std::ranges::find(status.targets, status.primary, &TargetStatus::name);
   status.primary_region = primary->region;
-  // Until its next tick the watch speaks of the former primary.
+  // Until its next tick, the watch loop's state describes the former primary.
   const bool is_watched = watched_.epoch == role_.epoch();
   status.primary_health = is_watched ? health_.health() : Health::unknown;
-  // The watch notes the first check only at its next tick.
+  // The watch loop records the first check only at its next tick.
   const bool has_answered = !lease_ && check_.answered() != MonoTime();
   if (status.primary_health == Health::unknown && has_answered) {
     status.primary_health = Health::healthy;
   }
   if (is_watched) status.primary_error = health_.last_error();
-  // The primary may lack what a former one has. What it has before its store was compared, and what
-  // a silent one takes, nobody knows.
+  // Targets are not caught up while the primary lacks writes of a former primary, or while the
+  // primary's contents are unknown because its store is unchecked or its node is unreachable.
   const Member* const here = locate().here;
   const bool is_known =
       here != nullptr ? here->health.health() != Health::unknown : check_serving().has_value();

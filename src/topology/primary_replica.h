@@ -15,27 +15,27 @@
 namespace godwit::topology {
 
 struct PrimaryReplicaOptions {
-  std::string first;  ///< the primary of a new group
+  std::string first;  ///< the initial primary of a new group
   ReadPreference read_preference = ReadPreference::primary;
   FailoverConfig failover = {};
-  /// Where each store has a node of its own: those of the others. They outlive the group.
+  /// The other nodes, if each store has its own node. They must outlive the group.
   std::vector<OtherNode*> nodes = {};
-  bool has_etcd = false;  ///< without it no node fails over by itself
+  bool has_etcd = false;  ///< required for automatic failover between nodes
 };
 
-/// One store takes the writes, the others follow it. Below, this is a MultiPrimary: every store
-/// could take writes, and this class leads all clients to one.
+/// The primary-replica topology: one store accepts writes and the others follow it. Built on a
+/// MultiPrimary, in which every store could accept writes; this class routes all clients to one.
 ///
-/// So another one can take its place at any moment. What the former one alone has stays there, and
-/// when it comes back it follows like any other: its writes of then are merged as those of several
-/// primaries are. No write is lost even where two act as primary; that they do not, and that reads
-/// are fresh, is the work of primary_lease.h and takeover.h.
+/// Any target can therefore be promoted at any time. Writes that only the former primary holds stay
+/// there. When it returns as a target, those writes are resolved like concurrent multi-primary
+/// writes. No write is lost even if two stores act as primary. primary_lease.h prevents that case,
+/// and takeover.h keeps reads fresh after a promotion.
 ///
-/// One node serves all stores, or each has its own. Any node takes any call, and forwards to the
-/// primary's what it cannot answer.
+/// Either one node serves all stores, or each store has its own node. Any node accepts any call,
+/// and forwards the call to the primary's node if it cannot serve it.
 class PrimaryReplica final : public ReplicaGroup {
  public:
-  /// `coordinator` outlives the group. Failure: its own; but etcd need not answer.
+  /// `coordinator` must outlive the group. Fails if a local coordinator does, but not if etcd does.
   [[nodiscard]] static Task<std::unique_ptr<PrimaryReplica>> open(
       const Context& context, Coordinator& coordinator, PrimaryReplicaOptions options,
       std::unique_ptr<MultiPrimary> stores);
@@ -66,28 +66,28 @@ class PrimaryReplica final : public ReplicaGroup {
   [[nodiscard]] Task<void> add_target(const Context& context, ReplicaStore store,
                                       const TargetRole& role);
   [[nodiscard]] Task<void> remove_target(const std::string& target);
-  /// Before a planned stop: if this node is the primary, another one takes over. An event tells if
-  /// none could until `context` ended.
+  /// Prepares a planned shutdown: if this node is the primary, switches over to another node. Emits
+  /// an event if no switchover succeeds before `context` ends.
   [[nodiscard]] asio::awaitable<void> hand_over(const Context& context);
 
-  /// All of its stores, for what does not depend on who is primary.
+  /// Returns the underlying stores, for operations that do not depend on the primary.
   [[nodiscard]] MultiPrimary& stores() { return *stores_; }
   [[nodiscard]] const std::string& primary() const { return role_.primary(); }
 
-  // What other nodes call (other_node.h).
+  // Calls from other nodes (other_node.h).
 
   [[nodiscard]] Heartbeat receive(const Heartbeat& heartbeat) { return lease_->receive(heartbeat); }
   [[nodiscard]] Result<void> learn(const GroupState& state) { return role_.learn(state); }
-  /// Makes a write at the primary; where that is lost meanwhile, at the next one.
+  /// Writes to the primary. If the primary fails during the call, retries at the next primary.
   [[nodiscard]] Task<Receipt> write(const Context& context, ClientWrite& write);
-  /// Asks the primary's catalog, and no store.
+  /// Returns the primary's record of `key` from its catalog, without contacting a store.
   [[nodiscard]] Task<NewestRecord> newest(const Context& context, const std::string& key);
-  /// Whether this node acknowledges writes of a store. Failure: unavailable for a lost primary.
+  /// Fails with unavailable if `store` is fenced, so that its writes are not acknowledged.
   [[nodiscard]] Result<void> check_writer(const std::string& store) const;
 
  private:
   class Pages;
-  /// Where the primary is: one of the two is set.
+  /// The location of the primary: a local member or another node. Exactly one field is set.
   struct Primary {
     Member* here = nullptr;
     OtherNode* there = nullptr;
@@ -148,18 +148,18 @@ class PrimaryReplica final : public ReplicaGroup {
   PrimaryReplicaOptions options_;
   std::unique_ptr<MultiPrimary> stores_;
   PrimaryRole role_;
-  std::unique_ptr<PrimaryLease> lease_;  ///< null: this node serves all stores
+  std::unique_ptr<PrimaryLease> lease_;  ///< null if this node serves all stores
   Takeover takeover_;
-  StoreCheck check_;    ///< of the primary; with several nodes of this node's store
-  GroupState watched_;  ///< `health_`, `is_lost_`, `hold_` and `refusal_` are of its primary
+  StoreCheck check_;  ///< checks the primary; with several nodes, this node's store
+  GroupState watched_;  ///< `health_`, `is_lost_`, `hold_` and `refusal_` describe its primary
   HealthTracker health_;
   bool is_lost_ = false;
-  std::optional<FailoverHold> hold_;  ///< why nobody takes the place of one that is lost
-  std::optional<Refusal> refusal_;    ///< of the last put
+  std::optional<FailoverHold> hold_;  ///< why a failed primary is not being replaced
+  std::optional<Refusal> refusal_;  ///< set if the last put was rejected
   std::uint64_t failovers_ = 0;
   Hedges hedges_;
-  std::size_t turn_ = 0;     ///< of reads by turns
-  std::size_t uploads_ = 0;  ///< writes under way here whose bodies still come in
+  std::size_t turn_ = 0;  ///< round-robin counter for reads
+  std::size_t uploads_ = 0;  ///< local writes whose bodies are still streaming in
   bool is_moving_ = false;
   HealthTracker etcd_health_;
   CancelSource stopped_;

@@ -14,7 +14,7 @@ void count(FailoverCount& failovers, WallTime now) {
   failovers.that_day += 1;
 }
 
-/// A total order: nodes without etcd may make two changes at once, and must agree on one.
+/// Orders states totally, so that nodes without etcd agree on the winner of concurrent changes.
 auto rank_of(const GroupState& state) {
   return std::tie(state.epoch, state.changes, state.failover_is_paused, state.primary, state.lease,
                   state.fenced, state.failovers.last);
@@ -36,7 +36,7 @@ Result<void> PrimaryRole::learn(const GroupState& heard) {
                     .with_hint("name it there, and move the primary before you take it out"));
   }
   const GroupState before = std::exchange(state_, heard);
-  // Two nodes without etcd have each made another store the primary.
+  // Two nodes without etcd promoted different stores. Start a new epoch for the winner.
   if (state_.epoch == before.epoch && state_.primary != before.primary) ++state_.epoch;
   if (state_.epoch != before.epoch || state_.lease != before.lease) since_ = world_.mono_now();
   if (options_.on_change) options_.on_change(state_);
@@ -64,7 +64,7 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
     if (next.state != state_) ++next.state.changes;
     auto swapped = co_await coordinator_.compare_and_swap(context, options_.group, next);
     if (swapped) co_return learn(next.state);
-    // Whether a change whose answer was lost has been made, the next read tells.
+    // If the response was lost, the next read shows whether the change was applied.
     const Error& error = swapped.error();
     const bool is_open =
         error.code() == Code::precondition_failed || error.outcome() == Outcome::unknown;

@@ -12,53 +12,52 @@
 
 namespace godwit::topology {
 
-/// Which store of a group is its primary, and the gate that writes go through: while another store
-/// takes over they wait.
+/// Tracks which store of a group is the primary, and blocks writes while the role changes.
 ///
-/// The state changes at the coordinator. Nodes also pass it on to one another, and the newest
-/// counts: so they learn of a move at once, need no common coordinator for that, and fill one again
-/// that has lost its data.
-/// Failure of all calls: the coordinator's. Concurrency: engine executor.
+/// The state is changed at the coordinator. Nodes also gossip the state, and the newest wins. They
+/// therefore learn of a new primary immediately, even without a shared coordinator, and can
+/// repopulate a coordinator that has lost its data.
+/// Errors of all calls: coordinator errors. Thread safety: engine executor only.
 class PrimaryRole {
  public:
   struct Options {
     std::string group;
-    std::string first;  ///< the primary of a new group
+    std::string first;  ///< the initial primary of a new group
     std::set<std::string> stores = {};
-    std::function<void(const GroupState&)> on_change = {};  ///< before anybody acts on it
+    std::function<void(const GroupState&)> on_change = {};  ///< runs before waiters are woken
   };
-  /// The epoch is 0 until `sync` or `learn`. `coordinator` outlives this.
+  /// The epoch is 0 until `sync` or `learn`. `coordinator` must outlive this object.
   PrimaryRole(World& world, Coordinator& coordinator, Options options);
   PrimaryRole(PrimaryRole&&) = delete;
 
   [[nodiscard]] const GroupState& state() const { return state_; }
   [[nodiscard]] const std::string& primary() const { return state_.primary; }
   [[nodiscard]] std::uint32_t epoch() const { return state_.epoch; }
-  /// When this node last learned of another primary or lease, or began.
+  /// Returns when this node last learned of a new primary or lease, or else when it started.
   [[nodiscard]] MonoTime since() const { return since_; }
 
-  /// One more that may become the primary.
+  /// Adds a store that may become the primary.
   void add_store(const std::string& store) { options_.stores.insert(store); }
 
-  /// Takes a state if it is newer. Failure: not_found for a primary that this node does not know.
+  /// Adopts `heard` if it is newer. Errors: not_found if its primary is not in this node's config.
   Result<void> learn(const GroupState& heard);
-  /// Afterwards this node and the coordinator both have the newer of their states.
+  /// Brings this node and the coordinator to the newer of their two states.
   [[nodiscard]] Task<void> sync(const Context& context);
-  /// The same, and applies `edit` to that state: again if another node changes it meanwhile.
-  /// Failure also: that of `edit`.
+  /// `change` syncs, and then applies `edit` to the state with compare-and-swap, retrying after a
+  /// concurrent change. Additional errors: the error of `edit`.
   using Edit = std::function<Result<void>(GroupState&)>;
   [[nodiscard]] Task<void> change(const Context& context, const Edit& edit);
-  /// Makes another store the primary, from the next epoch on. Failure also: precondition_failed
-  /// where the epoch or the lease is no longer that of `from`.
+  /// Makes `to` the primary in the next epoch.
+  /// Additional errors: precondition_failed if the epoch or the lease differs from that in `from`.
   [[nodiscard]] Task<void> move(const Context& context, GroupState from, const std::string& to,
                                 MoveKind kind);
 
-  /// Returns when something here has changed, at `wake`, or after `longest`. Failure: cancelled,
-  /// timed_out.
+  /// Waits until the state changes, `wake` is called, or `longest` has passed.
+  /// Errors: cancelled, timed_out.
   [[nodiscard]] Task<void> until_changed(const Context& context, Duration longest) const;
   void wake() { std::exchange(news_, CancelSource()).cancel(); }
 
-  /// A write that is under way here, until it is destroyed. None begins while `is_held`.
+  /// Counts a local write as in flight during its lifetime. Do not create one while `is_held`.
   class Write {
    public:
     explicit Write(PrimaryRole& role) : role_(role) { ++role.writes_; }
@@ -70,13 +69,13 @@ class PrimaryRole {
    private:
     PrimaryRole& role_;
   };
-  /// No write begins until `release_writes`; returns when none is under way. Failure: cancelled,
-  /// timed_out.
+  /// Blocks new writes until `release_writes`, and waits for the writes in flight.
+  /// Errors: cancelled, timed_out.
   [[nodiscard]] Task<void> hold_writes(const Context& context);
   void release_writes();
   [[nodiscard]] bool has_writes() const { return writes_ > 0; }
   [[nodiscard]] bool is_held() const { return is_held_; }
-  /// Cancelled by `give_up`, and by a failover: what was sent to the primary is not waited for.
+  /// Returns a token that `give_up` and failovers cancel, to abandon requests to the old primary.
   [[nodiscard]] const CancelToken& given_up() const { return given_up_.token(); }
   void give_up() { std::exchange(given_up_, CancelSource()).cancel(); }
 

@@ -5,11 +5,11 @@
 #include "base/timestamp.h"
 #include "topology/primary_replica.h"
 
-// When the primary moves by itself.
+// PrimaryReplica: failure detection and automatic failover.
 namespace godwit::topology {
 namespace {
 
-/// In each `check_interval`.
+/// Iterations of the watch loop per `check_interval`.
 constexpr int kTicks = 4;
 
 std::unexpected<Error> not_now(std::string why, Duration pause = Duration::zero()) {
@@ -22,18 +22,18 @@ std::unexpected<Error> not_now(std::string why, Duration pause = Duration::zero(
 
 }  // namespace
 
-/// The primary's own node watches its store; the others watch that node.
+/// Detects failures. The primary's node watches its store, and the other nodes watch that node.
 asio::awaitable<void> PrimaryReplica::watch(Context context) {
   while (context.check()) {
     const MonoTime next = world_.mono_now() + options_.failover.check_interval / kTicks;
     if (!is_moving_) note_move("from " + watched_.primary);
     Member* const here = locate().here;
-    if (role_.has_writes()) check_.note_use();  // one may hang, and no further one begins
+    if (role_.has_writes()) check_.note_use();  // a hung write may be the only sign of use
     check_.tick(context, here != nullptr ? *here : *stores_->members().front());
     note_health();
     if (options_.has_etcd) note_etcd();
     bool is_lost = here != nullptr ? check_.is_lost() : lease_->is_primary_lost();
-    // A disk that is full, or read-only, answers checks and takes no marker.
+    // A full or read-only disk passes the checks, but rejects the marker write.
     if (here != nullptr && refusal_ && here->health.health() == Health::unhealthy) is_lost = true;
     if (std::exchange(is_lost_, is_lost) != is_lost) {
       events().emit({.type = is_lost ? EventType::primary_unhealthy : EventType::primary_healthy,
@@ -47,7 +47,7 @@ asio::awaitable<void> PrimaryReplica::watch(Context context) {
   co_await check_.join();
 }
 
-/// A second daemon may reach only those: see `is_served`.
+/// Pings the targets, which may be the only stores that a second daemon reaches (`is_served`).
 asio::awaitable<void> PrimaryReplica::ping_targets(Context context) {
   while (context.check()) {
     const MonoTime next = world_.mono_now() + 2 * options_.failover.check_interval;
@@ -56,7 +56,7 @@ asio::awaitable<void> PrimaryReplica::ping_targets(Context context) {
   }
 }
 
-/// If the primary has moved, whichever node did that.
+/// If the primary has changed, on any node, resets the watch state and emits events.
 void PrimaryReplica::note_move(const std::string& story) {
   if (watched_.epoch == role_.epoch()) return;
   const GroupState before = std::exchange(watched_, role_.state());
@@ -65,7 +65,7 @@ void PrimaryReplica::note_move(const std::string& story) {
   refusal_.reset();
   hold_.reset();
   if (before.epoch == 0) return;
-  health_.note({});  // else it would not have been chosen
+  health_.note({});  // the new primary was healthy when it was chosen
   if (before.failovers != watched_.failovers) {
     ++failovers_;
     events().emit({.type = EventType::failover_triggered,
@@ -88,7 +88,7 @@ void PrimaryReplica::note_health() {
   if (well && other == nullptr) {
     if (!own) return;
     well = *own;
-    // It answers, but is not the store that it was, or takes no marker.
+    // The store responds, but may have been replaced or may reject the marker write.
     const HealthTracker& store = locate().here->health;
     if (well && store.health() == Health::unhealthy)
       well = fail(Code::unavailable, store.last_error());
@@ -97,7 +97,7 @@ void PrimaryReplica::note_health() {
         other->heard.is_serving ? "its store is not healthy" : "it has no lease";
     well = fail(Code::unavailable, why);
   }
-  // Nodes need a moment to meet.
+  // Ignore failures at first, because nodes need a moment to connect.
   const bool is_early =
       lease_ && world_.mono_now() < role_.since() + options_.failover.check_timeout;
   if (well || !is_early) health_.note(well);
@@ -112,13 +112,13 @@ void PrimaryReplica::note_etcd() {
                  .message = "none is possible while etcd fails: " + etcd_health_.last_error()});
 }
 
-/// It is wanted, and the limits leave room for one more. Failure: the reason why not.
+/// Checks that automatic failover is enabled and within its rate limits.
 Result<void> PrimaryReplica::may_fail_over() const {
   const FailoverConfig& config = options_.failover;
   if (!config.automatic) return not_now("automatic failover is off");
   if (role_.state().failover_is_paused) return not_now("an operator has paused failovers");
   if (lease_ && !options_.has_etcd) return not_now("the group has no etcd");
-  // The nodes of a new group are started one after the other.
+  // The nodes of a new group start one by one, so the primary may simply not be up yet.
   if (lease_ && role_.epoch() <= 1 && role_.state().lease == 0)
     return not_now("the group has not begun yet");
   const FailoverCount& count = role_.state().failovers;
@@ -130,7 +130,7 @@ Result<void> PrimaryReplica::may_fail_over() const {
     const Duration left = WallTime(today + std::chrono::days(1)) - now;
     return not_now("there were " + std::to_string(count.that_day) + " failovers today", left);
   }
-  // A clock that went back would hold it up for long.
+  // Ignore the cooldown if the clock went back, or it could block failover for a long time.
   if (now < count.last || now - count.last >= config.cooldown) return {};
   return not_now("the last failover was at " + timestamp(count.last),
                  count.last + config.cooldown - now);
@@ -144,7 +144,7 @@ asio::awaitable<void> PrimaryReplica::replace_lost(const Context& context) {
     const auto moved = co_await move_primary(context, options);
     if (moved || epoch != role_.epoch() || !context.check()) co_return;
     const Error& error = moved.error();
-    // See PrimaryLease::replace_primary.
+    // The lease may be about to expire. See PrimaryLease::replace_primary.
     if (error.code() == Code::precondition_failed && error.retry() == Retry::later) co_return;
     replaced = std::unexpected(error);
   }

@@ -8,10 +8,10 @@
 namespace godwit {
 namespace {
 
-/// Stores tell times in whole seconds.
+/// Stores report times in whole seconds.
 constexpr Duration kGrain = std::chrono::seconds(1);
 
-/// How far `told` lies outside of the time in which it must have been; 0 inside.
+/// Returns how far the reported time `told` lies outside [before, after], or 0 if it is inside.
 Duration offset_of(WallTime told, WallTime before, WallTime after) {
   if (told > after) return told - after;
   return told < before - kGrain ? told - before : Duration::zero();
@@ -37,7 +37,7 @@ std::string probe_key(World& world) {
   return std::string(kOwnKeys) + text;
 }
 
-/// What was perhaps written is removed, also when the time for that is over.
+/// Always deletes the test object, even if the put timed out.
 asio::awaitable<void> probe_store(const Context& context, Duration patience, Store& store,
                                   StoreProbe& probe) {
   const std::string key = probe_key(context.world());

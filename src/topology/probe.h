@@ -7,11 +7,11 @@
 
 namespace godwit {
 
-/// A key where every store takes objects of our own, for a look at how it behaves.
+/// Returns a random key under ".godwit/" for a test object.
 [[nodiscard]] std::string probe_key(World& world);
 
-/// Writes a small object of our own to a store, looks at it and removes it: whether we may, and
-/// what time it is there. Takes up to two `patience`. The arguments outlive it.
+/// Writes, HEADs and deletes a small test object, to check permissions and the store's clock. Takes
+/// up to twice `patience`. The arguments must outlive the call.
 [[nodiscard]] asio::awaitable<void> probe_store(const Context& context, Duration patience,
                                                 Store& store, StoreProbe& probe);
 

@@ -9,41 +9,41 @@
 #include "topology/events.h"
 #include "transfer/incoming.h"
 
-/// How the stores of a group work together. Each topology is one class behind one face.
+/// How the stores of a group work together. All topologies implement ReplicaGroup.
 namespace godwit::topology {
 
-/// An object, and which store has answered.
+/// The result of a read, with the name of the store that served it.
 struct Answer {
   GetResult object;
   Version version;
   std::string from;
 };
 
-/// A put or a removal on its way to the store that takes it.
+/// A client's put or delete, while it is being routed to a store.
 struct ClientWrite {
   const std::string& key;
-  transfer::BegunBody* body = nullptr;  ///< null: a removal
+  transfer::BegunBody* body = nullptr;  ///< null for a delete
   const WriteOptions& options;
-  /// What it replaces beside all that the store knows: what earlier tries may have left.
+  /// Versions to replace in addition to the store's own, such as those of earlier attempts.
   catalog::Clock replaced = {};
 
-  /// Its body is not held, and can be sent only once.
+  /// Returns true if the body is streamed rather than buffered, and so can be sent only once.
   [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }
 };
 
-/// Where clients put the parts of large bodies.
+/// The store to which clients upload the parts of multipart objects.
 struct Uploads {
   std::string store;
-  /// Lives as long as the group. An upload is completed by a `put` of transfer::Uploaded.
+  /// Valid for the lifetime of the group. To complete an upload, `put` a transfer::Uploaded.
   Multipart* multipart = nullptr;
 };
 
-/// Stores that hold the same objects.
+/// A set of stores that hold the same objects.
 ///
-/// `WriteOptions` and `ReadOptions` are those of ReplicatedStore; their time limits are the
-/// context's. Failure of all: as ReplicatedStore says; unsupported, with a hint, for options that
-/// only other topologies know.
-/// Concurrency: engine executor; any number of calls at once.
+/// `WriteOptions` and `ReadOptions` are as for ReplicatedStore, except that timeouts come from the
+/// context.
+/// Errors of all calls: as for ReplicatedStore; unsupported for options of other topologies.
+/// Thread safety: engine executor only; calls may run concurrently.
 class ReplicaGroup {
  public:
   virtual ~ReplicaGroup() = default;
@@ -57,24 +57,25 @@ class ReplicaGroup {
                                          const ReadOptions& options) = 0;
   [[nodiscard]] virtual Task<Head> head(const Context& context, const std::string& key,
                                         const ReadOptions& options) = 0;
-  /// Starts no I/O. Lives no longer than the group.
+  /// Creates a listing without performing I/O. The listing must not outlive the group.
   [[nodiscard]] virtual std::unique_ptr<Listing> list(const ListOptions& range,
                                                       const ReadOptions& options) = 0;
-  /// Those of `store`; "": of the one that takes writes now. Failure: not_found where that one
-  /// takes none any more, or not through this node; unsupported where it has no uploads in parts.
+  /// Returns the multipart uploads of `store`, or of the current writable store if `store` is
+  /// empty. Errors: not_found if the store no longer accepts writes through this node; unsupported
+  /// if it has no multipart uploads.
   [[nodiscard]] virtual Task<Uploads> uploads(const Context& context, const std::string& store) = 0;
 
-  /// But for what only ReplicatedStore knows.
+  /// Returns the status, except for the fields that ReplicatedStore adds.
   [[nodiscard]] virtual GroupStatus status() const = 0;
   [[nodiscard]] virtual ReplicationMetrics metrics() const = 0;
   [[nodiscard]] virtual Events& events() = 0;
-  /// Asks each store to take, show and remove an object.
+  /// Writes, HEADs and deletes a test object in each store.
   [[nodiscard]] virtual asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) = 0;
-  /// Ends what is in the background. What is not delivered goes on after the next opening.
+  /// Stops background work. Outstanding replication resumes at the next open.
   [[nodiscard]] virtual Task<void> close() = 0;
 };
 
-/// Of an upload that was begun at `store`.
+/// Returns the error for an upload that was started at `store`, which no longer accepts it.
 [[nodiscard]] inline std::unexpected<Error> upload_elsewhere(const std::string& store) {
   return fail(Error(Code::not_found, "the upload is at " + store + ", which takes no writes here")
                   .with_hint("begin it anew"));

@@ -13,7 +13,7 @@ EventType event_of(Health health) {
   return health == Health::degraded ? EventType::target_degraded : EventType::target_unhealthy;
 }
 
-/// Between events about removals: an expiry rule may go on for hours.
+/// Minimum interval between `removals_undone` events. A lifecycle rule can run for hours.
 constexpr Duration kBetweenRemovals = std::chrono::minutes(10);
 
 }  // namespace
@@ -61,7 +61,7 @@ void StatusWatch::look_at_held(const std::string& store, std::uint64_t held) {
                            "stores keep the rest: see `godwit review`"});
 }
 
-/// Reported when it rests: there may be thousands at once.
+/// Reports restored objects once their count stops growing, because there may be thousands.
 void StatusWatch::look_at_removals(const TargetStatus& store, WallTime now, Seen& seen) {
   const std::uint64_t put_back = store.counts.put_back;
   const bool grows = put_back != std::exchange(seen.put_back, put_back);

@@ -9,10 +9,10 @@
 
 namespace godwit::topology {
 
-/// Says when something passes a limit: once, until it has come down to half of that.
+/// A threshold with hysteresis: fires once, and again only after the value has dropped to half.
 class Alarm {
  public:
-  /// True when it is to be told now.
+  /// Returns true if the alarm fires for this sample.
   [[nodiscard]] bool rings(std::uint64_t value, std::uint64_t limit) {
     const bool over = value > limit;
     const bool rings = over && !raised_;
@@ -24,32 +24,31 @@ class Alarm {
   bool raised_ = false;
 };
 
-/// When an event says that a store is behind.
+/// The thresholds for the `lag_exceeded` and `queue_exceeded` events.
 struct StatusLimits {
   Duration lag{};
   std::uint64_t queue = 0;
 };
 
-/// Tells by events what changes in how the stores of a group are doing: who comes and goes, and who
-/// falls behind. It looks at what `status` shows, so both say the same, whether anybody writes or
-/// not.
-/// Concurrency: engine executor.
+/// Emits events when a store's health changes or the store falls behind. Works from the output of
+/// `status`, so events and status always agree, even in an idle group.
+/// Thread safety: engine executor only.
 class StatusWatch {
  public:
-  /// `events` outlives this.
+  /// `events` must outlive this object.
   explicit StatusWatch(Events& events) : events_(events) {}
-  /// To be called each second or so.
+  /// Emits events for the changes since the last call. Call about once per second.
   void look(const GroupStatus& status, const StatusLimits& limits);
-  /// The same with the removals by others that wait for a person at a store.
+  /// Like `look`, for the number of external deletes at `store` that await review.
   void look_at_held(const std::string& store, std::uint64_t held);
 
  private:
   struct Seen {
     Health health = Health::unknown;
-    WallTime away_since{};  ///< 1970: it is not away
+    WallTime away_since{};  ///< when the store became unhealthy; 1970 if it is not
     Alarm lag;
     Alarm queue;
-    std::uint64_t put_back = 0;  ///< at the last look
+    std::uint64_t put_back = 0;  ///< the value at the last `look`
     std::uint64_t reported_back = 0;
     WallTime reported_at{};
     bool has_held = false;

@@ -9,7 +9,7 @@ namespace {
 
 const std::string kCandidateKey = std::string(kOwnKeys) + "candidate";
 
-/// Removes its object again, if nobody else has.
+/// Writes the challenge object and waits for another process to delete it. Always cleans up.
 asio::awaitable<void> ask_if_served(const Context& context, Store& store, Duration patience,
                                     CancelSource& answered) {
   constexpr Duration kBetweenLooks = std::chrono::milliseconds(100);
@@ -54,7 +54,7 @@ Task<bool> is_served(const Context& context, const std::vector<Store*>& stores, 
 }
 
 void StoreCheck::tick(const Context& context, Member& store) {
-  // A disk that hangs keeps a thread for each check, whatever its timeout.
+  // On a hung disk, each check blocks a thread regardless of its timeout.
   constexpr std::size_t kMostAtOnce = 4;
   if (std::exchange(store_, &store) != &store) {
     answer_.reset();

@@ -10,33 +10,33 @@
 
 namespace godwit::topology {
 
-/// One request to a store: that it answers counts, and how soon. It also answers a process that
-/// asks `is_served`.
+/// Sends one HEAD request to check a store and measure its latency. Also responds to another
+/// process's `is_served` challenge.
 [[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
 
-/// Whether a living process pings one of these stores. Puts `.godwit/candidate` into each, which a
-/// ping removes, and waits for that so long. A store that fails tells nothing. Failure: cancelled,
-/// timed_out.
+/// Returns true if a running process pings any of `stores`. Writes `.godwit/candidate` to each
+/// store and waits up to `patience` for a ping to delete it. Stores that fail are ignored.
+/// Errors: cancelled, timed_out.
 [[nodiscard]] Task<bool> is_served(const Context& context, const std::vector<Store*>& stores,
                                    Duration patience);
 
-/// Finds out soon that a store is lost: when at least three checks in a row, over the whole
-/// detection window, had no answer. A check does not wait for the one before it, so a store that
-/// hangs is found as soon as one that refuses. A check that fails long after its timeout does not
-/// count: this process has stalled. Concurrency: engine executor. Await `join` before destroying
-/// it.
+/// A fast failure detector for one store. The store is declared down after at least three
+/// consecutive failed checks that span the detection window. Checks overlap, so a hung store is
+/// detected as quickly as one that refuses connections. A check that fails long after its timeout
+/// is ignored, because it indicates that this process stalled.
+/// Thread safety: engine executor only. Await `join` before destruction.
 class StoreCheck {
  public:
   StoreCheck(World& world, const FailoverConfig& config)
       : world_(world), config_(config), checks_(world.executor()) {}
 
-  /// Call it several times in each `check_interval`. It begins a check each time while the store is
-  /// in use or in doubt, else once in that interval. Another store than before starts anew.
+  /// Call several times per `check_interval`. Starts a check on every call while the store is in
+  /// use or failing, and otherwise once per interval. Passing a different store resets the state.
   void tick(const Context& context, Member& store);
   void note_use() { is_used_ = true; }
-  /// Of the last check; absent: none has ended yet.
+  /// Returns the result of the last check, or nullopt if none has finished.
   [[nodiscard]] const std::optional<Result<void>>& answer() const { return answer_; }
-  /// When the last check began that was answered.
+  /// Returns the start time of the last successful check.
   [[nodiscard]] MonoTime answered() const { return answered_; }
   [[nodiscard]] bool is_lost() const;
   [[nodiscard]] asio::awaitable<void> join() { return checks_.join(); }
@@ -51,7 +51,7 @@ class StoreCheck {
   std::optional<Result<void>> answer_;
   MonoTime answered_{};
   MonoTime first_failure_{};
-  int failures_ = 0;  ///< in a row
+  int failures_ = 0;  ///< consecutive
   TaskGroup checks_;
 };
 

@@ -1,4 +1,4 @@
-// A sync is a scan of each store, and a wait for the feed.
+// A sync scans each store and waits for the targets to apply the feed.
 #include <algorithm>
 #include <utility>
 
@@ -9,10 +9,10 @@ namespace {
 
 constexpr Duration kLookAtFeed = std::chrono::milliseconds(10);
 
-/// One target's part.
+/// The state of one target's sync.
 struct SyncPart {
   TargetSync report;
-  Member* target = nullptr;  ///< null: it cannot be synced
+  Member* target = nullptr;  ///< null if the target cannot be synced
   replica::Peer* source = nullptr;
   std::uint64_t copied_before = 0;
   Bytes bytes_before = 0;
@@ -25,7 +25,7 @@ std::uint64_t copied_to(const Member& target) {
 
 class Sync {
  public:
-  /// All arguments outlive this.
+  /// All arguments must outlive this object.
   Sync(const Context& context, MultiPrimary& stores, const ProgressSink& progress)
       : context_(context), stores_(stores), progress_(progress) {}
 
@@ -44,7 +44,7 @@ class Sync {
   }
 
   Task<SyncAllReport> run() {
-    // What others have written to the primary is imported once, for all targets.
+    // Import the primary's external writes once, for all targets.
     replica::Replica& home = *stores_.home().replica;
     Result<ScanReport> imported;
     if (!home.is_target()) imported = co_await home.scan(context_, ComparedBy::sync);
@@ -127,7 +127,7 @@ class Sync {
   const ProgressSink& progress_;
   const MonoTime begun_ = context_.world().mono_now();
   std::vector<SyncPart> parts_;
-  std::uint64_t total_ = 0;  ///< objects of the primary
+  std::uint64_t total_ = 0;  ///< number of objects at the primary
 };
 
 }  // namespace

@@ -11,7 +11,8 @@ constexpr Duration kBetweenQuestions = std::chrono::milliseconds(20);
 
 }  // namespace
 
-/// Each epoch begins anew. A store that is added meanwhile has acknowledged nothing.
+/// Returns the sources, which are reset in each new epoch. A store added during an epoch is not a
+/// source, because it has acknowledged nothing.
 std::deque<Takeover::Source>& Takeover::sources() {
   if (std::exchange(epoch_, role_.epoch()) == role_.epoch()) return sources_;
   const bool is_elsewhere = lease_ != nullptr && lease_->find(role_.primary()) != nullptr;
@@ -38,7 +39,7 @@ bool Takeover::is_asked(const Source& source) const {
 
 bool Takeover::is_done() {
   return std::ranges::none_of(sources(), [this](const Source& each) {
-    // A node that has never answered has told nothing either.
+    // A node that has never responded has delivered no feed entries either.
     return is_asked(each) || (counts(each) && each.peer->self().id != 0);
   });
 }
@@ -51,23 +52,24 @@ bool Takeover::is_rebuilding() {
   });
 }
 
-/// A catalog that was lost with `data_dir` knows nothing of a key until that has been compared.
+/// Reconciles `key` at a source whose catalog was lost, and so does not know the key yet.
 Task<void> Takeover::until_compared(const Context& context, const Member& primary,
                                     const Source& source, const std::string& key) const {
   const Member* const member = source.member;
   if (!counts(source) || member == nullptr) co_return Result<void>();
-  // All catalogs of this node are renewed before any store is known.
+  // All local catalogs are renewed before any store opens, so wait for the primary to open.
   GODWIT_CO_CHECK(co_await primary.replica->verifier().until_open(context));
   replica::Verifier& verifier = member->replica->verifier();
   if (!verifier.is_renewed() || member->health.health() != Health::unknown)
     co_return Result<void>();
   auto known = co_await member->replica->reconcile(context, key);
-  // A store that does not answer is left out.
+  // Skip a store that turned out to be unreachable.
   if (member->health.health() != Health::unknown) co_return Result<void>();
   co_return known;
 }
 
-/// Absent: it does not count; or it is silent, and its feed has told nothing new of the key.
+/// Returns the source's state of `key`. Returns nullopt if the source is not needed, or if it is
+/// unreachable and its feed has delivered no unapplied change of the key.
 Task<std::optional<catalog::Offer>> Takeover::ask(const Context& context, const Member& primary,
                                                   const Source& source,
                                                   const std::string& key) const {
@@ -94,7 +96,7 @@ Task<void> Takeover::fetch(const Context& context, const Member& primary, const 
     if (!known) continue;
     GODWIT_CO_TRY(const auto own,
                   co_await primary.replica->record_of(key, replica::Pending::left_out));
-    // A removal counts also where the primary has nothing: what it has removed may be on its way.
+    // Apply a delete even if the primary has no version: the deleted version may be in flight.
     const bool is_removal = known->position != 0 && known->record.versions.empty();
     if (!is_removal && !is_news(known->record, own)) continue;
     world_.mark("a new primary fetches a key ahead of the feed");
@@ -133,14 +135,14 @@ Task<void> Takeover::advance(const Context& context, Source& source) {
   replica::Peer& peer = *source.peer;
   const catalog::ReplicaId feed = peer.self().id;
   if (epoch_ != epoch || source.is_read || feed == 0) co_return Result<void>();
-  // Its feed tells what its store has only after the first look at that.
+  // A store's feed reflects the store's contents only after its first check.
   const Member* const member = source.member;
   const bool waits =
       member != nullptr && (member->health.health() == Health::unknown || member->is_removed);
   if (waits) co_return Result<void>();
   const Context patient = context.with_timeout(kSourceTimeout);
   if (source.feed != feed) {
-    // Until a node knows of this epoch, it may acknowledge writes of the former primary.
+    // Until a node learns of this epoch, it may still acknowledge writes of the former primary.
     const auto* const node = lease_ == nullptr ? nullptr : lease_->find(peer.name());
     if (node != nullptr && (node->failure || node->heard.state.epoch != epoch))
       co_return Result<void>();

@@ -9,42 +9,43 @@
 
 namespace godwit::topology {
 
-/// A store that begins as primary may lack writes that other stores have acknowledged. It does not
-/// wait for those: until it has read the feed of another store, it asks that one about each key
-/// that it reads or writes.
+/// Keeps a newly promoted primary consistent. The new primary may lack writes that other stores
+/// have acknowledged. Instead of waiting for them, it queries each other store for every key that
+/// it reads or writes, until it has caught up with that store's feed.
 ///
-///   t=0  S acknowledges `plan`, which F has and N has not. S is lost, and N becomes primary.
-///   t=1  A client reads `plan`. N asks F, copies it from there, and answers.
-///   t=2  N has read F's feed as far as it went at t=1. It asks F no more.
+///   t=0  S acknowledges `plan`, which F has and N lacks. S fails, and N becomes the primary.
+///   t=1  A client reads `plan`. N queries F, copies the object from F, and responds.
+///   t=2  N has applied F's feed up to its end at t=1, and stops querying F.
 ///
-/// The same holds after a restart, for the machine may have been restored from a snapshot. Of a
-/// node that is silent only what its feed has told counts; of a lost primary (GroupState::fenced)
-/// nothing. Failure of all calls: that of the others. Concurrency: engine executor.
+/// The same applies after a restart, because the machine may have been restored from a snapshot.
+/// For an unreachable node, only the feed entries already received are used. A fenced former
+/// primary (GroupState::fenced) is ignored.
+/// Errors of all calls: those of the queried stores. Thread safety: engine executor only.
 class Takeover {
  public:
-  /// `lease`: null where one node serves all stores. All of them outlive this.
+  /// `lease` is null if one node serves all stores. All arguments must outlive this object.
   Takeover(World& world, MultiPrimary& stores, PrimaryRole& role, const PrimaryLease* lease)
       : world_(world), stores_(stores), role_(role), lease_(lease) {}
 
-  /// Notes whose feeds the primary has read, until `context` ends.
+  /// Tracks which feeds the primary has caught up with, until `context` ends.
   [[nodiscard]] asio::awaitable<void> run(Context context);
-  /// Whether no other store may have what the primary lacks.
+  /// Returns true if no other store can have a write that the primary lacks.
   [[nodiscard]] bool is_done();
-  /// Whether the primary has yet to read a store of this node whose catalog was lost: then it may
-  /// lack any number of objects.
+  /// Returns true if the primary has not caught up with a local store whose catalog was lost. The
+  /// primary may then lack any number of objects.
   [[nodiscard]] bool is_rebuilding();
-  /// Before a read: brings the primary what the others have of the key.
+  /// Copies newer versions of `key` from the other stores to the primary. Call before a read.
   [[nodiscard]] Task<void> fetch(const Context& context, const Member& primary,
                                  const std::string& key);
-  /// Before a write: all that they know of the key, which the write replaces.
+  /// Returns the versions of `key` in the other stores, for the next write to replace.
   [[nodiscard]] Task<catalog::Clock> known_of(const Context& context, const Member& primary,
                                               const std::string& key);
 
  private:
   struct Source {
     replica::Peer* peer = nullptr;
-    const Member* member = nullptr;  ///< null for a store of another node
-    catalog::ReplicaId feed = 0;     ///< 0: it has not told where its feed ends
+    const Member* member = nullptr;  ///< null for a store on another node
+    catalog::ReplicaId feed = 0;  ///< the ID of the feed that `end` refers to; 0: not known yet
     catalog::FeedPosition end = 0;
     bool is_read = false;
   };
@@ -62,9 +63,9 @@ class Takeover {
   MultiPrimary& stores_;
   PrimaryRole& role_;
   const PrimaryLease* lease_;
-  std::optional<std::uint32_t> epoch_;  ///< of `sources_`
+  std::optional<std::uint32_t> epoch_;  ///< the epoch that `sources_` describes
   std::deque<Source>
-      sources_;  ///< one for each store that there ever was; they stay where they are
+      sources_;  ///< one per store ever seen; addresses are stable
 };
 
 }  // namespace godwit::topology

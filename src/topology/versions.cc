@@ -13,15 +13,15 @@
 namespace godwit::topology {
 namespace {
 
-/// Keys that are restored at once.
+/// Number of keys that are restored concurrently.
 constexpr std::size_t kRestorers = 8;
-/// Rows of the catalog that one call reads for each step that it may make.
+/// Maximum number of catalog rows that a call reads per allowed step.
 constexpr std::size_t kRowsPerStep = 100;
 
-/// Absent for a row that is none, or has expired.
+/// Returns the retained version in `row`, or nullopt if there is none or it has expired.
 std::optional<ObjectVersion> older_version(const catalog::Row& row) {
   auto name = replica::parse_version_key(row.key);
-  // Where several stores have kept it, the first one knew best when.
+  // If several stores retained the version, the earliest has the most accurate replacement time.
   const auto* const kept = chosen(ConflictPolicy::first_write_wins, row.entry.record.versions);
   if (!name || kept == nullptr) return std::nullopt;
   return ObjectVersion{.key = std::move(name->key),
@@ -51,8 +51,8 @@ Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTim
                "which keys had an object before " + timestamp(now - keep));
 }
 
-/// Until `peer` has read the feed of the home store, and that store has read the peer's. Only a
-/// peer can keep a version that others have overwritten in the home store.
+/// Waits until `peer` and the home store have read each other's feeds. If a version was overwritten
+/// externally in the home store, only a peer can have retained it.
 Task<void> until_exchanged(const Context& context, MultiPrimary& stores, replica::Peer& peer) {
   constexpr Duration kLook = std::chrono::milliseconds(5);
   const Member& home = stores.home();
@@ -67,10 +67,10 @@ Task<void> until_exchanged(const Context& context, MultiPrimary& stores, replica
   co_return Result<void>();
 }
 
-/// One call of `restore`.
+/// The state of one `restore` call.
 class Restore {
  public:
-  /// All arguments outlive this.
+  /// All arguments must outlive this object.
   Restore(const Context& context, ReplicaGroup& group, MultiPrimary& stores,
           const RestoreOptions& options)
       : context_(context),
@@ -92,12 +92,12 @@ class Restore {
   }
 
  private:
-  /// Of a prefix, in this order; the letter with which `next` begins. What is removed makes room
-  /// first: a directory may have a folder where it had a file.
+  /// The phases of a prefix restore, in order. The letter is the first character of `next`. Deletes
+  /// come first, because a file system may now have a directory where a file has to be restored.
   enum Phase : char {
-    kStore = 's',    ///< what others have changed in the store is imported
-    kKeys = 'k',     ///< the keys of today
-    kVersions = 'v'  ///< the older versions
+    kStore = 's',  ///< import external changes from the store
+    kKeys = 'k',  ///< examine the current keys
+    kVersions = 'v'  ///< examine the retained versions
   };
 
   Task<void> plan_key() {
@@ -122,10 +122,10 @@ class Restore {
                        .with_hint("`godwit versions` lists those that are kept"));
   }
 
-  /// Waits for each peer that is there, up to `health_check_timeout` in all.
+  /// Exchanges feeds with each reachable peer, for at most `health_check_timeout` in total.
   asio::awaitable<void> hear_from_others() {
     const Context patient = context_.with_timeout(stores_.options().health_check_timeout);
-    (void)co_await home_.entry_of(options_.key);  // until what was imported is in the feed
+    (void)co_await home_.entry_of(options_.key);  // waits until imports are in the feed
     const std::vector<replica::Peer*> peers = stores_.peers();
     for (replica::Peer* const peer : peers) {
       if (peer == &home_ || stores_.is_away(*peer)) continue;
@@ -133,7 +133,7 @@ class Restore {
     }
   }
 
-  /// `next` is the letter of a phase, and the last key or row that it has passed.
+  /// Plans the next steps of a prefix restore. `next` is a phase letter and the last key processed.
   Task<void> plan_prefix() {
     std::string& next = report_.next;
     next = options_.start_after.empty() ? std::string(1, kStore) : options_.start_after;
@@ -176,7 +176,7 @@ class Restore {
     co_return Result<void>();
   }
 
-  /// Plans for a key that has no older version of that time.
+  /// Plans the step for a current key that has no retained version from the restore time.
   Task<void> plan_current(const catalog::Row& row) {
     const catalog::Entry& entry = row.entry;
     const auto* const current = chosen(stores_.options().policy, entry.record.versions);
@@ -191,12 +191,12 @@ class Restore {
     co_return Result<void>();
   }
 
-  /// No version is known of that time. That does not prove that the key had none.
+  /// Plans for a key with no known version at the restore time, though it may have had one.
   void plan_unknown(const std::string& key, const catalog::Entry& entry) {
     const auto is_since = [this](catalog::FeedPosition position) {
       return HybridTime{position}.wall() > *options_.at;
     };
-    // By its position in the feed: the time of a file may be in the future.
+    // Use the feed position, because a file's modification time can be in the future.
     if (entry.record.versions.empty() || !is_since(entry.position)) return;
     if (!is_since(entry.exists_since)) {
       report_.steps.push_back({key, ObjectVersion{.key = key},
@@ -218,7 +218,7 @@ class Restore {
     co_return co_await plan_step(*wanted, all.front());
   }
 
-  /// None where the key is so already, as after a restore that was broken off.
+  /// Plans restoring `wanted`, unless the key has that content, as after an aborted restore.
   Task<void> plan_step(const ObjectVersion& wanted, const ObjectVersion& newest) {
     if (!wanted.replaced) co_return Result<void>();
     Result<bool> is_same = false;
@@ -228,7 +228,7 @@ class Restore {
   }
 
   Task<bool> equals_current(const ObjectVersion& version) {
-    // A target may lag.
+    // A target may lag, so its copy proves nothing.
     if (home_.is_target()) co_return false;
     const std::string name = replica::version_key(version.key, version.id);
     GODWIT_CO_TRY(const Head kept, co_await home_.head(context_, name));
@@ -240,7 +240,7 @@ class Restore {
     co_return co_await transfer::same_content(context_, home_.store(), kept.info, current.info);
   }
 
-  /// One step after the other, beside others that do the same.
+  /// One of several concurrent workers that execute the planned steps.
   asio::awaitable<void> carry_out() {
     while (begun_ < report_.steps.size()) {
       RestoreStep& step = report_.steps[begun_++];
@@ -257,7 +257,7 @@ class Restore {
       co_return Result<void>();
     }
     if (!step.version->replaced) {
-      // Others have removed it here, and the other stores have it still.
+      // The object was deleted externally here, and the other stores still hold it.
       GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(step.key));
       if (!entry.stored.is_removed()) co_return Result<void>();
       co_return co_await home_.fill_gap(context_, step.key, entry.stored.gap);
@@ -266,7 +266,7 @@ class Restore {
     const ReadOptions whole{.preference = ReadPreference::primary};
     GODWIT_CO_TRY(const Answer got, co_await group_.get(context_, kept, whole));
     how.metadata = got.object.info.metadata;
-    // S3 clients check what they read by an ETag that is an MD5.
+    // Keep an MD5 ETag, because S3 clients use it to verify downloads.
     const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
     const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};
     GODWIT_CO_CHECK(co_await group_.put(context_, step.key, body, how));
@@ -279,8 +279,8 @@ class Restore {
   replica::Replica& home_;
   const RestoreOptions& options_;
   RestoreReport report_;
-  std::size_t rows_ = 0;   ///< that this call has read
-  std::size_t begun_ = 0;  ///< of the steps
+  std::size_t rows_ = 0;  ///< catalog rows read by this call
+  std::size_t begun_ = 0;  ///< steps started
 };
 
 }  // namespace
@@ -304,7 +304,7 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Multi
   }
   if (const auto* const current = chosen(stores.options().policy, now.record.versions)) {
     const std::string id = replica::version_id(*current);
-    // It was kept for a write that failed.
+    // The current version may have been retained for a write that then failed.
     std::erase_if(all, [&id](const ObjectVersion& each) { return each.id == id; });
     all.push_back({key, id, now.stored.size, current->time.wall(), std::nullopt});
   }
@@ -312,7 +312,7 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Multi
   co_return all;
 }
 
-/// By when versions were replaced: the time of what others have written is theirs to choose.
+/// Orders versions by replacement time, because external writers choose their own write times.
 const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, WallTime time) {
   const auto order = [](const ObjectVersion& each) {
     return std::pair(each.replaced.value_or(WallTime::max()), std::string_view(each.id));

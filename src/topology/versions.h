@@ -6,17 +6,17 @@
 #include "godwit/versions.h"
 #include "topology/multi_primary.h"
 
-/// Finds the older versions that replicas keep (replica/version_key.h), and brings them back. See
-/// ReplicatedStore::versions and `restore`. Concurrency: engine executor.
+/// Lists and restores retained versions (replica/version_key.h). See ReplicatedStore::versions and
+/// `restore`. Thread safety: engine executor only.
 namespace godwit::topology {
 
 [[nodiscard]] Task<std::vector<ObjectVersion>> versions_of(const Context& context,
                                                            const MultiPrimary& stores,
                                                            const std::string& key);
-/// Of all versions of one key, the one that it had at `time`; null: it had no object. Pure.
+/// Returns the one of a key's `versions` that was current at `time`, or null if none was. Pure.
 [[nodiscard]] const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions,
                                               WallTime time);
-/// `group`: takes the writes; it stands on `stores`.
+/// Restores keys by writing through `group`, which must be built on `stores`.
 [[nodiscard]] Task<RestoreReport> restore(const Context& context, ReplicaGroup& group,
                                           MultiPrimary& stores, const RestoreOptions& options);
 

@@ -5,9 +5,9 @@
 namespace godwit::topology {
 namespace {
 
-/// While a store is out of reach.
+/// Retry delay while a store is unreachable.
 constexpr Duration kPause = std::chrono::seconds(1);
-/// Failures in a row, after which it is taken for that.
+/// Number of consecutive failures after which the store is assumed to be unreachable.
 constexpr std::size_t kMostMisses = 64;
 
 }  // namespace
@@ -17,7 +17,7 @@ void Window::add(catalog::Offer offer) {
   add(since, std::move(offer));
 }
 
-/// `since`: the position of the oldest change of the key that is not applied.
+/// `since` is the position of the key's oldest unapplied change.
 void Window::add(catalog::FeedPosition since, catalog::Offer offer) {
   const auto [known, is_new] = positions_.try_emplace(offer.key, since);
   const auto item = items_.try_emplace(known->second).first;
@@ -60,13 +60,13 @@ void Window::end(const Turn& turn) {
   catalog::Offer offer = std::move(item->second.offer);
   items_.erase(item);
   positions_.erase(known);
-  // The key was written again meanwhile, perhaps more than once: that is missing since the first.
+  // The key changed again during the attempt. Queue it at the position of the first such change.
   if (next != 0) add(next, std::move(offer));
 }
 
 void Window::fail(const Turn& turn, const Error& error, Fault fault, MonoTime now) {
   --lane_of(turn.offer).active;
-  // Where nothing gets through it is the store that is out of reach, not a key.
+  // If every key fails, the store is unreachable, so pause the whole window.
   if (fault != Fault::of_key && ++misses_ >= kMostMisses) pause_until_ = now + kPause;
   const auto known = positions_.find(turn.offer.key);
   if (known == positions_.end()) return;
@@ -97,7 +97,7 @@ Duration Window::pause_after(const Item& item, Fault fault) const {
   const Duration pause =
       std::min(limits_.retry_delay * (1U << std::min(counted - 1, kMostDoublings)),
                limits_.longest_retry_delay);
-  // Up to a quarter less, so that keys which failed together do not come back together.
+  // Subtract up to 25% as jitter, so that keys that failed together do not retry together.
   return pause - pause / 64 * static_cast<int>(std::hash<std::string>()(item.offer.key) % 16);
 }
 

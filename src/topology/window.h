@@ -14,7 +14,7 @@
 
 namespace godwit::topology {
 
-/// How a store is given what it lacks: see ReplicaTarget.
+/// Concurrency and retry limits for copies to a store. See ReplicaTarget.
 struct CopyLimits {
   std::size_t workers = 64;
   std::uint32_t attempts = 8;
@@ -22,56 +22,56 @@ struct CopyLimits {
   Duration longest_retry_delay = std::chrono::minutes(1);
 };
 
-/// Why a key was not applied.
+/// Why applying a key failed, which determines how it is retried.
 enum class Fault : std::uint8_t {
-  of_store,  ///< a store is out of reach, busy or full: the key is tried again after a second
-  of_key,  ///< the stores answer: it is tried less and less often, and is a dead letter in the end
-  lasting  ///< it will not pass by itself: a dead letter at once
+  of_store,  ///< a store is unreachable, throttling or full: retry after one second
+  of_key,  ///< the stores respond: retry with backoff, and eventually make a dead letter
+  lasting  ///< a permanent error: make a dead letter immediately
 };
 
-/// The keys of a peer's feed that were read and are not applied yet: they wait, are under way, or
-/// have failed and are tried again.
+/// The work queue of a Follower: the keys that were read from a peer's feed and are queued, in
+/// flight, or waiting for a retry.
 ///
-/// The feed is read on meanwhile, so that one key holds up no other. Large objects have few places
-/// among those that are under way: all others overtake them.
-/// Concurrency: one executor. No call waits.
+/// The follower keeps reading the feed, so one slow key does not block others. Only a few large
+/// objects are copied concurrently, and small objects overtake them.
+/// Thread safety: use from a single executor. No call blocks.
 class Window {
  public:
-  /// Keys in all; then the feed is read no further.
+  /// Maximum number of keys. The follower stops reading the feed when the window is full.
   static constexpr std::size_t kMost = 10'000;
-  /// Large ones that are applied at once.
+  /// Maximum number of large objects in flight.
   static constexpr std::size_t kMostLarge = 16;
 
-  /// Objects of more than `large` bytes are large. `limits` outlives this, and may change.
+  /// Objects of more than `large` bytes count as large. `limits` must outlive this, and may change.
   Window(Bytes large, const CopyLimits& limits) : large_from_(large), limits_(limits) {}
 
-  /// The feed is to be read on: there is room, and nothing small waits for its turn.
+  /// Returns true if the window has room and no small object is ready to start.
   [[nodiscard]] bool wants_more(MonoTime now) const {
     return items_.size() < kMost && !small_.is_due(now);
   }
-  /// A row of the feed. Of a key that is here already only the newer row counts from now on.
+  /// Adds a feed row. If the key is already in the window, the new row replaces the old one.
   void add(catalog::Offer offer);
-  /// A key that is to be applied now.
+  /// One attempt to apply a key.
   struct Turn {
     catalog::Offer offer;
-    bool has_failed = false;  ///< an earlier try has: the peer may know more of it since
+    bool has_failed = false;  ///< this is a retry, so the peer may have a newer version by now
   };
   [[nodiscard]] bool may_begin(MonoTime now) const { return next_lane(now) != nullptr; }
-  /// The one whose row is the oldest; nothing where none may begin. Each turn is followed by `end`
-  /// or `fail`, also after `clear`.
+  /// Starts an attempt for the oldest key that is due, or returns nullopt if none may start. Every
+  /// attempt must be finished with `end` or `fail`, even after `clear`.
   [[nodiscard]] std::optional<Turn> begin(MonoTime now);
   void end(const Turn& turn);
-  /// It is tried again, also as a dead letter.
+  /// Records a failed attempt and schedules a retry. Dead letters are retried too.
   void fail(const Turn& turn, const Error& error, Fault fault, MonoTime now);
-  /// Its next try is now, and it is no dead letter until that has failed.
+  /// Makes `key` due immediately, and clears its dead-letter state until it fails again.
   void retry(const std::string& key);
   void clear();
 
-  /// A key whose last try has failed.
+  /// The failure state of a key whose last attempt failed.
   struct Failure {
     Error error;
     std::uint32_t tries = 0;
-    std::uint32_t counted = 0;  ///< of those, the ones that were not for Fault::of_store
+    std::uint32_t counted = 0;  ///< attempts other than Fault::of_store
     std::optional<MonoTime> dead_since = {};
   };
   struct DeadLetter {
@@ -79,16 +79,16 @@ class Window {
     const Failure& failure;
     MonoTime next_try;
   };
-  /// Valid until the next call that changes anything.
+  /// Returns the dead letters. The references are valid until the window is next modified.
   [[nodiscard]] std::vector<DeadLetter> dead_letters() const;
   [[nodiscard]] std::size_t dead() const { return dead_; }
-  /// Null where it has not failed.
+  /// Returns the failure state of `key`, or null if it has not failed.
   [[nodiscard]] const Failure* failure_of(const std::string& key) const;
-  /// Whether all changes up to there are applied, or dead letters.
+  /// Returns true if every change up to `end` is applied or is a dead letter.
   [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
   [[nodiscard]] std::size_t active() const { return small_.active + large_.active; }
 
-  /// The newest row of a key; null where it has none here.
+  /// Returns the newest feed row of `key`, or null if the key is not in the window.
   [[nodiscard]] const catalog::Offer* find(const std::string& key) const {
     const auto found = positions_.find(key);
     return found == positions_.end() ? nullptr : &items_.at(found->second).offer;
@@ -96,7 +96,7 @@ class Window {
   [[nodiscard]] std::size_t size() const { return items_.size(); }
   [[nodiscard]] bool empty() const { return items_.empty(); }
   [[nodiscard]] bool has_failures() const { return failing_ > 0; }
-  /// The position of the oldest change that is not applied.
+  /// Returns the position of the oldest unapplied change.
   [[nodiscard]] std::optional<catalog::FeedPosition> oldest() const;
 
  private:
@@ -104,7 +104,7 @@ class Window {
     catalog::Offer offer;
     std::unique_ptr<Failure> failure;
     bool is_active = false;
-    /// Of the first change since it became active; 0: there is none.
+    /// The position of the first change that arrived during the current attempt; 0 if none did.
     catalog::FeedPosition next = 0;
     MonoTime due = {};
   };
@@ -128,13 +128,13 @@ class Window {
 
   const Bytes large_from_;
   const CopyLimits& limits_;
-  Items items_;  ///< by the oldest change of the key that is not applied
-  std::unordered_map<std::string, catalog::FeedPosition> positions_;  ///< of each key in `items_`
+  Items items_;  ///< keyed by the position of the key's oldest unapplied change
+  std::unordered_map<std::string, catalog::FeedPosition> positions_;  ///< index into `items_`
   Lane small_;
   Lane large_;
-  std::size_t failing_ = 0;  ///< keys whose last try has failed
-  std::size_t dead_ = 0;     ///< of those
-  std::size_t misses_ = 0;   ///< failures since something was applied
+  std::size_t failing_ = 0;  ///< keys whose last attempt failed
+  std::size_t dead_ = 0;  ///< how many of those keys are dead letters
+  std::size_t misses_ = 0;  ///< failures since the last success
   MonoTime pause_until_{};
 };
 

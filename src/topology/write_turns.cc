@@ -3,7 +3,7 @@
 namespace godwit::topology {
 namespace {
 
-/// How often a write that is to be alone looks whether it is.
+/// Interval at which an exclusive writer polls for the shared holders to finish.
 constexpr Duration kLook = std::chrono::milliseconds(1);
 
 }  // namespace

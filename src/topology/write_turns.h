@@ -9,13 +9,14 @@
 
 namespace godwit::topology {
 
-/// The order of writes of one key in all stores of this node: one that has a condition is alone
-/// from the check to its end, all others go on side by side. Concurrency: engine executor.
+/// A per-key shared/exclusive lock across all stores of this node. A conditional write holds it
+/// exclusively from its check to its end. Other writes share it.
+/// Thread safety: engine executor only.
 class WriteTurns {
  public:
   explicit WriteTurns(World& world) : alone_(world) {}
 
-  /// Held until it is destroyed, which must be before the turns are.
+  /// A held lock, released on destruction. Must not outlive the WriteTurns.
   class Turn {
    public:
     Turn(WriteTurns& turns, std::string key) : turns_(&turns), key_(std::move(key)) {}
@@ -34,14 +35,14 @@ class WriteTurns {
     std::optional<KeyLocks::Held> alone_;
   };
 
-  /// Waits for one that is alone. Failure of both: cancelled, timed_out.
+  /// Acquires the key's lock in shared mode. Errors: cancelled, timed_out.
   [[nodiscard]] Task<Turn> beside_others(const Context& context, const std::string& key);
-  /// Waits for all others.
+  /// Acquires the key's lock in exclusive mode. Errors: cancelled, timed_out.
   [[nodiscard]] Task<Turn> alone(const Context& context, const std::string& key);
 
  private:
   KeyLocks alone_;
-  std::unordered_map<std::string, std::size_t> others_;  ///< how many write a key side by side
+  std::unordered_map<std::string, std::size_t> others_;  ///< number of shared holders per key
 };
 
 }  // namespace godwit::topology
