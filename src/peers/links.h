@@ -8,31 +8,31 @@
 
 namespace godwit::peers {
 
-/// All that ties the replicas of this node to those of others. Concurrency: engine executor.
+/// Owns this node's peer clients and peer server. Thread safety: engine executor only.
 class Links {
  public:
-  /// `own`: of this node, but for `process`, which is drawn here.
+  /// `own` describes this node. Its `process` field is replaced by a random ID.
   Links(World& world, const Transports& transports, NodeInfo own,
         std::vector<RemoteOptions> remote);
   Links(Links&&) = delete;
   ~Links();
 
-  /// The replicas of other nodes. They live as long as this.
+  /// Returns the replicas on other nodes, which are valid for the lifetime of this object.
   [[nodiscard]] std::vector<replica::RemoteReplica*> peers() const;
-  /// Their nodes, for a group with a primary. The same.
+  /// Returns the other nodes of a primary-replica group, with the same lifetime.
   [[nodiscard]] std::vector<topology::OtherNode*> nodes() const;
-  /// What a server that lets other nodes follow this one knows of both.
+  /// Returns the information about this node and its peers that a PeerServer needs.
   [[nodiscard]] KnownNodes known_nodes() const;
-  /// Lets other nodes follow these replicas, until `stop`. Failure: as PeerServer::start.
+  /// Starts serving the local replicas to other nodes. Errors: as for PeerServer::start.
   [[nodiscard]] Result<void> listen(PeerServerOptions options, const Served& served);
-  /// Shows this token to other nodes and asks them for it, and reads this node's certificate anew.
-  /// Failure: as PeerServer::renew.
+  /// Sends and requires `token` from now on, and reloads this node's certificate.
+  /// Errors: as for PeerServer::renew.
   [[nodiscard]] Result<void> renew(const http::TlsOptions& own, const std::string& token);
   /// See PeerServer::drain.
   [[nodiscard]] asio::awaitable<void> drain(const Context& context) const;
-  /// Before the replicas are closed.
+  /// Stops the server. Call before closing the replicas.
   [[nodiscard]] asio::awaitable<void> stop_listening();
-  /// Once nobody uses `peers` any more.
+  /// Stops the clients. Call once nothing uses `peers` any more.
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:

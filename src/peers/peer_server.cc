@@ -9,11 +9,11 @@
 namespace godwit::peers {
 namespace {
 
-/// A follower that knows all is answered after so long at the latest.
+/// Maximum duration of a `self` long poll.
 constexpr Duration kWait = std::chrono::seconds(15);
-/// How often is looked meanwhile for news that is not of the catalog, such as the store's health.
+/// How often a long poll checks for changes outside the catalog, such as the store's health.
 constexpr Duration kLook = std::chrono::milliseconds(250);
-/// Each other node may have hundreds of copies, acks and forwarded calls under way.
+/// Each other node may have hundreds of copies, acks and forwarded calls in flight.
 constexpr std::size_t kMostConnections = 4096;
 
 Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& store,
@@ -26,7 +26,7 @@ Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& s
   co_return co_await send_object(exchange, head, got, options);
 }
 
-/// One page of the store as it stands.
+/// Returns one page of the store's own listing, without consulting the catalog.
 Task<std::vector<ListEntry>> list_page(const Context& context, replica::Replica& replica,
                                        const std::string& arguments) {
   GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments));
@@ -100,7 +100,8 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (!sent && !exchange.answered()) co_await http::refuse_call(exchange, sent.error());
 }
 
-/// Whoever follows a replica is recognized, and whoever is to be counted on must be.
+/// Verifies the calling process. A follower's poll fails only for a proven duplicate, but calls
+/// that affect correctness require a successful check.
 Task<void> PeerServer::recognize(const Context& context, const http::RequestHead& head,
                                  const std::string& call) const {
   const bool is_counted_on = call == "take" || call == "read" || call == "primary/heartbeat";
@@ -111,13 +112,13 @@ Task<void> PeerServer::recognize(const Context& context, const http::RequestHead
   const auto caller = std::ranges::find(others, from.substr(0, space), &RemotePeer::name);
   if (space == std::string::npos) co_return Result<void>();
   if (caller == others.end()) {
-    // Nobody would wait for it, and it could make itself the primary.
+    // With a primary, reject an unknown node: no node waits for it, and it could promote itself.
     if (served_.with_primary == nullptr) co_return Result<void>();
     co_return fail(
         Error(Code::invalid_argument, "its config does not name '" + from.substr(0, space) + "'")
             .with_hint("add it to `targets` on all nodes, and restart them"));
   }
-  // A node with other settings is to learn so by `self`, and to change nothing here.
+  // A node with different settings must change nothing here. It learns of the mismatch from `self`.
   const auto& refusal = (*caller)->refusal();
   if (is_counted_on && refusal && refusal->code() == Code::invalid_argument) {
     co_return fail(Code::unavailable, "the nodes have other settings");
@@ -164,7 +165,8 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
     catalog::Offer known;
     GODWIT_CO_CHECK(decode_into(arguments, from, known));
     GODWIT_CO_CHECK(co_await served_.stores.take(context, replica.name(), from, known));
-    // Last: what this node has when it learns of a failover, the next primary gets.
+    // Check after applying: the next primary gets every write that this node had when it learned of
+    // the failover.
     co_return served_.with_primary != nullptr ? packed(served_.with_primary->check_writer(from))
                                               : "";
   }
@@ -184,7 +186,7 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
   co_return "";
 }
 
-/// Once the replica has more to tell than is known already.
+/// Long poll: waits until the replica's state differs from the caller's, or until kWait has passed.
 Task<Known> PeerServer::wait_for_news(const Context& context, replica::Replica& replica,
                                       const std::string& arguments) const {
   GODWIT_CO_TRY(const Known known, decode_known(arguments));

@@ -11,33 +11,33 @@
 
 namespace godwit::peers {
 
-/// This node, and the others of its group.
+/// This node and the other nodes of its group.
 struct KnownNodes {
   NodeInfo own;
-  std::vector<RemotePeer*> others = {};  ///< they outlive the server
+  std::vector<RemotePeer*> others = {};  ///< must outlive the server
 };
 
-/// What this node serves. It outlives the server.
+/// The group that a PeerServer serves. Must outlive the server.
 struct Served {
   topology::MultiPrimary& stores;
-  topology::PrimaryReplica* with_primary = nullptr;  ///< of those, if they have one
+  topology::PrimaryReplica* with_primary = nullptr;  ///< built on `stores`; null without a primary
 };
 
 struct PeerServerOptions {
   http::ServerOptions http;
-  std::string token;  ///< that other nodes must show, as of http::is_token; "": none
+  std::string token;  ///< required from other nodes (see http::is_token); empty: none
   KnownNodes known = {};
 };
 
-/// Lets other nodes follow the replicas of this one, and read their objects: see wire.h. Of two
-/// processes that call themselves alike, as a cloned machine and its original do, it refuses the
-/// one that does not answer where the config says that this node is. Concurrency: engine executor.
-/// Await `stop` before destroying it, or the replicas.
+/// Serves this node's replicas and their objects to other nodes; see wire.h. If two processes claim
+/// the same node name, as a cloned machine and its original do, the server rejects the process that
+/// is not at that node's configured URL.
+/// Thread safety: engine executor only. Await `stop` before destroying the server or the replicas.
 class PeerServer {
  public:
-  /// Answers what is handed to it; `start` makes one that listens.
+  /// Creates a server that only handles requests passed to `answer`. Use `start` to listen.
   PeerServer(World& world, PeerServerOptions options, const Served& served);
-  /// Listens from when this returns. Failure: as http::listen.
+  /// Creates a server that is listening on return. Errors: as for http::listen.
   [[nodiscard]] static Result<std::unique_ptr<PeerServer>> start(World& world,
                                                                  PeerServerOptions options,
                                                                  const Served& served);
@@ -45,11 +45,11 @@ class PeerServer {
   ~PeerServer() = default;
 
   [[nodiscard]] http::Endpoint endpoint() const { return server_->endpoint(); }
-  /// Asks for this token from now on, and reads the certificate anew, if there is one.
-  /// Failure: as http::Server::renew_certificate; then nothing has changed.
+  /// Requires `token` from now on, and reloads the certificate, if any.
+  /// Errors: as for http::Server::renew_certificate. Nothing changes on error.
   [[nodiscard]] Result<void> renew(const http::TlsOptions& own, std::string token);
   [[nodiscard]] asio::awaitable<void> answer(http::Exchange& exchange);
-  /// Returns when no call that another node has forwarded is under way, or `context` has ended.
+  /// Waits until no forwarded call is in flight, or until `context` ends.
   [[nodiscard]] asio::awaitable<void> drain(const Context& context) const;
   [[nodiscard]] asio::awaitable<void> stop();
 
@@ -66,7 +66,7 @@ class PeerServer {
   World& world_;
   PeerServerOptions options_;
   Served served_;
-  std::size_t forwarded_ = 0;  ///< calls of clients that are under way
+  std::size_t forwarded_ = 0;  ///< forwarded calls in flight
   std::unique_ptr<http::Server> server_;
 };
 

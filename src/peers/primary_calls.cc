@@ -13,7 +13,7 @@ namespace {
 
 using topology::PrimaryReplica;
 
-/// The bytes of a forwarded put.
+/// The request body of a forwarded put.
 struct ForwardedBody final : Body {
   explicit ForwardedBody(http::Exchange& from)
       : exchange(from), is_reading(from.body_size() != 0U) {}
@@ -31,7 +31,7 @@ struct ForwardedBody final : Body {
   Bytes so_far = 0;
 };
 
-/// Of 10,000 parts.
+/// Maximum size of a packed Uploaded, enough for 10,000 parts.
 constexpr Bytes kLongestUploaded = 2 * kMiB;
 
 Task<Receipt> write_forwarded(const Context& context, PrimaryReplica& group,
@@ -119,7 +119,7 @@ Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, Pr
 asio::awaitable<void> answer_primary_call(const Context& context, http::Exchange& exchange,
                                           PrimaryReplica& group, const std::string& call) {
   if (call == "heartbeat") {
-    constexpr bool kIsReading = true;  // and answers at once then
+    constexpr bool kIsReading = true;  // the response follows the read immediately
     auto work = answer_heartbeat(exchange, group);
     co_return co_await http::answer_call(context.world(), exchange, std::move(work), &kIsReading);
   }

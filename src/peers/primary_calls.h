@@ -7,7 +7,7 @@
 
 namespace godwit::peers {
 
-/// Answers what a RemoteNode asks: `call` is a name of wire.h, without "primary/".
+/// Handles a request from a RemoteNode. `call` is a name from wire.h without the "primary/" prefix.
 [[nodiscard]] asio::awaitable<void> answer_primary_call(const Context& context,
                                                         http::Exchange& exchange,
                                                         topology::PrimaryReplica& group,

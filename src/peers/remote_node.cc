@@ -8,7 +8,7 @@
 namespace godwit::peers {
 namespace {
 
-/// The primary gives up a little earlier than the caller, so that its word on the outcome arrives.
+/// Packs `call` with a shortened timeout, so that the primary's response arrives in time.
 std::string with_timeout(const Context& context, Forwarded call) {
   constexpr Duration kWayBack = std::chrono::milliseconds(500);
   if (context.deadline() != kNoDeadline) {
@@ -18,7 +18,7 @@ std::string with_timeout(const Context& context, Forwarded call) {
   return pack(call);
 }
 
-/// Yields the packed WriteResult.
+/// Sends a put, delete or upload completion, and returns the packed WriteResult.
 Task<std::string> send_write(const Context& context, const http::Caller& node, Forwarded call,
                              transfer::BegunBody* body) {
   std::string name = body == nullptr ? "remove" : "put";
@@ -46,7 +46,7 @@ Task<std::string> send_write(const Context& context, const http::Caller& node, F
 
 RemoteNode::RemoteNode(const Transports& transports, const RemoteOptions& options, RemotePeer& peer)
     : peer_(peer),
-      // No heartbeat waits for a connection behind copies.
+      // Use a separate lane, so that heartbeats never queue behind copies.
       heartbeats_(transports.nodes, options.node, options.calls() + "primary/", http::Lane::second),
       calls_(transports.forwarded, options.node, options.calls() + "primary/"),
       uploads_(make_remote_uploads(calls_, options.name)) {}

@@ -9,18 +9,18 @@
 
 namespace godwit::peers {
 
-/// How other nodes are reached. Both outlive who uses them.
+/// The HTTP transports to other nodes. Both must outlive their users.
 struct Transports {
-  http::Transport& nodes;  ///< gives up on a node that is silent for some seconds
-  /// For calls of clients. They may take long, and must leave connections for the acks that they
-  /// wait for.
+  http::Transport& nodes;  ///< for replication; times out after a few idle seconds
+  /// For forwarded client calls. These can take long, and must not use up the connections for the
+  /// acknowledgements that they wait for.
   http::Transport& forwarded;
 };
 
-/// Another node of a group with a primary, over HTTP: see wire.h.
+/// The HTTP client for another node of a primary-replica group; see wire.h.
 class RemoteNode final : public topology::OtherNode {
  public:
-  /// `peer`, the replica there, outlives this.
+  /// `peer`, the replica on that node, must outlive this object.
   RemoteNode(const Transports& transports, const RemoteOptions& options, RemotePeer& peer);
   RemoteNode(RemoteNode&&) = delete;
 

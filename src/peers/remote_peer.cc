@@ -5,11 +5,11 @@
 namespace godwit::peers {
 namespace {
 
-/// After a call that was not answered.
+/// Delay after a failed poll.
 constexpr Duration kPause = std::chrono::seconds(1);
-/// To say who it is.
+/// Timeout of the `who` call.
 constexpr Duration kPatience = std::chrono::seconds(2);
-/// For so long it counts that a second process was met, which calls each second while it runs.
+/// How long a duplicate process stays reported. A running duplicate calls every second.
 constexpr Duration kDuplicated = std::chrono::seconds(30);
 
 }  // namespace
@@ -26,7 +26,7 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
 
 asio::awaitable<void> RemotePeer::run(Context context) {
   while (context.check()) {
-    // Who has not answered last is to do so at once.
+    // After a failure, send an empty state so that the node responds immediately.
     const std::string asked = pack(trouble_.empty() ? known_ : Known());
     const auto answer = co_await caller_.ask(context, "self", asked);
     Result<Known> known = check(answer ? decode_known(*answer) : std::unexpected(answer.error()));
@@ -42,7 +42,7 @@ asio::awaitable<void> RemotePeer::run(Context context) {
   co_await tasks_.join();
 }
 
-/// Notes also why it is refused, or refuses this node: that counts until it says otherwise.
+/// Validates a poll response, and records a rejection by either side until the next valid response.
 Result<Known> RemotePeer::check(Result<Known> heard) {
   if (!heard) {
     note_refusal(heard.error());
@@ -60,7 +60,7 @@ Result<Known> RemotePeer::check(Result<Known> heard) {
 Task<void> RemotePeer::recognize(const Context& context, const std::string& process) {
   is_silent_ = false;
   if (process == process_) co_return Result<void>();
-  // It may have begun anew since it was heard last.
+  // The node may have restarted since the last poll.
   const Context patient = context.with_timeout(kPatience);
   GODWIT_CO_TRY(process_, co_await ask<std::string>(patient, caller_, "who", ""));
   if (process == process_) co_return Result<void>();
@@ -81,13 +81,13 @@ bool RemotePeer::has_met_duplicate() const {
   return trouble_.empty() && known_.duplicates.contains(own_.store);
 }
 
-/// Nothing is exchanged with a node that has other settings, or takes another one for this.
+/// Makes a call, unless the node has different settings or rejects this process as a duplicate.
 template <class T>
 Task<T> RemotePeer::call(const Context& context, std::string name, std::string arguments) const {
   if (refusal_) co_return fail(Error(*refusal_));
   auto answer = co_await ask<T>(context, caller_, std::move(name), std::move(arguments));
   if (answer) co_return answer;
-  // None of these calls is the write that its caller may be making.
+  // The caller may be in the middle of a write, which this failed call has not applied.
   co_return fail(std::move(answer).error().with(Outcome::not_applied));
 }
 
@@ -98,7 +98,7 @@ void RemotePeer::recheck(const std::string& key) {
 
 asio::awaitable<void> RemotePeer::ask_to_recheck(std::string key) {
   const Context context = Context(world_).with_cancel(stopped_.token());
-  // If it gets lost, whoever wants the key asks again.
+  // A lost request is harmless: the next failed copy of the key sends another.
   (void)co_await ask<void>(context, caller_, "recheck", pack(key));
   rechecked_.erase(key);
 }
@@ -120,7 +120,7 @@ Task<catalog::Page> RemotePeer::read_feed(const Context& context, catalog::FeedP
 }
 
 Task<catalog::Offer> RemotePeer::read_key(const Context& context, const std::string& key) {
-  // Whoever asks may hold the key's lock, and writes of the key would wait as long.
+  // Fail fast, because the caller may hold the key's lock and so block writes of the key.
   if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
   co_return co_await call<catalog::Offer>(context, "key", pack(key));
 }

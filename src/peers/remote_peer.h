@@ -10,26 +10,26 @@
 
 namespace godwit::peers {
 
-/// Which replica of which node.
+/// The address of a replica on another node.
 struct RemoteOptions {
   http::Node node;
-  std::string path;  ///< before those of its calls, where a proxy stands before it; "": none
+  std::string path;  ///< URL path prefix, for a node behind a proxy; may be empty
   std::string group;
-  std::string name;  ///< of the store there, in the group
+  std::string name;  ///< the store's name in the group
   std::string region;
 
-  /// To which the name of a call is added.
+  /// Returns the URL path to which a call's name is appended.
   [[nodiscard]] std::string calls() const { return path + "/" + group + "/" + name + "/"; }
 };
 
-/// A replica on another node. `run` asks it all the time what is new there.
+/// The HTTP client for a replica on another node. `run` long-polls the node for changes.
 class RemotePeer final : public replica::RemoteReplica {
  public:
-  /// `transport` and `own`, what this node says of itself, outlive this. `transport` gives up on a
-  /// node that is silent.
+  /// `own` describes this node. `own` and `transport` must outlive this object, and `transport`
+  /// must time out on a silent node.
   RemotePeer(World& world, http::Transport& transport, const NodeInfo& own, RemoteOptions options);
 
-  /// Until `context` is cancelled.
+  /// Polls the node until `context` is cancelled.
   [[nodiscard]] asio::awaitable<void> run(Context context);
 
   void set_token(const std::string& token) { caller_.set_token(token); }
@@ -55,17 +55,17 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
                                      catalog::FeedPosition position) override;
   [[nodiscard]] Store& store() override { return *store_; }
-  void note_failure() override {}  // it is asked all the time
+  void note_failure() override {}  // `run` polls continuously anyway
   void recheck(const std::string& key) override;
   [[nodiscard]] const std::optional<Error>& refusal() const override { return refusal_; }
   [[nodiscard]] bool has_duplicate() const override;
   [[nodiscard]] bool has_met_duplicate() const override;
 
-  /// Whether this is the process that answers at the node's URL. Failure: precondition_failed for
-  /// another one; what the node says.
+  /// Checks that `process` is the process that responds at the node's URL.
+  /// Errors: precondition_failed if another process responds there; the errors of the request.
   [[nodiscard]] Task<void> recognize(const Context& context, const std::string& process);
 
-  /// Keeps a failure by which that node refuses this process.
+  /// Records `error` if it means that the remote node rejects this process.
   void note_refusal(const Error& error) {
     const Code code = error.code();
     if (code == Code::precondition_failed || code == Code::invalid_argument) refusal_ = error;
@@ -81,18 +81,18 @@ class RemotePeer final : public replica::RemoteReplica {
   const NodeInfo& own_;
   const RemoteOptions options_;
   http::Caller caller_;
-  bool is_silent_ = false;  ///< its last answer has timed out, and it has not called since
+  bool is_silent_ = false;  ///< the last poll timed out, and the node has not called since
   std::unique_ptr<Store> store_;
   World& world_;
   Known known_;
   catalog::ReplicaState self_;
   std::string trouble_ = "it has not answered yet";
   std::optional<Error> refusal_;
-  std::string process_;  ///< that answers there
+  std::string process_;  ///< the ID of the process at the node's URL
   std::optional<MonoTime> duplicate_seen_;
   Signal changed_;
-  std::set<std::string> rechecked_;  ///< keys of which it is told now
-  CancelSource stopped_;             ///< with `run`
+  std::set<std::string> rechecked_;  ///< keys with a `recheck` request in flight
+  CancelSource stopped_;  ///< cancelled when `run` ends
   TaskGroup tasks_;
 };
 

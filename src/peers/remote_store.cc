@@ -11,8 +11,8 @@ std::unexpected<Error> read_only() {
   return fail(Code::unsupported, "another node writes to this store");
 }
 
-/// Reads travel as POSTs, whose outcome the transport calls unknown. A copy that fails with such an
-/// error would leave its key in doubt, although its store has got nothing.
+/// Marks read errors as not applied. Reads are POSTs, so the transport reports an unknown outcome,
+/// which would leave a copy's key in doubt although nothing was written.
 class RemoteBody final : public Body {
  public:
   explicit RemoteBody(std::unique_ptr<Body> inner) : inner_(std::move(inner)) {}
@@ -39,7 +39,7 @@ class RemoteListing final : public Listing {
 
  private:
   const http::Caller& caller_;
-  ListOptions range_;  ///< what is left of it
+  ListOptions range_;  ///< the part that remains to be listed
 };
 
 class RemoteStore final : public Store {
@@ -92,7 +92,7 @@ class RemoteStore final : public Store {
   Task<void> close() override { co_return Result<void>(); }
 
  private:
-  /// Each answer says whether the ETags of that store are MD5s, which a copy is checked against.
+  /// Records whether the remote store's ETags are MD5s, which copies use for verification.
   [[nodiscard]] ObjectInfo learn(Shown shown) {
     capabilities_.etag_is_md5 = shown.etag_is_md5;
     return std::move(shown.info);

@@ -9,16 +9,15 @@
 
 namespace godwit::peers {
 
-/// The objects of a replica on another node, to be read: all else is unsupported.
-/// While `is_silent` its calls fail at once: a copy holds the lock of its key through all its
-/// tries.
+/// Returns a read-only Store for the objects of a replica on another node. While `is_silent` is
+/// true, gets and heads fail immediately, because a copy holds its key's lock through all retries.
 [[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::Caller& caller,
                                                        const bool& is_silent);
 
-/// The `head` that `send_object` has sent; "" where there is none.
+/// Returns the `head` that `send_object` sent, or an empty string if the response has none.
 [[nodiscard]] std::string object_head(const http::Response& answer);
-/// The other end of a get: answers with the bytes of `got`, and `head` in kInfoHeader. `part`: what
-/// was asked for. Failure: the body's, the connection's.
+/// Responds to a get with the body of `got`, and with `head` in kInfoHeader. `part` is the
+/// requested range. Errors: those of the body and of the connection.
 [[nodiscard]] Task<void> send_object(http::Exchange& exchange, const std::string& head,
                                      GetResult& got, const GetOptions& part);
 

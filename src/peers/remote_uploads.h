@@ -6,14 +6,14 @@
 #include "http/calls.h"
 #include "topology/replica_group.h"
 
-/// Both ends of the uploads that clients make at a primary on another node: see wire.h.
+/// Client and server for multipart uploads that are forwarded to a remote primary; see wire.h.
 namespace godwit::peers {
 
-/// See topology::OtherNode::uploads. `caller` outlives it.
+/// See topology::OtherNode::uploads. `caller` must outlive the result.
 [[nodiscard]] std::unique_ptr<Multipart> make_remote_uploads(const http::Caller& caller,
                                                              std::string store);
 
-/// The packed answer to the call "uploads/NAME". `part`: the bytes that were sent with it.
+/// Handles the call "uploads/NAME" and returns the packed response. `part` is the request body.
 [[nodiscard]] Task<std::string> answer_upload_call(const Context& context,
                                                    topology::ReplicaGroup& group, std::string name,
                                                    std::string arguments, Upload part);

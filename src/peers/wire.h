@@ -14,68 +14,71 @@
 #include "store/store.h"
 #include "topology/other_node.h"
 
-/// What nodes say to one another: calls (http/calls.h) to /GROUP/STORE/. All but `get` are asked.
+/// The node-to-node protocol: calls (http/calls.h) to /GROUP/STORE/NAME. Every response is a packed
+/// value, except that `get` streams an object.
 ///
 ///   who      nothing                            -> NodeInfo::process
-///   self     Known, as the caller has heard it  -> Known, once it is another, or after a while
-///   feed     a position, and how many rows      -> Page
+///   self     the caller's last Known            -> Known, once it differs or after a timeout
+///   feed     a position and a row limit         -> Page
 ///   key      a key                              -> Offer
 ///   state    a key                              -> Vote: `Peer::state_of`
-///   take     the store that has it, and Offer   -> nothing: `RemoteReplica::take`
-///   last     a replica                          -> a counter: `RemoteReplica::last_of`
-///   read     the reader, and a position         -> nothing: `Peer::note_read`
+///   take     the source store and an Offer      -> nothing: `RemoteReplica::take`
+///   last     a replica ID                       -> a counter: `RemoteReplica::last_of`
+///   read     the reader's ID and a position     -> nothing: `Peer::note_read`
 ///   recheck  a key                              -> nothing: `Peer::recheck`
 ///   list     ListOptions                        -> a page of ListEntry
 ///   head     a key                              -> Shown
-///   get      a key, and GetOptions              -> the bytes; the Shown is in kInfoHeader
+///   get      a key and GetOptions               -> the body, with Shown in kInfoHeader
 ///
-/// In a group with a primary also those of topology::OtherNode. All but the first are `Forwarded`:
+/// A primary-replica group adds the calls of topology::OtherNode. Except for the heartbeat, their
+/// argument is a `Forwarded`:
 ///
 ///   primary/heartbeat  Heartbeat                   -> Heartbeat
-///   primary/put        the bytes are sent          -> WriteResult
-///   primary/complete   Uploaded is sent            -> WriteResult
-///   primary/remove     no bytes are sent           -> WriteResult
-///   primary/get                                    -> the bytes; the Head is in kInfoHeader
+///   primary/put        body: the object            -> WriteResult
+///   primary/complete   body: Uploaded              -> WriteResult
+///   primary/remove     empty body                  -> WriteResult
+///   primary/get                                    -> the body, with Head in kInfoHeader
 ///   primary/head                                   -> Head
 ///   primary/newest                                 -> NewestRecord
 ///   primary/list                                   -> a page of ListEntry
 ///   primary/move                                   -> MoveReport
 ///
-/// And those of Multipart, for the primary's store. Their arguments are an `UploadCall`:
+/// The calls of Multipart for the primary's store take an `UploadCall`:
 ///
 ///   primary/uploads/create                         -> UploadId
-///   primary/uploads/put_part  the bytes are sent   -> PartInfo
-///   primary/uploads/parts                          -> PartInfo of each
+///   primary/uploads/put_part  body: the part       -> PartInfo
+///   primary/uploads/parts                          -> a list of PartInfo
 ///   primary/uploads/abort                          -> nothing
-///   primary/uploads/list                           -> UploadId of each
+///   primary/uploads/list                           -> a list of UploadId
 ///
-/// Arguments and answers are packed (base/described.h); the lists at the end say with which fields.
+/// Arguments and responses use the encoding of base/described.h. The descriptions at the end of
+/// this file list the fields that are sent.
 namespace godwit::peers {
 
-/// Of the protocol. Nodes of another one are refused.
+/// The protocol version. Nodes with a different version are rejected.
 inline constexpr std::uint64_t kProtocol = 5;
-/// Of a call, but for the bytes of an object.
+/// Maximum size of a call's arguments, excluding object data.
 inline constexpr Bytes kLongestArguments = 64 * kKiB;
-/// Of a feed, in one answer.
+/// Maximum number of feed rows per response.
 inline constexpr std::uint64_t kMostRows = 1000;
-/// The packed head of an answer whose body are its bytes, in base64.
+/// The header that carries an object's packed attributes, in base64, when the body is the object.
 inline constexpr const char* kInfoHeader = "X-Godwit-Object";
 
-/// What all nodes of a group must have alike, by its names in the config.
+/// The settings that must be equal on all nodes of a group, by config key.
 using Settings = std::map<std::string, std::string>;
 
-/// In what they differ, for people; "": they agree.
+/// Describes how two nodes' settings differ. Returns an empty string if they are equal.
 [[nodiscard]] std::string difference(const Settings& here, const Settings& there);
 
-/// What a node says of itself.
+/// A node's description of itself.
 struct NodeInfo {
-  std::string store;         ///< one that it serves
-  std::string process = {};  ///< random: a cloned machine has all else in common with its original
+  std::string store;  ///< the name of one store that the node serves
+  std::string process = {};  ///< random; distinguishes a cloned machine from its original
   Settings settings = {};
   bool operator==(const NodeInfo&) const = default;
 };
 
-/// What a follower has heard of a replica, and of its node.
+/// The state of a replica and its node, as reported to followers by the `self` call.
 struct Known {
   std::uint64_t protocol = kProtocol;
   catalog::ReplicaId id = 0;
@@ -86,47 +89,47 @@ struct Known {
   std::size_t unrecorded = 0;
   catalog::Clock clock = {};
   NodeInfo node = {};
-  /// By a store of each: nodes of which that one has met two processes lately.
+  /// The nodes, each named by a store, for which the sender has recently seen two processes.
   std::set<std::string> duplicates = {};
   replica::SelfReport report = {};
   bool operator==(const Known&) const = default;
 };
 
-/// An object of a replica's store.
+/// The attributes of an object in a replica's store.
 struct Shown {
   ObjectInfo info;
   bool etag_is_md5 = false;  ///< see Capabilities
 };
 
-/// A client's call on its way to the primary. Each call looks at its own options alone.
+/// A client call that is forwarded to the primary. Each call uses only its own options.
 struct Forwarded {
   GroupState state;
-  Duration timeout{};  ///< 0: none
+  Duration timeout{};  ///< 0: unlimited
   std::string key = {};
   WriteOptions write = {};
   catalog::Clock replaced = {};
   ReadOptions read = {};
   ListOptions list = {};
   MoveOptions move = {};
-  bool s3_etag = false;  ///< this and the next: as of transfer::Incoming
+  bool s3_etag = false;  ///< for this field and `etag`, see transfer::Incoming
   std::string etag = {};
 };
 
-/// Each call looks at what it needs.
+/// The arguments of a multipart call. Each call uses only the fields that it needs.
 struct UploadCall {
   std::string store;
-  UploadId upload;  ///< of `create` the key alone; of `list` that is the prefix
+  UploadId upload;  ///< only `key` is set for `create`, and for `list`, where it is the prefix
   Metadata metadata = {};
   std::uint32_t part = 0;
 };
 
-/// What became of a write. One that too few targets have acknowledged has both.
+/// The result of a forwarded write. A write with too few acknowledgements sets both fields.
 struct WriteResult {
   std::optional<Error> error;
   Receipt receipt;
 };
 
-/// The answer to a call that has come to `result`.
+/// Packs the value of `result` as a response, or passes on its error.
 template <class T>
 [[nodiscard]] Result<std::string> packed(const Result<T>& result) {
   if (!result) return std::unexpected(result.error());
@@ -134,7 +137,7 @@ template <class T>
   return "";
 }
 
-/// Failure of these four: corrupted.
+/// The following four functions fail with corrupted if the data cannot be decoded.
 template <class... T>
 [[nodiscard]] Result<void> decode_into(std::string_view text, T&... values) {
   if (unpack(text, values...)) return {};
@@ -150,14 +153,14 @@ template <class T>
     return value;
   }
 }
-/// The answer to a call. Failure also: the call's.
+/// Makes a call and decodes its response. Additional errors: those of the call.
 template <class T>
 [[nodiscard]] Task<T> ask(const Context& context, const http::Caller& node, std::string call,
                           std::string arguments) {
   GODWIT_CO_TRY(const std::string answer, co_await node.ask(context, call, arguments));
   co_return decode<T>(answer);
 }
-/// Failure also: unsupported for another protocol.
+/// Additional errors: unsupported if the protocol version differs.
 [[nodiscard]] Result<Known> decode_known(std::string_view text);
 
 BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
