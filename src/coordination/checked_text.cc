@@ -18,7 +18,7 @@ std::string checksum_of(std::string_view text) {
 
 std::unexpected<Error> damaged(std::string why) { return fail(Code::corrupted, std::move(why)); }
 
-/// The number before the next space, which goes with it.
+/// Parses and removes the format number, and the following space, from the front of `head`.
 Result<unsigned> take_format(std::string_view& head) {
   unsigned format = 0;
   const auto [end, error] = std::from_chars(head.data(), head.data() + head.size(), format);
@@ -46,7 +46,7 @@ Result<std::string_view> check_text(const TextKind& kind, std::string_view text)
   std::string_view head = text.substr(magic.size(), line - magic.size());
   const std::string_view body = text.substr(line + 1);
   GODWIT_TRY(const unsigned format, take_format(head));
-  // What a newer format puts behind its number is not for us to judge.
+  // Check the format first, because a newer format may define the rest of the line differently.
   if (format > kind.format) {
     return fail(Error(Code::unsupported, "written by a newer release, in format " +
                                              std::to_string(format) + "; this one reads up to " +

@@ -7,16 +7,16 @@
 
 namespace godwit {
 
-/// What a small file of ours begins with: a line "KIND FORMAT CRC32C", the CRC being that of all
-/// that follows.
+/// The type of a small state file. Such a file starts with the line "KIND FORMAT CRC32C", where the
+/// CRC covers the rest of the file.
 struct TextKind {
-  std::string_view name;  ///< "godwit-group"
-  unsigned format = 1;    ///< the newest that this release knows
+  std::string_view name;  ///< for example "godwit-group"
+  unsigned format = 1;  ///< the newest format that this release can read
 };
 
 [[nodiscard]] std::string with_checksum(const TextKind& kind, std::string_view body);
-/// The text behind that line. Failure: unsupported when a newer release wrote it; corrupted for all
-/// else that `with_checksum` does not write: torn, changed, of another kind.
+/// Validates the header line and returns the text after it. Errors: unsupported if a newer release
+/// wrote the file; corrupted if the file is truncated, modified or of another kind.
 [[nodiscard]] Result<std::string_view> check_text(const TextKind& kind, std::string_view text);
 
 }  // namespace godwit

@@ -9,88 +9,87 @@
 
 namespace godwit {
 
-/// How often a group failed over of late: what a cooldown and a daily limit are judged by. By the
-/// wall clock, since it outlives restarts: a clock that jumps may hold a failover back or let one
-/// through too soon, but has no say in who may write (leases do, on monotonic clocks).
+/// A group's recent failovers, for the cooldown and the daily limit. Uses the wall clock, because
+/// the state outlives restarts. A clock jump can delay a failover or allow one early, but never
+/// decides which node may write: leases do that, on monotonic clocks.
 struct FailoverCount {
   WallTime last{};
-  WallTime day{};  ///< the day that is counted, its first moment
+  WallTime day{};  ///< the start of the day that `that_day` counts
   std::uint32_t that_day = 0;
   bool operator==(const FailoverCount&) const = default;
 };
 
-/// 0: none.
+/// The ID of a lease; 0 means none.
 using LeaseId = std::int64_t;
 
-/// What the nodes of a group agree on.
+/// The state on which the nodes of a group agree.
 struct GroupState {
-  std::uint32_t epoch = 0;       ///< only ever grows; 0: never had a primary
-  std::string primary;           ///< the name of the target that takes writes
+  std::uint32_t epoch = 0;  ///< never decreases; 0 until the group has had a primary
+  std::string primary;  ///< the name of the store that accepts writes
   std::set<std::string> fenced;  ///< former primaries that have not rejoined
   FailoverCount failovers;
-  bool failover_is_paused = false;  ///< an operator lets the primary stay, whatever happens to it
-  LeaseId lease = 0;                ///< of the primary's node, where each store has its own
-  std::uint64_t changes = 0;        ///< so far: of two states of one epoch the later one has more
+  bool failover_is_paused = false;  ///< an operator has disabled automatic failover
+  LeaseId lease = 0;  ///< held by the primary's node, if each store has a node
+  std::uint64_t changes = 0;  ///< change counter; orders states within one epoch
   bool operator==(const GroupState&) const = default;
 };
 
 struct GroupSnapshot {
   GroupState state;
-  std::uint64_t revision = 0;  ///< 0: nobody has written it yet
+  std::uint64_t revision = 0;  ///< 0 if the state was never written
   bool operator==(const GroupSnapshot&) const = default;
 };
 
-inline constexpr std::size_t kMostTargets = 64;  ///< in `fenced`
+inline constexpr std::size_t kMostTargets = 64;  ///< maximum size of `fenced`
 
-/// Where the nodes of a group agree who is its primary, in which epoch, and who is fenced. Which
-/// node may write is told by a lease (topology/primary_lease.h), or, where one node serves all
-/// stores, by their markers.
+/// The service through which the nodes of a group agree on the primary, the epoch and the fenced
+/// stores. Which node may write is decided by a lease (topology/primary_lease.h), or by the stores'
+/// markers if one node serves all stores.
 ///
-/// **Another primary** is a `compare_and_swap` to a greater epoch, before it takes a write: of two
-/// that would move it at once, one is refused.
+/// Changing the primary is a `compare_and_swap` to a higher epoch, made before the new primary
+/// accepts writes. Of two concurrent changes, one fails.
 ///
-/// **An outage of the coordinator** (calls fail with unavailable or timed_out) stops no writes of a
-/// group that is open, but nobody becomes primary meanwhile. Whoever has lost the answer to a
-/// change learns by `read` what came of it, before anything is written.
+/// A coordinator outage (unavailable or timed_out) does not stop writes in an open group, but
+/// prevents changes of the primary. A caller that loses the response to a change must `read` the
+/// outcome before any write is accepted.
 ///
-/// Names of groups and targets are as those of regions (`check_region`). Failure of all calls:
-/// invalid_argument (names, bounds), unavailable, timed_out, cancelled, corrupted (what is kept was
-/// damaged), unsupported (it was written by a newer release), no_space; `outcome()` says whether a
-/// change took effect. After `unknown`: read. Concurrency: any number of calls at once on the
-/// World's executor. Arguments must outlive the task that takes them.
+/// Group and store names have the syntax of region names (`check_region`). Errors of all calls:
+/// invalid_argument (names, limits), unavailable, timed_out, cancelled, corrupted (the stored state
+/// is damaged), unsupported (a newer release wrote the state), no_space. `outcome()` reports
+/// whether a change took effect; after `unknown`, call `read`. Thread safety: calls may run
+/// concurrently on the World's executor. Arguments must outlive the task.
 class Coordinator {
  public:
   virtual ~Coordinator() = default;
 
-  /// What was last written, and is durable: no later read will say less.
+  /// Returns the latest durable state. No later read returns an older state.
   [[nodiscard]] virtual Task<GroupSnapshot> read(const Context& context,
                                                  const std::string& group) = 0;
-  /// Writes `next.state` if the group is still at `next.revision`; durable when it returns the new
-  /// revision. Failure: precondition_failed when somebody wrote meanwhile; invalid_argument when
-  /// `check_succession` refuses the step.
+  /// Durably writes `next.state` if the group is still at `next.revision`, and returns the new
+  /// revision. Errors: precondition_failed after a concurrent write; invalid_argument if
+  /// `check_succession` rejects the transition.
   [[nodiscard]] virtual Task<std::uint64_t> compare_and_swap(const Context& context,
                                                              const std::string& group,
                                                              const GroupSnapshot& next) = 0;
 
-  /// A lease that ends when nobody has renewed it for `ttl`, or somewhat later.
+  /// Grants a lease that expires no earlier than `ttl` after its last renewal.
   [[nodiscard]] virtual Task<LeaseId> grant_lease(const Context& context,
                                                   std::chrono::seconds ttl) = 0;
-  // Failure of these three also: not_found for a lease that has ended.
+  // These three calls also fail with not_found if the lease has expired or was revoked.
   [[nodiscard]] virtual Task<void> renew_lease(const Context& context, LeaseId lease) = 0;
   [[nodiscard]] virtual Task<void> check_lease(const Context& context, LeaseId lease) = 0;
   [[nodiscard]] virtual Task<void> revoke_lease(const Context& context, LeaseId lease) = 0;
 
-  /// Lets go of what is held open. No call may be under way, none may follow.
+  /// Releases all resources. REQUIRES: no call is in flight, and none follows.
   [[nodiscard]] virtual Task<void> close() = 0;
 };
 
-// What coordinators share.
+// Helpers for implementations.
 
-/// Whether a group may go from one state to the next: the epoch never shrinks, another primary
-/// needs a greater one, names are legal, and at most kMostTargets are named.
-/// Failure: invalid_argument.
+/// Validates a state transition: the epoch never decreases, a new primary needs a higher epoch, all
+/// names are valid, and at most kMostTargets stores are fenced. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_succession(const GroupState& before, const GroupState& after);
-/// Failure: invalid_argument; `what` is "a group", for the message.
+/// Validates a name. `what`, such as "a group", is used in the message. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_name(std::string_view what, std::string_view name);
 
 }  // namespace godwit

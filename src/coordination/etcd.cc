@@ -15,10 +15,10 @@ namespace {
 using nlohmann::json;
 
 constexpr Bytes kLongestAnswer = 64 * kMiB;
-/// Of what happened to the keys that are watched.
+/// Maximum buffered size of a watch response.
 constexpr Bytes kLongestNews = 16 * kMiB;
 
-/// As gRPC numbers them; the gateway puts them into its answers.
+/// The gRPC status codes that the gateway includes in its responses.
 enum class Status : std::uint8_t {
   invalid_argument = 3,
   not_found = 5,
@@ -27,7 +27,7 @@ enum class Status : std::uint8_t {
   unauthenticated = 16
 };
 
-/// The gateway writes 64-bit numbers as text, and leaves out what is 0.
+/// Reads an integer field. The gateway encodes 64-bit numbers as strings and omits zeros.
 std::int64_t number(const json& object, const char* name) {
   const auto found = object.find(name);
   if (found == object.end()) return 0;
@@ -48,20 +48,20 @@ std::string decoded(const json& object, const char* name) {
   return from_base64(text(object, name)).value_or("");
 }
 
-/// As the gateway wants all keys that begin so.
+/// Returns the gateway's key range for all keys with `prefix`.
 json range_of(const std::string& prefix) {
   return {{"key", to_base64(as_bytes(prefix))},
           {"range_end", to_base64(as_bytes(after_all_of(prefix)))}};
 }
 
-/// Why etcd has refused a call.
+/// An error response from etcd.
 struct Refusal {
   unsigned http = 0;
   Status status{};
-  std::string words;  ///< its own
+  std::string words;  ///< etcd's error message
 
   [[nodiscard]] bool says(std::string_view what) const { return words.contains(what); }
-  /// Tokens end after some minutes, and when users change.
+  /// Returns true if the auth token is invalid. Tokens expire after minutes, and when users change.
   [[nodiscard]] bool is_about_token() const {
     return status == Status::unauthenticated || says("invalid auth token") ||
            says("revision of auth store is old");
@@ -116,22 +116,22 @@ class GatewayClient final : public Client {
   Task<void> check_revoke(const Context& context, std::int64_t lease) override;
 
  private:
-  /// What the endpoint that answered last says, else the next.
+  /// Sends a request to the endpoint that responded last, failing over to the other endpoints.
   [[nodiscard]] Task<json> ask(const Context& context, std::string path, json question);
-  /// The answer may still be on its way.
+  /// Sends a request, logging in if necessary. The response body may still be streaming.
   [[nodiscard]] Task<http::Response> send(const Context& context, const http::Endpoint& endpoint,
                                           const std::string& path, const std::string& question);
   [[nodiscard]] Task<http::Response> post(const Context& context, const http::Endpoint& endpoint,
                                           const std::string& path, const std::string& question);
-  /// Of the user; "ROLE" where that is not told.
+  /// Returns the user's first role, or the placeholder "ROLE" if etcd does not reveal it.
   [[nodiscard]] asio::awaitable<std::string> role(const Context& context);
   [[nodiscard]] Task<void> log_in(const Context& context, const http::Endpoint& endpoint);
 
   http::Transport& transport_;
   const Options options_;
   const std::vector<http::Endpoint> endpoints_;
-  std::size_t current_ = 0;  ///< the endpoint that is asked first
-  std::string token_;        ///< "": not logged in
+  std::size_t current_ = 0;  ///< the endpoint to try first
+  std::string token_;  ///< empty if not logged in
   bool has_no_users_ = false;
 };
 
@@ -179,7 +179,7 @@ Task<http::Response> GatewayClient::send(const Context& context, const http::End
     if (answer.status == 200) co_return answer;
     GODWIT_CO_TRY(const std::string body, co_await read_all(*answer.body, kMiB));
     const Refusal refusal = read_refusal(answer.status, body);
-    // Users may have been turned on meanwhile.
+    // Authentication may have been enabled since the last login.
     const bool logs_in = refusal.is_about_token() || refusal.says("user name is empty");
     if (is_last || !logs_in) co_return fail(error_of(refusal).at({.store = endpoint.to_string()}));
     token_.clear();
@@ -190,7 +190,7 @@ Task<http::Response> GatewayClient::send(const Context& context, const http::End
 Task<json> GatewayClient::ask(const Context& context, std::string path, json question) {
   const std::string body = question.dump();
   std::optional<Error> error;
-  // Once more than there are endpoints: a kept connection may have been closed meanwhile.
+  // Try once more than there are endpoints, because a pooled connection may have been closed.
   for (std::size_t tries = 0; tries <= endpoints_.size(); ++tries) {
     GODWIT_CO_CHECK(context.check());
     const std::size_t asked = current_;
@@ -206,7 +206,7 @@ Task<json> GatewayClient::ask(const Context& context, std::string path, json que
     }
     error = answer ? told.error() : answer.error();
     if (error->code() != Code::unavailable && error->code() != Code::timed_out) break;
-    // An etcd that has lost its data waits for ever with a token of before.
+    // An etcd that has lost its data hangs on requests with an old token, so log in again.
     if (error->code() == Code::timed_out) token_.clear();
     if (current_ == asked) current_ = (asked + 1) % endpoints_.size();
   }
@@ -232,7 +232,7 @@ Task<Snapshot> GatewayClient::list(const Context& context, const std::string& pr
   co_return snapshot;
 }
 
-/// Whether a line of a watch tells of a change.
+/// Returns true if a line of a watch response reports a change.
 Result<bool> tells_change(std::string_view line) {
   const json told = json::parse(line, nullptr, false);
   const auto result = told.find("result");
@@ -297,7 +297,7 @@ Task<void> GatewayClient::renew(const Context& context, std::int64_t lease) {
   json question{{"ID", std::to_string(lease)}};
   GODWIT_CO_TRY(const json answer,
                 co_await ask(context, "/v3/lease/keepalive", std::move(question)));
-  // The answer is a stream of one line: an error stands in place of the result.
+  // The response is a one-line stream, in which an error replaces the `result` field.
   const auto result = answer.find("result");
   if (result == answer.end()) co_return fail(Code::unavailable, "etcd has not renewed the lease");
   if (number(*result, "TTL") <= 0) co_return fail(Code::not_found, "the lease has ended");
@@ -308,7 +308,7 @@ Task<Lease> GatewayClient::look(const Context& context, std::int64_t lease) {
   json question{{"ID", std::to_string(lease)}};
   GODWIT_CO_TRY(const json answer,
                 co_await ask(context, "/v3/lease/timetolive", std::move(question)));
-  // 0 is left out: less than a second is left. One that has ended has -1.
+  // The TTL is omitted (0) if less than a second remains, and is -1 for an expired lease.
   const std::int64_t left = number(answer, "TTL");
   if (left < 0) co_return fail(Code::not_found, "the session has ended");
   co_return Lease{.left = std::chrono::seconds(left),
@@ -330,7 +330,7 @@ asio::awaitable<std::string> GatewayClient::role(const Context& context) {
   co_return has_one && roles->front().is_string() ? roles->front().get<std::string>() : "ROLE";
 }
 
-/// The folder that all of them are in.
+/// Returns the longest common prefix of `keys` that ends in '/'.
 std::string folder_of(const std::vector<std::string>& keys) {
   std::string folder = keys.front();
   for (const std::string& each : keys) {
@@ -352,7 +352,7 @@ Task<void> GatewayClient::check_revoke(const Context& context, std::int64_t leas
     keys.push_back(from_base64(each.is_string() ? each.get<std::string>() : "").value_or(""));
     puts.push_back({{"request_put", {{"key", each}}}});
   }
-  // etcd looks at the permissions first, and then at the condition, which never holds.
+  // etcd checks permissions before it evaluates the condition, which is always false.
   const json never{
       {"key", told->front()}, {"target", "CREATE"}, {"result", "LESS"}, {"create_revision", "0"}};
   json transaction{{"compare", json::array({never})}, {"success", std::move(puts)}};

@@ -48,7 +48,7 @@ class EtcdCoordinator final : public Coordinator {
   Task<void> close() override { co_return Result<void>(); }
 
  private:
-  /// Of a group that nobody has written: its key alone.
+  /// Returns the group's etcd entry. If the entry does not exist, only its key is set.
   Task<etcd::KeyValue> row_of(const Context& context, const std::string& group) {
     GODWIT_CO_CHECK(check_name("a group", group));
     etcd::KeyValue row{.key = prefix_ + "/" + group + "/state"};

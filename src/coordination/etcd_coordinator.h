@@ -8,9 +8,9 @@
 
 namespace godwit {
 
-/// The coordinator of several nodes. The state of a group is the key PREFIX/GROUP/state, in the
-/// format of group_file.h; leases are etcd's. Asks nobody yet.
-/// Cost: a change is two requests, all else one.
+/// Creates the coordinator for groups with several nodes, without connecting. A group's state is
+/// stored under PREFIX/GROUP/state in the format of group_file.h. Leases are etcd leases.
+/// Cost: two requests per change, and one for any other call.
 [[nodiscard]] std::unique_ptr<Coordinator> make_etcd_coordinator(
     std::unique_ptr<etcd::Client> client, std::string prefix);
 

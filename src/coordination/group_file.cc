@@ -9,7 +9,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-// Formats 1 and 2 have more fields, which are ignored. Their releases cannot do without those.
+// Formats 1 and 2 have extra fields. This release ignores them, but older releases require them.
 constexpr TextKind kKind{.name = "godwit-group", .format = 3};
 
 Json to_json(WallTime time) { return time.time_since_epoch().count(); }
@@ -37,7 +37,7 @@ GroupState to_state(const Json& json) {
   state.failovers = {.last = to_time(failovers.at("last_ns")),
                      .day = to_time(failovers.at("day_ns")),
                      .that_day = failovers.at("that_day").get<std::uint32_t>()};
-  // Older releases did not know these.
+  // Older releases did not write these fields.
   state.failover_is_paused = json.value("failover_is_paused", false);
   state.lease = json.value("lease", LeaseId{0});
   state.changes = json.value("changes", std::uint64_t{0});

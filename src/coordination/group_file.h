@@ -9,7 +9,7 @@
 
 namespace godwit {
 
-/// What one file of the local coordinator says.
+/// The persistent state of one group: the content of a local coordinator's file or of an etcd key.
 struct GroupRecord {
   std::string group;
   GroupSnapshot snapshot;
@@ -18,12 +18,12 @@ struct GroupRecord {
 
 inline constexpr Bytes kLargestGroupFile = kMiB;
 
-/// A line "godwit-group FORMAT CRC32C", then JSON that the CRC is of.
+/// Encodes a record as the line "godwit-group FORMAT CRC32C", followed by the checksummed JSON.
 [[nodiscard]] std::string encode_group(const GroupRecord& record);
-/// The failure of a file that is damaged in this way, with what to do about it: corrupted.
+/// Returns a `corrupted` error for a damaged group file, with recovery instructions.
 [[nodiscard]] std::unexpected<Error> damaged_group(std::string_view why);
-/// Failure: unsupported when a newer release wrote it; corrupted for all else that `encode_group`
-/// does not write: torn, changed, of another kind.
+/// Decodes the output of `encode_group`. Errors: unsupported if a newer release wrote the text;
+/// corrupted if the text is truncated, modified or of another kind.
 [[nodiscard]] Result<GroupRecord> decode_group(std::string_view text);
 
 }  // namespace godwit

@@ -117,19 +117,19 @@ Task<void> LastMarkers::put(NextMarker& next) {
   if (!place && place.error().outcome() != Outcome::not_applied) doubt(store);
   if (!place) co_return std::unexpected(std::move(place).error());
   const auto found = stores_.find(store);
-  if (found == stores_.end()) co_return Result<void>();  // it was forgotten meanwhile
+  if (found == stores_.end()) co_return Result<void>();  // the store was removed concurrently
   found->second.place = *std::move(place);
   std::uint64_t& shown = found->second.shown;
   shown = may_land(store) ? std::max<std::uint64_t>(shown, 1) : number;
   co_return co_await save();
 }
 
-/// One was sent, and nobody knows what became of it.
+/// Records that a marker write has an unknown outcome.
 void LastMarkers::doubt(const std::string& store) {
   doubts_[store] = world_.mono_now() + options_.late_write_window;
 }
 
-/// A marker of before, over the one that was put last.
+/// Returns true if an earlier marker write may still overwrite the latest marker.
 bool LastMarkers::may_land(const std::string& store) const {
   const auto doubt = doubts_.find(store);
   return doubt != doubts_.end() && doubt->second > world_.mono_now();
@@ -145,7 +145,7 @@ Task<void> LastMarkers::close() {
   co_return co_await save();
 }
 
-/// Durable when this returns. Those who come while the file is written share the next writing.
+/// Persists the markers durably. Calls that arrive during a write share the next write.
 Task<void> LastMarkers::save() {
   const std::uint64_t wanted = ++changes_;
   while (saved_ < wanted) {

@@ -13,64 +13,65 @@
 
 namespace godwit {
 
-/// What a node knows of the marker that it has put to a store last. Markers are numbered.
+/// This node's record of the numbered marker object that it last wrote to a store.
 struct LastMarker {
-  std::string place;        ///< the directory that it was put to: see Root::name; "": no directory
-  std::uint64_t shown = 0;  ///< the store has this one, or a later one
-  /// None after it was sent. Greater than `shown`: nobody knows whether it is there.
+  std::string place;  ///< the store's directory (see Root::name); empty for other stores
+  std::uint64_t shown = 0;  ///< the store is known to hold this marker or a later one
+  /// The highest marker number sent. If it exceeds `shown`, the outcome of that write is unknown.
   std::uint64_t sent = 0;
   bool operator==(const LastMarker&) const = default;
 };
 
-/// What the number of a store's marker tells of the store, and of us.
+/// The result of comparing a store's marker number with this node's record.
 enum class Continuity : std::uint8_t {
-  unknown,   ///< this node has marked no such store
-  same,      ///< it has what was written up to its last marker
-  set_back,  ///< its marker is missing or older: what was written to it may be missing too
-  ahead      ///< a later one than this node ever sent: what this node knows is out of date
+  unknown,  ///< this node has never marked the store
+  same,  ///< the store holds the last marker, and so all writes before it
+  set_back,  ///< the marker is missing or older: the store may have lost writes
+  ahead  ///< the marker is newer than any sent: this node's state is outdated
 };
 
 [[nodiscard]] Continuity judge(const std::optional<LastMarker>& known,
                                const std::optional<std::uint64_t>& number);
 
-/// A marker that is about to be put.
+/// A request to write the next marker.
 struct NextMarker {
   std::string store;
-  std::uint64_t above = 0;  ///< the number that the store shows now
-  /// Puts it, with that number, and names the place where it is now.
+  std::uint64_t above = 0;  ///< the number of the store's current marker
+  /// Writes the marker with the given number, and returns the name of the store's location.
   std::function<Task<std::string>(std::uint64_t)> put;
 };
 
-/// The last markers that this node has put to the stores of one group, durable beside its catalogs.
+/// The last marker that this node wrote to each store of a group, persisted next to the catalogs.
 ///
-/// A store is trusted only while it shows the last marker: an emptied, unmounted or restored one
-/// does not. The other way round, a store that shows a later one than was ever sent from here tells
-/// that this directory was restored from a backup.
+/// A store is trusted only while it holds its last marker, which an emptied, unmounted or restored
+/// store does not. Conversely, a marker newer than any that this node sent shows that this node's
+/// directory was restored from a backup.
 ///
-/// Worked example: marker 7 is put. sent = 7 is on disk before, shown = 7 after it.
-///   - The target's disk is replaced by last night's copy, which has marker 3: set_back.
-///   - The machine's disk is restored to a snapshot that has sent = 5; the store says 7: ahead.
-/// Concurrency: engine executor.
+/// Example: to write marker 7, persist sent = 7, write the marker, then persist shown = 7.
+/// - The target's disk is replaced by last night's copy, which has marker 3: set_back.
+/// - This machine is restored to a snapshot with sent = 5, and the store has marker 7: ahead.
+/// Thread safety: engine executor only.
 class LastMarkers {
  public:
   struct Options {
-    std::string directory;  ///< is made if it is not there
+    std::string directory;  ///< created if missing
     std::string group;
-    /// For so long a put whose answer was lost may still land, over a later one.
+    /// How long a put whose response was lost may still be applied, overwriting a later marker.
     Duration late_write_window{};
   };
-  /// Failure: corrupted; what the disk says.
+  /// Loads the markers. Errors: corrupted; disk errors.
   [[nodiscard]] static Task<std::unique_ptr<LastMarkers>> open(World& world, Options options);
 
-  /// The directory is a copy of one that was in use, whose catalogs may have gone on since. Then
-  /// nothing here may be used.
+  /// Returns true if the directory was copied while in use. The original catalogs may have advanced
+  /// since, so nothing in the copy can be trusted.
   [[nodiscard]] bool is_copy() const { return is_copy_; }
   [[nodiscard]] std::optional<LastMarker> of(const std::string& store) const;
-  /// One at a time for each store. Failure: the disk's, and nothing is put; what `put` says.
+  /// Writes the next marker. Calls for one store are serialized.
+  /// Errors: disk errors, in which case no marker is written; the errors of `next.put`.
   [[nodiscard]] Task<void> mark(NextMarker next);
-  /// The store was moved to this directory, with its marker.
+  /// Records that the store, with its marker, has moved to the directory `place`.
   [[nodiscard]] Task<void> move(const std::string& store, std::string place);
-  /// The catalogs beside it are closed, and complete: from now on a copy is as good.
+  /// Records a clean shutdown of the catalogs, which makes later copies of the directory valid.
   [[nodiscard]] Task<void> close();
 
  private:
@@ -85,14 +86,14 @@ class LastMarkers {
   World& world_;
   Options options_;
   std::string path_;
-  std::string home_;  ///< Root::name of the directory
+  std::string home_;  ///< the directory's Root::name
   bool is_copy_ = false;
   bool ended_ = false;
   std::map<std::string, LastMarker> stores_;
-  std::set<std::string> busy_;              ///< a marker is being put there
-  std::map<std::string, MonoTime> doubts_;  ///< until then an older marker may land
+  std::set<std::string> busy_;  ///< stores with a marker write in flight
+  std::map<std::string, MonoTime> doubts_;  ///< until then, an older marker write may be applied
   std::uint64_t changes_ = 0;
-  std::uint64_t saved_ = 0;  ///< of the changes
+  std::uint64_t saved_ = 0;  ///< the value of `changes_` that is on disk
   bool is_saving_ = false;
   Signal done_;
 };

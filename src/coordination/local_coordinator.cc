@@ -13,12 +13,12 @@ std::string parent_of(const std::string& path) {
   return slash == 0 || slash == std::string::npos ? "/" : path.substr(0, slash);
 }
 
-// A name is as sure as the names of the directories above it, which may have been made just now.
+// Syncs `directory` and its possibly new ancestors: a file is durable only if its path is.
 Result<void> sync_names(Disk& disk, std::string directory) {
   const std::string own = directory;
   for (;;) {
     const Result<void> synced = disk.sync_directory(directory);
-    // What holds the directory need not be readable to us.
+    // The parent directories need not be readable by this process.
     const bool forbidden = !synced && synced.error().code() == Code::permission_denied;
     if (!synced && (directory == own || !forbidden)) return synced;
     if (directory == "/") return {};
@@ -47,8 +47,8 @@ Result<std::optional<std::string>> read_group(Disk& disk, const std::string& pat
   return fail(std::move(damaged_group("too large").error()).because_of(path));
 }
 
-/// What the file says; nothing where there is none. It may be there and not be durable (the process
-/// before died between the rename and the sync), so it is written again.
+/// Loads a group's file, or returns nullopt if there is none. Rewrites the file, because it may not
+/// be durable if the previous process died between the rename and the fsync.
 Result<std::optional<GroupRecord>> load(Disk& disk, const std::string& path,
                                         const std::string& group) {
   GODWIT_TRY(const std::optional<std::string> text, read_group(disk, path));
@@ -64,7 +64,7 @@ Result<std::optional<GroupRecord>> load(Disk& disk, const std::string& path,
 
 }  // namespace
 
-/// Calls take turns: each sees what the one before made durable.
+/// A mutex guard that serializes calls, so that each call sees the previous call's durable state.
 class LocalCoordinator::Turn {
  public:
   explicit Turn(LocalCoordinator& owner) : owner_(&owner) { owner.busy_ = true; }

@@ -10,22 +10,22 @@
 
 namespace godwit {
 
-/// The coordinator of a single node: a directory with one file for each group, and a lock that
-/// keeps every other process out.
+/// The coordinator for a single node: a directory with one file per group, and a lock that excludes
+/// other processes.
 ///
-/// - A file is replaced as a whole (written beside, synced, renamed, the directory synced): after a
-///   crash it is the old or the new one. What could not be said to be durable is written again
-///   before anyone is told it, so no read is ever taken back.
-/// - A damaged file, or one of a newer format, fails every call of its group, with the path and
-///   what to do; it is never taken for an empty one, which would begin at epoch 0 again.
+/// - Files are replaced atomically (write, fsync, rename, fsync the directory), so a crash leaves
+///   the old or the new state. A state that may not be durable is rewritten before it is returned,
+///   so a read is never rolled back.
+/// - A damaged file, or a file in a newer format, fails every call for its group, with the path and
+///   a remedy. It is never treated as empty, which would restart at epoch 0.
 /// - Leases end with the process.
 ///
-/// Cost: a change is two fsyncs and a rename, one at a time; a read is free after the first.
-/// Concurrency: as Coordinator. Many holders may share one.
+/// Cost: two fsyncs and a rename per change, serialized. Reads are cached after the first.
+/// Thread safety: as for Coordinator. Several groups may share one instance.
 class LocalCoordinator final : public Coordinator {
  public:
-  /// Makes the directory if it is not there. Failure: precondition_failed when another process has
-  /// it open; what the disk fails with.
+  /// Opens the directory, creating it if necessary.
+  /// Errors: precondition_failed if another process has it open; disk errors.
   [[nodiscard]] static Task<std::unique_ptr<LocalCoordinator>> open(const Context& context,
                                                                     const std::string& directory);
 
@@ -45,7 +45,7 @@ class LocalCoordinator final : public Coordinator {
  private:
   struct Group {
     GroupRecord record;
-    bool is_sure = false;  ///< `record` is what the disk says, and durable
+    bool is_sure = false;  ///< `record` matches the disk and is durable
   };
   struct Lease {
     Duration ttl{};
