@@ -58,7 +58,7 @@ void EventPump::run() {
 }
 
 void EventPump::handle(const Event& event, std::unique_lock<std::mutex>& lock) {
-  // Handlers come and go meanwhile.
+  // Look up the next handler each time, because handlers can be added and removed during a call.
   for (auto next = handlers_.begin(); next != handlers_.end();
        next = handlers_.upper_bound(running_)) {
     running_ = next->first;

@@ -15,25 +15,25 @@
 
 namespace godwit::api {
 
-/// Calls handlers of events on a thread of its own, one event after the other.
-/// Concurrency: any thread. The thread begins with the first handler.
+/// Runs event handlers on a dedicated thread, one event at a time. The thread starts when the first
+/// handler is added. Thread safety: all methods are thread-safe.
 class EventPump {
  public:
-  /// Events that wait for slow handlers; beyond, the oldest are dropped.
+  /// Maximum number of queued events. Beyond this, the oldest are dropped.
   static constexpr std::size_t kMostWaiting = 10'000;
 
-  /// `log` outlives this.
+  /// `log` must outlive this object.
   explicit EventPump(LogSink& log) : log_(log) {}
   EventPump(EventPump&&) = delete;
   ~EventPump();
 
-  /// Failure: precondition_failed once stopped.
+  /// Registers a handler and returns its ID. Errors: precondition_failed after `stop`.
   [[nodiscard]] Result<std::uint64_t> add(EventHandler handler);
-  /// It is not called any more when this returns; from within it, after this call of it.
+  /// Unregisters a handler and waits for a running invocation, unless called from a handler.
   void remove(std::uint64_t handler);
-  /// Does not wait for handlers.
+  /// Queues an event without waiting for the handlers.
   void push(const Event& event);
-  /// Ends after the event that is being handled; those that wait are dropped.
+  /// Stops after the current event and drops the queued events.
   void stop();
 
   [[nodiscard]] std::uint64_t errors() const { return errors_; }
@@ -50,7 +50,7 @@ class EventPump {
   std::deque<Event> waiting_;
   std::map<std::uint64_t, std::shared_ptr<EventHandler>> handlers_;
   std::uint64_t last_ = 0;
-  std::uint64_t running_ = 0;  // the handler that is being called
+  std::uint64_t running_ = 0;  // the ID of the running handler
   bool started_ = false;
   bool stopped_ = false;
   std::atomic<std::uint64_t> errors_ = 0;

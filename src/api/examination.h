@@ -11,37 +11,37 @@
 
 namespace godwit::api {
 
-/// A verification, a repair or a sync that goes on while its news are fetched.
-/// Concurrency: engine executor.
+/// A verify, repair or sync that runs in the background while a caller fetches its findings.
+/// Thread safety: engine executor only.
 class Examination {
  public:
-  /// Findings that wait to be fetched; then the work waits.
+  /// Maximum number of buffered findings. The work pauses when the buffer is full.
   static constexpr std::size_t kMostWaiting = 1000;
-  /// What the work tells while it goes on.
+  /// The callbacks through which the work reports findings and progress.
   struct Sinks {
     topology::FindingSink finding;
     ProgressSink progress;
   };
-  /// Of a verification it fills `found` alone, of a sync nothing.
+  /// The operation to run. A verify sets only `found` in the report, and a sync sets nothing.
   using Work = std::function<Task<RepairReport>(const Context&, const Sinks&)>;
-  /// What has come since the last call.
+  /// The findings and progress since the last call of `next`.
   struct News {
     std::vector<Finding> findings;
     std::optional<WorkProgress> progress;
-    bool ended = false;  ///< these are the last
+    bool ended = false;  ///< the work has finished, and no more findings follow
   };
 
   Examination(const Context& context, Work work);
   Examination(Examination&&) = delete;
 
   void start();
-  /// Waits for some. One call at a time.
+  /// Waits for findings, progress or the end of the work. One call at a time.
   [[nodiscard]] Task<News> next();
-  /// What the work came to, once it has ended.
+  /// Returns the result. Valid once the work has ended.
   [[nodiscard]] const Result<RepairReport>& result() const { return result_; }
-  /// The result will tell so.
+  /// Cancels the work. The result then reports the cancellation.
   void cancel() { cancel_.cancel(); }
-  /// Cancels the work and waits for its end. Before this is destroyed.
+  /// Cancels the work and waits for it to end. Await this before destruction.
   [[nodiscard]] asio::awaitable<void> stop();
 
  private:

@@ -7,7 +7,7 @@
 
 namespace godwit::api {
 
-/// What `call` throws, in words; nothing where it ends well.
+/// Runs `call`, and returns the message of any exception that it throws.
 template <class F>
 std::optional<std::string> thrown_by(F&& call) {
   try {

@@ -22,7 +22,7 @@ constexpr Bytes kLargest = 256 * kMiB;
 
 std::string note_of(const std::string& key) { return std::string(kNotes) + key; }
 
-/// What is noted of one body of a key.
+/// The metadata of one body of a key.
 struct Noted {
   std::string md5;
   WallTime modified{};
@@ -40,7 +40,7 @@ std::string encode(const std::vector<Noted>& notes) {
   return into.take();
 }
 
-/// Empty where it says nothing that we wrote.
+/// Decodes a metadata item. Returns an empty list if the item is malformed.
 std::vector<Noted> decode(const std::string& text) {
   Unpacker from(text);
   std::vector<Noted> notes;
@@ -54,7 +54,7 @@ std::vector<Noted> decode(const std::string& text) {
   return notes;
 }
 
-/// One call of the program's code, which may outlive whoever waits for it.
+/// The shared state of a call into the application's code, which may outlive the waiter.
 template <class T>
 struct Call {
   std::mutex mutex;
@@ -126,7 +126,7 @@ class ItemObjects final : public Driver {
 
   std::unique_ptr<Listing> list(const ListOptions& options) override;
 
-  /// The keys of all objects, in order.
+  /// Returns the keys of all objects, sorted.
   Task<std::vector<std::string>> keys(const Context& context) {
     auto ask = [](ItemStore& items) { return items.ids(); };
     GODWIT_CO_TRY(std::vector<std::string> keys,
@@ -137,7 +137,7 @@ class ItemObjects final : public Driver {
   }
 
  private:
-  /// What `work` does with the program's store, on a thread of its own.
+  /// Runs `work` against the ItemStore on a new thread, and waits for at most kLongestCall.
   template <class T, class F>
   Task<T> ask(const Context& context, F work) {
     GODWIT_CO_CHECK(context.check());
@@ -173,7 +173,6 @@ class ItemObjects final : public Driver {
     co_return co_await ask<void>(context, std::move(work));
   }
 
-  /// Failure: not_found.
   Task<StoredObject> find(const Context& context, const std::string& key) {
     GODWIT_CO_TRY(auto body, co_await read(context, key));
     if (!body) co_return no_such_object();
@@ -216,7 +215,7 @@ class ItemObjects final : public Driver {
     co_return PutResult{.etag = etag};
   }
 
-  /// The note goes last: without it, the object would be one of others.
+  /// Deletes the metadata item last. Without it, the object would look like an external write.
   Task<void> remove_here(const Context& context, const std::string& key) {
     GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
     GODWIT_CO_CHECK(co_await erase(context, key));
@@ -254,7 +253,7 @@ class ItemListing final : public Listing {
   }
 
  private:
-  /// Nothing where it has gone meanwhile.
+  /// Returns the listing entry for `key`, or nullopt if the key has since been deleted.
   Task<std::optional<ListEntry>> look(const Context& context, const std::string& key) {
     const std::size_t slash =
         options_.depth == Depth::level ? key.find('/', options_.prefix.size()) : std::string::npos;
@@ -271,7 +270,7 @@ class ItemListing final : public Listing {
   ItemObjects& objects_;
   ListOptions options_;
   std::string after_;
-  std::optional<std::vector<std::string>> keys_;  ///< when it began
+  std::optional<std::vector<std::string>> keys_;  ///< the keys when the listing began
 };
 
 std::unique_ptr<Listing> ItemObjects::list(const ListOptions& options) {

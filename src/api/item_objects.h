@@ -7,13 +7,13 @@
 
 namespace godwit::api {
 
-/// Objects in a program's own store: the body of "KEY" is the item "KEY", as the program would have
-/// it, and what else an object has is the item ".godwit/objects/KEY".
+/// Adapts an application's ItemStore to the Store interface. The body of "KEY" is the unmodified
+/// item "KEY", and its metadata is the item ".godwit/objects/KEY".
 ///
-/// Two items cannot be written at once. So the second one tells of both bodies, the old and the new
-/// one, by their hashes, before the first is replaced: whichever is there has its own metadata.
-/// Concurrency: as Store. Each call has a thread of its own, which is left alone when the program's
-/// code hangs.
+/// Two items cannot be written atomically. The metadata item is therefore written first and
+/// describes both the old and the new body, by hash, so either body finds its own metadata.
+/// Thread safety: as for Store. Each call runs on its own thread, which is abandoned if the
+/// application's code hangs.
 [[nodiscard]] std::unique_ptr<Store> make_item_objects(World& world,
                                                        std::shared_ptr<ItemStore> items);
 

@@ -12,35 +12,35 @@
 #include "godwit/error.h"
 #include "godwit/units.h"
 
-// An object of JSON is described once, by a `Shape shape_of(const T&)` in the namespace of T. It
-// lists the fields with their values, as in json_shapes.cc. The values are the JSON. Their C++
-// types are the schema, which is read from the shape of an empty T: so list every field, whatever
-// the value is, and use `only_if` for one that is not always there.
+// Each JSON object is described once, by a function `Shape shape_of(const T&)` in the namespace of
+// T that lists the fields and their values (see json_shapes.cc). The values give the JSON, and
+// their C++ types give the schema. The schema is taken from the shape of an empty T, so always list
+// every field, and use `only_if` for fields that can be absent.
 namespace godwit {
 
 struct Shape;
 
-/// The value of a field, and what a schema says of it.
+/// A field's value and its schema type.
 struct JsonValue {
   using Json = nlohmann::ordered_json;
 
   Json json;
-  /// One of JSON Schema ("string", "integer", "number", "boolean"), the name of a Shape, "[T]" for
-  /// a list, "{T}" for values by name, "a|b" for one of these words or shapes. With a '?' behind
-  /// it, it may be null.
+  /// A JSON Schema type ("string", "integer", "number", "boolean"), the name of a Shape, "[T]" for
+  /// an array, "{T}" for a map, or "a|b" for a choice of strings or shapes. A trailing '?' means
+  /// nullable.
   std::string type;
   bool is_required = true;
   bool is_present = true;
 
-  /// Where no C++ type says it.
+  /// Creates a value with an explicit schema type.
   JsonValue(Json value, std::string its_type);
 
-  // Implicit, so that a field is {"name", value}.
+  // Implicit, so that a field can be written as {"name", value}.
   JsonValue(Shape shape);
   JsonValue(const std::string& text);
-  JsonValue(Duration duration);                  ///< in milliseconds, with a fraction
+  JsonValue(Duration duration);  ///< in fractional milliseconds
   JsonValue(WallTime time);                      ///< ISO 8601
-  JsonValue(const std::optional<Error>& error);  ///< in words
+  JsonValue(const std::optional<Error>& error);  ///< the error message
   JsonValue(std::same_as<bool> auto truth) : JsonValue(truth, "boolean") {}
   JsonValue(std::floating_point auto number) : JsonValue(number, "number") {}
   template <std::integral N>
@@ -54,14 +54,14 @@ struct JsonValue {
   JsonValue(const T& object) : JsonValue(shape_of(object)) {}
   template <class T>
   JsonValue(const std::vector<T>& list) : JsonValue(list_of(list, std::identity())) {}
-  /// Left out where there is none.
+  /// The field is omitted if `maybe` is empty.
   template <class T>
   JsonValue(const std::optional<T>& maybe) : JsonValue(maybe.value_or(T{})) {
     is_required = false;             // NOLINT(*-prefer-member-initializer): it delegates
     is_present = maybe.has_value();  // NOLINT(*-prefer-member-initializer): it delegates
   }
 
-  /// A list of what `make` yields for each item.
+  /// Returns an array of `make(item)` for each item.
   template <class T, class Make>
   [[nodiscard]] static JsonValue list_of(const std::vector<T>& list, const Make& make) {
     JsonValue all(Json::array(), "[" + JsonValue(make(T{})).type + "]");
@@ -73,16 +73,16 @@ struct JsonValue {
   [[nodiscard]] static std::string one_of(const std::vector<std::string>& words);
 };
 
-/// Left out unless `condition` holds.
+/// Omits the field unless `condition` holds.
 [[nodiscard]] JsonValue only_if(bool condition, JsonValue value);
-/// Left out where it is empty.
+/// Omits the field if `text` is empty.
 [[nodiscard]] JsonValue if_any(const std::string& text);
-/// Null where it would be left out.
+/// Writes null instead of omitting the field.
 [[nodiscard]] JsonValue or_null(JsonValue value);
-/// In whole milliseconds.
+/// Returns `time` as whole milliseconds since 1970.
 [[nodiscard]] JsonValue since_1970(WallTime time);
 
-/// An object of JSON, and its schema. Names and help are literals: they are not copied.
+/// A JSON object and its schema. Names and help texts are not copied, so they must be literals.
 struct Shape {
   struct Field {
     std::string_view name;
@@ -90,13 +90,13 @@ struct Shape {
     std::string_view help = "";
   };
 
-  std::string_view name;  ///< in the OpenAPI document
+  std::string_view name;  ///< the schema's name in the OpenAPI document
   std::vector<Field> fields;
 
-  /// With more fields at the end. One whose name is there already takes that one's place.
+  /// Appends fields. A field replaces an existing field of the same name.
   [[nodiscard]] Shape with(std::vector<Field> more) &&;
   [[nodiscard]] JsonValue::Json json() &&;
-  /// The JSON in one line. Bytes that are no UTF-8, as keys may have them, are replaced.
+  /// Serializes the object as one line. Invalid UTF-8, which keys may contain, is replaced.
   [[nodiscard]] std::string text() &&;
 };
 

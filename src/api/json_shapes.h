@@ -4,7 +4,7 @@
 #include "godwit/replicated_store.h"
 #include "godwit/replication_manager.h"
 
-// The values of include/godwit as JSON: for `to_json`, and for the daemon's API and its document.
+// The JSON shapes of the public types, for `to_json`, the daemon's API and its OpenAPI document.
 namespace godwit {
 
 [[nodiscard]] Shape shape_of(const Event& event);

@@ -11,14 +11,13 @@
 namespace godwit::api {
 namespace {
 
-/// What the store's loop has of an object when its answer begins.
+/// The attributes and the first chunk of an object.
 struct Beginning {
   Head head;
   std::string begun;
-  Ticket rest = 0;  ///< 0: there is none
+  Ticket rest = 0;  ///< the rest of the body; 0 if there is none
 };
 
-/// A body that ends with its session.
 class BoundBody final : public Body {
  public:
   BoundBody(CancelRegistration session, std::unique_ptr<Body> inner)
@@ -30,7 +29,7 @@ class BoundBody final : public Body {
   std::unique_ptr<Body> inner_;
 };
 
-/// Reads the first piece too: most objects are no longer.
+/// Opens an object and reads its first chunk, which for most objects is the whole body.
 Task<Beginning> read_beginning(const Context& context, Session& session, const std::string& key,
                                const ReadOptions& options, std::unique_ptr<Body>& rest) {
   GODWIT_CO_TRY(topology::Answer got, co_await session.group().get(context, key, options));
@@ -49,7 +48,7 @@ Task<Beginning> read_beginning(const Context& context, Session& session, const s
                       .begun = std::move(begun)};
 }
 
-/// `call` cancels it, until its body has ended.
+/// Starts a get. `call` can cancel it until its body has been read.
 Task<Beginning> begin_get(Session& session, const std::string& key, const ReadOptions& options,
                           std::shared_ptr<CancelSource> call) {
   const Context context = session.at_callers_pace(options.timeout, options.request_id);
@@ -65,7 +64,7 @@ Task<Beginning> begin_get(Session& session, const std::string& key, const ReadOp
   co_return beginning;
 }
 
-/// What a loop reads of a body that belongs to another one: `begun` first, which has been read.
+/// Reads a body that belongs to another event loop, starting with the already buffered `begun`.
 class FarBody final : public Body {
  public:
   FarBody(World& home, std::string begun, Body& rest)
@@ -87,7 +86,7 @@ class FarBody final : public Body {
 Task<Receipt> put_far(Session& session, const std::string& key, World& home, const SentBody& sent,
                       FarBody& body, const WriteOptions& options) {
   const Context context = session.at_callers_pace(options.timeout, options.request_id);
-  // It comes before the end of this call, which goes the same way.
+  // The posted call runs before this call's completion, so `sent` is still alive.
   const CancelRegistration leaving = context.cancel().on_cancel(
       [&home, &sent] { asio::post(home.executor(), [&sent] { sent.give_up(); }); });
   const transfer::Incoming incoming{.body = &body, .size = sent.size};
@@ -112,7 +111,7 @@ Task<ListPage> list_some(Session& session, const ListRange& range, std::size_t m
 
 }  // namespace
 
-/// What follows the beginning of an object. The session has it until this is gone.
+/// The remainder of an object's body. The session holds the body until this object is destroyed.
 class ObjectCalls::Rest final : public Body {
  public:
   Rest(ReplicatedStore::Impl& in, Ticket ticket) : in_(in), ticket_(ticket) {}

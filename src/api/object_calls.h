@@ -16,24 +16,24 @@ class ReplicaGroup;
 
 namespace godwit::api {
 
-/// An open store, for coroutines of its own event loop: no call changes the thread.
+/// Direct access to an open store for coroutines on its own event loop, without thread switches.
 struct GroupOnLoop {
-  topology::ReplicaGroup& group;  ///< until the store is closed
+  topology::ReplicaGroup& group;  ///< valid until the store is closed
   Context context;                ///< without a deadline
 };
 
-/// An object whose body comes at the reader's pace.
+/// An object whose body is streamed to the reader.
 struct OpenObject {
   Head head;
-  std::string begun;           ///< the beginning of the body
-  std::unique_ptr<Body> rest;  ///< what follows; null: nothing does
+  std::string begun;  ///< the first bytes of the body
+  std::unique_ptr<Body> rest;  ///< the remaining bytes; null if there are none
 };
 
-/// A body that comes in at its sender's pace.
+/// A request body that is streamed from its sender.
 struct SentBody {
   Body* body = nullptr;
-  std::optional<Bytes> size;      ///< that it must have; absent: as far as it reaches
-  std::function<void()> give_up;  ///< ends a read of it that is under way
+  std::optional<Bytes> size;  ///< the required size; absent: read until the end
+  std::function<void()> give_up;  ///< aborts a read in progress
 };
 
 struct ListPage {
@@ -41,36 +41,35 @@ struct ListPage {
   bool has_more = false;
 };
 
-/// The objects of an open store, for coroutines of another event loop, as those of the daemon's
-/// server: no call takes a thread. A call runs on the store's loop and is awaited from the
-/// caller's; a body passes in pieces, as fast as its reader takes them.
+/// Object operations for coroutines on another event loop, such as the daemon's HTTP server. No
+/// call blocks a thread: each runs on the store's loop and is awaited on the caller's loop. Bodies
+/// are streamed in chunks, with backpressure.
 ///
-/// Failure of all calls: as those of ReplicatedStore.
-/// Concurrency: the executor of `caller`; any number of calls at once. Both outlive this and what
-/// it yields. The store may be closed meanwhile: bodies end with `cancelled` then.
-/// Cost: two changes of the thread for a call, and for each further piece of a body.
+/// Errors of all calls: as for ReplicatedStore. If the store is closed during a transfer, the body
+/// fails with `cancelled`. Thread safety: the executor of `caller` only; calls may run
+/// concurrently. `caller` and `store` must outlive this object and the bodies that it returns.
+/// Cost: two thread switches per call, and two per additional chunk.
 class ObjectCalls {
  public:
-  /// Of a body that is read, what one change of the thread brings.
+  /// The number of bytes read per thread switch.
   static constexpr std::size_t kPiece = 256 * kKiB;
-  /// A body that is sent is held up to this size, and longer ones pass as they come.
+  /// Request bodies up to this size are buffered. Larger bodies are streamed.
   static constexpr Bytes kHeldBody = 4 * kMiB;
 
-  /// `unwanted` ends a `get` that still waits for its first bytes.
+  /// `unwanted` cancels a `get` that is still waiting for its first bytes.
   ObjectCalls(World& caller, ReplicatedStore& store, CancelToken unwanted = {});
 
-  /// Any thread.
+  /// Returns direct access to `store`. Callable from any thread.
   [[nodiscard]] static GroupOnLoop on_loop(ReplicatedStore& store);
 
-  /// Costs one read of a store. Where `options.timeout` is 0, it may take as long as the caller
-  /// likes.
+  /// Opens an object, with one read of a store. Has no timeout if `options.timeout` is 0.
   [[nodiscard]] Task<OpenObject> get(const std::string& key, const ReadOptions& options);
   [[nodiscard]] Task<Head> head(const std::string& key, const ReadOptions& options);
-  /// Where `options.timeout` is 0, a body that is not held may take as long as its sender likes.
+  /// Stores an object. A streamed body has no timeout if `options.timeout` is 0.
   [[nodiscard]] Task<Receipt> put(const std::string& key, const SentBody& sent,
                                   const WriteOptions& options);
   [[nodiscard]] Task<Receipt> remove(const std::string& key, const WriteOptions& options);
-  /// At most `most` entries.
+  /// Returns up to `most` entries.
   [[nodiscard]] Task<ListPage> list(const ListRange& range, std::size_t most,
                                     const ReadOptions& options);
 

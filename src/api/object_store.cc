@@ -24,12 +24,12 @@ namespace {
 constexpr std::size_t kMostCalls = 10'000;
 constexpr Bytes kLargest = kGiB;
 
-/// Between two looks at how far a copy is.
+/// Interval between progress reports.
 constexpr auto kLook = std::chrono::milliseconds(200);
 
 }  // namespace
 
-/// What stands behind an ObjectStore. Calls are made on the engine's thread.
+/// The implementation of ObjectStore. Its coroutines run on the engine thread.
 struct ObjectStore::Impl {
   Impl() : runner(kMostCalls, nullptr) {}
 
@@ -60,7 +60,7 @@ struct ObjectStore::Impl {
     GODWIT_CO_TRY(std::string body, co_await api::read_whole(*got.body, got.info.size, kLargest));
     co_return StoredObject{.info = std::move(got.info), .body = std::move(body)};
   }
-  /// What `progress` throws ends the copy, and comes out here.
+  /// Uploads or downloads a file. An exception from `progress` cancels the copy and propagates.
   Result<void> move(bool up, const std::string& path, const std::string& key,
                     const Metadata& metadata, const BytesSink& progress) {
     CancelSource cancel;
@@ -86,7 +86,7 @@ struct ObjectStore::Impl {
     return {};
   }
   static Task<Bytes> bytes_of(const transfer::Copies& copies) { co_return copies.bytes(); }
-  /// Between this store and a directory of this machine.
+  /// Copies between this store and a local file.
   Task<void> copy(const Context& wanted, transfer::Copies& copies, bool up, const std::string& path,
                   const std::string& key, const Metadata& metadata) {
     GODWIT_CO_TRY(const auto directory, directory_of(path));

@@ -20,8 +20,8 @@ struct Pipe::State {
   std::condition_variable demand;
   bool wanted = false;
   bool closed = false;
-  std::string piece = std::string(kPiece, '\0');  // the source's while it is wanted
-  // Engine thread.
+  std::string piece = std::string(kPiece, '\0');  // owned by the source while a read is pending
+  // Accessed only on the engine thread.
   std::optional<Result<std::size_t>> answer;
   CancelSource answered;
 

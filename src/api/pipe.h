@@ -9,22 +9,22 @@
 
 namespace godwit::api {
 
-/// A body whose bytes another thread makes when they are asked for: the engine's thread reads, the
-/// caller's runs the source. A handle: copies are one pipe. Memory: one piece of 256 KiB.
+/// A body that another thread produces on demand: the engine thread reads, and the caller's thread
+/// runs the source. Copies of a Pipe share one state. Memory: one 256 KiB chunk.
 class Pipe {
  public:
-  /// Puts the next bytes into `into`, and says how many; 0 is the end.
+  /// Writes the next bytes to `into` and returns their count, or 0 at the end of the body.
   using Source = std::function<Result<std::size_t>(std::span<std::byte> into)>;
 
   Pipe();
 
-  /// The reader's end, for the engine's thread. Ends when `context` does, though the source may be
-  /// at work still.
+  /// Returns the reading end, for the engine thread. Reads fail when `context` ends, even if the
+  /// source is still running.
   [[nodiscard]] std::unique_ptr<Body> body(const Context& context) const;
-  /// Runs `source`, on the thread that calls this, whenever bytes are wanted, until `close`. What
-  /// it throws comes out here, and the reader is told that the body broke off.
+  /// Runs `source` on the calling thread whenever the reader needs data, until `close`. If `source`
+  /// throws, the read fails and the exception propagates to the caller.
   void serve(const Source& source, const asio::any_io_executor& engine) const;
-  /// Nothing more is wanted. Any thread.
+  /// Makes `serve` return. Callable from any thread.
   void close() const;
 
  private:

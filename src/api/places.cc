@@ -1,4 +1,4 @@
-// Whether groups are in each other's way, which none of them can see.
+// Checks that the groups of a process do not overlap, which no single group can detect.
 #include <filesystem>
 #include <utility>
 
@@ -12,7 +12,7 @@
 namespace godwit {
 namespace {
 
-/// Of stores that are only asked where they are.
+/// A transport for stores that are opened only to determine their location.
 class NoTransport final : public http::Transport {
  public:
   Task<http::Response> send(const Context& /*context*/, http::Request& /*request*/) override {
@@ -36,7 +36,7 @@ Result<void> check_apart(const PlacedStore& one, const PlacedStore& other) {
   return fail(std::move(apart).error().because_of(name(one) + " and " + name(other)));
 }
 
-/// Commands take "s3://b/photos" for a folder. A group would put "photoscat.jpg" beside it.
+/// Requires a trailing '/'. With "s3://b/photos", the key "cat.jpg" would become "photoscat.jpg".
 Result<void> check_prefix(const api::Member& member) {
   const std::string& prefix = member.spec.prefix;
   if (member.spec.scheme == "file" || prefix.empty() || prefix.ends_with('/')) return {};
@@ -45,7 +45,7 @@ Result<void> check_prefix(const api::Member& member) {
                   .with_hint("end it with '/' in its url"));
 }
 
-/// With a slash at its end, and no link on its way.
+/// Returns the absolute path of `directory`, with symbolic links resolved and a trailing slash.
 std::string place_of(Disk& disk, const std::string& directory) {
   std::error_code ignored;
   std::string place = disk.resolve(std::filesystem::absolute(directory, ignored).string());
@@ -86,7 +86,7 @@ Result<void> check_places(std::span<const ReplicationConfig> groups, const std::
   for (const ReplicationConfig& group : groups) {
     GODWIT_TRY(api::Plan plan, api::make_plan(group));
     for (api::Member& member : plan.members) {
-      // Each group has a memory of its own, and what a program brings along only that knows.
+      // Memory stores are private to a group, and application stores have no known location.
       if (member.spec.scheme == "memory" || member.items) continue;
       GODWIT_CHECK(check_prefix(member));
       for (const std::string& each : kept) {

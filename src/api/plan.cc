@@ -22,7 +22,7 @@ Result<std::string> absolute(const std::string& path) {
   return fail(Code::invalid_argument, "'" + path + "': " + error.message());
 }
 
-/// `field`: how messages call the store. `store`: a PrimaryStore or a ReplicaTarget.
+/// `field` names the store in messages. `store` is a PrimaryStore or a ReplicaTarget.
 template <class S>
 Result<Member> make_member(const std::string& field, const S& store) {
   if (store.store && !store.url.empty()) {
@@ -80,7 +80,7 @@ Result<void> check_quorum(const std::string& name, std::size_t quorum, std::size
                "more than half is usual");
 }
 
-/// How many must have a write, and answer a read, so that a read meets all writes before it.
+/// Validates the quorums, which must overlap so that a read sees all earlier writes.
 Result<void> check_quorums(const ReplicationConfig& config) {
   const std::size_t stores = config.replicas.size();
   if (config.topology != Topology::leaderless) {
@@ -104,7 +104,7 @@ Result<void> check_quorums(const ReplicationConfig& config) {
                "together they must be more than there are stores; or set allow_weak_quorum");
 }
 
-/// Where another node lets this one follow its store.
+/// Validates the URL of the node that serves a remote store.
 Result<void> check_node_url(const std::string& name, const PrimaryStore& store) {
   if (!store.url.empty() || store.store)
     return wrong(name + ": give a `url` or a `node`", "not both");
@@ -116,7 +116,7 @@ Result<void> check_node_url(const std::string& name, const PrimaryStore& store) 
                "such as https://nyc3.example.com:7071");
 }
 
-/// Stores that other nodes serve.
+/// Validates the settings for stores that other nodes serve.
 Result<void> check_nodes(const ReplicationConfig& config) {
   const std::string& listen = config.nodes.listen;
   const bool is_private =

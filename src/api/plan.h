@@ -11,39 +11,39 @@
 
 namespace godwit::api {
 
-/// One store of a group, by name.
+/// A named store of a group, with its parsed URL.
 struct Member {
   std::string name;
   StoreSpec spec;
-  std::shared_ptr<ItemStore> items;  ///< the program's own; then `spec` only names it
+  std::shared_ptr<ItemStore> items;  ///< an application-defined store; `spec` then only names it
 };
 
-/// A config as the layers below take it.
+/// A validated config, in the form that the lower layers use.
 struct Plan {
-  std::vector<Member> members;  ///< of this node, the primary first
+  std::vector<Member> members;  ///< this node's stores, the primary first
   std::string data_dir;         ///< absolute
 };
 
-/// Failure of both: invalid_argument, with the field by its name.
+/// Both functions fail with invalid_argument, naming the field.
 [[nodiscard]] Result<void> check_workers(const std::string& target, std::size_t workers);
 [[nodiscard]] Result<Member> member_of(const ReplicaTarget& target);
-/// As of a config: relative to the working directory. Failure: invalid_argument, with the nearest
-/// kind of store.
+/// Parses a store URL from a config. Paths are relative to the working directory.
+/// Errors: invalid_argument, with the closest known scheme.
 [[nodiscard]] Result<StoreSpec> parse_url(const std::string& url);
 
-/// Of a leaderless group: how many stores must have a write, and how many must answer a read.
+/// The write and read quorums of a leaderless group.
 struct Quorums {
   std::size_t write = 1;
   std::size_t read = 1;
 };
 [[nodiscard]] Quorums quorums_of(const ReplicationConfig& config);
 
-/// Failure: invalid_argument, with the field by its name and the nearest match of a word.
+/// Validates a config. Errors: invalid_argument, naming the field and suggesting a spelling.
 [[nodiscard]] Result<Plan> make_plan(const ReplicationConfig& config);
 
-/// That a store and the directory that catalogs are kept in share no file, under whatever names: a
-/// put could replace a catalog, and a comparison copy or remove it. Blocks for a few looks.
-/// Failure: invalid_argument, with what to do.
+/// Checks that a store and `data_dir` do not overlap, after resolving symbolic links. Otherwise a
+/// put could overwrite a catalog, and a sync could copy or delete one. Performs blocking I/O.
+/// Errors: invalid_argument, with a remedy.
 [[nodiscard]] Result<void> check_data_dir(Disk& disk, const Member& member,
                                           const std::string& data_dir);
 

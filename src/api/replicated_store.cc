@@ -11,7 +11,7 @@
 namespace godwit {
 namespace {
 
-/// A piece of a body that is given to a sink.
+/// The size of the chunks that are passed to a sink.
 constexpr std::size_t kPiece = 256 * kKiB;
 
 }  // namespace
@@ -170,7 +170,7 @@ Result<void> ReplicatedStore::remove_async(std::string key, WriteOptions options
   return impl_->start<Receipt>(std::move(work), std::move(callback));
 }
 
-// What others do.
+// External changes.
 
 Result<ExternalChange> ReplicatedStore::import_change(std::string_view key,
                                                       const ChangeHint& hint) {
@@ -226,7 +226,7 @@ Result<void> ReplicatedStore::renew_nodes(const NodeLink& nodes) {
   return impl_->call<void>([&] { return impl_->session.renew_nodes(nodes); });
 }
 
-// What a person should look at, and older versions.
+// The review list and retained versions.
 
 Result<ReviewPage> ReplicatedStore::review(const ReviewQuery& query) {
   return impl_->call<ReviewPage>([&] { return impl_->session.review(query); });
@@ -246,7 +246,7 @@ Result<RestoreReport> ReplicatedStore::restore(const RestoreOptions& options) {
   return impl_->call<RestoreReport>([&] { return impl_->session.restore(options); });
 }
 
-// The primary.
+// Switchover and failover.
 
 Result<MoveReport> ReplicatedStore::move_primary(const MoveOptions& options) {
   return impl_->call<MoveReport>([&] { return impl_->session.move_primary(options); });
@@ -260,7 +260,7 @@ Result<void> ReplicatedStore::resume_failover() {
   return impl_->call<void>([&] { return impl_->session.resume_failover(); });
 }
 
-// What there is to see.
+// Monitoring.
 
 Result<GroupStatus> ReplicatedStore::status() {
   GODWIT_TRY(GroupStatus status, impl_->call<GroupStatus>([&] { return impl_->session.status(); }));

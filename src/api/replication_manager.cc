@@ -18,7 +18,7 @@ Kpi above(double value, double limit, bool has_data) {
   return {.value = value, .limit = limit, .has_data = has_data, .met = !has_data || value > limit};
 }
 
-/// From what size on, on average, a body tells of bandwidth.
+/// Minimum average object size, in bytes, at which throughput is a meaningful KPI.
 constexpr double kTellingBody = 1e6;
 
 }  // namespace

@@ -23,14 +23,14 @@ Runner::~Runner() {
   });
 }
 
-/// Nothing of the runner is touched once `left` has its value.
+/// Waits for all tasks. Must not touch the runner after setting `left`.
 asio::awaitable<void> Runner::leave(TaskGroup& tasks, std::promise<void> left) {
   co_await tasks.join();
   left.set_value();
 }
 
 Result<Runner::Pass> Runner::enter() {
-  // Counted first: who refuses calls and then counts them sees all that were let in.
+  // Increment first, so that a thread that refuses calls and then counts them misses none.
   if (++calls_ > most_calls_) {
     --calls_;
     return fail(Error(Code::limit_exceeded,

@@ -21,50 +21,51 @@ namespace godwit::api {
                   .with_hint("in callbacks use the calls that take a callback"));
 }
 
-/// A machine's world on a loop that others may share, and calls that other threads make there.
+/// Owns a RealWorld on an event loop, which may be shared, and runs other threads' calls on it.
 ///
-/// Concurrency: any thread, but for what is said otherwise.
+/// Thread safety: thread-safe unless stated otherwise.
 class Runner {
  public:
-  /// At most `most_calls` are under way at once. Without a loop it has one of its own.
+  /// Allows at most `most_calls` concurrent calls. Creates its own loop if `loop` is null.
   Runner(std::size_t most_calls, std::shared_ptr<EventLoop> loop);
   Runner(Runner&&) = delete;
-  /// No call may be under way. Not on the engine's thread.
+  /// REQUIRES: no call is in flight, and the caller is not the engine thread.
   ~Runner();
 
   [[nodiscard]] World& world() { return world_; }
   [[nodiscard]] bool on_engine_thread() const { return loop_->is_this(); }
 
-  /// What a call does: made on the engine's thread, awaited there. May refer to what is alive until
-  /// the call ends.
+  /// The body of a call, invoked and awaited on the engine thread. It may refer to anything that
+  /// lives until the call ends.
   template <class T>
   using Work = std::move_only_function<Task<T>()>;
   template <class T>
   using Callback = std::move_only_function<void(Result<T>)>;
 
-  /// Returns what `work` yields. Failure: its own; precondition_failed on the engine's thread, or
-  /// when no more calls are taken; limit_exceeded.
+  /// Runs `work` and blocks until it returns. Errors: those of `work`; precondition_failed on the
+  /// engine thread or after `refuse_calls`; limit_exceeded.
   template <class T>
   [[nodiscard]] Result<T> call(Work<T> work);
-  /// Calls `callback` on the engine's thread with what `work` yields. It must not throw.
-  /// Failure: as `call`, but on the engine's thread too it is fine; then it is not called.
+  /// Starts `work` and passes its result to `callback` on the engine thread. `callback` must not
+  /// throw. May be called on the engine thread. Errors: precondition_failed after `refuse_calls`;
+  /// limit_exceeded. `callback` is then not called.
   template <class T>
   [[nodiscard]] Result<void> start(Work<T> work, Callback<T> callback);
-  /// As `call`, for a coroutine of another loop: no thread waits, and it goes on there. `work` is a
-  /// coroutine that has not begun.
+  /// Like `call`, for a coroutine on another loop: blocks no thread, and resumes on the caller's
+  /// loop. `work` must not have started.
   template <class T>
   [[nodiscard]] Task<T> await(Task<T> work);
 
-  /// From now on `call` and `start` fail. False when that was so already.
+  /// Makes all later calls fail. Returns false if calls were already refused.
   bool refuse_calls() { return accepting_.exchange(false); }
-  /// Calls that are under way. 0 stays 0 once calls are refused.
+  /// Returns the number of calls in flight. After `refuse_calls`, a count of 0 is final.
   [[nodiscard]] std::size_t calls() const { return calls_; }
-  /// As `call`, also when calls are refused; not counted.
+  /// Like `call`, but works after `refuse_calls` and is not counted.
   template <class T>
   [[nodiscard]] Result<T> call_anyway(Work<T> work);
 
  private:
-  /// One call under way. Counted from its making until it is destroyed.
+  /// Counts one call as in flight until it is destroyed.
   class Pass {
    public:
     explicit Pass(std::atomic<std::size_t>* count) : count_(count) {}
@@ -103,7 +104,7 @@ Task<T> Runner::await(Task<T> work) {
 template <class T>
 asio::awaitable<void> Runner::answer(Work<T> work, std::promise<Result<T>> promise) {
   Result<T> result = co_await work();
-  // What it refers to may be gone once the answer is there.
+  // Destroy `work` first: its captures may dangle once the caller has the result.
   work = nullptr;
   promise.set_value(std::move(result));
 }

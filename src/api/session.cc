@@ -16,7 +16,7 @@
 namespace godwit::api {
 namespace {
 
-/// How often is looked at what tells no one when it has changed.
+/// Poll interval for conditions that have no signal.
 constexpr Duration kLook = std::chrono::milliseconds(5);
 
 Result<void> take_data_dir(Disk& disk, const Plan& plan) {
@@ -39,13 +39,13 @@ topology::TargetRole role_of(const ReplicaTarget& target) {
                      .longest_retry_delay = target.longest_retry_delay}};
 }
 
-/// What other nodes of the group are told: what must be alike everywhere, and who this one is.
+/// Returns this node's identity and the settings that must be equal on all nodes.
 peers::NodeInfo info_of(const ReplicationConfig& config, const Plan& plan) {
   peers::NodeInfo node{.store = plan.members.front().name};
   node.settings = {{"topology", std::string(to_string(config.topology))},
                    {"conflict_resolution", std::string(to_string(config.conflict_resolution))}};
   if (config.conflict_resolution == ConflictPolicy::merge) node.settings["merger"] = config.merger;
-  // Else one would remove what another one is to keep.
+  // Otherwise one node would expire versions that another is meant to keep.
   node.settings["keep_versions"] = format_duration(config.keep_versions);
   if (config.topology == Topology::leaderless) {
     const Quorums quorums = quorums_of(config);
@@ -74,7 +74,7 @@ std::string region_of(const ReplicationConfig& config, const std::string& store)
 
 std::unexpected<Error> ended() { return fail(Code::cancelled, "the store is being closed"); }
 
-/// Takes its place of a table while it is being used: two calls at once would mix.
+/// Takes an entry out of a table while it is in use, to prevent concurrent calls on one ticket.
 template <class T>
 class Use {
  public:
@@ -107,7 +107,7 @@ Task<void> Session::open(const ReplicationConfig& config) {
   http::ClientOptions client;
   client.tls.ca_file = config.ca_file;
   client_ = http::make_client(world_, client);
-  // A node shows each second that it is there.
+  // A live node sends data at least once per second.
   constexpr Duration kSilence = std::chrono::seconds(3);
   client.connect_timeout = client.idle_timeout = std::max(config.health_check_timeout, kSilence);
   node_client_ = http::make_client(world_, client);
@@ -117,7 +117,7 @@ Task<void> Session::open(const ReplicationConfig& config) {
   co_return opened;
 }
 
-/// The replicas that other nodes serve.
+/// Returns the addresses of the replicas that other nodes serve.
 Result<std::vector<peers::RemoteOptions>> Session::remote_of(
     const ReplicationConfig& config) const {
   std::vector<peers::RemoteOptions> remote;
@@ -227,13 +227,14 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   std::vector<topology::ReplicaStore> stores;
   for (const Member& member : plan_.members) {
     GODWIT_CO_TRY(auto store, open_store(member));
-    // It may be out of reach. Later on what was there and is not any more is lost, or not mounted.
+    // Create the store only at the first open. Later, a missing store is lost or not mounted.
+    // Errors are ignored because the store may be unreachable.
     if (known.revision == 0) (void)co_await make_place(context, member, *store);
     stores.push_back(
         {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});
   }
   GODWIT_CO_TRY(topology::MultiPrimaryOptions options, group_options(config));
-  // Where several nodes serve the group, they tell.
+  // With several nodes, the current primary is learned from the other nodes or from etcd.
   if (has_primary && options.remote.empty()) {
     options.primary = known.revision == 0 ? config.primary.name : known.state.primary;
   }
@@ -273,7 +274,7 @@ Result<std::unique_ptr<Store>> Session::open_store(const Member& member) {
   return coded;
 }
 
-/// A store that was opened once is there from then on, also if nothing is written to it.
+/// Creates the store's directory or database, so that it exists even if nothing is written.
 Task<void> Session::make_place(const Context& context, const Member& member, Store& store) {
   if (member.spec.scheme == "file") {
     auto make = [disk = &world_.disk(), root = member.spec.prefix] {
@@ -308,7 +309,7 @@ Task<CloseReport> Session::close(Duration drain_for) {
   co_return left;
 }
 
-/// Ends what is open, each whatever becomes of the others.
+/// Closes everything, continuing after errors. Returns the first error.
 Task<void> Session::let_go() {
   Result<void> first;
   const auto note = [&first](Result<void> result) {
@@ -336,11 +337,11 @@ Task<void> Session::let_go() {
   co_return first;
 }
 
-/// A target that has not answered when it was asked last is not waited for: it may be away for
-/// days.
+/// Returns true if `close` need not wait any longer. Targets that failed their last check are not
+/// awaited, because they may be down for days.
 bool Session::is_drained() const {
   const GroupStatus status = group_->status();
-  // Beside a primary on another node there is no end: it has news all the time.
+  // A remote primary keeps accepting writes, so this node might never catch up.
   if (with_primary_ != nullptr && !stores_->find(status.primary)) return true;
   return status.in_doubt == 0 &&
          std::ranges::all_of(status.targets, [](const TargetStatus& target) {
@@ -374,7 +375,6 @@ Context Session::context(Duration timeout, const std::string& request_id) const 
   return own > Duration::zero() ? named.with_timeout(own) : named;
 }
 
-/// A body that moves may take as long as its reader or writer likes.
 Context Session::at_callers_pace(Duration timeout, const std::string& request_id) const {
   if (timeout > Duration::zero()) return context(timeout, request_id);
   return unbounded().with_request_id(request_id);
@@ -495,7 +495,7 @@ Task<void> Session::add_target(const ReplicaTarget& target) {
   const topology::TargetRole role = role_of(target);
   GODWIT_CO_CHECK(co_await with_primary_->add_target(context, std::move(added), role));
   GODWIT_CO_TRY(const topology::Member* const joined, stores_->find(target.name));
-  // It may be out of reach.
+  // Errors are ignored because the store may be unreachable.
   (void)co_await make_place(context, member, joined->replica->store());
   co_return Result<void>();
 }
@@ -515,7 +515,7 @@ Task<void> Session::resume(const std::string& target) {
   co_return co_await stores_->set_paused(target, false);
 }
 
-// What others do, what a person should look at, and older versions.
+// External changes, the review list and retained versions.
 
 Task<ExternalChange> Session::import_change(const std::string& key, const ChangeHint& hint) {
   const Context context = this->context({}, "import");
@@ -547,7 +547,7 @@ Task<RestoreReport> Session::restore(const RestoreOptions& options) {
   co_return co_await topology::restore(context, *group_, *stores_, options);
 }
 
-// The primary.
+// Switchover and failover.
 
 Task<MoveReport> Session::move_primary(const MoveOptions& options) {
   GODWIT_CO_CHECK(check_has_primary());
@@ -568,7 +568,7 @@ Task<void> Session::resume_failover() {
   co_return co_await with_primary_->pause_failover(context, false);
 }
 
-// What there is to see.
+// Monitoring.
 
 Task<GroupStatus> Session::status() { co_return group_->status(); }
 

@@ -21,28 +21,27 @@
 
 namespace godwit::api {
 
-/// A name of something that goes on between calls: a body or a listing that is being read.
+/// A handle to state that spans several calls: an open body, a listing or an Examination.
 using Ticket = std::uint64_t;
 
-/// A body that has been opened.
+/// An object that was opened for streaming.
 struct OpenBody {
   Ticket ticket = 0;
   Head head;
 };
 
-/// What lives on the engine's thread: stores, catalogs, coordinator, group.
+/// The engine-thread side of a ReplicatedStore. Owns the stores, catalogs, coordinator and group.
 ///
-/// Failure of all calls as ReplicatedStore says. Arguments that are references must outlive the
-/// task that takes them.
-/// Concurrency: engine executor, but for the constructor and the destructor.
+/// Errors of all calls: as for ReplicatedStore. Reference arguments must outlive the task.
+/// Thread safety: engine executor only, except for the constructor and the destructor.
 class Session {
  public:
   explicit Session(Runner& runner) : runner_(runner), world_(runner.world()) {}
   Session(Session&&) = delete;
 
-  /// First of all. After a failure nothing is open.
+  /// Opens the group. Must be the first call. Leaves nothing open on failure.
   [[nodiscard]] Task<void> open(const ReplicationConfig& config);
-  /// Last of all, once calls are refused.
+  /// Closes the group. Must be the last call, made after Runner::refuse_calls.
   [[nodiscard]] Task<CloseReport> close(Duration drain_for);
 
   [[nodiscard]] Task<Receipt> put(const std::string& key, std::string_view body,
@@ -53,12 +52,12 @@ class Session {
   [[nodiscard]] Task<Object> get(const std::string& key, const ReadOptions& options);
   [[nodiscard]] Task<Head> head(const std::string& key, const ReadOptions& options);
 
-  /// Until `end`, or the session's.
+  /// Opens an object for streaming. The ticket is valid until `end` or `close`.
   [[nodiscard]] Task<OpenBody> open_body(const std::string& key, const ReadOptions& options);
-  /// As Body::read.
+  /// See Body::read.
   [[nodiscard]] Task<std::size_t> read_body(Ticket ticket, MutableByteSpan into);
   [[nodiscard]] Task<Ticket> open_listing(const ListRange& range, const ReadOptions& options);
-  /// As Listing::next.
+  /// See Listing::next.
   [[nodiscard]] Task<std::vector<ListEntry>> next_page(Ticket ticket, const ReadOptions& options);
   [[nodiscard]] Task<void> end(Ticket ticket);
 
@@ -80,39 +79,38 @@ class Session {
   [[nodiscard]] Task<void> renew_nodes(const NodeLink& nodes);
   [[nodiscard]] Task<void> set_workers(const std::string& target, std::size_t workers);
   [[nodiscard]] Task<void> set_alerts(const AlertLimits& alerts);
-  /// Yields the number of the job.
+  /// Starts a replication job and returns its number.
   [[nodiscard]] Task<std::uint64_t> replicate(const std::string& key, Priority priority);
   [[nodiscard]] Task<JobStatus> job(std::uint64_t number);
   [[nodiscard]] Task<JobStatus> wait_for_job(std::uint64_t number, Duration timeout);
-  /// Until `end`, or the session's.
+  /// These two start an Examination. The ticket is valid until `end` or `close`.
   [[nodiscard]] Task<Ticket> open_verify(const std::string& target, const VerifyOptions& options);
   [[nodiscard]] Task<Ticket> open_repair(const std::string& target, const RepairOptions& options);
-  /// The same of syncs of all targets, or of one (`target` is not empty); `report` is filled at the
-  /// end.
+  /// Starts a sync of `target`, or of all targets if it is empty. Fills in `report` at the end.
   [[nodiscard]] Task<Ticket> open_sync(const std::string& target, Duration timeout,
                                        std::shared_ptr<SyncAllReport> report);
-  /// Ends such work early; its result tells so.
+  /// Cancels an Examination. Its result then reports the cancellation.
   void cancel(Ticket ticket);
-  /// As Examination::next and `result`.
+  /// See Examination::next and Examination::result.
   [[nodiscard]] Task<Examination::News> next_news(Ticket ticket);
   [[nodiscard]] Task<RepairReport> examined(Ticket ticket);
 
-  /// All but what the group does not know of.
+  /// Returns the status, except for the handler counters that ReplicatedStore adds.
   [[nodiscard]] Task<GroupStatus> status();
   [[nodiscard]] Task<std::vector<StoreProbe>> probe();
   [[nodiscard]] Task<ReplicationMetrics> metrics();
   [[nodiscard]] Task<std::vector<Event>> events();
-  /// Calls `handler` on the engine's thread, until the session ends.
+  /// Calls `handler` on the engine thread for each event, until `close`.
   [[nodiscard]] Task<void> subscribe(EventHandler handler);
 
-  // What ObjectCalls is made of.
+  // Support for ObjectCalls.
 
   [[nodiscard]] topology::ReplicaGroup& group() { return *group_; }
-  /// A body that moves may take as long as its reader or writer likes.
+  /// Returns a context for streaming a body, which has no deadline if `timeout` is 0.
   [[nodiscard]] Context at_callers_pace(Duration timeout, const std::string& request_id) const;
-  /// A reader is in this node's region, unless it says another one.
+  /// Returns `options` with the region defaulting to this node's.
   [[nodiscard]] ReadOptions from_here(const ReadOptions& options) const;
-  /// Keeps a body for `read_body`, until `drop`, or the session's end.
+  /// Registers a body for `read_body`. The ticket is valid until `drop` or `close`.
   [[nodiscard]] Ticket keep(std::unique_ptr<Body> body) {
     bodies_[++last_ticket_] = std::move(body);
     return last_ticket_;
@@ -121,7 +119,7 @@ class Session {
 
  private:
   [[nodiscard]] Context unbounded() const;
-  /// `timeout`, or that of the config if it is 0.
+  /// Returns a context with `timeout`, or with the config's `call_timeout` if `timeout` is 0.
   [[nodiscard]] Context context(Duration timeout, const std::string& request_id = {}) const;
   [[nodiscard]] Task<void> open_group(const Context& context, const ReplicationConfig& config);
   [[nodiscard]] Result<std::vector<peers::RemoteOptions>> remote_of(
@@ -129,7 +127,7 @@ class Session {
   [[nodiscard]] Result<void> listen_to_nodes(const ReplicationConfig& config);
   [[nodiscard]] Task<void> open_coordinator(const Context& context,
                                             const ReplicationConfig& config);
-  /// What all topologies have in common.
+  /// Returns the options that all topologies share.
   [[nodiscard]] Result<topology::MultiPrimaryOptions> group_options(
       const ReplicationConfig& config) const;
   [[nodiscard]] Result<std::unique_ptr<Store>> open_store(const Member& member);
@@ -149,15 +147,15 @@ class Session {
   CancelSource cancel_;
   std::shared_ptr<RetryBudget> budget_ = std::make_shared<RetryBudget>();
   std::unique_ptr<http::Client> client_;
-  std::unique_ptr<http::Client> node_client_;  ///< to other nodes of the group
+  std::unique_ptr<http::Client> node_client_;  ///< for the other nodes of the group, and for etcd
   kv::RocksEngine engine_;
   StoreRegistry registry_;
   std::unique_ptr<Coordinator> coordinator_;
   std::unique_ptr<topology::ReplicaGroup> group_;
-  topology::MultiPrimary* stores_ = nullptr;          ///< `group_`, or what that stands on
+  topology::MultiPrimary* stores_ = nullptr;  ///< `group_`, or the stores underneath it
   topology::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary
   std::unique_ptr<topology::Jobs> jobs_;
-  std::unique_ptr<peers::Links> links_;  ///< to other nodes
+  std::unique_ptr<peers::Links> links_;  ///< connections to other nodes
   Ticket last_ticket_ = 0;
   std::map<Ticket, std::unique_ptr<Body>> bodies_;
   std::map<Ticket, std::unique_ptr<Listing>> listings_;

@@ -11,7 +11,6 @@
 
 namespace godwit {
 
-/// What stands behind a ReplicatedStore.
 struct ReplicatedStore::Impl {
   explicit Impl(const ReplicationConfig& config)
       : log(config.log),
@@ -21,16 +20,16 @@ struct ReplicatedStore::Impl {
 
   LogSink& sink() { return log ? *log : null_log(); }
 
-  /// What `work`, made on the engine's thread, yields.
+  /// Runs `work` on the engine thread and returns its result.
   template <class T>
   Result<T> call(api::Runner::Work<T> work) {
     return runner.call<T>(std::move(work));
   }
-  /// Soon, whether calls are taken or not.
+  /// Posts `work` to the engine thread, even if calls are refused.
   void on_engine(std::move_only_function<void()> work) {
     asio::post(runner.world().executor(), std::move(work));
   }
-  /// `callback`, so that nothing that it throws comes out.
+  /// Wraps `callback` so that its exceptions are caught, counted and logged.
   template <class T>
   Callback<T> guarded(Callback<T> callback) {
     return [this, callback = std::move(callback)](Result<T> result) mutable {
@@ -44,7 +43,7 @@ struct ReplicatedStore::Impl {
   Result<void> start(api::Runner::Work<T> work, Callback<T> callback) {
     return runner.start<T>(std::move(work), guarded<T>(std::move(callback)));
   }
-  /// Lets go of what a call of several steps has open, whatever ends it.
+  /// A scope guard that releases a ticket.
   class Ending {
    public:
     Ending(Impl& impl, api::Ticket ticket) : impl_(impl), ticket_(ticket) {}
@@ -59,7 +58,7 @@ struct ReplicatedStore::Impl {
     api::Ticket ticket_;
   };
 
-  /// Hands on what long work tells, on this thread, until it has ended; yields what it came to.
+  /// Feeds an Examination's output to the sinks on this thread, and returns its result.
   Result<RepairReport> follow(api::Ticket ticket,
                               const std::function<Result<void>(const Finding&)>& sink,
                               const ProgressSink& progress, const std::stop_token& stop) {

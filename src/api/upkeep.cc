@@ -2,7 +2,7 @@
 
 #include "api/session.h"
 
-/// What a session does for a ReplicationManager.
+/// The Session methods behind ReplicationManager.
 namespace godwit::api {
 namespace {
 

@@ -7,8 +7,8 @@
 
 namespace godwit::api {
 
-/// Reads all of a body whose `size` is known, into no more room than that.
-/// Failure: limit_exceeded past `most`; what the body failed with.
+/// Reads a whole body of known `size` into a buffer of exactly that size.
+/// Errors: limit_exceeded if `size` exceeds `most`; the body's errors.
 [[nodiscard]] inline Task<std::string> read_whole(Body& body, Bytes size, Bytes most) {
   if (size > most) {
     co_return fail(Error(Code::limit_exceeded, "a body is larger than " + format_bytes(most))
