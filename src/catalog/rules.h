@@ -54,7 +54,7 @@ class Clock {
 struct Version {
   Dot dot;
   HybridTime time;
-  std::uint32_t epoch = 1;  ///< under primary_wins, the epoch of the accepting primary; otherwise 1
+  std::uint32_t epoch = 1;  ///< 1, except under primary_wins: see Replica::epoch_of_writes
   auto operator<=>(const Version&) const = default;
 };
 
