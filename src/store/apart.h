@@ -5,9 +5,9 @@
 
 namespace godwit {
 
-/// Whether two stores share no object. Else what is removed from one, or copied to it, is removed
-/// from the other, or copied on for ever.
-/// Failure: invalid_argument when they are one place, or one lies inside the other.
+/// Checks that two stores do not overlap. Otherwise a delete in one store would affect the other,
+/// and a copy could loop forever.
+/// Errors: invalid_argument if the stores are the same location or one contains the other.
 [[nodiscard]] Result<void> check_apart(const StoreIdentity& one, const StoreIdentity& other);
 
 }  // namespace godwit

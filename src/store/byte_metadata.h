@@ -6,8 +6,8 @@
 
 namespace godwit {
 
-/// User metadata that speak of the bytes, and are wrong when those change: `md5chksum` is the MD5
-/// that rclone gives to what it uploads in parts.
+/// User metadata that describes the content and becomes stale when the content changes. `md5chksum`
+/// is the MD5 that rclone attaches to multipart uploads.
 inline constexpr std::array kMetadataOfBytes = {kModifiedMetadata, "md5chksum"};
 
 }  // namespace godwit

@@ -9,38 +9,38 @@
 
 namespace godwit {
 
-/// What a store guarantees, said positively: false and 0 promise nothing. Code asks these, never
-/// which product it talks to. The conformance battery proves each claim.
+/// The guarantees of a store; false and 0 mean no guarantee. Code must check capabilities, never
+/// the backend type. The conformance suite tests each claim.
 struct Capabilities {
-  bool put_if_absent = false;    ///< atomic: of many writers one wins
-  bool put_if_match = false;     ///< atomic compare-and-swap on the version token
-  bool remove_if_match = false;  ///< atomic: another version stays
-  bool get_if_match = false;     ///< get refuses when the token is another one
-  bool list_has_etag = false;    ///< a listing tells the version token
-  bool etag_is_md5 = false;      ///< tokens tell the content; see ObjectInfo::etag
-  /// `put` and `put_part` answer the MD5 of what arrived. `put` has compared it with that of what
-  /// was sent; of a part the sender does, who may know it without a hash.
+  bool put_if_absent = false;  ///< atomic: one of several concurrent writers wins
+  bool put_if_match = false;  ///< atomic compare-and-swap on the ETag
+  bool remove_if_match = false;  ///< atomic delete, conditional on the ETag
+  bool get_if_match = false;  ///< `get` can be conditional on the ETag
+  bool list_has_etag = false;  ///< listings include the ETag
+  bool etag_is_md5 = false;  ///< MD5-style ETags identify the content; see ObjectInfo::etag
+  /// `put` and `put_part` return the MD5 of the received data. `put` verifies that MD5 against the
+  /// data sent. For a part the caller verifies, since it may know the MD5 without hashing.
   bool put_tells_md5 = false;
-  bool list_after_write = false;  ///< a listing that starts after a put's answer shows it
+  bool list_after_write = false;  ///< a listing started after a put returns includes the object
   bool user_metadata = false;
   bool tags = false;
-  bool server_side_copy = false;  ///< between stores of one `service`
+  bool server_side_copy = false;  ///< between stores with the same `service`
   bool multipart = false;         ///< Store::multipart() is not null
-  bool s3_uploads = false;   ///< it takes those of PutOptions::s3_etag and PartPlace::kAnyOffset
-  bool part_layout = false;  ///< `ObjectInfo::parts` and get by part number work
-  bool list_from_anywhere = false;  ///< `start_after` costs no more than a page
-  /// Nothing that a process has sent lands after it has ended.
+  bool s3_uploads = false;  ///< supports PutOptions::s3_etag and PartPlace::kAnyOffset
+  bool part_layout = false;  ///< supports `ObjectInfo::parts` and get by part number
+  bool list_from_anywhere = false;  ///< `start_after` costs no more than one page
+  /// No write can take effect after the process that issued it has exited.
   bool ends_with_process = false;
-  bool keeps_modified = false;  ///< `put` keeps the source's modification time by itself
+  bool keeps_modified = false;  ///< `put` natively preserves the source's modification time
 
   Bytes max_put_size = std::numeric_limits<Bytes>::max();
-  Bytes min_part_size = 1;  ///< of all parts but the last
+  Bytes min_part_size = 1;  ///< does not apply to the last part
   Bytes max_part_size = std::numeric_limits<Bytes>::max();
   std::uint32_t max_parts = std::numeric_limits<std::uint32_t>::max();
-  std::size_t max_removes = 1;  ///< keys in one `remove` call
+  std::size_t max_removes = 1;  ///< maximum keys per `remove` call
 
-  /// Null: any legal key can be put beside any other. Else keys are paths: no object lies below
-  /// another one ("a/b" beside "a"), and this tells of a key why no object can have it.
+  /// Null if the store can hold any set of valid keys. Otherwise keys are paths, so "a" and "a/b"
+  /// cannot coexist, and this function fails with the reason for a key that can never be stored.
   Result<void> (*check_path)(std::string_view key) = nullptr;
 };
 

@@ -7,7 +7,7 @@
 
 namespace godwit {
 
-/// A store that says of each failure where it was.
+/// Base class for store backends. `placed` adds the store, operation and key to an error.
 class Driver : public Store {
  protected:
   template <class T>
@@ -18,7 +18,7 @@ class Driver : public Store {
   }
 };
 
-/// What `task` yields; where it failed, `place` is said.
+/// Awaits `task` and adds the location `place` to any error.
 template <class R>
 [[nodiscard]] asio::awaitable<R> placed(asio::awaitable<R> task, Where place) {
   R result = co_await std::move(task);
@@ -26,7 +26,8 @@ template <class R>
   co_return result;
 }
 
-/// `Multipart::copy_part` where no service moves the bytes: they are read here, and put.
+/// Implements `Multipart::copy_part` without server-side copy, by reading and re-uploading the
+/// data.
 [[nodiscard]] Task<PartInfo> put_copied_part(const Context& context, Multipart& target,
                                              const UploadId& upload, PartPlace place,
                                              const CopySource& source);

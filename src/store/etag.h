@@ -10,26 +10,26 @@
 
 namespace godwit {
 
-/// An entity tag that tells the content, as S3 makes it: "MD5" of a body that was put at once,
-/// or "MD5(MD5 of part 1, MD5 of part 2, …)-PARTS" of one that was uploaded in parts.
+/// An S3-style ETag that identifies the content: "MD5" for a single PUT, or "MD5(MD5 of part 1, MD5
+/// of part 2, …)-PARTS" for a multipart upload.
 struct ContentEtag {
   std::string_view md5_hex;  ///< lower case
-  std::uint32_t parts = 0;   ///< 0: put at once
+  std::uint32_t parts = 0;  ///< 0 for a single PUT
 
-  /// Nothing when `etag` has neither form.
+  /// Returns nullopt if `etag` has neither form.
   [[nodiscard]] static std::optional<ContentEtag> parse(std::string_view etag);
 };
 
-/// How the version token of an object begins that a power loss may have spoiled (docs:
-/// `fsync=batch` of `file:`): its size, time and metadata prove nothing either.
+/// ETag prefix of an object that a power loss may have corrupted (see `fsync=batch` of `file:`).
+/// The size, time and metadata of such an object are unreliable too.
 inline constexpr std::string_view kDoubtful = "doubtful-";
 [[nodiscard]] inline bool is_doubtful(std::string_view etag) { return etag.starts_with(kDoubtful); }
 
-/// The token of an object made of parts with these MD5s (32 hex digits each).
-/// Precondition: each is well-formed; nothing if one is not.
+/// Computes the multipart ETag from the parts' MD5s (32 hex digits each). Returns nullopt if any
+/// MD5 is malformed.
 [[nodiscard]] std::optional<std::string> compose_etag(std::span<const std::string> part_md5s);
 struct PartInfo;
-/// The same of parts that are named by their MD5s.
+/// Computes the multipart ETag from parts whose ETags are their MD5s.
 [[nodiscard]] std::optional<std::string> compose_etag(std::span<const PartInfo> parts);
 
 }  // namespace godwit

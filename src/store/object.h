@@ -6,8 +6,8 @@
 
 namespace godwit {
 
-/// User metadata name under which clients of S3 (rclone, s3fs, godwit) keep the time of the
-/// file's last change: seconds since 1970 with fraction, "1699999999.123456789".
+/// The user metadata name under which S3 clients (rclone, s3fs, godwit) store a file's mtime, in
+/// fractional Unix seconds: "1699999999.123456789".
 inline constexpr const char* kModifiedMetadata = "mtime";
 
 }  // namespace godwit

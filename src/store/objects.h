@@ -6,29 +6,27 @@
 
 #include "store/store.h"
 
-/// Single objects of a store, as whoever replicates them needs them.
+/// Single-object helpers for the replication code.
 namespace godwit {
 
-/// Keys of our own objects, which take no part in anything.
+/// Key prefix of godwit's internal objects, which are not treated as user data.
 inline constexpr std::string_view kOwnKeys = ".godwit/";
-/// A key that users may have. Failure: invalid_argument.
+/// Checks that `key` is valid and not reserved for godwit. Errors: invalid_argument.
 [[nodiscard]] Result<void> check_user_key(std::string_view key);
-/// False for a key that other stores can hold, and this one never ("a/" in a directory). So there
-/// is no such object in it.
+/// Returns false for a valid key that this store can never contain, such as "a/" in a directory.
 [[nodiscard]] bool can_hold(const Store& store, std::string_view key);
 
-/// What a store holds under a key; nothing where there is none. Failure: the store's, but
-/// not_found.
+/// Like `Store::head`, but returns nullopt instead of not_found.
 [[nodiscard]] Task<std::optional<ObjectInfo>> look(const Context& context, Store& store,
                                                    const std::string& key);
 
-/// Removes one object, if `options` allow it. An absent key is a success.
+/// Deletes one object, subject to `options`. Succeeds if the key is absent.
 [[nodiscard]] Task<void> remove_one(const Context& context, Store& store, const std::string& key,
                                     const RemoveOptions& options);
-/// Whatever is there.
+/// Deletes one object unconditionally.
 [[nodiscard]] Task<void> remove_one(const Context& context, Store& store, const std::string& key);
 
-/// What a listing would say of it.
+/// Converts object info to a listing entry.
 [[nodiscard]] ListEntry row_of(const ObjectInfo& info);
 
 }  // namespace godwit

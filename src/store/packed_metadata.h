@@ -5,7 +5,7 @@
 
 namespace godwit {
 
-/// All of `metadata`, also what is empty.
+/// Serializes all fields of `metadata`, including empty fields.
 void pack(Packer& into, const Metadata& metadata);
 [[nodiscard]] Metadata unpack_metadata(Unpacker& from);
 

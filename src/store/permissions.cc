@@ -13,7 +13,7 @@ constexpr std::uint32_t kRun = 0111;
 Permissions replacing(const Permissions& replaced, const Permissions& source) {
   Permissions wanted = replaced;
   wanted.mode &= kReadAndWrite & (source.mode | kOwnersAll);
-  // Who may read a program may run it; some may run one that they may not read.
+  // Allow execution to users who can read the file or could execute the replaced file.
   const std::uint32_t runners = (wanted.mode & kRead) >> 2 | replaced.mode;
   wanted.mode |= runners & source.mode & kRun;
   return wanted;

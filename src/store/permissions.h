@@ -4,9 +4,9 @@
 
 namespace godwit {
 
-/// Those of a file that replaces another. It has those of the other, for whoever runs the place may
-/// have set them; but others may do no more with it than with its source, and it is a program where
-/// its source is one.
+/// Returns the permissions for a file that replaces another. Keeps the permissions of `replaced`,
+/// which an administrator may have set, but gives group and others no more access than `source`
+/// does. The execute bits follow `source`.
 [[nodiscard]] Permissions replacing(const Permissions& replaced, const Permissions& source);
 
 }  // namespace godwit

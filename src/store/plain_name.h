@@ -7,10 +7,10 @@
 
 namespace godwit {
 
-/// Reads what takes no options: a path, or what follows "REMOTE:". It stands for itself, but for
-/// the
-/// '?' that closes it where `needs_closing` (spec.h) holds. Failure: invalid_argument where it ends
-/// in options: whoever asks for encryption must not get a directory of that name, in plain text.
+/// Parses a name that takes no options: a path, or the text after "REMOTE:". The name is literal,
+/// except for the closing '?' described at `needs_closing` (spec.h).
+/// Errors: invalid_argument if the name appears to end in options. A user who asks for encryption
+/// must not get a plaintext directory named after the option.
 [[nodiscard]] Result<std::string> parse_plain_name(std::string_view text);
 
 }  // namespace godwit

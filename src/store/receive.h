@@ -9,24 +9,24 @@
 
 namespace godwit {
 
-// For drivers that take in bodies.
+// Helpers for drivers that receive bodies.
 
-/// The next `size` bytes of a body. Failure: of the body; corrupted when it ends before.
+/// Reads the next `size` bytes. Errors: the body's error; corrupted if the body ends early.
 [[nodiscard]] Task<std::string> read_piece(Upload upload, std::size_t size);
-/// corrupted when the body goes on behind its announced end.
+/// Fails with corrupted if the body continues past its declared size.
 [[nodiscard]] Task<void> expect_end(Upload upload);
-/// All of a body that is small. Failure: as above.
+/// Reads a small body into memory. Errors: the body's error; corrupted on a size mismatch.
 [[nodiscard]] Task<std::string> read_exactly(Upload upload);
-/// That a body is not as long as announced.
+/// Returns the error for a body whose length differs from its declared size.
 [[nodiscard]] std::unexpected<Error> wrong_length(Upload upload);
 
-/// A body that tells the MD5 of what went through it.
+/// Wraps a body to compute the MD5 of the bytes read.
 class Md5Body final : public Body {
  public:
   explicit Md5Body(Body& inner) : inner_(inner) {}
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   [[nodiscard]] Result<void> rewind() override;
-  /// In hexadecimal; once, at the end.
+  /// Returns the MD5 in hexadecimal. Call once, at the end of the body.
   [[nodiscard]] std::string finish() { return to_hex(md5_.finish()); }
 
  private:
@@ -34,19 +34,19 @@ class Md5Body final : public Body {
   Md5 md5_;
 };
 
-/// An upload whose MD5 is taken on its way, if that is wanted. Stays where it was made.
+/// Wraps an upload to optionally compute its MD5 while it is read. Not movable.
 class HashedUpload {
  public:
   HashedUpload(Upload upload, bool is_wanted) : upload_(upload) {
     if (is_wanted) upload_.body = &hashed_.emplace(*upload.body);
   }
-  /// Wanted where the object's ETag must be found out.
+  /// Hashes only if `options` asks for an S3 ETag and does not supply one.
   HashedUpload(Upload upload, const PutOptions& options)
       : HashedUpload(upload, options.s3_etag && options.content_etag.empty()) {}
   HashedUpload(HashedUpload&&) = delete;
 
   [[nodiscard]] Upload upload() const { return upload_; }
-  /// Once, at the end. `otherwise`: where it was not wanted.
+  /// Returns the MD5, or `otherwise` if hashing is off. Call once, at the end of the body.
   [[nodiscard]] std::string md5_or(std::string otherwise) {
     return hashed_ ? hashed_->finish() : std::move(otherwise);
   }

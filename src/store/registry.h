@@ -10,25 +10,27 @@
 
 namespace godwit {
 
-/// Opens a store of one scheme. Starts no I/O: what cannot be reached fails at the first call.
+/// Opens a store of one scheme without any I/O. An unreachable store fails on its first call.
 using StoreOpener = std::function<Result<std::unique_ptr<Store>>(World&, const StoreSpec&)>;
 
-/// A kind of store; docs/reference/stores.md says what is in here. Texts may have Markdown.
+/// Describes a store type. docs/reference/stores.md is generated from the texts, which are
+/// Markdown.
 struct SchemeInfo {
   std::string scheme;
-  std::string url;          ///< how its URLs look: "s3://BUCKET/PREFIX"
-  std::string description;  ///< a sentence
+  std::string url;  ///< URL syntax, such as "s3://BUCKET/PREFIX"
+  std::string description;  ///< one sentence
   std::vector<OptionInfo> options;
-  std::string notes;  ///< what else its user must know, in sentences
+  std::string notes;  ///< further remarks for users, in full sentences
   StoreOpener open;
 };
 
-/// The kinds of stores that a program knows; each is added by an explicit call.
+/// The store types available to a program. Each type is registered explicitly with `add`.
 class StoreRegistry {
  public:
   void add(SchemeInfo info);
   [[nodiscard]] const std::vector<SchemeInfo>& schemes() const { return schemes_; }
-  /// Failure: invalid_argument for a scheme or option that is not known, with the nearest match.
+  /// Opens a store. Errors: invalid_argument for an unknown scheme or option, with the closest
+  /// match.
   [[nodiscard]] Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) const;
 
  private:

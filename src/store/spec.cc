@@ -16,7 +16,7 @@ namespace {
 constexpr std::array<std::string_view, 6> kSecretOptions = {
     "access_key", "secret_key", "session_token", "password", "token", "secret"};
 
-/// What may stand behind the '?' of a URL: the options of all stores.
+/// The URL option names of all store types.
 const std::vector<std::string> kOptionNames = {"addressing",
                                                "anonymous",
                                                "ca_dir",
@@ -50,8 +50,9 @@ bool is_secret(std::string_view name) {
   return std::ranges::find(kSecretOptions, name) != kSecretOptions.end();
 }
 
-/// Whether one of the items is an option's, also one without a value. A misspelt one must not
-/// become a key: that would write to another place than was meant.
+/// Returns true if any item in `query` names an option, with or without a value. Near misses with a
+/// value count too: treating a misspelt option as part of the key would write to the wrong
+/// location.
 bool names_options(std::string_view query) {
   while (!query.empty()) {
     const std::string_view item = take_until(query, '&');
@@ -63,10 +64,10 @@ bool names_options(std::string_view query) {
   return false;
 }
 
-/// Where the options of a URL begin, with their '?'; its size when it has none. `rest` is what
-/// follows the scheme and its ':'.
+/// Returns the index of the '?' that starts the options, or `rest.size()` if there are none. `rest`
+/// is the URL after "scheme:".
 std::size_t options_at(std::string_view rest) {
-  // No bucket has a '?' in its name.
+  // A bucket name cannot contain '?'.
   const std::size_t first = rest.find('?');
   const std::size_t name = rest.starts_with("//") ? 2 : 0;
   if (first < rest.find('/', name)) return first;
@@ -75,13 +76,12 @@ std::size_t options_at(std::string_view rest) {
   return found ? last : rest.size();
 }
 
-/// What of a URL may be printed before it was found to hold no secret: neither what stands before
-/// an '@', nor its options.
+/// Redacts a URL that may contain secrets, by dropping the options and any text before an '@'.
 std::string printable(std::string_view text) {
   const std::string_view whole = text.substr(0, text.find('?'));
   const std::size_t slashes = whole.find("://");
   if (slashes == std::string_view::npos) return std::string(whole);
-  // Secret keys have slashes in them: what stands before any '@' may be one.
+  // Secret keys can contain '/', so hide everything up to the last '@'.
   const std::size_t at = whole.rfind('@');
   if (at == std::string_view::npos || at < slashes) return std::string(whole);
   return std::string(whole.substr(0, slashes + 3)) + "..." + std::string(whole.substr(at));
@@ -120,7 +120,7 @@ Result<void> parse_options(std::string_view whole, std::string_view query, Store
 std::string absolute(std::string_view path, std::string_view working_directory) {
   std::string whole = path.starts_with('/') ? std::string() : std::string(working_directory) + "/";
   whole += path;
-  // "." and ".." and doubled slashes go, so that one directory has one name.
+  // Remove ".", ".." and repeated slashes, so that each directory has one spelling.
   std::vector<std::string_view> parts;
   for (std::size_t at = 0; at < whole.size();) {
     const std::size_t end = std::min(whole.find('/', at), whole.size());
@@ -140,7 +140,7 @@ bool is_scheme(std::string_view text) {
   });
 }
 
-/// "/DIR//PREFIX": a key may hold what a directory's name can, so '//' parts them.
+/// Parses "/DIR//PREFIX". The separator is '//' because both parts can contain '/'.
 Result<StoreSpec> parse_rocksdb(std::string_view text, std::string_view rest, StoreSpec spec) {
   if (!rest.starts_with('/')) return bad_url(text, "the directory must be absolute");
   const std::size_t parting = std::min(rest.find("//", 1), rest.size());
@@ -149,7 +149,7 @@ Result<StoreSpec> parse_rocksdb(std::string_view text, std::string_view rest, St
   return spec;
 }
 
-/// "USER@HOST:PORT/DATABASE/PREFIX".
+/// Parses "USER@HOST:PORT/DATABASE/PREFIX".
 Result<StoreSpec> parse_database(std::string_view text, std::string_view rest, StoreSpec spec) {
   const std::size_t server = std::min(rest.find('/'), rest.size());
   const std::size_t at = rest.substr(0, server).rfind('@');
@@ -170,7 +170,7 @@ Result<StoreSpec> parse_bucket(std::string_view text, std::string_view rest, Sto
   spec.name = rest.substr(0, slash);
   spec.prefix = rest.substr(std::min(slash + 1, rest.size()));
   if (spec.name.empty()) return bad_url(text, "the bucket is missing");
-  // USER:SECRET@BUCKET, and a secret may have a '/' in it.
+  // Reject USER:SECRET@BUCKET, where the secret may contain '/'.
   const bool has_colon = spec.name.find(':') != std::string::npos;
   if ((has_colon ? rest : spec.name).find('@') != std::string_view::npos) {
     return bad_url(text, "secrets do not belong here");
@@ -178,7 +178,7 @@ Result<StoreSpec> parse_bucket(std::string_view text, std::string_view rest, Sto
   return spec;
 }
 
-/// Without the scheme.
+/// Returns the URL without its scheme and options.
 std::string whole_name(const StoreSpec& spec) {
   if (spec.scheme == "memory") return spec.name;
   if (spec.scheme == "file") return "//" + spec.prefix;
@@ -201,7 +201,7 @@ std::string_view without_options(std::string_view url) {
 }
 
 bool needs_closing(std::string_view place) {
-  // Of several '?' at the end the last one is that of the URL.
+  // Ignore trailing '?' characters, so that a key that ends in '?' gets a closing '?' as well.
   place = place.substr(0, place.find_last_not_of('?') + 1);
   const std::size_t last = place.rfind('?');
   return last != std::string_view::npos && names_options(place.substr(last + 1));

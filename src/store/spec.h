@@ -10,62 +10,61 @@
 
 namespace godwit {
 
-/// What is needed to open a store, as data: from a URL, from a config file, from code.
+/// The parameters for opening a store, from a URL, a config file or code.
 struct StoreSpec {
   std::string scheme;  ///< "s3", "file", "memory", "rocksdb", "redis", "postgres"
-  /// Bucket or name; empty for file; for rocksdb: the absolute directory; for servers of databases:
-  /// "USER@HOST:PORT/DATABASE".
+  /// The bucket or store name. Empty for file, the absolute directory for rocksdb, and
+  /// "USER@HOST:PORT/DATABASE" for postgres and redis.
   std::string name;
   std::string prefix;  ///< key prefix without leading '/'; for file: the absolute directory
   std::map<std::string, std::string> options;
   /// Never printed, never part of a URL.
   std::map<std::string, std::string> secrets;
 
-  /// In a directory of this machine, which may be missing or need an fsync.
+  /// Returns true if the store is in a local directory, which may be missing or need an fsync.
   [[nodiscard]] bool on_disk() const { return scheme == "file" || scheme == "rocksdb"; }
-  /// The URL without secrets; parses to the same spec but for them.
+  /// Returns a URL that parses to the same spec, without the secrets.
   [[nodiscard]] std::string to_url() const;
 };
 
-/// Reads "s3://BUCKET/PREFIX?option=value", "file:///ABS/DIR", "memory:NAME",
-/// "rocksdb:///ABS/DIR//PREFIX", "postgres://USER@HOST:PORT/DATABASE/PREFIX", "redis://…", and a
-/// plain path, relative to `working_directory`.
+/// Parses "s3://BUCKET/PREFIX?option=value", "file:///ABS/DIR", "memory:NAME",
+/// "rocksdb:///ABS/DIR//PREFIX", "postgres://USER@HOST:PORT/DATABASE/PREFIX", "redis://…", or a
+/// plain path relative to `working_directory`.
 ///
-/// Prefixes and directories are taken as they stand: '%' begins no escape, and '?' is a letter as
-/// any other. Options begin at the last '?', and only where one of them is named behind it:
-/// "s3://b/what?.txt" has none. Values of options may be percent-encoded.
-/// Failure: invalid_argument: what is wrong, where, and a URL that would do; secrets in a URL are
-/// refused, because URLs are printed and logged.
+/// Prefixes and directories are literal: '%' and '?' are ordinary characters. Options start at the
+/// last '?', and only if an option name follows, so "s3://b/what?.txt" has no options. Option
+/// values may be percent-encoded.
+/// Errors: invalid_argument, with a valid example. Secrets are rejected, because URLs are logged.
 [[nodiscard]] Result<StoreSpec> parse_store_url(std::string_view text,
                                                 std::string_view working_directory);
 
-/// Whether `text` is a URL, whose end may be options, and no path.
+/// Returns true if `text` is a URL, which may end in options, rather than a plain path.
 [[nodiscard]] bool is_store_url(std::string_view text);
-/// A URL without its options.
+/// Returns `url` without its options.
 [[nodiscard]] std::string_view without_options(std::string_view url);
-/// Whether a URL that ends in this prefix or key would be read as having options ("a?region=x").
-/// Then one more '?' stands behind it, which is no part of it.
+/// Returns true if a URL ending in this prefix or key would appear to have options ("a?region=x").
+/// Such a URL needs a closing '?', which is not part of the key.
 [[nodiscard]] bool needs_closing(std::string_view place);
 
-/// An option that a scheme understands; docs/reference/stores.md is made from these.
+/// Describes a store option. docs/reference/stores.md is generated from these descriptions.
 struct OptionInfo {
   std::string name;
   std::string help;
-  std::string fallback;              ///< what holds when it is not given; empty: the first choice
-  std::vector<std::string> choices;  ///< its values; empty: any text
+  std::string fallback;  ///< the default; empty means the first choice
+  std::vector<std::string> choices;  ///< allowed values; empty means any text
 };
 
-/// Reads options by name and refuses what is not in the table, with the nearest match.
+/// Reads the options of a `StoreSpec` and validates them against a table of known options.
 class OptionReader {
  public:
   OptionReader(const StoreSpec& spec, const std::vector<OptionInfo>& known)
       : spec_(spec), known_(known) {}
 
-  /// Failure: invalid_argument for the first option that is not known.
+  /// Fails with invalid_argument for the first unknown option, suggesting the closest name.
   [[nodiscard]] Result<void> check() const;
   [[nodiscard]] std::optional<std::string> text(const std::string& name) const;
-  /// One of the choices that the table has for `name`; the first when it is not given.
-  /// Failure: invalid_argument with the nearest choice.
+  /// Returns the value of an option with fixed choices, defaulting to the first choice.
+  /// Errors: invalid_argument, suggesting the closest choice.
   [[nodiscard]] Result<std::string> choice(const std::string& name) const;
   [[nodiscard]] const std::string* secret(const std::string& name) const;
 

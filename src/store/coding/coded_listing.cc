@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t kLooksAtOnce = 32;
 
-/// A page that is being looked at.
+/// A page whose entries are being resolved with HEAD requests.
 struct Page {
   std::vector<ListEntry> entries;
   std::vector<bool> gone;
@@ -18,7 +18,7 @@ struct Page {
   std::optional<Error> error;
 };
 
-/// Whether `seen` is the object that was listed as `row`, and no later one.
+/// Returns true if `seen` is the same stored version that was listed as `row`.
 bool is_listed(const Seen& seen, const ListEntry& row) {
   return seen.stored_etag == row.etag && seen.stored_size == row.size;
 }
@@ -34,7 +34,7 @@ asio::awaitable<void> look(const Context& context, Reading& reading, KnownBodies
       const ListEntry row = entry;
       entry.size = seen->info.size;
       entry.etag = seen->info.etag;
-      // Of the very version that is told now.
+      // The object may have been replaced since the listing, so use the newer time.
       entry.modified = std::max(entry.modified, seen->info.modified);
       if (known != nullptr && is_listed(*seen, row)) known->learn(row, entry);
     } else if (seen.error().code() == Code::not_found) {
@@ -80,7 +80,7 @@ class CodedListing final : public Listing {
   std::unique_ptr<Listing> inner_;
   Reading& reading_;
   KnownBodies* known_;
-  std::vector<ListEntry> pending_;  // of the inner listing, not told yet
+  std::vector<ListEntry> pending_;  // fetched from `inner_` but not yet returned
 };
 
 }  // namespace

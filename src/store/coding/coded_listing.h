@@ -8,9 +8,9 @@
 
 namespace godwit::coding {
 
-/// A listing of `inner` that tells of objects what `reading` sees: each is looked at, up to 32 at
-/// once, but for those that `known` has learned of before; null: it learns nothing. Those that are
-/// removed meanwhile are left out. `reading` and `known` outlive it.
+/// Wraps a listing to report plaintext sizes and ETags. Issues a HEAD per object, up to 32
+/// concurrently, unless the optional cache `known` has the object. Omits objects deleted in the
+/// meantime. `reading` and `known` must outlive the listing.
 [[nodiscard]] std::unique_ptr<Listing> describe_listing(std::unique_ptr<Listing> inner,
                                                         Reading& reading, KnownBodies* known);
 

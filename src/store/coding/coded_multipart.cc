@@ -11,13 +11,14 @@
 namespace godwit::coding {
 namespace {
 
-/// So much must be in order before it is coded: until then parts may be replaced.
+/// Encoding starts once this many consecutive bytes are buffered. Until then, parts can be
+/// replaced.
 constexpr Bytes kRun = kInHand;
 
 std::string etag_of(const std::string& bytes) {
   Xxh128 hash;
   hash.update(as_bytes(bytes));
-  // Nobody takes it for an MD5.
+  // The prefix keeps the ETag from being mistaken for an MD5.
   return "x" + to_hex(hash.finish());
 }
 
@@ -34,7 +35,7 @@ std::unexpected<Error> other_bytes(std::uint32_t number) {
                   .with_hint("begin the upload anew"));
 }
 
-// The id of an upload is that of the store below, and the mark that its object will have.
+// An upload ID consists of the inner store's ID followed by the object's `Mark` as metadata fields.
 
 UploadId with_mark(UploadId below, const Metadata& marked) {
   for (const auto& [name, value] : marked.user) below.id += " " + name + "=" + value;
@@ -59,10 +60,11 @@ Metadata mark_in(const UploadId& upload) {
 
 }  // namespace
 
-/// One upload that is under way.
+/// The state of one open upload.
 class CodedMultipart::Open {
  public:
-  /// `held`: of all uploads; outlives this. `before`: what another process had done of it.
+  /// `held` counts the buffered bytes of all uploads and must outlive this object. `before` is the
+  /// progress made by another process.
   Open(World& world, Store& inner, const UploadId& upload, const Begun& how,
        const UploadSoFar& before, Bytes& held)
       : id(upload),
@@ -88,7 +90,7 @@ class CodedMultipart::Open {
 
   [[nodiscard]] Task<PartInfo> put(const Context& context, std::uint32_t number, Upload part);
   [[nodiscard]] std::vector<PartInfo> parts() const;
-  /// Codes and sends all of `wanted`.
+  /// Encodes and sends the remaining parts of `wanted`.
   [[nodiscard]] Task<void> finish(const Context& context, std::span<const PartInfo> wanted);
   void end() {
     gone_ = true;
@@ -102,7 +104,7 @@ class CodedMultipart::Open {
  private:
   struct Part {
     PartInfo info;
-    std::optional<std::string> bytes;  // absent: it is coded
+    std::optional<std::string> bytes;  // nullopt once encoded
   };
 
   [[nodiscard]] Task<void> admit(const Context& context, std::uint32_t number, Bytes size);
@@ -129,17 +131,17 @@ class CodedMultipart::Open {
   Bytes& held_in_all_;
   CodedUpload coded_;
   std::map<std::uint32_t, Part> parts_;
-  std::uint32_t next_ = 1;  // to be coded
-  /// Of what is to be coded, the beginning that another process has sent; and the part in the
-  /// middle of which it ends.
+  std::uint32_t next_ = 1;  // number of the next part to encode
+  /// Plaintext bytes to skip because another process has sent them, and the part in which those
+  /// bytes end.
   Bytes sent_before_;
   std::optional<PartInfo> cut_;
   std::vector<PartInfo> unnoted_;
-  Bytes held_ = 0;     // of parts that are not coded, or are being read
-  bool busy_ = false;  // somebody codes
+  Bytes held_ = 0;  // bytes of parts that are buffered or being received
+  bool busy_ = false;  // a caller is encoding
   bool gone_ = false;
   MonoTime moved_at_;
-  CancelSource heard_;  // for all who wait
+  CancelSource heard_;  // cancelled to wake all waiters
 };
 
 Task<PartInfo> CodedMultipart::Open::put(const Context& context, std::uint32_t number,
@@ -158,7 +160,7 @@ Task<PartInfo> CodedMultipart::Open::put(const Context& context, std::uint32_t n
   co_return info;
 }
 
-/// Of what was coded and sent since, whoever has put it.
+/// Returns the resume notes for all parts encoded or sent since the last call.
 std::vector<std::string> CodedMultipart::Open::take_notes() {
   std::vector<std::string> notes;
   for (const PartInfo& part : std::exchange(unnoted_, {})) notes.push_back(note_of(part));
@@ -168,7 +170,7 @@ std::vector<std::string> CodedMultipart::Open::take_notes() {
 
 Task<void> CodedMultipart::Open::admit(const Context& context, std::uint32_t number, Bytes size) {
   while (!fits(number, size)) {
-    // Who is at work has a deadline of its own.
+    // No timeout is needed while another call is encoding, because that call has its own deadline.
     const MonoTime until = busy_ ? kNoDeadline : moved_at_ + kPatience;
     GODWIT_CO_CHECK(co_await wait(context, until));
     if (gone_) co_return no_such_upload();
@@ -182,7 +184,8 @@ Task<void> CodedMultipart::Open::admit(const Context& context, std::uint32_t num
   co_return Result<void>();
 }
 
-/// The one that all wait for always does, once nobody is at work.
+/// Returns true if the part may be buffered now. The first missing part always may, unless encoding
+/// is in progress.
 bool CodedMultipart::Open::fits(std::uint32_t number, Bytes size) const {
   const bool has_room = held_ + size <= kMostHeld && held_in_all_ + size <= kMostHeldInAll;
   if (has_room) return true;
@@ -206,7 +209,7 @@ Result<PartInfo> CodedMultipart::Open::hold(std::uint32_t number, std::string by
   return info;
 }
 
-/// Bytes that are held in order.
+/// Returns the size of the consecutive buffered parts that start at `next_`.
 Bytes CodedMultipart::Open::run() const {
   Bytes size = 0;
   for (auto part = parts_.find(next_); part != parts_.end(); ++part) {
@@ -216,7 +219,8 @@ Bytes CodedMultipart::Open::run() const {
   return size;
 }
 
-/// Codes while `least` bytes are in order; unless somebody does so already.
+/// Encodes parts while at least `least` consecutive bytes are buffered. Does nothing if another
+/// call is already encoding.
 Task<void> CodedMultipart::Open::code(const Context& context, Bytes least) {
   if (busy_) co_return Result<void>();
   busy_ = true;
@@ -286,7 +290,7 @@ Task<void> CodedMultipart::Open::code_rest(const Context& context,
                                            std::span<const PartInfo> wanted) {
   for (const PartInfo& part : wanted) {
     if (part.number < next_) continue;
-    // Those between were not wanted.
+    // Skip the part numbers that the caller omitted.
     next_ = part.number;
     GODWIT_CO_CHECK(co_await code_next(context));
   }
@@ -297,7 +301,7 @@ Task<void> CodedMultipart::Open::code_rest(const Context& context,
   co_return co_await coded_.finish(context);
 }
 
-/// Until anything has changed, or the time has come.
+/// Waits for a state change, or until the time `until`.
 Task<void> CodedMultipart::Open::wait(const Context& context, MonoTime until) {
   const CancelScope either(context, heard_.token());
   const MonoTime first = std::min(context.deadline(), until);
@@ -357,7 +361,7 @@ Task<PartInfo> CodedMultipart::put_part(const Context& context, const UploadId& 
   co_return co_await open->put(context, place.number, part);
 }
 
-/// Through us: what is stored elsewhere is not coded as this is.
+/// Copies through this process, because the source's stored bytes have a different encoding.
 Task<PartInfo> CodedMultipart::copy_part(const Context& context, const UploadId& upload,
                                          PartPlace place, const CopySource& source) {
   co_return co_await put_copied_part(context, *this, upload, place, source);
@@ -371,7 +375,7 @@ Task<std::vector<PartInfo>> CodedMultipart::parts(const Context& context, const 
   co_return open->parts();
 }
 
-/// Takes up what another process has begun.
+/// Resumes an upload that another process started.
 Task<std::shared_ptr<CodedMultipart::Open>> CodedMultipart::go_on(const Context& context,
                                                                   const UploadId& upload) {
   GODWIT_CO_CHECK(check_room());
@@ -410,7 +414,7 @@ Task<void> CodedMultipart::abort(const Context& context, const UploadId& upload)
   co_return co_await inner_.multipart()->abort(context, there);
 }
 
-/// Those that are open here with the id that they have here.
+/// For uploads open in this process, returns the full ID including the `Mark`.
 Task<std::vector<UploadId>> CodedMultipart::list(const Context& context,
                                                  const std::string& prefix) {
   GODWIT_CO_TRY(std::vector<UploadId> uploads, co_await inner_.multipart()->list(context, prefix));

@@ -9,28 +9,27 @@
 
 namespace godwit::coding {
 
-/// Uploads in parts of bodies that are coded on the way: what is stored is coded in the order of
-/// the plain bytes, whatever order their parts come in.
+/// Multipart uploads for a store that compresses or encrypts. Parts are encoded in plaintext order,
+/// regardless of their arrival order.
 ///
-/// A part that comes before its turn is held, up to kMostHeld bytes of an upload and
-/// kMostHeldInAll of all; beyond that it waits, until the parts before it come or none has come for
-/// kPatience. So parts must be numbered from 1 without gaps, and who sends several at once sends
-/// the earlier ones first. Whoever waits holds up nobody that it waits for: the part whose turn it
-/// is never waits for a later one. A part may be replaced while it is held; once it is coded only
-/// the same bytes are taken again.
+/// An early part is buffered, up to `kMostHeld` bytes per upload and `kMostHeldInAll` in total.
+/// Beyond that, the call waits for the earlier parts, and fails after `kPatience` without progress.
+/// Callers must therefore number parts from 1 without gaps and start earlier parts first. The next
+/// part in sequence never waits for a later part, so there is no deadlock. A buffered part can be
+/// replaced; an encoded part can only be repeated with identical bytes.
 ///
-/// The id of an upload says how its body is coded, also for who opens the store otherwise later. Of
-/// one that another process began, `parts` finds by its notes (UploadId::notes) what the store
-/// below has; what was held is gone, and comes again. Concurrency: engine executor.
+/// The upload ID records the encoding, so a store reopened with other options can still continue.
+/// For an upload from another process, `parts` uses UploadId::notes to find the stored parts; parts
+/// that were only buffered must be sent again. Use only on the engine executor.
 class CodedMultipart final : public Multipart {
  public:
   static constexpr Bytes kMostHeld = 32 * kMiB;
   static constexpr Bytes kMostHeldInAll = 64 * kMiB;
   static constexpr Bytes kLargestPart = 64 * kMiB;
   static constexpr Duration kPatience = std::chrono::minutes(1);
-  /// Times kLargestPart: more than any service stores.
+  /// With parts of `kLargestPart`, this allows larger objects than any service accepts.
   static constexpr std::uint32_t kMostParts = 100'000;
-  /// Uploads at once.
+  /// Maximum number of open uploads.
   static constexpr std::size_t kMost = 1000;
 
   CodedMultipart(World& world, Store& inner, Writing& writing);
@@ -58,8 +57,8 @@ class CodedMultipart final : public Multipart {
   World& world_;
   Store& inner_;
   Writing& writing_;
-  Bytes held_ = 0;                                     // of all that are open, who give it back
-  std::map<std::string, std::shared_ptr<Open>> open_;  // by id
+  Bytes held_ = 0;  // bytes buffered by all open uploads
+  std::map<std::string, std::shared_ptr<Open>> open_;  // by upload ID
 };
 
 }  // namespace godwit::coding

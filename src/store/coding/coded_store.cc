@@ -23,12 +23,13 @@ class CodedStore final : public ForwardingStore {
         reading_(inner(), keys_ ? &*keys_ : nullptr),
         writing_(world, inner(), reading_, spec, keys_ ? &*keys_ : nullptr),
         multipart_(world, inner(), writing_) {
-    // What it stores is of no use to others in the same service.
+    // Other stores on the same service cannot use the encoded bytes, so rule out server-side
+    // copies.
     identity_.service.insert(0, "coded ");
     capabilities_.server_side_copy = capabilities_.part_layout = false;
     capabilities_.put_tells_md5 = capabilities_.remove_if_match = false;
     capabilities_.list_has_etag = true;
-    // Parts that come before their turn are held in memory, and a client may never send the others.
+    // Out-of-order parts are buffered in memory, and an S3 client may never send the missing parts.
     capabilities_.s3_uploads = false;
     if (!capabilities_.multipart) capabilities_.max_put_size = kInHand;
     if (!capabilities_.multipart || !spec.changes()) return;
@@ -40,7 +41,7 @@ class CodedStore final : public ForwardingStore {
 
   const StoreIdentity& identity() const override { return identity_; }
   const Capabilities& capabilities() const override { return capabilities_; }
-  /// Nobody moves the stored bytes past this.
+  /// Hides the inner driver, so that no server-side copy can bypass the encoding.
   Store& driver() override { return *this; }
   Multipart* multipart() override { return capabilities_.multipart ? &multipart_ : nullptr; }
 

@@ -12,16 +12,16 @@ namespace godwit::coding {
 /// How often a store will be listed.
 enum class Listed : std::uint8_t {
   once,
-  often  ///< what a listing has learned of each object is remembered (known_bodies.h: the memory)
+  often  ///< cache the plaintext size and ETag of listed objects (see known_bodies.h for the cost)
 };
 
-/// Wraps a store so that bodies are compressed and sealed on their way in, and come back as they
-/// were: sizes, ranges and version tokens are those of the plain bodies. What was put without is
-/// read as it is. `spec` says what happens to new bodies. README.md has the cost and the limits.
+/// Wraps a store to compress and encrypt bodies transparently, as `spec` selects. Sizes, ranges and
+/// ETags refer to the plaintext. Objects stored without encoding are read unchanged. README.md
+/// lists the costs and limits.
 ///
-/// It goes around the other layers (store/layers), so that what they repeat and count is one call
-/// to the store and not a body. Reads the key file: blocks. Without a `spec` it is `inner` itself.
-/// Failure: invalid_argument for the key file; unsupported where the store keeps no metadata.
+/// Apply this wrapper outside store/layers, so that retries and metrics see individual store calls.
+/// Blocks to read the key file. Returns `inner` unchanged if there is no `spec`.
+/// Errors: invalid_argument for a bad key file; unsupported if the store has no user metadata.
 [[nodiscard]] Result<std::unique_ptr<Store>> with_coding(World& world, std::unique_ptr<Store> inner,
                                                          const std::optional<CodingSpec>& spec,
                                                          Listed listed = Listed::once);

@@ -6,7 +6,7 @@
 namespace godwit::coding {
 namespace {
 
-/// Coded at once, so that little more than a part waits to be sent.
+/// Bytes encoded per step. Keeps the unsent data from growing much beyond one part.
 constexpr std::size_t kPiece = kMiB;
 constexpr std::size_t kPartsOfOneSize = 1000;
 constexpr std::size_t kTries = 3;
@@ -33,7 +33,7 @@ Bytes CodedUpload::part_size() const {
 Task<void> CodedUpload::add(const Context& context, std::string plain) {
   Result<void> sent;
   for (std::size_t at = 0; at < plain.size(); at += kPiece) {
-    // After a failure all of it is coded nevertheless: it is not added again.
+    // Keep encoding after a failed send, because the caller does not add the data again.
     auto encode = [this, piece = std::string_view(plain).substr(at, kPiece), size = part_size(),
                    goes_on = sent.has_value()] {
       encoder_.add(as_bytes(piece), unsent_);
@@ -61,7 +61,7 @@ Task<void> CodedUpload::finish(const Context& context) {
   co_return co_await send(context);
 }
 
-/// All that is coded, as one part.
+/// Sends all unsent data as one part.
 Task<void> CodedUpload::send(const Context& context) {
   const PartPlace place{.number = static_cast<std::uint32_t>(parts_.size() + 1), .offset = offset_};
   for (std::size_t tries = 1;; ++tries) {
@@ -82,7 +82,7 @@ Task<void> CodedUpload::send(const Context& context) {
   co_return Result<void>();
 }
 
-/// Of the last part, which ends with a frame and a chunk.
+/// Records the resume state for the last part sent, which ends on a frame and chunk boundary.
 void CodedUpload::note_part() {
   const std::span<const std::uint32_t> frames = encoder_.frames().subspan(frames_sent_);
   SentPart part{.info = parts_.back(),

@@ -10,32 +10,33 @@
 
 namespace godwit::coding {
 
-/// A body that is coded as it comes and sent as parts of an upload of the store below.
+/// Encodes a body as it arrives and sends the result to the inner store as a multipart upload.
 ///
-/// Parts have 8 MiB of coded bytes and the rest of a frame; every thousand of them they double, so
-/// that a service's most parts are enough. What was not taken is kept and sent again: no chunk is
-/// sealed twice.
-/// Memory: a part and what was added last. Concurrency: engine executor, one call at a time.
+/// A part has 8 MiB of encoded data, rounded up to a frame boundary. The size doubles every 1000
+/// parts to stay within the service's part limit. After a failed send, the encoded data is kept for
+/// the retry, so that no chunk is encrypted twice.
+/// Buffers one part and the last input. Use only on the engine executor, one call at a time.
 class CodedUpload {
  public:
-  /// `upload` was begun at `inner`, which outlives this; `before`: what it has already.
+  /// `upload` is an open upload of `inner`, which must outlive this object. `before` is its
+  /// progress.
   CodedUpload(World& world, Store& inner, UploadId upload, const Coding& coding,
               const UploadSoFar& before = {});
 
-  /// Codes `plain` and sends what has become full. A failure is one of sending: what was added is
-  /// kept, and goes with the next call.
+  /// Encodes `plain` and sends any full parts. If sending fails, the data is kept for the next
+  /// call.
   [[nodiscard]] Task<void> add(const Context& context, std::string plain);
-  /// Sends the rest. After a failure it may be called again.
+  /// Sends the remaining data. May be retried after a failure.
   [[nodiscard]] Task<void> finish(const Context& context);
-  /// As Multipart::complete; `finish` has succeeded.
+  /// Calls `Multipart::complete`. Requires a successful `finish`.
   [[nodiscard]] Task<PutResult> complete(const Context& context, const PutOptions& options);
-  /// As Multipart::abort.
+  /// Calls `Multipart::abort`.
   [[nodiscard]] Task<void> abort(const Context& context);
 
   [[nodiscard]] bool finished() const { return finished_; }
-  /// As Encoder::md5.
+  /// See `Encoder::md5`.
   [[nodiscard]] std::optional<Md5Digest> md5() const { return encoder_.md5(); }
-  /// The parts that `add` sent since the last call, for who wants to go on in another process.
+  /// Returns the parts that `add` has sent since the last call, for resuming in another process.
   [[nodiscard]] std::vector<SentPart> take_sent() { return std::exchange(noted_, {}); }
 
  private:
@@ -55,7 +56,7 @@ class CodedUpload {
   bool finished_ = false;
 };
 
-/// Bodies up to this size are held as a whole, and parts have it at first.
+/// Bodies up to this size are encoded in memory. Also the initial part size.
 inline constexpr Bytes kInHand = 8 * kMiB;
 
 }  // namespace godwit::coding

@@ -9,14 +9,14 @@
 
 namespace godwit::coding {
 
-/// What a store does to the bodies that are put to it, as data.
+/// The compression and encryption settings of a store.
 struct CodingSpec {
   Compression compression = Compression::none;
-  int level = 0;              ///< of the compression; 0: as `default_level` says
+  int level = 0;  ///< compression level; 0 selects `default_level`
   Bytes min_size = 4 * kKiB;  ///< smaller bodies are not compressed
-  std::string key_file;       ///< empty: not sealed
+  std::string key_file;  ///< empty disables encryption
 
-  /// Whether new bodies are changed at all.
+  /// Returns true if new bodies are compressed or encrypted.
   [[nodiscard]] bool changes() const {
     return compression != Compression::none || !key_file.empty();
   }
@@ -24,11 +24,11 @@ struct CodingSpec {
 
 [[nodiscard]] int default_level(Compression compression);
 
-/// The options that every store takes, whatever its kind; docs/reference/stores.md has them.
+/// Returns the encoding options, which all store types accept (see docs/reference/stores.md).
 [[nodiscard]] const std::vector<OptionInfo>& coding_options();
 
-/// Takes those options out of `spec`. Nothing when it has none of them: then the store shows what
-/// it holds as it is. Failure: invalid_argument.
+/// Removes the encoding options from `spec` and returns them. Returns nullopt if there are none;
+/// the store then exposes its stored bytes unchanged. Errors: invalid_argument.
 [[nodiscard]] Result<std::optional<CodingSpec>> take_coding(StoreSpec& spec);
 
 }  // namespace godwit::coding

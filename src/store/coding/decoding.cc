@@ -40,9 +40,9 @@ Result<void> Decoding::give(std::string& plain) {
   return {};
 }
 
-/// All that are there as a whole.
+/// Decrypts all complete chunks in the input.
 Result<void> Decoding::open_chunks() {
-  // What is read next needs no more room than what was read before.
+  // Reuse the buffer once it is fully consumed.
   if (coded_at_ == coded_.size()) {
     coded_.clear();
     coded_at_ = 0;
@@ -84,7 +84,7 @@ Result<void> Decoding::decode(std::string& plain) {
     coded_at_ += taken;
     if (taken == 0) break;
   }
-  // What remains of a frame, or of the index, waits for more at the front.
+  // Move the incomplete frame or index to the front of the buffer, to await more input.
   if (coded_at_ > 0 && plain.size() < kFrameSize) {
     coded_.erase(0, coded_at_);
     coded_at_ = 0;
@@ -92,7 +92,7 @@ Result<void> Decoding::decode(std::string& plain) {
   return {};
 }
 
-/// To what was asked for.
+/// Trims the output after offset `from` to the requested range.
 void Decoding::cut(std::string& plain, std::size_t from) {
   const std::size_t skipped = std::min<Bytes>(plain.size() - from, plan_.skip_plain);
   plain.erase(from, skipped);

@@ -9,38 +9,38 @@
 
 namespace godwit::coding {
 
-/// What of a stored body is read, and how it becomes plain bytes.
+/// Describes which stored bytes to read and how to decode them.
 struct DecodingPlan {
-  ByteRange stored;  ///< the bytes that the Decoding gets; size 0: none are needed
+  ByteRange stored;  ///< the stored bytes to fetch; may be empty
 
   std::optional<Seal> seal;
-  MasterKey key;        ///< of the seal
-  bool header = false;  ///< `stored` begins with the seal's
+  MasterKey key;  ///< the master key named by `seal`
+  bool header = false;  ///< `stored` starts with the encryption header
   std::uint64_t first_chunk = 0;
-  std::uint64_t chunks = 0;  ///< of the whole body
+  std::uint64_t chunks = 0;  ///< number of chunks in the whole body
 
-  Bytes skip_coded = 0;  ///< of what the chunks hold
+  Bytes skip_coded = 0;  ///< bytes to skip after decryption
   Compression compression = Compression::none;
 
   Bytes skip_plain = 0;
-  Bytes plain_size = 0;  ///< of the bytes to give
-  /// All of the body: its index is read too, and what it says is checked.
+  Bytes plain_size = 0;  ///< plaintext bytes to return
+  /// True when reading the whole body. The index is then read and verified too.
   bool whole = false;
 };
 
-/// Turns stored bytes back as they come. What it gives of a body whose chunks are sealed, or of a
-/// frame, was proven; that the body is whole shows at its end.
-/// Memory: what it is given at once, a chunk, a frame. One thread at a time.
+/// A streaming decoder. Encrypted chunks are authenticated and frames are checksummed, but
+/// truncation is detected only at the end of the body.
+/// Buffers the last input, one chunk and one frame. Not thread-safe.
 class Decoding {
  public:
   explicit Decoding(const DecodingPlan& plan);
 
-  /// The next stored bytes; none: there are no more.
+  /// Supplies the next stored bytes. An empty string signals the end.
   void add(std::string stored);
-  /// Appends more plain bytes to `plain`, about a frame at most. None, and not `done`: it needs
-  /// more. Failure: corrupted.
+  /// Appends up to about one frame of plaintext to `plain`. If nothing is appended and `done()` is
+  /// false, more input is needed. Errors: corrupted.
   [[nodiscard]] Result<void> give(std::string& plain);
-  /// All was given, and what could be proven is.
+  /// Returns true once all plaintext has been returned and verified.
   [[nodiscard]] bool done() const { return done_; }
 
  private:
@@ -54,10 +54,10 @@ class Decoding {
   std::unique_ptr<FrameDecoder> decoder_;
   std::string stored_;
   std::string coded_;
-  std::size_t coded_at_ = 0;  // in coded_
+  std::size_t coded_at_ = 0;  // read position in `coded_`
   Bytes given_ = 0;
   Md5 md5_;
-  bool ended_ = false;  // of the stored bytes
+  bool ended_ = false;  // the input has ended
   bool done_ = false;
 };
 

@@ -5,7 +5,7 @@
 namespace godwit::coding {
 namespace {
 
-/// After a frame that did not shrink, so many are not tried.
+/// Number of frames stored uncompressed after a frame that did not shrink.
 constexpr std::size_t kUntried = 7;
 
 }  // namespace
@@ -63,7 +63,7 @@ void Encoder::align(std::string& coded) {
     seal(as_bytes(format_of(compression_).padding(room)), coded);
     index_.coded_sizes.back() += static_cast<std::uint32_t>(room);
   }
-  // It is not the last one: the index follows.
+  // This chunk cannot be the last, because the index follows.
   seal_chunk(false, coded);
 }
 
@@ -78,7 +78,7 @@ void Encoder::finish(std::string& coded) {
   seal_chunk(true, coded);
 }
 
-/// A chunk is sealed when there is more behind it.
+/// Encrypts `bytes`. A full chunk is held back until more data shows that it is not the last.
 void Encoder::seal(ByteSpan bytes, std::string& coded) {
   if (!cipher_) {
     coded += as_text(bytes);

@@ -10,46 +10,46 @@
 
 namespace godwit::coding {
 
-/// How one body is coded.
+/// The compression and encryption parameters of one body.
 struct Coding {
   Compression compression = Compression::none;
   int level = 0;
   std::optional<Seal> seal;
-  MasterKey key;         ///< of the seal
-  NoncePrefix prefix{};  ///< drawn by this process, for this body
+  MasterKey key;  ///< the master key named by `seal`
+  NoncePrefix prefix{};  ///< random per process and body
 };
 
-/// Where one Encoder can go on with the body of another: behind whole frames and chunks.
+/// The state needed to resume encoding a body, at a frame and chunk boundary.
 struct CodedSoFar {
   std::uint64_t chunks = 0;
-  std::vector<std::uint32_t> frames;  ///< coded sizes
-  Md5Digest md5_state{};              ///< of the frames' plain bytes; see Md5::state
+  std::vector<std::uint32_t> frames;  ///< compressed size of each frame
+  Md5Digest md5_state{};  ///< MD5 state after the frames' plaintext; see Md5::state
 
-  /// The bytes of the body that need not be added again.
+  /// Returns the number of plaintext bytes already encoded.
   [[nodiscard]] Bytes plain_size() const {
     return frames.empty() ? chunks * kChunkSize : frames.size() * kFrameSize;
   }
 };
 
-/// Turns one plain body into what is stored: frames and their index, then chunks. Frames that do
-/// not shrink stay as they are, and most of those that follow are not tried.
-/// Memory: a frame and a chunk. One thread at a time; costs the CPU what compression and AES do.
+/// Encodes one body: compresses it into frames plus an index, then encrypts the result in chunks.
+/// After a frame that does not shrink, the next few frames are stored uncompressed.
+/// Buffers one frame and one chunk. CPU-bound and not thread-safe.
 class Encoder {
  public:
   explicit Encoder(const Coding& coding, const CodedSoFar& before = {});
 
-  /// The next bytes; appends to `coded` what is finished.
+  /// Consumes `plain` and appends any finished output to `coded`.
   void add(ByteSpan plain, std::string& coded);
-  /// Fills up a chunk that ends with a frame, so that `coded` has what `chunks`, `frames` and
-  /// `md5_state` speak of. Sealed and compressed, that costs up to a chunk.
+  /// Pads and flushes the current chunk, so that `coded` ends on a frame and chunk boundary and
+  /// matches `frames` and `md5_state`. With both compression and encryption, wastes up to a chunk.
   void align(std::string& coded);
-  /// The end. Nothing is added then.
+  /// Appends the remaining output. No `add` may follow.
   void finish(std::string& coded);
 
   [[nodiscard]] std::span<const std::uint32_t> frames() const { return index_.coded_sizes; }
-  /// Precondition: not finished.
+  /// Returns the intermediate MD5 state. Valid only before `finish`.
   [[nodiscard]] Md5Digest md5_state() const { return md5_.state(); }
-  /// Of the plain bytes, once it is finished; nothing where it does not compress.
+  /// Returns the plaintext MD5 after `finish`, or nullopt without compression.
   [[nodiscard]] std::optional<Md5Digest> md5() const;
 
  private:
@@ -61,16 +61,16 @@ class Encoder {
   int level_;
   std::optional<ChunkCipher> cipher_;
   NoncePrefix prefix_;
-  std::string started_;  // the seal's header, until it is written
-  std::string frame_;    // plain bytes of a frame that is not full
-  std::string chunk_;    // coded bytes of a chunk that is not full, or may be the last one
+  std::string started_;  // the encryption header, until it is written
+  std::string frame_;  // plaintext of the incomplete frame
+  std::string chunk_;  // a chunk that is incomplete or may be the last
   std::uint64_t chunks_ = 0;
-  std::size_t untried_ = 0;  // frames that are taken for not shrinking
+  std::size_t untried_ = 0;  // number of upcoming frames to store uncompressed
   Md5 md5_;
   FrameIndex index_;
 };
 
-/// Less than this is no gain: 95 of 100.
+/// Returns true if compression saved at least 5%.
 [[nodiscard]] constexpr bool is_gain(Bytes plain, Bytes coded) {
   return coded <= plain - plain / 20;
 }

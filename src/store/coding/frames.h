@@ -10,100 +10,101 @@
 #include "base/checksum.h"
 #include "godwit/object.h"
 
-/// Compressed bodies as files that others can read: frames of 1 MiB of plain bytes, each by itself
-/// and with a checksum of its own, and behind them an index, by which a range is found.
+/// The compressed format: independent, checksummed frames of 1 MiB of plaintext, followed by an
+/// index for range reads. `zstd -d` and `gunzip` can decompress and verify these bodies.
 ///
-/// zstd: the seekable format (facebook/zstd, contrib/seekable_format/zstd_seekable_compression_
-/// format.md), before whose seek table stands one more skippable frame, our summary. gzip: members
-/// (RFC 1952), and the index in the extra fields of empty members at the end, in the manner of
-/// dictzip. `zstd -d` and `gunzip` read the one and the other, and check the checksums.
+/// zstd: the seekable format (facebook/zstd,
+/// contrib/seekable_format/zstd_seekable_compression_format.md), with an extra skippable frame for
+/// the summary before the seek table.
+/// gzip: one member (RFC 1952) per frame. As in dictzip, the index is stored in extra fields, here
+/// of empty members at the end.
 namespace godwit::coding {
 
 enum class Compression : std::uint8_t { none, zstd, gzip };
 [[nodiscard]] std::string_view to_string(Compression compression);
 
-/// Plain bytes of every frame but the last, which has at least one.
+/// Plaintext size of every frame except the last, which has at least one byte.
 inline constexpr Bytes kFrameSize = kMiB;
 [[nodiscard]] constexpr std::uint64_t frames_of(Bytes plain_size) {
   return plain_size / kFrameSize + (plain_size % kFrameSize == 0 ? 0 : 1);
 }
 
-/// What an index says of the whole body.
+/// The size and hash of the whole body, as stored in the index.
 struct FrameSummary {
   Bytes plain_size = 0;
-  Md5Digest md5{};  ///< of the plain bytes
+  Md5Digest md5{};  ///< MD5 of the plaintext
 
   bool operator==(const FrameSummary&) const = default;
 };
 
 struct FrameIndex {
   FrameSummary summary;
-  std::vector<std::uint32_t> coded_sizes;  ///< of each frame, in order
+  std::vector<std::uint32_t> coded_sizes;  ///< compressed size of each frame, in order
 
-  /// Of the coded frames from `first` up to before `end`.
+  /// Returns the total compressed size of the frames in [first, end).
   [[nodiscard]] Bytes size_of(std::uint64_t first, std::uint64_t end) const;
 };
 
-/// Turns frames back, as they come.
+/// A streaming decompressor for frames.
 class FrameDecoder {
  public:
   virtual ~FrameDecoder() = default;
-  /// Takes bytes from the front of `coded`, appends what they stand for to `plain`, about a frame
-  /// at most, and says how many it took. Took and gave none: it needs more of them, or `ended`.
-  /// Failure: corrupted.
+  /// Decompresses up to about one frame from `coded`, appends the result to `plain` and returns the
+  /// number of bytes consumed. No progress means that more input is needed, or `ended()`.
+  /// Errors: corrupted.
   [[nodiscard]] virtual Result<std::size_t> decode(ByteSpan coded, std::string& plain) = 0;
-  /// Between two frames.
+  /// Returns true at a frame boundary.
   [[nodiscard]] virtual bool at_border() const = 0;
-  /// The frames are over: what comes now is the index.
+  /// Returns true once the frames have ended and the index begins.
   [[nodiscard]] virtual bool ended() const = 0;
 };
 
-/// One of the two formats. Pure; the calls may run side by side.
+/// The zstd or gzip variant of the format. Stateless and thread-safe.
 class FrameFormat {
  public:
   virtual ~FrameFormat() = default;
 
-  /// One frame of 1 to kFrameSize bytes. Level 0: as they are, in the form of a frame.
+  /// Compresses 1 to `kFrameSize` bytes into a frame. Level 0 stores the bytes uncompressed.
   [[nodiscard]] virtual std::string encode(ByteSpan plain, int level) const = 0;
-  /// So many bytes that stand for nothing, at least kLeastPadding. An index counts them to the
-  /// frame before them.
+  /// Returns `size` (at least `kLeastPadding`) bytes of padding that decode to nothing. The index
+  /// counts padding as part of the preceding frame.
   [[nodiscard]] virtual std::string padding(std::size_t size) const = 0;
   [[nodiscard]] virtual std::unique_ptr<FrameDecoder> decoder() const = 0;
 
   [[nodiscard]] virtual std::string encode(const FrameIndex& index) const = 0;
-  /// Of the index of so many frames.
+  /// Returns the size of an index of `frames` frames.
   [[nodiscard]] virtual Bytes index_size(std::uint64_t frames) const = 0;
-  /// Where in it the summary stands.
+  /// Returns the position of the summary within the index.
   [[nodiscard]] virtual ByteRange summary_place(std::uint64_t frames) const = 0;
-  /// Reads the number of frames from the last kEndSize bytes of a body. Failure: corrupted.
+  /// Reads the frame count from the last `kEndSize` bytes of a body. Errors: corrupted.
   [[nodiscard]] virtual Result<std::uint64_t> frames_at_end(ByteSpan end) const = 0;
-  /// Reads the bytes of `summary_place`. Failure: corrupted.
+  /// Parses the bytes at `summary_place`. Errors: corrupted.
   [[nodiscard]] virtual Result<FrameSummary> summary(ByteSpan bytes) const = 0;
-  /// Reads an index as a whole. Failure: corrupted, also where it contradicts itself.
+  /// Parses a whole index. Errors: corrupted, also if the index is inconsistent.
   [[nodiscard]] virtual Result<FrameIndex> index(ByteSpan bytes) const = 0;
 };
 
 inline constexpr std::size_t kLeastPadding = 32;
-/// No body of a format is shorter.
+/// Minimum size of a compressed body in either format.
 inline constexpr Bytes kEndSize = 60;
 
-/// Precondition: not `none`.
+/// Returns the format for `compression`, which must not be `none`.
 [[nodiscard]] const FrameFormat& format_of(Compression compression);
 
-// What formats share.
+// Helpers for the two formats.
 
 [[nodiscard]] const FrameFormat& zstd_frames();
 [[nodiscard]] const FrameFormat& gzip_frames();
 [[nodiscard]] std::unexpected<Error> bad_frames(const std::string& what);
 
-/// Numbers as formats have them: the lowest byte first.
+/// Write and read little-endian integers.
 void add_number(std::string& to, std::uint64_t number, std::size_t bytes);
 [[nodiscard]] std::uint64_t number_at(ByteSpan bytes, std::size_t at, std::size_t count);
 
-/// Number of frames, plain size, MD5.
+/// A summary holds the frame count, the plaintext size and the MD5.
 inline constexpr std::size_t kSummarySize = 8 + 8 + 16;
 void add_summary(std::string& to, const FrameSummary& summary);
-/// Of kSummarySize bytes. Failure: corrupted where the number of frames is not that of the size.
+/// Parses `kSummarySize` bytes. Errors: corrupted if the frame count does not match the size.
 [[nodiscard]] Result<FrameSummary> read_summary(ByteSpan bytes);
 
 }  // namespace godwit::coding

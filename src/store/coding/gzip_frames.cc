@@ -8,20 +8,20 @@
 namespace godwit::coding {
 namespace {
 
-/// Of inflateInit2 and deflateInit2: a window of 32 KiB, with gzip's header and end.
+/// windowBits for inflateInit2 and deflateInit2: a 32 KiB window, with gzip header and trailer.
 constexpr int kGzip = 15 + 16;
 constexpr int kMemory = 8;
-/// An empty member with one extra field: header with its flag, no time, no system.
+/// The header of a member with an extra field: FEXTRA set, no mtime, unknown OS.
 constexpr std::string_view kHeader("\x1f\x8b\x08\x04\0\0\0\0\0\xff", 10);
-constexpr std::size_t kFlags = 3;  // in the header
+constexpr std::size_t kFlags = 3;  // offset of the flags in the header
 constexpr std::byte kExtra{4};
 constexpr char kComment = 16;
-/// An empty last block, a CRC and a size of nothing.
+/// The end of an empty member: an empty final block, CRC 0 and size 0.
 constexpr std::string_view kNothing("\x03\0\0\0\0\0\0\0\0\0", 10);
 constexpr std::string_view kOurs = "GW";
 constexpr std::size_t kAround = kHeader.size() + 2 + kOurs.size() + 2 + kNothing.size();
 constexpr std::size_t kEntry = 4;
-/// So that the field stays below 64 KiB.
+/// Maximum index entries per member, to keep the extra field under 64 KiB.
 constexpr std::uint64_t kMostEntries = 16'000;
 constexpr std::string_view kVersion("\x01\0", 2);
 constexpr std::size_t kSummaryMember = kAround + kVersion.size() + kSummarySize;
@@ -38,7 +38,7 @@ std::string member_around(const std::string& field) {
   return bytes;
 }
 
-/// The field of a member that has one of `size` bytes, and nothing else.
+/// Returns the extra field of `bytes`, which must be an empty member with a field of `size` bytes.
 Result<ByteSpan> field_of(ByteSpan bytes, std::size_t size) {
   const auto field = [&] { return bytes.subspan(kAround - kNothing.size(), size); };
   if (bytes.size() != kAround + size ||
@@ -66,7 +66,7 @@ class Decoder final : public FrameDecoder {
       if (as_text(coded.first(kFlags)) != kHeader.substr(0, kFlags)) {
         return bad_frames("there is no gzip member where one should begin");
       }
-      // Only members of the index have extra fields.
+      // Only index members have extra fields.
       ended_ = (coded[kFlags] & kExtra) != std::byte{};
       if (ended_) return 0;
       in_frame_ = true;
@@ -81,7 +81,7 @@ class Decoder final : public FrameDecoder {
     const std::size_t before = plain.size();
     const std::size_t room = kFrameSize + 1 - given_;
     plain.resize(before + room);
-    // zlib does not write there; its interface is older than const.
+    // zlib does not modify the input, but its API is not const-correct.
     stream_.next_in = reinterpret_cast<Bytef*>(const_cast<std::byte*>(coded.data()));
     stream_.avail_in = static_cast<uInt>(coded.size());
     stream_.next_out = reinterpret_cast<Bytef*>(plain.data() + before);
@@ -99,7 +99,7 @@ class Decoder final : public FrameDecoder {
   }
 
   z_stream stream_{};
-  std::size_t given_ = 0;  // of this member
+  std::size_t given_ = 0;  // bytes decompressed from the current member
   bool in_frame_ = false;
   bool ended_ = false;
 };
@@ -123,7 +123,7 @@ class GzipFrames final : public FrameFormat {
     return coded;
   }
 
-  /// An empty member with a comment of spaces.
+  /// Pads with an empty member whose comment consists of spaces.
   std::string padding(std::size_t size) const override {
     std::string bytes(kHeader);
     bytes[kFlags] = kComment;

@@ -46,7 +46,7 @@ Result<void> check_key_id(std::string_view id) {
         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
       });
   if (right) return {};
-  // Not the word itself: it may be a key that stands in the wrong place.
+  // Do not echo the ID, because it may be a misplaced key.
   return fail(Error(Code::invalid_argument, "a key has no id where one should be")
                   .with_hint("ids are 1 to 32 of a-z, 0-9, '-', '_' and '.'"));
 }

@@ -9,17 +9,17 @@
 
 namespace godwit::coding {
 
-/// The keys of one file.
+/// The master keys from one key file.
 class KeyRing {
  public:
-  /// Reads lines "ID BASE64-OF-32-BYTES", blank ones and comments behind '#'. `file` is for
-  /// messages, which never show a key. Failure: invalid_argument with file and line: what is no
-  /// key, an id twice; no key at all.
+  /// Parses lines of the form "ID BASE64-OF-32-BYTES", ignoring blank lines and '#' comments.
+  /// `file` is used in error messages, which never include key material.
+  /// Errors: invalid_argument for a malformed key or duplicate ID (with the line), or for no keys.
   [[nodiscard]] static Result<KeyRing> parse(std::string_view text, const std::string& file);
 
-  /// The first one of the file: what is written now is sealed with it.
+  /// Returns the file's first key, which encrypts new objects.
   [[nodiscard]] const MasterKey& sealing() const { return keys_.front(); }
-  /// Failure: permission_denied, naming the id and the file.
+  /// Looks up a key by ID. Errors: permission_denied, naming the ID and the file.
   [[nodiscard]] Result<const MasterKey*> find(const std::string& id) const;
 
  private:
@@ -27,14 +27,15 @@ class KeyRing {
   std::vector<MasterKey> keys_;
 };
 
-/// Reads a file that only its owner can read. A name without '/' at its start is of
-/// $CREDENTIALS_DIRECTORY, which the service manager guards by itself. Blocks.
-/// Failure: invalid_argument, also where others may read it; as KeyRing::parse.
+/// Loads a key file, which must not be accessible to other users. A relative name refers to
+/// $CREDENTIALS_DIRECTORY, which systemd protects, so its mode is not checked. Blocks.
+/// Errors: invalid_argument if the file is missing, too widely accessible or malformed.
 [[nodiscard]] Result<KeyRing> load_keys(World& world, const std::string& file);
 
-/// 1 to 32 of a-z, 0-9, '-', '_' and '.'. Failure: invalid_argument.
+/// Checks that `id` has 1 to 32 characters from a-z, 0-9, '-', '_' and '.'. Errors:
+/// invalid_argument.
 [[nodiscard]] Result<void> check_key_id(std::string_view id);
-/// A line of a key file, with a key that was just drawn.
+/// Generates a random key and returns its line for a key file.
 [[nodiscard]] std::string new_key_line(World& world, const std::string& id);
 
 }  // namespace godwit::coding

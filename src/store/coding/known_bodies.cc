@@ -56,7 +56,7 @@ bool KnownBodies::describe(ListEntry& row) const {
 }
 
 void KnownBodies::learn(const ListEntry& row, const ListEntry& plain) {
-  // Without a token, or with one in doubt, nothing says that it is the same object the next time.
+  // Without a reliable ETag, a later listing could not confirm that the object is unchanged.
   if (row.etag.empty() || is_doubtful(row.etag) || row.modified != plain.modified) return;
   Known known{.version = version_of(row), .size = plain.size};
   const auto content = ContentEtag::parse(plain.etag);

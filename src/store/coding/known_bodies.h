@@ -8,29 +8,29 @@
 
 namespace godwit::coding {
 
-/// What listings have learned of stored objects, so that the next one looks at what is new only.
-/// Memory: about 72 bytes an object, and that of `kMost` objects at most.
+/// Caches the plaintext size and ETag of listed objects, so that later listings need a HEAD only
+/// for new versions. Uses about 72 bytes per object.
 class KnownBodies {
  public:
-  /// Beyond it, all is forgotten and learned anew.
+  /// Maximum number of entries. A full cache is cleared.
   static constexpr std::size_t kMost = 2'000'000;
 
-  /// Puts the plain size and token into `row`, as the store listed it. False: it is not known.
+  /// Replaces the stored size and ETag in `row` with the plaintext values. Returns false on a miss.
   [[nodiscard]] bool describe(ListEntry& row) const;
-  /// `row` is, in plain terms, what `plain` says. What does not fit is not remembered.
+  /// Caches `plain` as the plaintext view of the stored `row`. Skips entries that cannot be cached.
   void learn(const ListEntry& row, const ListEntry& plain);
 
  private:
   enum class Token : std::uint8_t { stored, of_stored, content };
   struct Known {
-    std::uint64_t version = 0;  ///< of the row: another one is another object
+    std::uint64_t version = 0;  ///< hash of the stored size, mtime and ETag
     Bytes size = 0;
-    Md5Digest md5{};          ///< with `parts`, of Token::content
-    std::uint32_t parts = 0;  ///< 0: put at once
+    Md5Digest md5{};  ///< with `parts`, the ETag for Token::content
+    std::uint32_t parts = 0;  ///< 0 for a single PUT
     Token token = Token::stored;
   };
 
-  std::unordered_map<std::uint64_t, Known> known_;  // by the hash of the key
+  std::unordered_map<std::uint64_t, Known> known_;  // by hash of the key
 };
 
 }  // namespace godwit::coding

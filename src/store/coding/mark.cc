@@ -13,7 +13,7 @@ constexpr const char* kSize = "godwit-size";
 constexpr const char* kEtag = "godwit-etag";
 constexpr const char* kSealed = "godwit-sealed";
 constexpr std::string_view kAes = "aes-256-gcm";
-/// In a sealed text, in place of a size.
+/// Placeholder for an unknown size in the encrypted text.
 constexpr std::string_view kUnknown = "-";
 
 std::string name_of(const Mark& mark) {
@@ -53,7 +53,7 @@ Result<void> read_names(std::string_view names, Mark& mark) {
                   .with_hint("perhaps a newer godwit wrote it"));
 }
 
-/// "KEYID:BASE64" of the salt and the sealed "SIZE ETAG".
+/// Parses "KEYID:BASE64", where BASE64 holds the salt and the encrypted "SIZE ETAG".
 Result<void> read_sealed(const std::optional<std::string>& value, const KeyRing* keys, Mark& mark) {
   const std::size_t colon = value ? value->find(':') : std::string::npos;
   if (colon == std::string::npos) return bad_mark("its key");

@@ -9,28 +9,28 @@
 
 namespace godwit::coding {
 
-/// How a body was coded, as the store keeps it with the object, in user metadata:
-/// `godwit-coding` ("zstd", "aes-256-gcm", "gzip+aes-256-gcm"), and, where they were known when the
-/// put began, `godwit-size` and `godwit-etag`, both of the plain body. Of a sealed one these two
-/// are sealed too, in `godwit-sealed` ("KEYID:BASE64" of the salt and the text): an MD5 tells who
-/// guesses a body that the guess is right.
+/// A body's encoding, stored in the object's user metadata. `godwit-coding` is "zstd",
+/// "aes-256-gcm", "gzip+aes-256-gcm" or similar. `godwit-size` and `godwit-etag` describe the
+/// plaintext, if known when the put started. For an encrypted body, these two values are encrypted
+/// in `godwit-sealed` ("KEYID:BASE64" of salt and ciphertext), because a visible MD5 would let an
+/// attacker confirm a guess of the content.
 struct Mark {
   Compression compression = Compression::none;
   std::optional<Seal> seal;
   std::optional<Bytes> size;
-  std::string etag;  ///< empty: not known
+  std::string etag;  ///< empty if unknown
 };
 
-/// Precondition: `keys` has the key of `mark.seal`.
+/// Adds `mark` to `metadata`. `keys` must contain the key named by `mark.seal`.
 void write_mark(const Mark& mark, const KeyRing* keys, Metadata& metadata);
 
-/// Takes the mark out of what a store told; nothing when the body is as it was put.
-/// Failure: unsupported for a coding that we do not know; permission_denied without the key;
-/// corrupted for nonsense.
+/// Removes the mark from `metadata` and returns it, or nullopt if the body is not encoded.
+/// Errors: unsupported for an unknown encoding; permission_denied without the key; corrupted if the
+/// mark is malformed.
 [[nodiscard]] Result<std::optional<Mark>> take_mark(const KeyRing* keys, Metadata& metadata);
 
-/// That `metadata` of a new object has no mark: its body would be taken for coded.
-/// Failure: invalid_argument.
+/// Fails with invalid_argument if a new object's `metadata` already has a mark, because readers
+/// would try to decode the body.
 [[nodiscard]] Result<void> check_unmarked(const Metadata& metadata);
 
 }  // namespace godwit::coding

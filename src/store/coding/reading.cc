@@ -9,12 +9,12 @@ namespace godwit::coding {
 namespace {
 
 constexpr std::size_t kPiece = 256 * kKiB;
-/// So much of the end is read at once, in the hope that the index is in it.
+/// Bytes read from the end of a body in one request, which usually covers the index.
 constexpr Bytes kEnd = 16 * kKiB;
-/// An object that is replaced while a range of it is looked for is looked for again.
+/// Maximum attempts at a range read when the object is replaced between requests.
 constexpr std::size_t kTries = 3;
 
-/// A stored body, read as plain bytes.
+/// Decodes a stored body as it is read.
 class DecodedBody final : public Body {
  public:
   DecodedBody(const Context& context, std::unique_ptr<Body> stored, const DecodingPlan& plan)
@@ -65,12 +65,12 @@ std::unexpected<Error> damaged(const std::string& what) {
   return fail(Code::corrupted, "the stored object is damaged: " + what);
 }
 
-/// Of the coded bytes, which are the stored ones where nothing is sealed.
+/// Returns the size after decryption and before decompression.
 Result<Bytes> coded_size(const Seen& seen) {
   return seen.mark->seal ? opened_size(seen.stored_size) : Result<Bytes>(seen.stored_size);
 }
 
-/// Whether the metadata leave open what only the body's index tells.
+/// Returns true if the plaintext size or ETag must be read from the body's index.
 bool needs_index(const Mark& mark) {
   return mark.compression != Compression::none && (!mark.size || mark.etag.empty());
 }
@@ -78,7 +78,7 @@ bool needs_index(const Mark& mark) {
 }  // namespace
 
 std::string token_of_stored(const std::string& stored_etag) {
-  // Doubt goes on to who asks.
+  // Keep the `kDoubtful` prefix visible to the caller.
   return is_doubtful(stored_etag) ? stored_etag : "coded-" + stored_etag;
 }
 
@@ -133,7 +133,7 @@ Task<GetResult> Reading::get_whole(const Context& context, const std::string& ke
     if (!options.if_match.empty() && got.info.etag != options.if_match) co_return another_version();
     co_return got;
   }
-  // No connection waits for another one.
+  // Release this connection before requesting the index, to avoid deadlock in the connection pool.
   if (needs_index(*mark)) got.body.reset();
   GODWIT_CO_TRY(Seen seen, co_await describe(context, std::move(stored)));
   if (!options.if_match.empty() && seen.info.etag != options.if_match) co_return another_version();
@@ -179,7 +179,7 @@ Task<GetResult> Reading::get_coded(const Context& context, const Seen& seen,
   co_return got;
 }
 
-/// The stored bytes of a plan, decoded.
+/// Fetches the stored bytes of `plan` and returns a body that decodes them.
 Task<std::unique_ptr<Body>> Reading::open(const Context& context, const Seen& seen,
                                           DecodingPlan plan) {
   GetOptions options{.range = plan.stored, .if_match = seen.stored_etag};
@@ -252,7 +252,7 @@ Result<DecodingPlan> Reading::plan_for(const Seen& seen) const {
   return plan;
 }
 
-/// Of a range of the coded bytes, taken as plain ones.
+/// Plans the read of a range that is decrypted but not decompressed.
 Result<DecodingPlan> Reading::plan_for(const Seen& seen, ByteRange coded) const {
   GODWIT_TRY(DecodingPlan plan, plan_for(seen));
   plan.whole = false;

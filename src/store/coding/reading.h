@@ -10,22 +10,22 @@
 
 namespace godwit::coding {
 
-/// An object as its reader sees it, and as it is stored.
+/// An object's plaintext attributes (`info`) and its stored attributes.
 struct Seen {
   ObjectInfo info;
   std::string stored_etag;
   Bytes stored_size = 0;
-  std::optional<Mark> mark;  ///< absent: it is stored as it is
+  std::optional<Mark> mark;  ///< nullopt if the object is not encoded
 };
 
-/// Reads what a store holds, coded or not. `inner` and `keys` outlive it; `keys` may be null.
-/// Cost: see README.md.
+/// The read path of an encoding store, for both encoded and plain objects. `inner` and `keys` must
+/// outlive this object; `keys` may be null. README.md lists the request costs.
 class Reading {
  public:
   Reading(Store& inner, const KeyRing* keys) : inner_(inner), keys_(keys) {}
 
   [[nodiscard]] Task<Seen> head(const Context& context, const std::string& key);
-  /// As Store::get.
+  /// Implements `Store::get`.
   [[nodiscard]] Task<GetResult> get(const Context& context, const std::string& key,
                                     const GetOptions& options);
 
@@ -51,7 +51,7 @@ class Reading {
   const KeyRing* keys_;
 };
 
-/// The version token of an object whose plain bytes' token nobody knows.
+/// Derives an ETag from the stored ETag, for objects whose plaintext ETag is unknown.
 [[nodiscard]] std::string token_of_stored(const std::string& stored_etag);
 
 }  // namespace godwit::coding

@@ -32,7 +32,7 @@ void must(bool worked) {
   if (!worked) throw std::bad_alloc();
 }
 
-/// RFC 5869, of one block.
+/// HKDF-SHA256 (RFC 5869) with a single output block.
 KeyBytes derive(const MasterKey& key, const Salt& salt, std::string_view purpose) {
   Sha256Digest extracted = hmac_sha256(salt, key.bytes);
   const KeyBytes derived = hmac_sha256(extracted, as_bytes(std::string(purpose) + '\x01'));
@@ -40,7 +40,7 @@ KeyBytes derive(const MasterKey& key, const Salt& salt, std::string_view purpose
   return derived;
 }
 
-/// The prefix, the number, highest byte first, and whether it is the last one.
+/// Builds a nonce from the prefix, the big-endian chunk number and the last-chunk flag.
 Nonce nonce_of(ByteSpan prefix, ChunkPlace place) {
   Nonce nonce{};
   std::ranges::copy(prefix, nonce.begin());
@@ -55,7 +55,7 @@ std::unexpected<Error> bad_seal() {
   return fail(Error(Code::corrupted, "the sealed body is damaged, or another one's"));
 }
 
-/// AES-256-GCM with one key and what goes with every text.
+/// AES-256-GCM with a fixed key and fixed associated data (`about`).
 class Cipher {
  public:
   Cipher(KeyBytes key, std::string about) : about_(std::move(about)) {

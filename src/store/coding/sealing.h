@@ -7,19 +7,19 @@
 
 #include "base/bytes.h"
 
-/// Bodies that only who has the key can read, or change unnoticed.
+/// Authenticated encryption of bodies. In identifiers, "seal" means encrypt and "open" decrypt.
 ///
-/// A sealed body is a header of kSealHeader bytes (magic, key id, salt) and chunks of 64 KiB, each
-/// with AES-256-GCM (NIST SP 800-38D). Its key is HKDF-SHA256 (RFC 5869) of the master key with the
-/// salt, of 32 bytes that nobody guesses, drawn anew for every body: so a key seals one body only.
-/// A chunk is the prefix of its nonce, the sealed bytes and their tag. The nonce is that prefix,
-/// the chunk's number, and whether it is the last one: STREAM (Hoang, Reyhanitabar, Rogaway, Vizár:
-/// Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance, 2015), cut as in Tink's
-/// AES-GCM-HKDF streaming. So chunks cannot be changed, swapped, left out or cut off at the end
-/// unnoticed, and one alone can be opened.
+/// An encrypted body is a header of `kSealHeader` bytes (magic, key ID, salt) followed by 64 KiB
+/// chunks, each encrypted with AES-256-GCM (NIST SP 800-38D). Every body has its own key, derived
+/// with HKDF-SHA256 (RFC 5869) from the master key and a random 32-byte salt.
+/// A chunk consists of the nonce prefix, the ciphertext and the tag. The nonce is the prefix, the
+/// chunk number and a last-chunk flag. This is the STREAM construction (Hoang, Reyhanitabar,
+/// Rogaway, Vizár: Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance, 2015),
+/// segmented as in Tink's AES-GCM-HKDF streaming. It detects modified, reordered, missing and
+/// truncated chunks, and allows decrypting any chunk on its own.
 ///
-/// The prefix is drawn by every process that seals chunks of a body. So one that goes on where
-/// another was killed uses no nonce of that one, even if it seals other bytes.
+/// Each process picks its own random prefix for a body. A process that resumes an interrupted
+/// upload therefore reuses no nonce, even if the data has changed.
 namespace godwit::coding {
 
 inline constexpr std::size_t kKeySize = 32;
@@ -27,7 +27,7 @@ using KeyBytes = std::array<std::byte, kKeySize>;
 using Salt = std::array<std::byte, 32>;
 using NoncePrefix = std::array<std::byte, 7>;
 
-/// A master key and its name. Wiped when it goes.
+/// A master key and its ID. The key is wiped on destruction.
 struct MasterKey {
   std::string id;
   KeyBytes bytes{};
@@ -38,7 +38,7 @@ struct MasterKey {
   ~MasterKey();
 };
 
-/// Which key a body is sealed with.
+/// Identifies a body's encryption key: the master key's ID and the salt.
 struct Seal {
   std::string key_id;  ///< at most kLongestKeyId bytes
   Salt salt{};
@@ -47,37 +47,38 @@ inline constexpr std::size_t kLongestKeyId = 32;
 
 inline constexpr Bytes kChunkSize = 64 * kKiB;
 inline constexpr Bytes kTagSize = 16;
-/// What a chunk is longer for being sealed.
+/// Encryption overhead per chunk.
 inline constexpr Bytes kAroundChunk = sizeof(NoncePrefix) + kTagSize;
 inline constexpr Bytes kSealedChunkSize = kChunkSize + kAroundChunk;
 inline constexpr Bytes kSealHeader = 8 + kLongestKeyId + sizeof(Salt);
 
-/// A body has at least one chunk; only the last one may have less than kChunkSize, none if it is
-/// alone.
+/// Returns the number of chunks for `size` bytes. Only the last chunk may be short, and an empty
+/// body has one empty chunk.
 [[nodiscard]] constexpr std::uint64_t chunks_of(Bytes size) {
   return size == 0 ? 1 : size / kChunkSize + (size % kChunkSize == 0 ? 0 : 1);
 }
-/// Of what a sealed body of this size holds. Failure: corrupted for sizes that none has.
+/// Returns the decrypted size of an encrypted body. Errors: corrupted for an impossible size.
 [[nodiscard]] Result<Bytes> opened_size(Bytes sealed);
 
 [[nodiscard]] std::string seal_header(const Seal& seal);
 
-/// Which chunk of a body.
+/// The position of a chunk in its body.
 struct ChunkPlace {
-  std::uint64_t number = 0;  ///< from 0; below 2^32, which are 256 TiB
+  std::uint64_t number = 0;  ///< from 0 to below 2^32, which covers 256 TiB
   bool last = false;
 };
 
-/// Seals and opens the chunks of one body. One thread at a time.
+/// Encrypts and decrypts the chunks of one body. Not thread-safe.
 class ChunkCipher {
  public:
   ChunkCipher(const MasterKey& key, const Seal& seal);
   ChunkCipher(ChunkCipher&&) noexcept;
   ~ChunkCipher();
 
-  /// Appends the sealed chunk to `sealed`. Nobody has sealed one of this place with this prefix.
+  /// Encrypts a chunk and appends it to `sealed`. Never reuse a combination of `prefix` and
+  /// `place`.
   void seal(const NoncePrefix& prefix, ChunkPlace place, ByteSpan plain, std::string& sealed);
-  /// Appends what is in it to `plain`. Failure: corrupted; then nothing is appended.
+  /// Decrypts a chunk and appends it to `plain`. Errors: corrupted, with nothing appended.
   [[nodiscard]] Result<void> open(ChunkPlace place, ByteSpan sealed, std::string& plain);
 
  private:
@@ -85,10 +86,10 @@ class ChunkCipher {
   std::unique_ptr<Impl> impl_;
 };
 
-/// A short text, sealed beside a body, with a key of its own from the same salt. Each salt seals
-/// one.
+/// Encrypts a short text that accompanies a body, under a separate key derived from the same salt.
+/// The nonce is fixed, so each salt must encrypt only one text.
 [[nodiscard]] std::string seal_text(const MasterKey& key, const Seal& seal, std::string_view text);
-/// Failure: corrupted.
+/// Decrypts the output of `seal_text`. Errors: corrupted.
 [[nodiscard]] Result<std::string> open_text(const MasterKey& key, const Seal& seal,
                                             ByteSpan sealed);
 

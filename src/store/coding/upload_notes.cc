@@ -12,7 +12,7 @@ namespace {
 constexpr const char* kSent = "sent";
 constexpr const char* kPut = "put";
 
-/// By number: a part that was sent again has two.
+/// Notes by part number. A part that was sent again has several notes.
 using SentNotes = std::multimap<std::uint32_t, SentPart>;
 
 std::optional<SentPart> read_sent(std::istream& note) {
@@ -28,7 +28,7 @@ std::optional<SentPart> read_sent(std::istream& note) {
   return part;
 }
 
-/// Takes the part that follows what there is so far.
+/// Adds the next part to `so_far`. Returns false if that part is missing or has no matching note.
 bool add_next(UploadSoFar& so_far, const SentNotes& notes, std::span<const PartInfo> arrived) {
   const auto number = static_cast<std::uint32_t>(so_far.sent.size() + 1);
   const auto there = std::ranges::find(arrived, number, &PartInfo::number);

@@ -8,34 +8,33 @@
 #include "store/coding/encoder.h"
 #include "store/store.h"
 
-/// What another process needs to go on with an upload in parts of a coded body, beside what the
-/// store below has: notes that whoever puts the parts keeps (PartInfo::notes). They have sizes and
-/// checksums, no bytes.
+/// Notes are the state that lets another process resume an encoded multipart upload. The uploader
+/// saves them (PartInfo::notes). They contain sizes and checksums, but no object data.
 namespace godwit::coding {
 
-/// A part that the store below has, and what it did to the body's coding.
+/// A part sent to the inner store, and the encoder's state after that part.
 struct SentPart {
   PartInfo info;
-  Bytes offset = 0;                   ///< of the part, among the stored bytes
-  std::size_t first_frame = 0;        ///< that is in it
-  std::vector<std::uint32_t> frames;  ///< that end in it: coded sizes
-  Md5Digest md5_state{};              ///< behind them
+  Bytes offset = 0;  ///< offset within the stored body
+  std::size_t first_frame = 0;  ///< index of the part's first frame
+  std::vector<std::uint32_t> frames;  ///< compressed sizes of the part's frames
+  Md5Digest md5_state{};  ///< MD5 state after these frames
 };
 
 [[nodiscard]] std::string note_of(const SentPart& part);
-/// Of a part of the plain body, as it came.
+/// Returns the note for a plaintext part as the caller uploaded it.
 [[nodiscard]] std::string note_of(const PartInfo& part);
 
-/// How far an upload had come.
+/// The recovered progress of an upload.
 struct UploadSoFar {
-  std::vector<PartInfo> sent;  ///< parts of the store below, without a gap
+  std::vector<PartInfo> sent;  ///< consecutive parts in the inner store, from part 1
   Bytes sent_size = 0;
-  CodedSoFar coded;                       ///< is in them
-  std::map<std::uint32_t, PartInfo> put;  ///< parts of the plain body that were coded
+  CodedSoFar coded;  ///< encoder state after `sent`
+  std::map<std::uint32_t, PartInfo> put;  ///< plaintext parts that were encoded
 };
 
-/// What `notes` and the parts that the store below has say together, up to the first gap. Notes
-/// that cannot be read, or speak of parts that were replaced, count as gaps.
+/// Recovers progress from `notes` and the inner store's parts (`arrived`), up to the first gap. A
+/// note that is malformed or describes a replaced part counts as a gap.
 [[nodiscard]] UploadSoFar read_notes(std::span<const std::string> notes,
                                      std::span<const PartInfo> arrived, const Coding& coding);
 

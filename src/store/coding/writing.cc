@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t kPiece = kMiB;
 constexpr Duration kPatienceToFree = std::chrono::seconds(5);
 
-/// Some bytes, and then what is left of the body that they were read from.
+/// Replays bytes already read from a body, then continues with the rest of that body.
 class ResumedBody final : public Body {
  public:
   ResumedBody(std::string begun, Body& rest) : begun_(std::move(begun)), rest_(rest) {}
@@ -31,7 +31,7 @@ class ResumedBody final : public Body {
   Body& rest_;
 };
 
-/// The token that the body must have as a whole is the one that it has.
+/// Checks `md5` against the expected ETag, if that ETag is a plain MD5.
 Result<void> check_token(const std::string& promised, const Md5Digest& md5) {
   const auto token = ContentEtag::parse(promised);
   if (!token || token->parts > 0 || token->md5_hex == to_hex(md5)) return {};
@@ -45,7 +45,7 @@ Coding unsealed(const Coding& coding) {
 
 std::string coded_as_a_whole(const std::string& body, const Coding& coding) {
   std::string coded;
-  // Sealing adds a little: without this the buffer would double for the last chunk.
+  // Reserve the encryption overhead, or the last chunk would double the buffer.
   if (coding.seal) coded.reserve(kSealHeader + chunks_of(body.size()) * kAroundChunk + body.size());
   Encoder encoder(coding);
   encoder.add(as_bytes(body), coded);
@@ -53,7 +53,7 @@ std::string coded_as_a_whole(const std::string& body, const Coding& coding) {
   return coded;
 }
 
-/// Adds all of a body.
+/// Streams the whole of `upload` into `to` and finishes the encoding.
 Task<void> add_all(const Context& context, CodedUpload& to, Upload upload) {
   for (Bytes left = upload.size; left > 0;) {
     GODWIT_CO_CHECK(context.check());
@@ -68,13 +68,13 @@ Task<void> add_all(const Context& context, CodedUpload& to, Upload upload) {
 
 }  // namespace
 
-/// A small body, ready to be put.
+/// A small body, encoded in memory.
 struct Writing::Coded {
   Result<void> checked;
   std::string bytes;
   PutOptions options;
-  std::string etag;      ///< of the plain body
-  bool changed = false;  ///< else it is put as it is
+  std::string etag;  ///< plaintext ETag
+  bool changed = false;  ///< false if the body is stored unencoded
 };
 
 int Writing::level_of(Compression compression) const {
@@ -194,7 +194,7 @@ Task<PutResult> Writing::put_small(const Context& context, const std::string& ke
   co_return told(stored, coded.etag, std::nullopt);
 }
 
-/// Whether it shrinks shows at its beginning.
+/// Puts a large body. The first `kInHand` bytes decide whether compression is worthwhile.
 Task<PutResult> Writing::put_large(const Context& context, const std::string& key, Upload upload,
                                    const PutOptions& options) {
   GODWIT_CO_TRY(std::string begun, co_await read_piece(upload, kInHand));
@@ -235,7 +235,7 @@ Task<PutResult> Writing::put_coded(const Context& context, const std::string& ke
   }
   if (stored) co_return told(*stored, options.content_etag, coded.md5());
   if (stored.error().outcome() != Outcome::unknown) {
-    // Best effort, also after a cancellation; `godwit gc` finds what stays behind.
+    // Abort on a best-effort basis, even after cancellation. `godwit gc` removes any leftovers.
     const Context last = Context(world_).with_timeout(kPatienceToFree);
     (void)co_await coded.abort(last);
   }

@@ -12,38 +12,40 @@
 
 namespace godwit::coding {
 
-/// What the mark of an upload that was begun says of its body.
+/// The encoding and expected ETag of a started upload, as recorded in its `Mark`.
 struct Begun {
   Coding coding;
-  std::string etag;  ///< of the plain body; empty: not known
+  std::string etag;  ///< plaintext ETag; empty if unknown
 };
 
-/// What writes to a coded store share. What they refer to outlives this; `keys` may be null.
+/// The write path of an encoding store. The constructor's references and `keys` must outlive this
+/// object; `keys` may be null.
 class Writing {
  public:
   Writing(World& world, Store& inner, Reading& reading, CodingSpec spec, const KeyRing* keys)
       : world_(world), inner_(inner), reading_(reading), spec_(std::move(spec)), keys_(keys) {}
 
-  /// As Store::put.
+  /// Implements `Store::put`.
   [[nodiscard]] Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                                     const PutOptions& options);
 
-  /// Bodies are changed at all; else they pass on as they are.
+  /// Returns true if new bodies are compressed or encrypted.
   [[nodiscard]] bool changes() const { return spec_.changes(); }
-  /// How the next body is coded: with a salt of its own. Callers may turn compression off.
+  /// Returns the encoding for a new body, with a fresh salt. Callers may turn compression off.
   [[nodiscard]] Coding new_coding();
-  /// How a body goes on that another process has begun: with its salt, and nonces of our own.
-  /// Failure: not_found where there is no mark; as take_mark.
+  /// Returns the encoding for resuming another process's upload: the same salt, a new nonce prefix.
+  /// Errors: not_found if `marked` has no mark; any from `take_mark`.
   [[nodiscard]] Result<Begun> begun(Metadata marked);
-  /// `options` for the store below: of a body coded so, of which `size` and `etag` are known, or
-  /// not.
+  /// Returns `options` with the `Mark` added, for the inner store. `size` and `etag` describe the
+  /// plaintext and may be unknown.
   [[nodiscard]] PutOptions marked(const PutOptions& options, const Coding& coding,
                                   std::optional<Bytes> size, std::string etag) const;
-  /// `options` with the token of Condition::matches as the store below knows it.
-  /// Failure: precondition_failed when the object is another version; unsupported.
+  /// Returns `options` with the ETag of Condition::matches replaced by the stored ETag.
+  /// Errors: precondition_failed if the plaintext ETag does not match; unsupported.
   [[nodiscard]] Task<PutOptions> translated(const Context& context, const std::string& key,
                                             const PutOptions& options);
-  /// What a put tells of a body with this token (empty: not known), stored as `stored`.
+  /// Returns the caller's view of `stored`. The ETag is `etag` if known, otherwise `md5`, otherwise
+  /// derived from the stored ETag.
   [[nodiscard]] static PutResult told(const PutResult& stored, const std::string& etag,
                                       const std::optional<Md5Digest>& md5);
 

@@ -9,7 +9,7 @@ namespace godwit::coding {
 namespace {
 
 constexpr std::uint32_t kFrameMagic = 0xFD2FB528;
-/// Skippable frames: the lowest four bits are free.
+/// Base magic number of skippable frames. The low four bits can have any value.
 constexpr std::uint32_t kSkippableMagic = 0x184D2A50;
 constexpr std::uint32_t kPaddingMagic = kSkippableMagic + 1;
 constexpr std::uint32_t kSummaryMagic = kSkippableMagic + 7;
@@ -18,11 +18,11 @@ constexpr std::uint32_t kSeekableMagic = 0x8F92EAB1;
 constexpr std::size_t kSkippableHeader = 8;
 constexpr std::string_view kOurs = "GW\x01";
 constexpr std::size_t kSummaryFrame = kSkippableHeader + kOurs.size() + kSummarySize;
-constexpr std::size_t kEntry = 8;   // compressed and plain size
+constexpr std::size_t kEntry = 8;  // compressed and uncompressed size
 constexpr std::size_t kFooter = 9;  // number of frames, descriptor, magic
-/// Of a frame of 1 MiB: what claims more memory is none of ours.
+/// Window limit for 1 MiB frames. godwit never writes a frame that needs more memory.
 constexpr int kWindowLog = 20;
-/// zstd's own name for "hardly any work".
+/// zstd's fastest level, which does almost no compression.
 constexpr int kAsTheyAre = -(1 << 17);
 
 static_assert(kSummaryFrame + kSkippableHeader + kFooter == kEndSize);
@@ -58,7 +58,7 @@ class Decoder final : public FrameDecoder {
  private:
   Result<std::size_t> go_on(ByteSpan coded, std::string& plain) {
     const std::size_t before = plain.size();
-    // One more than a frame has, so that one that is too long shows.
+    // Allow one byte more than a frame, to detect an oversized frame.
     plain.resize(before + kFrameSize + 1 - given_);
     ZSTD_outBuffer out{plain.data(), plain.size(), before};
     ZSTD_inBuffer in{coded.data(), coded.size(), 0};
@@ -72,7 +72,7 @@ class Decoder final : public FrameDecoder {
   }
 
   ZSTD_DCtx* context_ = ZSTD_createDCtx();
-  std::size_t given_ = 0;  // of this frame
+  std::size_t given_ = 0;  // bytes decompressed from the current frame
   bool in_frame_ = false;
   bool ended_ = false;
 };
@@ -84,7 +84,7 @@ class ZstdFrames final : public FrameFormat {
       ZSTD_CCtx* made = ZSTD_createCCtx();
       ~Context() { ZSTD_freeCCtx(made); }
     };
-    // Its tables are large: one for each thread, not for each frame.
+    // A context is large, so keep one per thread instead of one per frame.
     thread_local const Context context;
     if (context.made == nullptr) throw std::bad_alloc();
     ZSTD_CCtx_reset(context.made, ZSTD_reset_session_and_parameters);
@@ -124,7 +124,7 @@ class ZstdFrames final : public FrameFormat {
       left -= plain;
     }
     add_number(bytes, index.coded_sizes.size(), 4);
-    add_number(bytes, 0, 1);  // no checksums: the frames have their own
+    add_number(bytes, 0, 1);  // descriptor: no checksums, because the frames have their own
     add_number(bytes, kSeekableMagic, 4);
     return bytes;
   }

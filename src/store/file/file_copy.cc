@@ -62,7 +62,7 @@ Result<bool> FileCopy::was_appended_to() const {
   return changed();
 }
 
-/// Whether the source still begins with what was copied: then the copy is what it was at first.
+/// Checks that a copied range still matches the source, which proves that the source only grew.
 Result<void> FileCopy::compare(Bytes offset, Bytes count) const {
   std::array<std::string, 2> buffers = {std::string(kBuffer, '\0'), std::string(kBuffer, '\0')};
   for (const Bytes end = offset + count; offset < end;) {

@@ -6,33 +6,35 @@
 
 namespace godwit::file {
 
-/// A copy from one tree of this machine to another, inside the kernel where it can, in steps
-/// between which it can be given up. All calls block. Not thread-safe.
+/// Copies a file between two local trees, inside the kernel if possible. Works in steps so that the
+/// caller can cancel in between. All calls block. Not thread-safe.
 class FileCopy {
  public:
   struct Ends {
     std::shared_ptr<const Tree> source;
     std::shared_ptr<const Tree> target;
-    std::string key;  ///< at the target
+    std::string key;  ///< target key
   };
 
-  /// `random` makes the staged upload's name.
+  /// `random` is used to name the staging file.
   FileCopy(Ends ends, CopySource from, PutOptions options, std::uint64_t random)
       : ends_(std::move(ends)),
         from_(std::move(from)),
         options_(std::move(options)),
         random_(random) {}
 
-  /// Failure: not_found; precondition_failed when the source is another version; no_space.
+  /// Opens the source and creates the staging file.
+  /// Errors: not_found; precondition_failed if the source's ETag does not match; no_space.
   [[nodiscard]] Result<void> begin();
-  /// Copies up to 64 MiB, or compares them where the source was appended to meanwhile; true when
-  /// nothing is left. Failure: precondition_failed when the source changed otherwise since `begin`.
+  /// Copies up to 64 MiB, and returns true when finished. If the source grew during the copy,
+  /// further steps compare the copied data with the source.
+  /// Errors: precondition_failed if the source changed since `begin` other than by appending.
   [[nodiscard]] Result<bool> step();
-  /// Failure: of Tree::commit.
+  /// Publishes the copy. Errors: see `Tree::commit`.
   [[nodiscard]] Result<PutResult> commit();
 
  private:
-  /// Failure: precondition_failed when the source changed otherwise.
+  /// Returns true if the source grew. Fails with precondition_failed on any other change.
   [[nodiscard]] Result<bool> was_appended_to() const;
   [[nodiscard]] Result<void> compare(Bytes offset, Bytes count) const;
 
@@ -45,7 +47,7 @@ class FileCopy {
   std::string beginning_;
   StagedUpload staged_;
   Bytes done_ = 0;
-  Bytes to_compare_ = 0;  ///< the last of the bytes that were copied
+  Bytes to_compare_ = 0;  ///< bytes at the end of the copy that remain to be compared
 };
 
 }  // namespace godwit::file

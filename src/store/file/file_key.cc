@@ -11,8 +11,8 @@ std::unexpected<Error> refused(std::string_view why) {
   return fail(Code::invalid_argument, "no file can have this key: " + std::string(why));
 }
 
-/// What the layers above keep with the objects of a group: who the store is, who wants to serve
-/// it, probes, older versions, losers of conflicts, parts of staged uploads.
+/// Names under `.godwit/` that higher layers use: the store's identity, the candidate to serve the
+/// group, probes, older versions, conflict losers and parts of staged uploads.
 constexpr std::string_view kMark = "group";
 constexpr std::string_view kCandidate = "candidate";
 constexpr std::string_view kProbes = "probes";
@@ -20,7 +20,7 @@ constexpr std::string_view kVersions = "versions";
 constexpr std::string_view kConflicts = "conflicts";
 constexpr std::string_view kStaged = "staged";
 
-/// Whether the key is of a file that this store keeps for itself.
+/// Returns true if `key` is reserved for the file store's internal files.
 bool is_taken(std::string_view key) {
   if (!key.starts_with(kOwnDirectory)) return false;
   const std::string_view rest = key.substr(kOwnDirectory.size());

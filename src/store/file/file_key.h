@@ -7,13 +7,13 @@
 
 namespace godwit::file {
 
-/// Our own directory inside a store's root: temporary files, uploads, sidecars.
+/// The internal directory in a store's root, for temporary files, uploads and sidecars.
 inline constexpr std::string_view kOwnDirectory = ".godwit";
 
-/// Whether `key` maps 1:1 to a path below the root: UTF-8, 1 to 1024 bytes, elements of 1 to 255
-/// bytes that are not "." or "..", no NUL, not under ".godwit/" but for what the layers
-/// above keep there: "group", "candidate", "probes/", "versions/", "conflicts/", "staged/".
-/// Failure: invalid_argument with the reason.
+/// Checks that `key` maps 1:1 to a path under the root: UTF-8, 1 to 1024 bytes, no NUL, and
+/// components of 1 to 255 bytes other than "." and "..". Under ".godwit/", only the keys of higher
+/// layers are allowed: "group", "candidate", "probes/", "versions/", "conflicts/", "staged/".
+/// Errors: invalid_argument with the reason.
 [[nodiscard]] Result<void> check_key(std::string_view key);
 
 }  // namespace godwit::file

@@ -12,31 +12,30 @@
 namespace godwit::file {
 namespace {
 
-/// Deeper than keys of 1024 bytes can reach.
+/// Maximum directory depth. A key of 1024 bytes cannot be deeper.
 constexpr std::size_t kDeepest = 512;
 
-/// A directory's entries still to come, the next one last. Names of directories end in '/', so
-/// that they sort as the keys below them do.
+/// The remaining entries of a directory, in reverse order. Directory names end in '/' so that they
+/// sort like the keys under them.
 struct Level {
-  std::string prefix;  // of keys: "" or "a/b/"
+  std::string prefix;  // key prefix: "" or "a/b/"
   std::vector<std::string> names;
   std::uint64_t device = 0;
   std::uint64_t inode = 0;
 };
 
-/// Files of one directory that are looked at together.
+/// Maximum number of files per `Disk::inspect` call.
 constexpr std::size_t kLargestBatch = 256;
 
-/// Where fsck puts what it finds, in the root of a file system. Whom it is closed to has no objects
-/// there.
+/// The directory where fsck puts recovered files. Treated as empty if unreadable.
 constexpr std::string_view kLostAndFound = "lost+found/";
 
-/// The walk itself; blocking, resumable entry by entry.
+/// The blocking directory traversal. Can resume after any entry.
 class Walk {
  public:
   Walk(std::shared_ptr<const Tree> tree, ListOptions options)
       : tree_(std::move(tree)), options_(std::move(options)) {
-    // Below the last '/' of the prefix nothing else can lie.
+    // Start at the deepest directory that the prefix names.
     const std::size_t slash = options_.prefix.find_last_of('/');
     root_ = slash == std::string::npos ? "" : options_.prefix.substr(0, slash + 1);
   }
@@ -45,13 +44,12 @@ class Walk {
     std::string key;
     std::string_view what;
   };
-  /// What was met since the last call and is no object.
+  /// Returns the non-object entries (links, devices) found since the last call.
   std::vector<LeftOut> take_left_out() { return std::exchange(left_out_, {}); }
 
-  /// A step that fails can be made again: what it was to take is still to come. What was found
-  /// before it would not come again, so it goes out first and the next call meets the failure.
-  /// What may not be read, or no key can say, holds up nothing: it is told last. So it is never
-  /// taken for removed.
+  /// Returns the next page. A failed step can be retried. If a step fails mid-page, returns the
+  /// entries found so far, and the next call hits the failure again. Unreadable entries and invalid
+  /// names do not stop the walk, but fail the listing at its end, so that they never look deleted.
   Result<std::vector<ListEntry>> next_page() {
     if (!started_) GODWIT_CHECK(begin());
     started_ = true;
@@ -67,8 +65,8 @@ class Walk {
   }
 
  private:
-  /// A prefix that is not there holds nothing; a root that is not there is a mistake, unless the
-  /// store was opened to be filled.
+  /// Enters the start directory. A missing prefix is empty. A missing root is an error, unless the
+  /// store was opened with `missing=empty`.
   Result<void> begin() {
     if (!root_.empty()) GODWIT_CHECK(check_key(root_.substr(0, root_.size() - 1)));
     const Result<void> entered = enter(root_);
@@ -81,7 +79,7 @@ class Walk {
                     .with_hint("check the path; an empty directory may be meant by missing=empty"));
   }
 
-  /// Takes some of the deepest level's next entries.
+  /// Processes the next entries of the deepest directory.
   Result<void> step(std::vector<ListEntry>& page) {
     Level& level = levels_.back();
     if (level.names.empty()) {
@@ -109,7 +107,7 @@ class Walk {
     return key > options_.start_after && key.starts_with(options_.prefix);
   }
 
-  /// Whether a directory, by its key with '/', can hold keys that are wanted.
+  /// Returns true if the directory `key` (ending in '/') can contain keys in the requested range.
   [[nodiscard]] bool may_hold(std::string_view key) const {
     const std::string_view prefix = options_.prefix;
     if (!key.starts_with(prefix) && !prefix.starts_with(key)) return false;
@@ -117,8 +115,8 @@ class Walk {
     return key > options_.start_after || options_.start_after.starts_with(key);
   }
 
-  /// Something was not found: it was removed, if the directories that held it are the ones that
-  /// were entered. An unmounted or replaced tree must not pass for one without objects.
+  /// Checks that the first `levels` directories are still the directories that the walk entered.
+  /// Only then does not_found mean a deletion: an unmounted or replaced tree must not look empty.
   Result<void> still_there(std::size_t levels) const {
     for (const Level& level : std::span(levels_).first(levels)) {
       const std::string path = tree_->path_of(level.prefix);
@@ -168,7 +166,7 @@ class Walk {
 
   Result<void> take(const std::string& key, const Result<FileFacts>& facts,
                     std::vector<ListEntry>& page) {
-    // Removed since the directory was listed.
+    // The file was removed after the directory was read.
     if (!facts && facts.error().code() == Code::not_found) return {};
     if (!facts && facts.error().code() == Code::permission_denied) {
       pass_over(facts.error());
@@ -188,7 +186,7 @@ class Walk {
     entry.size = facts->stat.size;
     entry.modified = facts->stat.modified;
     entry.changed = facts->stat.changed;
-    // A record that cannot be read is told when the object is: it does not end the listing.
+    // An unreadable record does not fail the listing. Reading the object reports the error.
     const auto record =
         tree_->records().read(key, facts->stat, facts->attribute).value_or(std::nullopt);
     GODWIT_TRY(const Trust trust, tree_->trust(facts->stat, record));
@@ -249,7 +247,8 @@ class Walk {
     return type == FileType::symlink ? "a symbolic link" : "a device, a socket or a pipe";
   }
 
-  /// What the entry counts as. Sockets, devices and FIFOs are not objects and are never opened.
+  /// Returns the entry's type under the symlink policy. Sockets, devices and FIFOs are never
+  /// opened.
   Result<FileType> type_of(const std::string& prefix, const DirectoryEntry& entry) const {
     if (entry.type != FileType::symlink) return entry.type;
     const std::string path = tree_->path_of(prefix + entry.name);
@@ -261,7 +260,7 @@ class Walk {
       case SymlinkPolicy::follow: break;
     }
     const auto target = tree_->disk().stat(path);
-    // A link to nowhere is no object.
+    // A dangling link is not an object.
     return target ? target->type : FileType::other;
   }
 
@@ -271,7 +270,7 @@ class Walk {
   bool started_ = false;
   std::vector<Level> levels_;
   std::vector<LeftOut> left_out_;
-  std::optional<Error> passed_over_;  // the first
+  std::optional<Error> passed_over_;  // first error for a skipped entry
 };
 
 class FileListing final : public Listing {

@@ -8,7 +8,7 @@
 
 namespace godwit::file {
 
-/// Walks the tree in key order. Memory: one sorted directory per level of depth.
+/// Lists the tree in key order. Holds one sorted directory in memory per level of depth.
 [[nodiscard]] std::unique_ptr<Listing> list_tree(World& world, std::shared_ptr<const Tree> tree,
                                                  const ListOptions& options, Where place);
 

@@ -15,21 +15,21 @@ namespace {
 
 constexpr std::uint64_t kFormat = 2;
 
-// What a record has, as bits of a number.
+// Flag bits that describe the fields present in a record.
 constexpr std::uint64_t kSynced = 1;
 constexpr std::uint64_t kContentEtag = 2;
-constexpr unsigned kFirstField = 2;  // the bit of kFields[0]
+constexpr unsigned kFirstField = 2;  // bit position of kFields[0]
 
 constexpr std::array kFields = {&Metadata::content_type,        &Metadata::cache_control,
                                 &Metadata::content_disposition, &Metadata::content_encoding,
                                 &Metadata::content_language,    &Metadata::expires,
                                 &Metadata::storage_class};
 
-/// A name of metadata that every object of a replicated store has: one byte in its stead lets the
-/// record of most of them fit into their inode.
+/// Every replicated object has this metadata name. Encoding the name as one byte lets most records
+/// fit in the inode.
 constexpr std::string_view kFrequentName = "godwit-version";
 constexpr char kFrequent = 1;
-/// In front of a name that begins like a short one.
+/// Prefix for names that start with `kFrequent` or `kEscape`.
 constexpr char kEscape = 0;
 
 std::string shortened(const std::string& name) {

@@ -8,33 +8,33 @@
 
 namespace godwit::file {
 
-/// What a file cannot tell by itself (see file_records.h for where it is kept).
+/// Object attributes that a plain file cannot hold. file_records.h describes where they are stored.
 struct Record {
   Metadata metadata;
-  /// The content token of the bytes, as the writer proved it, and the size and time that the file
-  /// had then: a file that was changed since has another.
+  /// The content ETag verified by the writer, with the file's size and mtime at that point. The
+  /// ETag is valid only while size and mtime still match.
   std::string content_etag;
   Bytes size = 0;
   WallTime modified{};
-  /// All of that version was on stable storage before the file got its name.
+  /// True if this version was fully durable before it was linked into place.
   bool synced = false;
 };
 
 inline constexpr const char* kAttribute = "user.godwit";
 
-/// Short: what an ext4 inode of 256 bytes has room for are 64 bytes of it, and what does not fit
-/// there costs a block, which is written with the file and read with its attributes.
+/// Encodes a record compactly. A 256-byte ext4 inode holds 64 bytes of the attribute. A larger
+/// record needs an extra block, which every write and every attribute read has to access.
 [[nodiscard]] std::string encode(const Record& record);
-/// Nothing when `packed` is not ours or of another format.
+/// Returns nullopt if `packed` is malformed or has an unknown format.
 [[nodiscard]] std::optional<Record> decode(const std::string& packed);
-/// Whether there is anything to keep.
+/// Returns true if the record has any content to store.
 [[nodiscard]] bool worth_keeping(const Record& record);
 
-/// Whether a power loss may have spoiled a file.
+/// Whether a power loss may have corrupted a file.
 enum class Trust : std::uint8_t { sound, in_doubt };
 
-/// The version token of a file: one that is_doubtful where it is in doubt; the recorded content
-/// token while it holds, else one made of size, time and inode.
+/// Returns a file's ETag: the recorded content ETag if still valid, otherwise a token built from
+/// size, mtime and inode. A file that is in doubt gets such a token prefixed with `kDoubtful`.
 [[nodiscard]] std::string etag_of(const FileStat& stat, const Record* record,
                                   Trust trust = Trust::sound);
 

@@ -7,7 +7,7 @@
 
 namespace godwit::file {
 
-/// Uploads in parts (file_uploads.h), as the interface wants them.
+/// Adapts the blocking `Uploads` (file_uploads.h) to the `Multipart` interface.
 class FileMultipart final : public Multipart {
  public:
   FileMultipart(const Store& store, World& world, std::shared_ptr<const Tree> tree)
@@ -29,7 +29,7 @@ class FileMultipart final : public Multipart {
                                                  const std::string& prefix) override;
 
  private:
-  /// Runs `work(uploads)` on the blocking pool and says where it failed.
+  /// Runs `work(uploads)` on the blocking pool and adds the location to any error.
   template <class F>
   [[nodiscard]] auto run(const char* operation, const std::string& key, F work);
   [[nodiscard]] Task<PartInfo> receive_part(const Context& context, const UploadId& upload,

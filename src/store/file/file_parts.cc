@@ -17,7 +17,7 @@ bool read_word(std::string_view word, auto& number) {
   return error == std::errc() && end == last;
 }
 
-/// `at`: where the line begins.
+/// Parses one line into `list`. `at` is the line's offset.
 void take_line(std::string_view line, Bytes at, PartList& list) {
   if (!line.ends_with(kLineEnd)) return;
   const auto words = split(line.substr(0, line.size() - kLineEnd.size()), ' ');

@@ -11,28 +11,28 @@
 
 namespace godwit::file {
 
-/// Where the bytes of a part lie.
+/// The location of a part's data.
 struct PartFile {
   std::uint32_t number = 0;
   Bytes offset = 0;
   Bytes size = 0;
-  std::string md5 = {};  ///< "": it was not taken
-  Bytes own_file = 0;    ///< the number of a file that has this part alone; 0: it is in the data
-  Bytes line = 0;        ///< where in the list its line begins: each arrival has its own
+  std::string md5 = {};  ///< empty if not computed
+  Bytes own_file = 0;  ///< number of the part's own file; 0 if in the shared data file
+  Bytes line = 0;  ///< offset of the part's line in the list; unique per upload of the part
 
   [[nodiscard]] PartInfo info() const;
 };
 
-/// The list of an upload's parts, a text to which lines are added. Pure.
+/// Parses and formats the append-only text log of an upload's parts. Does no I/O.
 ///
-///   NUMBER OFFSET SIZE [MD5 [FILE]] .   a part has arrived
-///   NUMBER .                            its place in the data is written, and counts no longer
-///   0 0 SIZE .                          the stride: part N lies at (N - 1) * SIZE, if it fits
+///   NUMBER OFFSET SIZE [MD5 [FILE]] .   the part is complete
+///   NUMBER .                            the part is being written; earlier data is invalid
+///   0 0 SIZE .                          the stride: part N is at (N - 1) * SIZE, if it fits
 ///
-/// A line that was torn lacks its end, and says nothing.
+/// A torn line has no final " ." and is ignored.
 struct PartList {
   std::map<std::uint32_t, PartFile> arrived;
-  std::set<std::uint32_t> begun;  ///< numbers that any line names
+  std::set<std::uint32_t> begun;  ///< part numbers that appear in any line
   std::optional<Bytes> stride;
 
   [[nodiscard]] static PartList parse(std::string_view text);

@@ -5,8 +5,8 @@
 
 namespace godwit::file {
 
-/// Writes a body into `file` from `offset` on, in pieces of 256 KiB.
-/// Failure: of the body and of the disk; corrupted when the body is not `upload.size` long.
+/// Writes a body to `file` at `offset`, in chunks of 256 KiB.
+/// Errors: any from the body or the disk; corrupted if the body's length is not `upload.size`.
 [[nodiscard]] Task<void> receive_into(const Context& context, File& file, Bytes offset,
                                       Upload upload);
 

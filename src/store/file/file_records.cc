@@ -19,7 +19,7 @@ Result<std::optional<Record>> Records::read(const std::string& key, const FileSt
   GODWIT_TRY(const std::optional<std::string> text,
              read_file_if_there(disk_, sidecar(key, file.inode), kLargestRecord));
   std::optional<Record> record = text ? decode(*text) : std::nullopt;
-  // Inode numbers are used again.
+  // Inode numbers are reused, so check size and mtime too.
   const bool of_this_version =
       record && record->size == file.size && record->modified == file.modified;
   return of_this_version ? record : std::nullopt;
@@ -55,7 +55,7 @@ bool Records::has_sidecars() const {
   if (sidecars_ == Sidecars::not_looked) {
     Sidecars looked = Sidecars::not_looked;
     const Sidecars found = disk_.stat(directory_) ? Sidecars::some : Sidecars::none;
-    // Unless one was written meanwhile.
+    // Keep the state if another thread has written a sidecar in the meantime.
     sidecars_.compare_exchange_strong(looked, found);
   }
   return sidecars_ == Sidecars::some;

@@ -9,30 +9,30 @@
 
 namespace godwit::file {
 
-/// Where the records of files lie: in an extended attribute, or in a sidecar of the file's own
-/// below `.godwit/meta` where the file system has no attributes or the record does not fit.
+/// Stores each file's `Record` in an extended attribute. Falls back to a sidecar file under
+/// `.godwit/meta` if the file system has no extended attributes or the record does not fit.
 ///
-/// A sidecar is named by key and inode and tells size and time, so it speaks of one version of the
-/// file: it is written before that version is put in place, and that of the version before is
-/// removed after. A crash between leaves at most a sidecar that speaks of nothing.
+/// A sidecar is named after the key and inode and contains the size and mtime, so it describes one
+/// version of the file. The sidecar is written before that version is published, and the previous
+/// sidecar is removed afterwards. A crash in between leaves at most an orphaned sidecar.
 /// Thread-safe; all calls block.
 class Records {
  public:
-  /// `directory` is made when the first sidecar is.
+  /// `directory` is created with the first sidecar.
   Records(Disk& disk, std::string directory) : disk_(disk), directory_(std::move(directory)) {}
 
-  /// The record of a file, of which `attribute` was read; nothing when it has none.
-  /// Failure: of the disk; a sidecar that cannot be read is not absent.
+  /// Returns the file's record from `attribute` or from its sidecar, or nullopt if there is none.
+  /// An unreadable sidecar is an error.
   [[nodiscard]] Result<std::optional<Record>> read(
       const std::string& key, const FileStat& file,
       const std::optional<std::string>& attribute) const;
-  /// Failure: no_space; invalid_argument when the record is over 64 KiB. `durable`: what is
-  /// written is on stable storage; the names in the directory of sidecars are the caller's to sync.
+  /// Stores the record. With `durable`, syncs a sidecar's contents; the caller syncs the sidecar
+  /// directory. Errors: no_space; invalid_argument if the record exceeds 64 KiB.
   [[nodiscard]] Result<void> write(File& file, const std::string& key, const FileStat& stat,
                                    const Record& record, bool durable) const;
-  /// Removes the sidecar of that version of the file, if it has one.
+  /// Removes the sidecar, if any, of the version with this inode.
   void forget(const std::string& key, std::uint64_t inode) const;
-  /// Whether any file here may have a sidecar.
+  /// Returns true if any file in the tree may have a sidecar.
   [[nodiscard]] bool has_sidecars() const;
 
  private:

@@ -15,17 +15,17 @@
 namespace godwit::file {
 namespace {
 
-/// Up to here a file is read, or written, in one visit to the blocking pool.
+/// Files up to this size are read or written in a single job on the blocking pool.
 constexpr Bytes kOneVisit = 256 * kKiB;
-/// Each store of a group has it.
+/// The marker object that every store in a group has.
 const std::string kMarkerKey = ".godwit/group";
 
-/// An object that is being read.
+/// An object opened for reading.
 struct Reading {
   ObjectInfo info;
   FileStat stat;
   std::shared_ptr<File> file;
-  std::string head;  // all of a small file, the beginning of a larger one
+  std::string head;  // the whole of a small file, or the start of a larger file
 };
 
 Result<std::unique_ptr<Reading>> open_file(const Tree& tree, const std::string& key) {
@@ -42,17 +42,17 @@ Result<std::unique_ptr<Reading>> open_file(const Tree& tree, const std::string& 
   return reading;
 }
 
-/// Of the directory that is there now. One that took the place of the store's without a marker is
-/// no place: it may lie beneath a disk that is not mounted, and nobody is to bind the store to it.
+/// Returns the identifier of the current root directory. Fails if the root was replaced by a
+/// directory without a group marker: that may be an empty mount point, which must not be bound.
 Result<std::string> name_of_store(Disk& disk, const Tree& tree, const std::string& bound) {
   GODWIT_TRY(std::string name, tree.root().name());
   if (bound.empty() || name == bound || disk.stat(tree.path_of(kMarkerKey))) return name;
   return fail(Code::not_found, "another directory is in its place");
 }
 
-/// A file's bytes; fails when the file is changed while it is read, since a mix of two versions
-/// is neither. One that is only appended to, as a log is, yields what it had when it was opened: a
-/// second look shows that these bytes are still the same.
+/// Streams a file, and fails if the file changes during the read, to avoid mixing two versions. If
+/// the file was only appended to, like a log, returns the content as of the open, after re-reading
+/// it to verify that it is unchanged.
 class FileBody final : public Body {
  public:
   FileBody(World& world, std::unique_ptr<const Reading> reading, ByteRange range, Where place)
@@ -135,12 +135,12 @@ class FileBody final : public Body {
   Where place_;
   Bytes done_ = 0;
   bool checked_ = false;
-  Xxh128 seen_;  // of all that was read
+  Xxh128 seen_;  // hash of the bytes read so far
 };
 
 class FileStore final : public Driver, public MountPoint {
  public:
-  /// `url` is what the user wrote; the tree's root may be elsewhere, behind links.
+  /// `url` is the path as the user wrote it. The tree's root has symbolic links resolved.
   FileStore(World& world, const TreeOptions& options, const std::string& url)
       : world_(world),
         tree_(std::make_shared<const Tree>(world.disk(), options)),
@@ -150,7 +150,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;
     capabilities_.list_has_etag = true;
-    // Tokens of the form of an MD5 are recorded ones that still hold.
+    // An MD5-style ETag always comes from a record that is still valid.
     capabilities_.etag_is_md5 = true;
     capabilities_.list_after_write = true;
     capabilities_.user_metadata = capabilities_.tags = true;
@@ -268,7 +268,7 @@ class FileStore final : public Driver, public MountPoint {
     return placed(check_key(key), operation, key);
   }
 
-  /// A small file in one visit to the blocking pool, a large one in steps.
+  /// Copies a small file in one job on the blocking pool, and a large file in several.
   Task<PutResult> run_copy(const Context& context, std::shared_ptr<FileCopy> job) {
     using Outcome = Result<std::optional<PutResult>>;
     auto finish = [job]() -> Outcome {
@@ -321,7 +321,7 @@ class FileStore final : public Driver, public MountPoint {
 
   World& world_;
   std::shared_ptr<const Tree> tree_;
-  std::string bound_;  ///< the place that calls reach; "": any
+  std::string bound_;  ///< identifier of the bound root directory; empty if unbound
   StoreIdentity identity_;
   FileMultipart multipart_;
   Capabilities capabilities_;

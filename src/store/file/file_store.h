@@ -4,7 +4,7 @@
 
 namespace godwit::file {
 
-/// `file:///DIR`: each object a file below a directory, replaced whole by rename.
+/// The `file:///DIR` store: each object is a file under a directory, replaced atomically by rename.
 [[nodiscard]] SchemeInfo file_scheme();
 
 }  // namespace godwit::file

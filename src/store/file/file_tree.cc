@@ -13,7 +13,7 @@
 namespace godwit::file {
 namespace {
 
-/// Directories that are remembered as sure; beyond that they are synced again.
+/// Maximum size of the cache of durable directories. A full cache is cleared.
 constexpr std::size_t kMostSure = 10'000;
 
 std::string parent_of(const std::string& path) {
@@ -25,7 +25,7 @@ std::unexpected<Error> no_file() {
   return fail(Code::not_found, "there is no such object: what has its name is no regular file");
 }
 
-/// `path`, its last element with each letter in the other case.
+/// Returns `path` with the case of each letter in the last component swapped.
 std::string with_other_case(std::string path) {
   for (std::size_t i = path.find_last_of('/') + 1; i < path.size(); ++i) {
     const bool letter = (path[i] >= 'a' && path[i] <= 'z') || (path[i] >= 'A' && path[i] <= 'Z');
@@ -34,7 +34,8 @@ std::string with_other_case(std::string path) {
   return path;
 }
 
-/// Whether two names may be one where case is folded. Of letters beyond ASCII nothing is known.
+/// Returns true if two names may be equal ignoring case. Assumes that all non-ASCII bytes may
+/// match.
 bool may_fold(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, [](unsigned char x, unsigned char y) {
     return std::tolower(x) == std::tolower(y) || (x >= 0x80 && y >= 0x80);
@@ -47,7 +48,7 @@ constexpr const char* kMakeRoom =
 constexpr std::uint32_t kOwnersAll = 0700;
 constexpr std::uint32_t kEverybodysAll = 0777;
 
-/// Who may run a program as its owner is nothing to copy.
+/// Strips the setuid, setgid and sticky bits, which must not be copied.
 Permissions without_setuid(Permissions permissions) {
   permissions.mode &= kEverybodysAll;
   return permissions;
@@ -134,7 +135,7 @@ Result<void> Tree::check_root() const {
                   .with_hint("put back what was there"));
 }
 
-/// What was not found, or not made, because the root is lost is unavailable.
+/// Converts not_found and precondition_failed to unavailable if the root is no longer a directory.
 template <class T>
 Result<T> Tree::unless_lost(Result<T> result) const {
   if (result) return result;
@@ -167,7 +168,7 @@ Result<ObjectInfo> Tree::look(const std::string& key) const {
 }
 
 Result<OpenedFile> Tree::open(const std::string& key) const {
-  // A device must not be opened to find out that it is one.
+  // Check the type first, because opening a device can have side effects.
   GODWIT_CHECK(stat(key));
   OpenedFile opened;
   GODWIT_TRY(opened.file, disk_.open(path_of(key), OpenMode::read));
@@ -219,8 +220,8 @@ Result<StagedUpload> Tree::stage(const std::string& key, std::uint64_t random,
   return staged;
 }
 
-/// Beside where it will be, for file systems keep together what was made in one directory; in the
-/// root while there is no such directory, since a put that fails must not leave one.
+/// Creates an anonymous file in the key's directory, because file systems allocate by directory.
+/// Uses the root if that directory does not exist yet, so that a failed put leaves no directory.
 Result<std::unique_ptr<File>> Tree::unnamed(const std::string& key, const Tree* like) const {
   if (!has_unnamed_) return fail(Code::unsupported, "");
   auto file = disk_.open_unnamed(parent_of(path_of(key)));
@@ -248,18 +249,18 @@ Result<void> Tree::make_directories(const std::string& key, const Tree* like) co
   return {};
 }
 
-/// For nobody else until it has its permissions.
+/// Creates a directory with the permissions `model`. The directory is owner-only until then.
 Result<void> Tree::make_directory_like(const std::string& path, const Permissions& model) const {
   GODWIT_CHECK(disk_.make_directory(path, Access::owner_only));
   GODWIT_TRY(const std::unique_ptr<File> made, disk_.open(path, OpenMode::read));
   Permissions wanted = model;
-  // Or nothing could be put into it.
+  // The owner needs full access to create files in the directory.
   wanted.mode |= kOwnersAll;
   return made->set_permissions(wanted);
 }
 
 Result<void> Tree::make_staging_directory() const {
-  // Bytes that are not an object yet are for nobody's eyes.
+  // Uncommitted data must be private.
   GODWIT_CHECK(disk_.make_directory(own_path("tmp"), Access::owner_only));
   learn_case(own_path("tmp"));
   return {};
@@ -278,11 +279,11 @@ Result<Tree::Name> Tree::look_up(const std::string& path) const {
   return found;
 }
 
-// Inode numbers do not tell: FUSE gives one to each name that was looked up.
+// Comparing inode numbers would not work: FUSE gives each looked-up name its own.
 void Tree::learn_case(const std::string& path) const {
   if (case_ != Case::not_looked) return;
   const std::string other = with_other_case(path);
-  if (path.compare(other) == 0) return;  // no letters, so no answer
+  if (path.compare(other) == 0) return;  // the name has no letters to probe with
   if (!disk_.stat(path)) return;
   if (!disk_.stat(other)) {
     case_ = Case::kept;
@@ -300,8 +301,8 @@ Result<bool> Tree::has_exactly(const std::string& key) const {
     if (case_ == Case::folded) {
       GODWIT_TRY(const Name found, look_up(path));
       if (found == Name::taken_in_another_case && disk_.stat(path)) return false;
-      // What has just been removed by its other name may still be found by this one: the kernel
-      // remembers it for a second, unless it hears that it is gone.
+      // After a removal under the other spelling, the kernel caches this name for a second. A
+      // failing rmdir invalidates the cache entry.
       if (found != Name::taken && disk_.stat(path)) (void)disk_.remove_directory(path);
       if (found != Name::taken) return true;
     }
@@ -309,7 +310,7 @@ Result<bool> Tree::has_exactly(const std::string& key) const {
   }
 }
 
-/// A name on the way into place, which only the owner sees.
+/// Links an anonymous staging file into the owner-only `.godwit/tmp`.
 Result<void> Tree::give_name(StagedUpload& staged) const {
   Result<void> linked = disk_.link(*staged.file, staged.spare_path);
   if (!linked && linked.error().code() == Code::not_found) {
@@ -320,7 +321,8 @@ Result<void> Tree::give_name(StagedUpload& staged) const {
   return linked;
 }
 
-/// A file without a name can take one that is free; to replace another it needs one first.
+/// Moves the staging file to `to`. An anonymous file can be linked to an unused name directly, but
+/// needs a temporary name to replace an existing file.
 Result<void> Tree::move(StagedUpload& staged, const std::string& to, OnExisting on_existing) const {
   if (staged.path.empty()) {
     Result<void> linked = disk_.link(*staged.file, to);
@@ -335,7 +337,7 @@ Result<void> Tree::move(StagedUpload& staged, const std::string& to, OnExisting 
   return disk_.rename(staged.path, to, on_existing);
 }
 
-/// Gives the staged upload the permissions that it shall have in the place of `replaced`.
+/// Prepares the staging file to replace an existing file: sets permissions and syncs if needed.
 Result<void> Tree::take_over(StagedUpload& staged, const FileStat& replaced) const {
   const Permissions& found = replaced.permissions;
   const Permissions wanted =
@@ -343,7 +345,7 @@ Result<void> Tree::take_over(StagedUpload& staged, const FileStat& replaced) con
   GODWIT_TRY(const FileStat now, staged.file->stat());
   const bool changes = wanted != now.permissions;
   if (changes) GODWIT_CHECK(staged.file->set_permissions(wanted));
-  // What is there must not give way to bytes that a power loss before the flush would take.
+  // Never replace an existing file with data that a power loss before the flush could destroy.
   const bool must_sync =
       options_.fsync == Fsync::batch || (changes && options_.fsync == Fsync::always);
   if (must_sync) return staged.file->sync();
@@ -363,9 +365,9 @@ Result<void> Tree::move_into_place(StagedUpload& staged, const std::string& key,
   return move(staged, to, on_existing);
 }
 
-/// Removes a directory that holds nothing but such directories: no object is in it.
+/// Removes a directory that contains only empty directories. Returns true on success.
 bool Tree::remove_hollow(const std::string& directory) const {
-  // It could lead out of the root.
+  // A followed link could lead outside the root.
   if (options_.symlinks == SymlinkPolicy::follow) return false;
   const Result<std::vector<DirectoryEntry>> entries = disk_.list(directory);
   if (!entries) return false;
@@ -377,7 +379,7 @@ bool Tree::remove_hollow(const std::string& directory) const {
   return disk_.remove_directory(directory).has_value();
 }
 
-/// What is flushed is the file system of the root; no object may be on another one.
+/// Checks that a file is on the root's file system, which is the only one that `flush` syncs.
 Result<void> Tree::check_device(const FileStat& staged) const {
   if (device_ == 0) {
     GODWIT_TRY(const FileStat root, disk_.stat(path_of("")));
@@ -388,13 +390,13 @@ Result<void> Tree::check_device(const FileStat& staged) const {
                   .with_hint("make it a store of its own, with its own file:// URL"));
 }
 
-// A name is as sure as the names of the directories above it. Those may have been made just now: by
-// this put, by another one that has not synced them yet, by a process that died before it could.
+// An entry is durable only if its ancestors are. They may have just been created: by this put, by a
+// concurrent put that has not synced yet, or by a process that crashed before syncing.
 Result<void> Tree::sync_names(std::string directory) const {
   std::vector<std::string> synced;
   for (;;) {
     const Result<void> done = disk_.sync_directory(directory);
-    // What holds the root need not be readable to us.
+    // The directories above the root may be unreadable, so ignore errors there.
     if (!done && directory.size() >= options_.root.size()) return done;
     const std::lock_guard lock(mutex_);
     if (sure_.contains(directory)) break;
@@ -440,7 +442,7 @@ Result<void> Tree::place(StagedUpload& staged, const std::string& key,
   if (!moved) {
     const Code code = moved.error().code();
     GODWIT_CHECK(check_free(key));
-    // Never not_found: to a copier that says that the source has gone.
+    // Never return not_found: a copier would conclude that the source was deleted.
     if (code == Code::not_found) {
       return fail(Code::unavailable, parent_of(to) + " was removed meanwhile");
     }
@@ -449,7 +451,7 @@ Result<void> Tree::place(StagedUpload& staged, const std::string& key,
   staged.path.clear();
   if (options_.fsync != Fsync::always) return {};
   Result<void> sure = sync_names(parent_of(to));
-  // Readers see it by now.
+  // The new file is already visible to readers.
   if (!sure) return fail(std::move(sure).error().with(Outcome::unknown));
   return {};
 }
@@ -462,7 +464,7 @@ Result<void> Tree::describe(StagedUpload& staged, const PutOptions& options, Byt
                       .modified = *options.modified,
                       .synced = staged.synced};
   if (!worth_keeping(record)) return {};
-  // Where there are no attributes, or no room, `commit` finds another place.
+  // If the attribute cannot be set, `commit` writes a sidecar.
   staged.described = staged.file->set_attribute(kAttribute, encode(record)).has_value();
   return staged.file->set_modified(*options.modified);
 }
@@ -494,8 +496,8 @@ Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
     const bool changes = *staged.permissions != stat.permissions;
     if (changes) GODWIT_CHECK(staged.file->set_permissions(*staged.permissions));
   }
-  // Last: a file that has its time after a power loss has what was written before it, where the
-  // file system keeps the order of changes.
+  // Set the mtime last. On a file system that preserves the order of changes, a file that has its
+  // mtime after a power loss then also has its data.
   if (options.modified) GODWIT_CHECK(staged.file->set_modified(*options.modified));
   if (durable) GODWIT_CHECK(staged.file->sync());
   const Result<FileStat> replaced =
@@ -509,8 +511,8 @@ Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
   return PutResult{etag_of(stat, &record)};
 }
 
-/// Of a file that had this name. Last: a power loss that brings that back must not find it without
-/// its record.
+/// Removes the sidecar of a replaced or deleted file, once the change is durable. Otherwise a power
+/// loss could bring the file back without its record.
 void Tree::forget_record(const std::string& key, std::uint64_t inode) const {
   if (!records_.has_sidecars()) return;
   const bool sure = options_.fsync != Fsync::batch || disk_.sync_directory(parent_of(path_of(key)));
@@ -522,7 +524,8 @@ void Tree::forget_sure(const std::string& directory) const {
   sure_.erase(directory);
 }
 
-/// After a removal from `directory`, which may have gone with it: then the one above lacks it.
+/// Makes a removal from `directory` durable. If the directory is gone too, syncs the nearest
+/// parent.
 Result<void> Tree::sync_removal(std::string directory) const {
   if (options_.fsync != Fsync::always) return {};
   for (;;) {
@@ -539,12 +542,12 @@ Result<void> Tree::sync_removal(std::string directory) const {
 Result<void> Tree::remove(const std::string& key) const {
   const Result<FileStat> there = stat(key);
   if (!there && there.error().code() == Code::not_found) {
-    // Whoever removed it may have failed to make that sure, or still be about to.
+    // The earlier removal may not be durable yet.
     return sync_removal(parent_of(path_of(key)));
   }
   if (!there) return fail(Error(there.error()));
   GODWIT_TRY(const bool exact, has_exactly(key));
-  // What is there has another name: this one is gone already.
+  // The existing file differs in case, so this key is already absent.
   if (!exact) return {};
   const std::string path = path_of(key);
   const Result<void> removed = disk_.remove_file(path);

@@ -15,24 +15,25 @@
 
 namespace godwit::file {
 
-/// When what was written is on stable storage.
+/// When written data becomes durable.
 enum class Fsync : std::uint8_t {
   always,  ///< before each put returns
-  batch,   ///< at `flush`; a power loss before may spoil what is new (file_unflushed.h says what),
-           ///< never what was replaced
+  /// At `flush`. An earlier power loss may corrupt new files (see file_unflushed.h), but a file is
+  /// only ever replaced by durable data.
+  batch,
   never
 };
 
 enum class SymlinkPolicy : std::uint8_t { skip, follow, error };
 
-/// What a root that does not exist means to a listing.
+/// How a listing treats a root directory that does not exist.
 enum class MissingRoot : std::uint8_t { error, empty };
 
-/// What a listing does with names that no key can say: they are not UTF-8.
+/// How a listing treats file names that are not UTF-8 and therefore cannot be keys.
 enum class OddNames : std::uint8_t { error, skip };
 
 struct TreeOptions {
-  std::string root;  ///< absolute, without links on its way, without '/' at its end
+  std::string root;  ///< absolute, with symbolic links resolved and no trailing '/'
   MissingRoot missing = MissingRoot::error;
   Fsync fsync = Fsync::always;
   SymlinkPolicy symlinks = SymlinkPolicy::skip;
@@ -41,18 +42,18 @@ struct TreeOptions {
 
 class Tree;
 
-/// A file under construction. Gone with this, unless it was committed.
+/// A staging file for a new object. Removed on destruction unless committed.
 struct StagedUpload {
-  std::string path;  ///< empty while it has no name
+  std::string path;  ///< empty while the file is anonymous
   std::unique_ptr<File> file;
   Disk* disk = nullptr;
-  std::string spare_path;  ///< the name to take when it needs one on its way into place
-  bool described = false;  ///< has its record already
-  bool synced = false;     ///< with Fsync::batch: has all its bytes on stable storage
-  /// Directories that are made for it get the permissions of those of the same name there. May be
-  /// null: what the umask says.
+  std::string spare_path;  ///< temporary name, used if the file has to be renamed into place
+  bool described = false;  ///< the record is already written
+  bool synced = false;  ///< with Fsync::batch: the data is already durable
+  /// New directories copy the permissions of their namesakes in this tree. If null, the umask
+  /// applies.
   const Tree* like = nullptr;
-  std::optional<Permissions> permissions;  ///< of the source, where that is a file
+  std::optional<Permissions> permissions;  ///< the source's permissions, if the source is a file
 
   StagedUpload() = default;
   StagedUpload(StagedUpload&& other) noexcept;
@@ -60,7 +61,7 @@ struct StagedUpload {
   ~StagedUpload();
 };
 
-/// A file that was opened for reading, and what was true of it then.
+/// A file opened for reading, with its state at the time of opening.
 struct OpenedFile {
   std::unique_ptr<File> file;
   FileStat stat;
@@ -70,70 +71,71 @@ struct OpenedFile {
   [[nodiscard]] std::string etag() const {
     return etag_of(stat, record ? &*record : nullptr, trust);
   }
-  /// What was said of the file, but for what speaks of bytes that it does not have any more.
+  /// Returns the recorded metadata, without `kMetadataOfBytes` if the file has changed since.
   [[nodiscard]] Metadata metadata() const;
   [[nodiscard]] ObjectInfo info(const std::string& key) const;
 };
 
-/// So much of a file tells one that was written anew from one that was appended to.
+/// Length of the prefix that is compared to distinguish a rewritten file from an appended file.
 inline constexpr Bytes kBeginning = 4 * kKiB;
-/// Up to `most` bytes from the beginning of a file, as it was when it had this stat.
-/// Failure: precondition_failed, to be tried again, when it has changed since.
+/// Reads up to `most` bytes from the start of a file.
+/// Errors: a retryable precondition_failed if the file no longer matches `stat`.
 [[nodiscard]] Result<std::string> beginning_of(File& file, const FileStat& stat, Bytes most);
 
-/// The blocking work of the file store: paths, staged uploads, records. Called on the blocking
-/// pool. Nothing outside the root is reached unless links are followed. Thread-safe.
+/// The blocking operations of the file store: paths, staging files and records. Call on the
+/// blocking pool. Accesses nothing outside the root unless symbolic links are followed.
+/// Thread-safe.
 class Tree {
  public:
   Tree(Disk& disk, const TreeOptions& options);
 
   [[nodiscard]] const TreeOptions& options() const { return options_; }
   [[nodiscard]] Disk& disk() const { return disk_; }
-  /// The directory that all of this is about; see Root.
+  /// Returns the store's root directory; see `Root`.
   [[nodiscard]] Root& root() const { return *root_; }
   [[nodiscard]] const Records& records() const { return records_; }
-  /// What was synced by itself is sound whatever became of its run.
+  /// Returns whether a power loss may have corrupted the file. A file synced individually is sound.
   [[nodiscard]] Result<Trust> trust(const FileStat& file,
                                     const std::optional<Record>& record) const;
   [[nodiscard]] std::string path_of(const std::string& key) const {
     return options_.root + "/" + key;
   }
-  /// A path below `.godwit`.
+  /// Returns the path of `name` under `.godwit`.
   [[nodiscard]] std::string own_path(const std::string& name) const;
 
-  /// Failure: unavailable where something else is in the place of the root, so that what was there
-  /// is not taken for gone. Fine where there is nothing.
+  /// Fails with unavailable if the root exists but is not a directory, so that its objects do not
+  /// look deleted. A missing root is not an error.
   [[nodiscard]] Result<void> check_root() const;
-  /// A regular file's stat. Failure: not_found, also for what is no file; see `check_root`.
+  /// Returns the stat of a regular file. Errors: not_found, also for other file types; see also
+  /// `check_root`.
   [[nodiscard]] Result<FileStat> stat(const std::string& key) const;
   [[nodiscard]] Result<ObjectInfo> info(const std::string& key) const;
-  /// Failure: not_found, also for what is no regular file; permission_denied.
+  /// Opens a regular file. Errors: not_found, also for other file types; permission_denied.
   [[nodiscard]] Result<OpenedFile> open(const std::string& key) const;
 
-  /// A new file for `key` that nobody sees: one without a name, which a crash takes with it, where
-  /// the file system knows such; else one in `.godwit/tmp`, whose name `random` makes. `like`: see
-  /// StagedUpload.
+  /// Creates an invisible staging file for `key`. Prefers an anonymous file, which vanishes in a
+  /// crash, and falls back to a file in `.godwit/tmp` named after `random`. For `like`, see
+  /// `StagedUpload`.
   [[nodiscard]] Result<StagedUpload> stage(const std::string& key, std::uint64_t random,
                                            const Tree* like = nullptr) const;
-  /// Gives the staged upload its record and time before `commit`, where all of it is known, so that
-  /// it can be synced with them.
+  /// Writes the record and mtime ahead of `commit`, if `options.modified` is known, so that one
+  /// sync covers them and the data.
   [[nodiscard]] Result<void> describe(StagedUpload& staged, const PutOptions& options,
                                       Bytes size) const;
-  /// Gives the staged upload its record, permissions and time, makes it durable as the policy says,
-  /// and puts it in the place of `key`, in one step that readers see. Directories in which there is
-  /// nothing give way. Failure: precondition_failed; invalid_argument when a directory has that
-  /// name, a file that of a directory above, or either differs in case where the file system folds
-  /// it; no_space; never not_found. Outcome::unknown where it is in place, but a power loss may
-  /// still undo that.
+  /// Sets the staging file's record, permissions and mtime, syncs according to the `Fsync` policy,
+  /// and atomically publishes the file as `key`. Removes empty directories that are in the way.
+  /// Errors: precondition_failed; no_space; invalid_argument if `key` is a directory, a parent is a
+  /// file, or a name differs only in case on a case-insensitive file system. Never not_found. The
+  /// outcome is unknown if the file is visible but a power loss could still undo the change.
   [[nodiscard]] Result<PutResult> commit(StagedUpload& staged, const std::string& key,
                                          const PutOptions& options) const;
-  /// The names in `directory`, its own and those of the directories above it are on stable storage
-  /// when this returns. Cost: one sync; once per directory one for each of those above it.
+  /// Makes the entries of `directory` durable, and the path that leads to it. Costs one sync, plus
+  /// one per ancestor on the first call for a directory.
   [[nodiscard]] Result<void> sync_names(std::string directory) const;
-  /// With Fsync::batch: all that was committed before is on stable storage when this returns.
+  /// With Fsync::batch, makes all earlier commits durable.
   [[nodiscard]] Result<void> flush() const;
-  /// Removes the file and the directories that it leaves empty. Failure: with Outcome::unknown
-  /// where a power loss may still undo that; another call makes it sure.
+  /// Removes the file and any directories that become empty. Fails with Outcome::unknown if the
+  /// removal is not durable; a retry makes it durable.
   [[nodiscard]] Result<void> remove(const std::string& key) const;
 
  private:
@@ -141,18 +143,18 @@ class Tree {
   [[nodiscard]] Result<T> unless_lost(Result<T> result) const;
   [[nodiscard]] Result<ObjectInfo> look(const std::string& key) const;
   enum class Name : std::uint8_t { free, taken, taken_in_another_case };
-  /// What the listing of the directory that holds `path` says of its name.
+  /// Searches the parent directory's listing for the last component of `path`.
   [[nodiscard]] Result<Name> look_up(const std::string& path) const;
-  /// Finds out, once, whether names here fold case, by the other case of a path that is there.
+  /// Detects, once, whether names are case-insensitive, by probing `path` in the opposite case.
   void learn_case(const std::string& path) const;
-  /// False when case is folded, and a file or directory on the way to `key` has another name.
-  /// Cost: where case is folded, a listing of each directory on the way.
+  /// Returns false if a component of `key` exists only in a different case on a case-insensitive
+  /// file system. On such a file system, lists every directory on the path.
   [[nodiscard]] Result<bool> has_exactly(const std::string& key) const;
-  /// Failure: invalid_argument when `key` is a directory, or something above it is none.
+  /// Fails with invalid_argument if `key` is a directory or a parent of `key` is not a directory.
   [[nodiscard]] Result<void> check_free(const std::string& key) const;
   [[nodiscard]] Result<void> place(StagedUpload& staged, const std::string& key,
                                    OnExisting on_existing) const;
-  /// Makes the root, and the directories above `key`, where they are missing.
+  /// Creates the root and the parent directories of `key`, if missing.
   [[nodiscard]] Result<void> make_directories(const std::string& key, const Tree* like) const;
   [[nodiscard]] Result<void> make_directory_like(const std::string& path,
                                                  const Permissions& model) const;
@@ -179,9 +181,9 @@ class Tree {
   enum class Case : std::uint8_t { not_looked, kept, folded };
   mutable std::atomic<Case> case_ = Case::not_looked;
   mutable std::atomic<bool> has_unnamed_ = true;
-  mutable std::atomic<std::uint64_t> device_ = 0;  // of the root, once known
+  mutable std::atomic<std::uint64_t> device_ = 0;  // the root's device; 0 until known
   mutable std::mutex mutex_;
-  /// Directories whose own names, and those above, are on stable storage.
+  /// Directories whose entire path is known to be durable.
   mutable std::set<std::string> sure_;
 };
 

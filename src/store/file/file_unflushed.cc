@@ -15,13 +15,13 @@ using namespace std::chrono_literals;
 constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
 constexpr int kFormat = 1;
 constexpr Bytes kLargestNote = 1 * kKiB;
-/// Notes of runs that the power ended; more are merged into one.
+/// Maximum number of markers from interrupted runs. More are merged into a single marker.
 constexpr std::size_t kMostDoubts = 8;
-/// Names that others may have taken in the same moment.
+/// Maximum attempts to find a marker name that no concurrent process has taken.
 constexpr int kMostTries = 20;
-/// File systems date changes by the tick, and clocks are set.
+/// Allows for coarse file system timestamps and for clock adjustments.
 constexpr Duration kMargin = 2s;
-/// Where the clock was set back over the power loss, it does not tell when the run ended.
+/// Assumed length of an interrupted run if the clock went backwards across the power loss.
 constexpr Duration kLongestRun = 24h * 7;
 
 struct Text {
@@ -37,7 +37,7 @@ std::string encode(const Text& note) {
   return json.dump() + "\n";
 }
 
-/// What cannot be read speaks of everything: a note has its name when it is whole.
+/// Parses a marker. Markers are written atomically, so a malformed marker puts all files in doubt.
 Text parse_note(const std::string& text) {
   Text all{.boot = {}, .since = WallTime::min(), .until = {}};
   const auto json = nlohmann::json::parse(text, nullptr, false);
@@ -54,7 +54,7 @@ Text parse_note(const std::string& text) {
   }
 }
 
-/// Empty where the system does not tell.
+/// Returns the boot ID, or "" if unavailable.
 std::string boot_of(Disk& disk) {
   const auto file = disk.open(kBootId, OpenMode::read);
   if (!file) return {};
@@ -65,7 +65,7 @@ std::string boot_of(Disk& disk) {
   return boot;
 }
 
-/// Ends the name of a note whose flush failed: what it speaks of is in doubt in this boot already.
+/// Suffix of a marker whose flush failed. Its files are in doubt even within the current boot.
 constexpr std::string_view kLost = ".lost";
 
 bool is_name(std::string_view name) {
@@ -88,7 +88,7 @@ Result<bool> Unflushed::in_doubt(const FileStat& file) const {
   const auto doubt = std::ranges::find_if(doubts_, speaks_of_it);
   if (doubt == doubts_.end()) return false;
   if (doubt->until || file.changed <= open_at_) return true;
-  // Another process may have closed it meanwhile, and written this file after.
+  // Reload: another process may have set the end time and then written this file.
   loaded_ = false;
   GODWIT_CHECK(load());
   if (std::ranges::none_of(doubts_, speaks_of_it)) return false;
@@ -130,7 +130,7 @@ Result<void> Unflushed::flush(const std::string& root) const {
   return fail(Error(*lost_));
 }
 
-// Notes of others.
+// Markers of other processes.
 
 Result<std::vector<std::string>> Unflushed::paths() const {
   const auto entries = disk_.list(directory_);
@@ -193,8 +193,8 @@ Result<void> Unflushed::merge_doubts() const {
   return {};
 }
 
-/// Of processes of this boot that ended before they could flush: what they wrote is in the
-/// system's cache.
+/// Adopts the markers of processes that exited without flushing during the current boot. Their data
+/// is still in the page cache.
 Result<void> Unflushed::take_over_dead(std::vector<Note>& notes) const {
   if (boot_.empty()) return {};
   GODWIT_TRY(const std::vector<std::string> found, paths());
@@ -210,7 +210,7 @@ Result<void> Unflushed::take_over_dead(std::vector<Note>& notes) const {
   return {};
 }
 
-// Notes of this process.
+// Markers of this process.
 
 Result<void> Unflushed::make_note(WallTime since) const {
   GODWIT_CHECK(disk_.make_directory(directory_, Access::shared));
@@ -231,7 +231,7 @@ Result<void> Unflushed::make_note(WallTime since) const {
   return fail(Code::unavailable, directory_ + ": others write notes here at the same time");
 }
 
-/// Nothing when somebody took it for that of a dead process before it was locked.
+/// Locks a new marker. Returns null if another process first adopted the marker as abandoned.
 Result<std::shared_ptr<void>> Unflushed::hold(const std::string& path,
                                               const std::string& text) const {
   auto lock = disk_.lock(path);
@@ -239,7 +239,7 @@ Result<std::shared_ptr<void>> Unflushed::hold(const std::string& path,
   if (!lock) return fail(std::move(lock).error());
   GODWIT_TRY(const auto now, read_file_if_there(disk_, path, kLargestNote));
   if (now == text) return lock;
-  // The lock made it anew.
+  // The marker was removed, and locking recreated it as an empty file.
   (void)disk_.remove_file(path);
   return nullptr;
 }
@@ -249,12 +249,12 @@ Result<void> Unflushed::remove(const std::vector<Note>& notes) const {
     const Result<void> removed = disk_.remove_file(note.path);
     if (!removed && removed.error().code() != Code::not_found) return removed;
   }
-  // One that came back with the next power loss would put in doubt what is sound.
+  // If the next power loss brought a marker back, sound files would be in doubt.
   return disk_.sync_directory(directory_);
 }
 
-/// By a name alone, for a disk that does not sync takes nothing more: if the power takes that name
-/// back, the note is of another boot.
+/// Flags the markers as lost. Only renames them, because the disk may not accept more data. If a
+/// power loss undoes the rename, the old boot ID has the same effect.
 void Unflushed::condemn(const std::vector<Note>& notes) const {
   for (const Note& note : notes) {
     (void)disk_.rename(note.path, note.path + std::string(kLost), OnExisting::replace);

@@ -13,47 +13,47 @@
 
 namespace godwit::file {
 
-/// Knows which files a power loss may have spoiled, where objects are synced at the end of a run.
+/// Tracks which files a power loss may have corrupted under `fsync=batch`.
 ///
-/// Before the first of them gets its name, a note in `.godwit/unflushed` is on stable storage:
-/// since when there is something to lose, by the clock of the file system, and in which boot of the
-/// machine. `flush` syncs all, and then removes it. So a note of another boot is of a run that the
-/// power ended. What changed since then is in doubt: its bytes, its record and its time prove
-/// nothing. Whoever writes next closes the note, so what is written from then on is sound; it stays
-/// as long as there is a file that it may speak of, which only a look at all of them could tell.
+/// Before the first unsynced file is published, a durable marker (`Note`) is written to
+/// `.godwit/unflushed`. The marker holds the start time, by the file system's clock, and the boot
+/// ID. `flush` syncs everything and removes the marker, so a marker from another boot indicates a
+/// power loss. Files changed since its start time are in doubt: their data, record and mtime are
+/// unreliable. The next writer adds an end time to the marker, so that later files are sound. The
+/// marker then stays, because only a full scan could prove that it covers no file.
 ///
-/// A note is locked while the process that wrote it lives. One of this boot that nobody holds is of
-/// a process that was killed; nothing is in doubt, and the next flush removes it.
+/// A process locks its markers. An unlocked marker from the current boot belongs to a killed
+/// process: nothing is in doubt, and the next flush removes the marker.
 /// Thread-safe; all calls block.
 class Unflushed {
  public:
-  /// `sync_names` makes the name of `directory` sure.
+  /// `sync_names` must make `directory` and its path durable.
   Unflushed(Disk& disk, std::string directory, std::function<Result<void>()> sync_names);
 
-  /// Whether the power went after this file was written and before it was sure to be synced.
-  /// Failure: of the disk; a note that cannot be read is not absent.
+  /// Returns true if a power loss may have occurred between writing and syncing this file. An
+  /// unreadable marker is an error.
   [[nodiscard]] Result<bool> in_doubt(const FileStat& file) const;
 
-  /// While one is held, `flush` waits.
+  /// A guard that makes `flush` wait.
   using Writing = std::shared_lock<std::shared_mutex>;
   enum class Synced : std::uint8_t { by_its_writer, by_flush };
-  /// To be held from before a file changes for the last time until it has its name.
-  /// `changed`: of that file, now. Cost: that of a note for the first one after a flush.
+  /// Registers a write. Hold the result from before the file's last change until it is published.
+  /// `changed` is the file's current ctime. The first call after a flush writes a marker.
   [[nodiscard]] Result<Writing> begin(Synced synced, WallTime changed) const;
 
-  /// What was written is on stable storage when this returns. Does nothing where there is no note.
-  /// Failure: of the disk. Then nobody knows what is lost, so all of it is in doubt for the next
-  /// store that is opened here, and each flush of this one fails.
+  /// Makes all registered writes durable. Does nothing if there is no marker.
+  /// After a failed sync, the extent of the loss is unknown: every later flush fails, and the next
+  /// store opened on this directory treats all the run's files as in doubt.
   [[nodiscard]] Result<void> flush(const std::string& root) const;
 
  private:
-  /// Of a run that can no longer say that all is well.
+  /// The time range of a run that ended without a successful flush.
   struct Doubt {
     std::string path;
     WallTime since{};
     std::optional<WallTime> until;
   };
-  /// Of this process, or taken over from a dead one of this boot.
+  /// A marker written by this process, or adopted from a dead process of the current boot.
   struct Note {
     std::string path;
     WallTime since{};
@@ -75,13 +75,13 @@ class Unflushed {
   std::string directory_;
   std::function<Result<void>()> sync_names_;
   mutable std::shared_mutex gate_;
-  mutable std::mutex mutex_;  // of what follows
+  mutable std::mutex mutex_;  // guards the members below
   mutable bool loaded_ = false;
-  mutable bool closed_ = false;  // the doubts are, all of them
-  mutable std::string boot_;     // empty: not known
+  mutable bool closed_ = false;  // every entry of `doubts_` has an end time
+  mutable std::string boot_;  // boot ID; empty if unknown
   mutable std::vector<Doubt> doubts_;
   mutable std::atomic<bool> no_doubts_ = false;
-  mutable WallTime open_at_ = WallTime::min();  // of a file that was there before the doubt closed
+  mutable WallTime open_at_ = WallTime::min();  // latest ctime known to be in an open doubt
   mutable std::vector<Note> notes_;
   mutable std::optional<Error> lost_;
 };

@@ -14,7 +14,7 @@ namespace {
 constexpr Bytes kLargestList = 4 * kMiB;
 constexpr std::string_view kStagedId = "staged-";
 
-/// Ids come back from checkpoints: what is none must not become a path.
+/// Validates an upload ID before it is used in a path. IDs also come from checkpoint files.
 bool is_id(std::string_view id) {
   return id.size() == 16 && std::ranges::all_of(id, [](unsigned char c) {
            return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
@@ -28,7 +28,7 @@ Result<void> write_text(Disk& disk, const std::string& path, const std::string& 
   return file->write_at(0, as_bytes(text));
 }
 
-/// A missing directory has nothing in it.
+/// Lists a directory, treating a missing directory as empty.
 Result<std::vector<DirectoryEntry>> list_if_there(Disk& disk, const std::string& path) {
   auto entries = disk.list(path);
   if (!entries && entries.error().code() == Code::not_found) return std::vector<DirectoryEntry>();
@@ -40,10 +40,10 @@ Result<void> remove_if_there(const Result<void>& removed) {
   return {};
 }
 
-/// In S3 only the last part may be smaller, so such a part is no guess at the size of the others.
+/// S3's minimum part size. A smaller part must be the last, so it cannot predict the stride.
 constexpr Bytes kLeastStride = 5 * kMiB;
 
-/// The parts that are wanted, as they have arrived.
+/// Looks up the `wanted` parts in `list`, checking their ETags and offsets.
 Result<std::vector<PartFile>> find_parts(const PartList& list, std::span<const PartInfo> wanted) {
   GODWIT_CHECK(check_parts(wanted));
   std::vector<PartFile> parts;
@@ -62,7 +62,7 @@ Result<std::vector<PartFile>> find_parts(const PartList& list, std::span<const P
   return parts;
 }
 
-/// Whether those that are in the data lie where the object has them.
+/// Returns true if every part in the shared data file is already at its final offset.
 bool are_in_place(const std::vector<PartFile>& parts) {
   Bytes end = 0;
   for (const PartFile& part : parts) {
@@ -97,12 +97,13 @@ Result<UploadId> Uploads::create(const std::string& key, const PutOptions& optio
   GODWIT_CHECK(write_text(disk, path_of(id.data(), "/data"), ""));
   GODWIT_CHECK(write_text(disk, path_of(id.data(), "/parts"), ""));
   GODWIT_CHECK(write_text(disk, path_of(id.data(), "/key"), key));
-  // Parts that are noted and no file with their data would be worse than no upload.
+  // Make the entries durable, so that a power loss cannot leave listed parts without their data.
   if (is_durable) GODWIT_CHECK(tree_->sync_names(path_of(id.data(), "")));
   return UploadId{key, id.data(), {}};
 }
 
-/// Those of an upload with PutOptions::s3_etag. Its id comes from a client, who may name any key.
+/// Returns the metadata of an upload created with PutOptions::s3_etag. Also checks the key, because
+/// a client can combine the upload ID with any key.
 Result<std::optional<Metadata>> Uploads::read_metadata(const UploadId& upload) const {
   Disk& disk = tree_->disk();
   GODWIT_TRY(const auto text,
@@ -120,14 +121,15 @@ Result<Bytes> Uploads::add_line(const UploadId& upload, const std::string& line,
   GODWIT_TRY(const FileStat stat, file->stat());
   std::array<std::byte, 1> last = {std::byte{'\n'}};
   if (stat.size > 0) GODWIT_CHECK(file->read_at(stat.size - 1, last));
-  // What a crash tore must not become the beginning of this line.
+  // Terminate a line torn by a crash, so that it does not merge with the new line.
   const bool torn = last[0] != std::byte{'\n'};
   GODWIT_CHECK(file->write_at(stat.size, as_bytes((torn ? "\n" : "") + line + "\n")));
   if (sync == Sync::now) GODWIT_CHECK(file->sync());
   return stat.size + (torn ? 1 : 0);
 }
 
-/// With the lock. A part gets its offset only once: an earlier try may still be writing there.
+/// Chooses where to store a part. Requires `lines_`. Each offset is assigned only once, because an
+/// earlier attempt may still be writing there.
 Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& list,
                                       PartFile part) const {
   std::optional<Bytes> stride = list.stride;
@@ -145,7 +147,7 @@ Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& li
   GODWIT_TRY(const Bytes line, add_line(upload, "", Sync::later));
   part.offset = 0;
   part.own_file = line + 1;
-  (void)tree_->disk().remove_file(path_of(upload.id, part));  // a power loss took its line
+  (void)tree_->disk().remove_file(path_of(upload.id, part));  // orphaned by a power loss
   return part;
 }
 
@@ -172,7 +174,7 @@ Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPlace 
 }
 
 Result<PartInfo> Uploads::end_part(const UploadId& upload, const OpenPart& part) {
-  // A line that outlives a crash must speak of data that do.
+  // The data must be durable before the line that refers to it.
   if (tree_->options().fsync != Fsync::never) {
     GODWIT_CHECK(part.file->sync());
     if (part.where.own_file != 0) GODWIT_CHECK(tree_->sync_names(path_of(upload.id, "")));
@@ -198,8 +200,8 @@ Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
   return parts;
 }
 
-/// The data are on stable storage already, so the record and the time get there too before the name
-/// does, also where other puts are synced later: a large object is not in doubt with small ones.
+/// The data is already durable, so sync the record and mtime before publishing, even with
+/// Fsync::batch. A power loss then does not put the large object in doubt.
 Result<void> Uploads::describe(StagedUpload& staged, const PutOptions& options, Bytes size) const {
   GODWIT_CHECK(staged.file->truncate(size));
   staged.synced = tree_->options().fsync == Fsync::batch;
@@ -214,7 +216,7 @@ bool Uploads::is_written(const std::string& id) {
   return std::any_of(first, end, [](const auto& each) { return !each.second.expired(); });
 }
 
-/// Makes `staged` a file that has the parts one behind the other: the data, or else a new one.
+/// Sets `staged` to a file with the parts in sequence: the data file if possible, or a new file.
 Result<void> Uploads::gather(const UploadId& upload, const std::vector<PartFile>& parts,
                              StagedUpload& staged) {
   Disk& disk = tree_->disk();
@@ -244,7 +246,7 @@ Result<PutResult> Uploads::put_together(const UploadId& upload, std::span<const 
   const PutOptions whole = metadata ? completed_like_s3(options, *metadata, wanted) : options;
   Bytes size = 0;
   for (const PartFile& part : parts) size += part.size;
-  // What the object leaves out may be written over, or cut off.
+  // Invalidate the parts that the object omits, because they may be overwritten or truncated.
   for (const auto& [number, part] : list.arrived) {
     if (std::ranges::binary_search(wanted, number, {}, &PartInfo::number)) continue;
     const std::lock_guard lock(lines_);
@@ -255,7 +257,7 @@ Result<PutResult> Uploads::put_together(const UploadId& upload, std::span<const 
   const Result<void> described = describe(staged, whole, size);
   Result<PutResult> stored =
       described ? tree_->commit(staged, upload.key, whole) : std::unexpected(described.error());
-  // The upload stays for another try unless it was completed.
+  // On failure, keep the data file for a retry.
   if (!stored) staged.path.clear();
   return stored;
 }
@@ -278,7 +280,7 @@ Result<void> Uploads::remove(const std::string& id) const {
     return remove_if_there(disk.remove_file(tree_->own_path("tmp/" + id.substr(kStagedId.size()))));
   }
   if (!is_id(id)) return {};
-  // The list first: without it there is no upload.
+  // Remove the part list first, because the list defines whether the upload exists.
   GODWIT_CHECK(remove_if_there(disk.remove_file(path_of(id, "/parts"))));
   GODWIT_TRY(const auto files, list_if_there(disk, path_of(id, "")));
   for (const DirectoryEntry& file : files) {
@@ -296,7 +298,7 @@ Result<std::vector<UploadId>> Uploads::list(const std::string& prefix) const {
     const std::string path = path_of(entry.name, "/key");
     const Result<std::string> key = read_file(disk, path, kLargestList);
     if (!key && prefix.empty()) {
-      // Somebody died while it was made or removed. What is left of it is named by its place.
+      // A crash interrupted the creation or removal. Report the leftover under its path.
       const Result<FileStat> stat = disk.stat(path_of(entry.name, ""));
       std::string place(kOwnDirectory);
       place.append("/uploads/").append(entry.name);
@@ -304,7 +306,7 @@ Result<std::vector<UploadId>> Uploads::list(const std::string& prefix) const {
     }
     if (!key || !key->starts_with(prefix)) continue;
     const Result<FileStat> stat = disk.stat(path);
-    // It may be completed at this moment.
+    // The upload may have just been completed.
     if (stat) found.push_back({*key, entry.name, stat->modified});
   }
   if (prefix.empty()) GODWIT_CHECK(add_staged(found));
@@ -316,8 +318,7 @@ Result<void> Uploads::add_staged(std::vector<UploadId>& found) const {
   const std::string directory = tree_->own_path("tmp");
   GODWIT_TRY(const auto all_staged, list_if_there(tree_->disk(), directory));
   for (const DirectoryEntry& entry : all_staged) {
-    // The time that was set last: a staged upload that is about to be an object has that of its
-    // source.
+    // Use the ctime, because a staging file may already have the source's mtime.
     const Result<FileStat> stat = tree_->disk().stat(directory + "/" + entry.name);
     if (!stat || !is_id(entry.name)) continue;
     found.push_back({std::string(kOwnDirectory) + "/tmp/" + entry.name,

@@ -13,14 +13,13 @@
 
 namespace godwit::file {
 
-/// The blocking work of uploads in parts: a directory `.godwit/uploads/ID` with the data, each part
-/// at its offset, and a list of the parts (file_parts.h). A part counts once its line is written,
-/// after its data; before a part that counts is written over, a line says that it no longer does.
+/// The blocking implementation of multipart uploads. `.godwit/uploads/ID` holds a data file, with
+/// each part at its offset, and a part list (file_parts.h). A part is valid once its line is
+/// appended, after its data. Before a valid part is overwritten, another line invalidates it.
 ///
-/// Where nobody tells the offsets they are guessed: all parts are as large as the first one that
-/// comes. A part that is larger, or comes again, gets a file of its own. `complete` copies what is
-/// not in its place, inside the kernel: with parts of one size that is nothing, or the last one.
-/// Thread-safe.
+/// If the caller gives no offsets, all parts are assumed to have the size of the first to arrive. A
+/// larger or repeated part gets its own file. `complete` copies misplaced parts inside the kernel;
+/// with equal-sized parts, that is at most the last part. Thread-safe.
 class Uploads {
  public:
   explicit Uploads(std::shared_ptr<const Tree> tree) : tree_(std::move(tree)) {}
@@ -34,18 +33,18 @@ class Uploads {
 
   [[nodiscard]] Result<UploadId> create(const std::string& key, const PutOptions& options,
                                         std::uint64_t random) const;
-  /// Failure: not_found for an unknown upload.
+  /// Opens the file that will receive a part. Errors: not_found for an unknown upload.
   [[nodiscard]] Result<OpenPart> begin_part(const UploadId& upload, PartPlace place, Bytes size);
   [[nodiscard]] Result<PartInfo> end_part(const UploadId& upload, const OpenPart& part);
   [[nodiscard]] Result<std::vector<PartInfo>> parts(const UploadId& upload) const;
-  /// Failure: not_found; invalid_argument when `wanted` are not, in order, parts that arrived, or
-  /// leave gaps between offsets that were told; of Tree::commit. The upload stays unless it
-  /// succeeds.
+  /// Assembles and publishes the object. The upload remains on failure.
+  /// Errors: not_found; invalid_argument if `wanted` is not an ordered list of uploaded parts, or
+  /// leaves gaps between explicit offsets; any from `Tree::commit`.
   [[nodiscard]] Result<PutResult> complete(const UploadId& upload, std::span<const PartInfo> wanted,
                                            const PutOptions& options);
   [[nodiscard]] Result<void> remove(const std::string& id) const;
-  /// Without a prefix also the staged uploads of puts that were killed, and what is left of uploads
-  /// whose creation or removal was: their "key" is their path below the root.
+  /// Lists open uploads. With an empty prefix, also lists the leftovers of interrupted puts and of
+  /// half-created or half-removed uploads, using their path under the root as the key.
   [[nodiscard]] Result<std::vector<UploadId>> list(const std::string& prefix) const;
 
  private:
@@ -54,7 +53,7 @@ class Uploads {
   [[nodiscard]] std::string path_of(const std::string& id, const PartFile& part) const;
   [[nodiscard]] Result<PartList> read_list(const UploadId& upload) const;
   [[nodiscard]] Result<std::optional<Metadata>> read_metadata(const UploadId& upload) const;
-  /// Says where the line begins.
+  /// Appends a line to the part list and returns the line's offset.
   [[nodiscard]] Result<Bytes> add_line(const UploadId& upload, const std::string& line,
                                        Sync sync) const;
   [[nodiscard]] Result<PartFile> guess_place(const UploadId& upload, const PartList& list,
@@ -70,9 +69,10 @@ class Uploads {
   [[nodiscard]] Result<void> add_staged(std::vector<UploadId>& found) const;
 
   std::shared_ptr<const Tree> tree_;
-  /// Lines are added to lists of parts one at a time. Guards the two below too.
+  /// Serializes appends to part lists, and guards `writers_` and `completing_`.
   std::mutex lines_;
-  /// By upload: who writes a part at a guessed offset of its data. Those must not become an object.
+  /// Open writers at guessed offsets, by upload ID. A data file with a writer must not be
+  /// published.
   std::multimap<std::string, std::weak_ptr<File>> writers_;
   std::set<std::string> completing_;
 };

@@ -14,7 +14,7 @@ std::string_view to_string(Operation operation) {
 
 void Around::after(const Context&, const StoreCall&, const Ended&) {}
 
-// `run` is no coroutine: it hands on the inner store's task.
+// `run` is a plain function that returns the inner store's task.
 template <class T, class F>
 Task<T> Around::around(const Context& context, StoreCall call, F run) {
   const MonoTime start = context.world().mono_now();

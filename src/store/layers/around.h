@@ -8,7 +8,7 @@
 
 namespace godwit {
 
-/// The calls that stores answer.
+/// The operations of the `Store` and `Multipart` interfaces.
 enum class Operation : std::uint8_t {
   head,
   get,
@@ -26,17 +26,17 @@ enum class Operation : std::uint8_t {
   list_uploads,
 };
 inline constexpr std::size_t kOperations = 14;
-/// As in metrics and `--json`: "put_part".
+/// Returns the name used in metrics and `--json`, for example "put_part".
 [[nodiscard]] std::string_view to_string(Operation operation);
 
-/// A call that a layer sees.
+/// Describes a store call to a layer.
 struct StoreCall {
   Operation operation{};
-  std::string_view key = {};  ///< of a removal the first; "" of listings
-  Bytes sent = 0;             ///< the size of the body that goes with it
+  std::string_view key = {};  ///< the first key for a remove; empty for listings
+  Bytes sent = 0;  ///< size of the request body
 };
 
-/// A layer that does the same around every call. `list` is one page of a listing.
+/// Base class for layers that run the same hooks around every call. Each listing page is one call.
 class Around : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -66,11 +66,11 @@ class Around : public ForwardingStore {
   Task<std::vector<UploadId>> list(const Context& context, const std::string& prefix) override;
 
  protected:
-  /// Before a call: may wait, or refuse it, or give it another context.
+  /// Runs before each call and returns the call's context. May delay or reject the call.
   [[nodiscard]] virtual Task<Context> before(const Context& context, StoreCall call) = 0;
-  /// How a call ended. Of a get: when its body begins.
+  /// The result of a call. A get counts as finished when its body starts.
   struct Ended {
-    const Error* error = nullptr;  ///< null: it succeeded
+    const Error* error = nullptr;  ///< null on success
     Duration elapsed{};
   };
   virtual void after(const Context& context, const StoreCall& call, const Ended& ended);

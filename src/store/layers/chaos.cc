@@ -7,7 +7,7 @@
 namespace godwit {
 namespace {
 
-/// The dice of one store.
+/// Decides randomly which faults occur.
 class Dice {
  public:
   explicit Dice(const Faults* faults) : faults_(faults) {}
@@ -18,7 +18,7 @@ class Dice {
     return drawn < share * static_cast<double>(std::numeric_limits<std::uint64_t>::max());
   }
 
-  /// The delay and the refusals that any call may meet.
+  /// Injects the delay and the errors common to all calls.
   Task<void> before(const Context& context) const {
     World& world = context.world();
     GODWIT_CO_CHECK(context.check());
@@ -35,7 +35,7 @@ class Dice {
   const Faults* faults_;
 };
 
-/// A body that may break off, or arrive changed.
+/// A body that may fail midway or be corrupted.
 class ChaosBody final : public Body {
  public:
   ChaosBody(World& world, const Dice& dice, std::unique_ptr<Body> inner)

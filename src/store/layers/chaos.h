@@ -6,19 +6,19 @@
 
 namespace godwit {
 
-/// How often what goes wrong; each between 0 and 1, drawn from the World's chance.
+/// Fault probabilities from 0 to 1, evaluated with the World's random numbers.
 struct Faults {
-  double unavailable = 0;     ///< a call fails and did nothing
-  double lost_answer = 0;     ///< a put takes effect and its answer is lost: outcome unknown
-  double throttled = 0;       ///< a call is refused with SlowDown
-  double broken_listing = 0;  ///< a page fails
-  double cut_body = 0;        ///< a body breaks off somewhere
-  double flipped_bit = 0;     ///< a body arrives with one bit changed
-  Duration longest_delay{};   ///< every call takes up to this long
+  double unavailable = 0;  ///< a call fails without effect
+  double lost_answer = 0;  ///< a write succeeds but its response is lost: outcome unknown
+  double throttled = 0;  ///< a call is rejected with SlowDown
+  double broken_listing = 0;  ///< a listing page fails
+  double cut_body = 0;  ///< a body fails midway
+  double flipped_bit = 0;  ///< a body has one flipped bit
+  Duration longest_delay{};  ///< maximum random delay of each call
 };
 
-/// Wraps a store so that calls fail as in `*faults`, which may be changed while it runs and must
-/// outlive the store. For tests and the simulator.
+/// Wraps a store to inject `*faults`, for tests and the simulator. `*faults` may change at any time
+/// and must outlive the store.
 [[nodiscard]] std::unique_ptr<Store> with_chaos(std::unique_ptr<Store> inner, const Faults* faults);
 
 }  // namespace godwit

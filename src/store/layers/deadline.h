@@ -7,15 +7,15 @@
 namespace godwit {
 
 struct DeadlinePolicy {
-  /// For a call without a body, and on top of the time that a body may take. Zero: no deadline.
+  /// Base timeout of a call; a body adds its transfer time at `slowest_rate`. Zero disables.
   Duration per_call = std::chrono::minutes(5);
-  /// Bodies that are sent slower than this on the whole are given up.
+  /// Minimum average upload rate, in bytes per second.
   Bytes slowest_rate = 16 * kKiB;
 };
 
-/// Wraps a store so that no call lasts for ever: one that takes longer, its retries included,
-/// fails with timed_out. Not bounded so: get, whose body is read at the reader's pace (the
-/// transport's idle timeout watches it), and copy and complete, which services do at their own.
+/// Wraps a store so that calls fail with timed_out after a deadline that includes retries. Three
+/// operations are exempt: get, whose body is read at the caller's pace (the transport's idle
+/// timeout applies), and copy and complete, whose duration depends on the service.
 [[nodiscard]] std::unique_ptr<Store> with_deadlines(std::unique_ptr<Store> inner,
                                                     DeadlinePolicy policy);
 

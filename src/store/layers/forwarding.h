@@ -6,7 +6,7 @@
 
 namespace godwit {
 
-/// Passes every call on to the store that it owns. A layer overrides what it changes.
+/// Forwards every call to an owned inner store. Layers override the calls that they change.
 class ForwardingStore : public Store, public Multipart {
  public:
   explicit ForwardingStore(std::unique_ptr<Store> inner) : inner_(std::move(inner)) {}

@@ -12,20 +12,19 @@
 
 namespace godwit {
 
-/// Which layers a store gets, and how they are set.
+/// Selects and configures a store's layers.
 struct LayerOptions {
-  StoreMetrics* metrics = nullptr;  ///< null: not counted
+  StoreMetrics* metrics = nullptr;  ///< null disables metrics
   DeadlinePolicy deadline;
   RetryPolicy retry;
-  std::optional<double> calls_per_second;  ///< absent: no throttle
-  SlowCalls slow;                          ///< those with all their retries
-  const Faults* faults = nullptr;          ///< null: none are injected
+  std::optional<double> calls_per_second;  ///< nullopt disables the throttle
+  SlowCalls slow;  ///< measured including retries
+  const Faults* faults = nullptr;  ///< null disables fault injection
 };
 
-/// Wraps a driver in what cuts across all stores, in the order that is meant:
-/// slow calls( metrics( deadline( retry( throttle( chaos( driver )))))). So a deadline bounds a
-/// call with all its retries, each retry waits its turn at the throttle, and metrics see what the
-/// engine sees.
+/// Wraps a driver in the standard layers:
+/// slow_calls(metrics(deadline(retry(throttle(chaos(driver)))))). With this order, a deadline
+/// covers all retries of a call, each retry is throttled, and metrics count the engine's calls.
 [[nodiscard]] std::unique_ptr<Store> with_layers(std::unique_ptr<Store> driver,
                                                  const LayerOptions& options);
 

@@ -8,8 +8,7 @@
 
 namespace godwit {
 
-/// How many calls a store was asked for, by operation. Calls are those of the engine: what a layer
-/// below repeats counts once.
+/// Counts the engine's calls to a store, by operation. Retries in lower layers are not counted.
 struct StoreMetrics {
   [[nodiscard]] std::uint64_t of(Operation operation) const {
     return calls[static_cast<std::size_t>(operation)];
@@ -18,8 +17,8 @@ struct StoreMetrics {
   std::array<std::uint64_t, kOperations> calls{};
 };
 
-/// Wraps a store so that what is asked of it is counted in `metrics`, which must outlive it.
-/// Concurrency: the engine executor; so is reading them.
+/// Wraps a store to count its calls in `metrics`, which must outlive the store. Read `metrics` only
+/// on the engine executor.
 [[nodiscard]] std::unique_ptr<Store> with_metrics(std::unique_ptr<Store> inner,
                                                   StoreMetrics& metrics);
 

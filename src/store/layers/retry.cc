@@ -13,13 +13,13 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kMostDoublings = 10;
 
-/// Pauses before the next attempt, or says why there is none.
+/// The retry state of one call.
 class Attempts {
  public:
   Attempts(const Context& context, const RetryPolicy& policy)
       : context_(context), policy_(policy) {}
 
-  /// True when the call should be made again.
+  /// Returns true, after the backoff delay, if the call should be retried.
   asio::awaitable<bool> again(const Error& error) {
     RetryBudget* budget = context_.retry_budget();
     const bool hopeless = error.retry() == Retry::never || ++made_ >= policy_.attempts ||
@@ -53,7 +53,7 @@ class RetryListing final : public Listing {
   RetryListing(std::unique_ptr<Listing> inner, const RetryPolicy& policy)
       : inner_(std::move(inner)), policy_(policy) {}
 
-  // A page that failed leaves the position where it was (see Listing).
+  // A failed page does not advance the listing (see `Listing`).
   Task<std::vector<ListEntry>> next(const Context& context) override {
     Attempts attempts(context, policy_);
     for (;;) {
@@ -123,7 +123,7 @@ class RetryStore final : public ForwardingStore {
         const bool again = co_await attempts.again(*failure);
         if (again) continue;
       }
-      // Some keys may have their answers by now.
+      // Keep the results of the keys that have already finished.
       for (const std::size_t i : left) outcome[i] = fail(Error(*failure));
       if (left.size() == keys.size() && !removed) co_return removed;
       co_return outcome;
@@ -136,12 +136,12 @@ class RetryStore final : public ForwardingStore {
   }
 
  private:
-  /// Of a removal.
+  /// Returns true if the policy allows retrying a delete that failed with `error`.
   [[nodiscard]] bool may_repeat(const Error& error) const {
     return policy_.removals == Unanswered::repeat || error.outcome() != Outcome::unknown;
   }
 
-  /// Notes the answers for the keys of `asked`; returns those for which to ask again.
+  /// Stores the results for the indices in `asked`, and returns the indices to retry.
   [[nodiscard]] std::vector<std::size_t> take_answers(const std::vector<Result<void>>& answers,
                                                       const std::vector<std::size_t>& asked,
                                                       std::vector<Result<void>>& outcome) const {

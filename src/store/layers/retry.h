@@ -8,11 +8,12 @@
 
 namespace godwit {
 
-/// What becomes of a removal whose answer was lost.
+/// How to handle a delete whose response was lost.
 enum class Unanswered : std::uint8_t {
-  leave,  ///< told with Outcome::unknown, and made once: the first try may land late, over a newer
-          ///< write, and whoever keeps order has to know
-  repeat  ///< made again, for those who write nothing in its place
+  /// Fail with Outcome::unknown without retrying. The request may still take effect late and delete
+  /// a newer write, so a caller that orders writes has to know.
+  leave,
+  repeat  ///< retry; for callers that do not rewrite the key
 };
 
 struct RetryPolicy {
@@ -22,12 +23,12 @@ struct RetryPolicy {
   Unanswered removals = Unanswered::leave;
 };
 
-/// Wraps a store so that calls which failed for a passing reason are made again, after a pause that
-/// doubles, with full jitter, and is never shorter than the service asked for.
+/// Wraps a store to retry transient failures, using exponential backoff with full jitter. Honours
+/// the service's Retry-After up to `longest_pause`.
 ///
-/// What is repeated: head, get (until its body begins), the pages of listings, and removals that
-/// were refused for certain, or as the policy says. Writes of bodies are not repeated here: who has
-/// the body (the copier) decides. Each retry spends from the context's budget, each success earns.
+/// Retries head, get (until the body starts), listing pages and deletes (see `Unanswered`). Uploads
+/// are not retried here; the owner of the body decides. Each retry spends from the context's
+/// `RetryBudget`, and each success adds to it.
 [[nodiscard]] std::unique_ptr<Store> with_retries(std::unique_ptr<Store> inner,
                                                   RetryPolicy policy = {});
 

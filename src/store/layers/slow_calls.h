@@ -7,14 +7,14 @@
 
 namespace godwit {
 
-/// Which calls are told as slow, and to whom.
+/// Settings for the slow-call log.
 struct SlowCalls {
-  LogSink* log = nullptr;  ///< outlives the store
-  Duration most{};         ///< what takes longer is told; 0: nothing is
+  LogSink* log = nullptr;  ///< must outlive the store
+  Duration most{};  ///< calls that take longer are logged; 0 disables
 };
 
-/// Wraps a store so that each call that takes long is a line of the log, with its operation, key
-/// and time, and its error if it has failed. Of a get: until its body begins.
+/// Wraps a store to log each slow call with its operation, key, duration and error, if any. A get
+/// is timed until its body starts.
 [[nodiscard]] std::unique_ptr<Store> with_slow_calls(std::unique_ptr<Store> inner,
                                                      const SlowCalls& slow);
 

@@ -6,9 +6,8 @@
 
 namespace godwit {
 
-/// Wraps a store so that no more than `calls_per_second` (> 0) reach it, evenly spaced after a
-/// burst of a tenth of a second's worth, in the order in which they came. For services that count
-/// requests; bandwidth is limited by who moves the bytes (transfer/bandwidth.h).
+/// Wraps a store to limit it to `calls_per_second` (> 0). After a burst of 0.1 seconds' worth,
+/// calls are evenly spaced in FIFO order. Bandwidth is limited separately, in transfer/bandwidth.h.
 [[nodiscard]] std::unique_ptr<Store> with_throttle(std::unique_ptr<Store> inner,
                                                    double calls_per_second);
 

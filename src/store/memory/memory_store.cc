@@ -18,7 +18,7 @@ struct MemoryUpload {
   std::string key;
   WallTime started{};
   std::map<std::uint32_t, std::string> parts;
-  std::optional<Metadata> like_s3 = {};  ///< of one with PutOptions::s3_etag
+  std::optional<Metadata> like_s3 = {};  ///< set if created with PutOptions::s3_etag
 };
 
 class MemoryBucket {
@@ -31,10 +31,11 @@ class MemoryBucket {
 namespace {
 
 constexpr std::size_t kRemovesAtOnce = 1000;
-/// No UTF-8 has this byte, so that it sorts behind all that can follow a prefix.
+/// This byte never occurs in UTF-8, so a prefix plus this byte sorts after all keys with the
+/// prefix.
 constexpr char kBehindAll = '\xff';
 
-/// Bytes that stay what they were, also when the object is replaced meanwhile.
+/// A body that keeps its bytes alive even if the object is replaced.
 class SharedBody final : public Body {
  public:
   SharedBody(std::shared_ptr<const std::string> bytes, ByteRange range)
@@ -81,7 +82,7 @@ class MemoryListing final : public Listing {
       const auto found = next_object();
       if (found == bucket_->objects.end()) break;
       ListEntry entry = entry_of(found->second.info);
-      // Behind all that a prefix stands for: no key below it is greater.
+      // Skip all keys under a common prefix.
       after_ = entry.is_prefix ? entry.key + kBehindAll : entry.key;
       if (entry.key <= options_.start_after) continue;
       if (!options_.end_before.empty() && entry.key >= options_.end_before) break;
@@ -93,7 +94,7 @@ class MemoryListing final : public Listing {
  private:
   using Objects = std::map<std::string, MemoryObject>;
 
-  /// The first object behind `after_` that has the prefix, or the end.
+  /// Returns the first object after `after_` that has the prefix, or the end iterator.
   [[nodiscard]] Objects::const_iterator next_object() const {
     const Objects& objects = bucket_->objects;
     const auto at = after_ < options_.prefix ? objects.lower_bound(options_.prefix)
@@ -101,7 +102,7 @@ class MemoryListing final : public Listing {
     return at != objects.end() && at->first.starts_with(options_.prefix) ? at : objects.end();
   }
 
-  /// What a listing of this depth says of an object: itself, or the prefix that it is below.
+  /// Returns the listing entry for an object: the object itself, or its common prefix.
   [[nodiscard]] ListEntry entry_of(const ObjectInfo& info) const {
     ListEntry entry{info.key, info.size, info.etag, info.modified, false};
     const std::size_t slash = options_.depth == Depth::level
@@ -262,7 +263,7 @@ class MemoryStore final : public Store, public Multipart {
       *bytes += found->second;
     }
     PutOptions kept = options;
-    // As S3, which takes no metadata at the end.
+    // As in S3, the metadata comes from `create`, not from `complete`.
     if (open->like_s3) kept.metadata = *open->like_s3;
     Result<PutResult> stored = commit(upload.key, bytes, compose_etag(parts).value(), kept);
     if (stored) bucket_->uploads.erase(upload.id);

@@ -6,15 +6,15 @@
 
 namespace godwit {
 
-/// The objects behind one `memory:NAME`; shared by all stores that were opened on it.
+/// The objects of one `memory:NAME`, shared by all stores opened with that name.
 class MemoryBucket;
 
-/// `memory:NAME`: objects in this process's memory, for tests and trials. Every capability that
-/// the battery knows, deterministic, gone with the process.
-/// One SchemeInfo keeps the names: open it twice and `memory:a` is one place.
+/// The `memory:NAME` store: a deterministic, non-persistent store for tests and trials. Names are
+/// scoped to the returned SchemeInfo, so opening `memory:a` twice through it yields the same
+/// objects.
 [[nodiscard]] SchemeInfo memory_scheme();
 
-/// A store of its own, outside any name.
+/// Creates a memory store that shares its objects with no other store.
 [[nodiscard]] std::unique_ptr<Store> make_memory_store(World& world, const std::string& name);
 
 }  // namespace godwit

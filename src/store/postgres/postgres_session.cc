@@ -8,20 +8,20 @@
 namespace godwit::table::postgres {
 namespace {
 
-/// The first that fits, of the most exact ones first.
+/// SQLSTATE prefixes. The first match wins, so specific codes precede their classes.
 /// Source: PostgreSQL 15, appendix A, "PostgreSQL Error Codes".
 constexpr std::array<std::pair<std::string_view, Code>, 13> kMeanings{{
     {"42501", Code::permission_denied},  // insufficient_privilege
     {"28", Code::permission_denied},     // invalid authorization
     {"53100", Code::no_space},           // disk_full
     {"53", Code::unavailable},           // too many connections, out of memory
-    {"25006", Code::unavailable},        // read only: it was the primary
+    {"25006", Code::unavailable},  // read-only: the server is no longer the primary
     {"57014", Code::timed_out},          // query_canceled
     {"08", Code::unavailable},           // connection
     {"57", Code::unavailable},           // shutdown, starting up
     {"40", Code::unavailable},           // serialization, deadlock
     {"55P03", Code::unavailable},        // lock_not_available
-    {"23505", Code::unavailable},        // two have made the table at once
+    {"23505", Code::unavailable},  // two sessions created the table concurrently
     {"58", Code::unavailable},           // system error
     {"XX", Code::corrupted},             // internal error, data corrupted
 }};
@@ -32,7 +32,7 @@ std::string message_of(std::string text) {
   return text;
 }
 
-/// What a connection needs, whatever the role or the database is set to.
+/// Applies the required session settings, overriding the defaults of the role and database.
 constexpr const char* kPrepare = R"(
 select set_config('statement_timeout', '20s', false),
        set_config('synchronous_commit', case current_setting('synchronous_commit')
@@ -84,14 +84,14 @@ Session::Session(World& world, Connection connection)
   ::PQsetNoticeReceiver(connection_.get(), &Session::take_notice, this);
 }
 
-/// The server says success then, and warns.
+/// Detects a cancelled wait for a standby, which the server reports as success with a warning.
 void Session::take_notice(void* session, const PGresult* notice) {
   const char* const function = ::PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
   const bool is_of_wait = function != nullptr && std::string_view(function) == "SyncRepWaitForLSN";
   if (is_of_wait) static_cast<Session*>(session)->is_unconfirmed_ = true;
 }
 
-/// Blocks.
+/// Opens the connection. Blocks.
 Session::Connection Session::connect(const Parameters& parameters) {
   std::vector<const char*> names;
   std::vector<const char*> values;
@@ -150,11 +150,11 @@ Task<Answer> Session::run(const Context& context, const Statement& statement) {
   if (sent == 0) co_return broken();
   GODWIT_CO_CHECK(co_await send(context));
   auto answer = co_await receive(context);
-  // It was sent: the server may have done it, or do so yet.
+  // The statement was sent, so the server may have executed it or may still do so.
   if (!answer) co_return fail(std::move(answer).error().with(Outcome::unknown));
   is_busy_ = false;
   if (const char* const state = ::PQresultErrorField(answer->get(), PG_DIAG_SQLSTATE)) {
-    is_busy_ = std::string_view(state) == "25006";  // another server takes writes now
+    is_busy_ = std::string_view(state) == "25006";  // force a reconnect to the new primary
     const std::string why = ::PQresultErrorField(answer->get(), PG_DIAG_MESSAGE_PRIMARY);
     co_return fail(code_of(state), "PostgreSQL says: " + why);
   }
@@ -163,7 +163,7 @@ Task<Answer> Session::run(const Context& context, const Statement& statement) {
       Error(Code::unavailable, "the wait for a standby was cancelled").with(Outcome::unknown));
 }
 
-/// Failure: the server has no whole statement, so it carries out none.
+/// Flushes the statement. On failure the statement is incomplete, so the server cannot execute it.
 Task<void> Session::send(const Context& context) {
   while (true) {
     const int left = ::PQflush(connection_.get());
@@ -173,7 +173,7 @@ Task<void> Session::send(const Context& context) {
   }
 }
 
-/// The last of the results, and all of them are read.
+/// Reads all results and returns the last.
 Task<Answer> Session::receive(const Context& context) {
   Answer last(nullptr);
   while (true) {

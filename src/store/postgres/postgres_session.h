@@ -13,30 +13,30 @@
 
 namespace godwit::table::postgres {
 
-/// Names and values as libpq takes them; "dbname" may be a whole URI.
+/// libpq connection parameters. "dbname" may be a full URI.
 using Parameters = std::map<std::string, std::string>;
 
 struct Argument {
   std::string text;
-  bool is_binary = false;  ///< of a bytea
+  bool is_binary = false;  ///< true for bytea
 };
 
 struct Statement {
-  const char* text;  ///< one statement, with $1, $2, …
+  const char* text;  ///< a single statement, with placeholders $1, $2, …
   std::vector<Argument> arguments = {};
 };
 
-/// What a statement has yielded, in binary.
+/// The result of a statement, in binary format.
 class Answer {
  public:
   explicit Answer(PGresult* result) : result_(result) {}
 
   [[nodiscard]] int rows() const { return ::PQntuples(result_.get()); }
-  /// That an INSERT, UPDATE or DELETE has changed.
+  /// Returns the number of rows that an INSERT, UPDATE or DELETE affected.
   [[nodiscard]] int changed() const;
-  /// Of text and bytea.
+  /// Returns the value of a text or bytea column.
   [[nodiscard]] std::string text(int row, int column) const;
-  /// Of bigint.
+  /// Returns the value of a bigint column.
   [[nodiscard]] std::int64_t number(int row, int column) const;
   [[nodiscard]] bool is_true(int row, int column) const { return text(row, column) == "\x01"; }
   [[nodiscard]] const PGresult* get() const { return result_.get(); }
@@ -48,16 +48,16 @@ class Answer {
   std::unique_ptr<PGresult, Deleter> result_;
 };
 
-/// A connection to a server. Concurrency: engine executor, one call at a time.
+/// A connection to a PostgreSQL server. Use only on the engine executor, one call at a time.
 class Session {
  public:
-  /// Connected, and the table is there. Failure: unavailable; permission_denied; unsupported for a
-  /// database that is not in UTF8.
+  /// Connects, and creates the table if needed.
+  /// Errors: unavailable; permission_denied; unsupported if the database encoding is not UTF8.
   [[nodiscard]] static Task<std::unique_ptr<Session>> open(const Context& context,
                                                            const Parameters& parameters);
 
-  /// Failure: PostgreSQL's, by cause: nothing was changed; unavailable, timed_out, cancelled: the
-  /// outcome is unknown, and the session of no more use.
+  /// Executes a statement. An error from the server means that nothing changed. After a connection
+  /// failure, timeout or cancellation, the outcome may be unknown and the session is unusable.
   [[nodiscard]] Task<Answer> run(const Context& context, const Statement& statement);
   [[nodiscard]] bool is_usable() { return !is_busy_ && !socket_->is_closed(); }
 
@@ -76,12 +76,12 @@ class Session {
   static void take_notice(void* session, const PGresult* notice);
 
   Connection connection_;
-  std::unique_ptr<SocketWatch> socket_;  ///< goes before the connection
-  bool is_busy_ = false;                 ///< a statement was sent, and not answered yet
-  bool is_unconfirmed_ = false;          ///< the wait for a standby was cancelled
+  std::unique_ptr<SocketWatch> socket_;  ///< destroyed before the connection
+  bool is_busy_ = false;  ///< a statement is awaiting its response
+  bool is_unconfirmed_ = false;  ///< the wait for a synchronous standby was cancelled
 };
 
-/// What an error of the server means to a caller.
+/// Maps a SQLSTATE to an error code.
 [[nodiscard]] Code code_of(std::string_view sqlstate);
 
 }  // namespace godwit::table::postgres

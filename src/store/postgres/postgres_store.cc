@@ -35,7 +35,7 @@ constexpr const char* kPutIfMatches =
 
 constexpr const char* kRemove =
     "delete from godwit_objects where key in (select json_array_elements_text($1::json))";
-/// What is removed here is still seen by the outer select.
+/// The outer select still sees the row that the CTE deletes.
 constexpr const char* kRemoveIfMatches =
     "with gone as (delete from godwit_objects where key = $1 and etag = $2 returning 1) "
     "select exists (select from gone) or not exists (select from godwit_objects where key = $1)";
@@ -151,7 +151,7 @@ Result<Parameters> parameters_of(const StoreSpec& spec) {
 SchemeInfo postgres_scheme() {
   const auto open = [](World& world, const StoreSpec& spec) -> Result<std::unique_ptr<Store>> {
     GODWIT_TRY(Parameters parameters, parameters_of(spec));
-    // Whoever logs in reaches the same objects.
+    // The user name is not part of the location: all users see the same objects.
     const std::string place = "postgres://" + spec.name.substr(spec.name.find('@') + 1);
     StoreIdentity identity{.scheme = "postgres",
                            .url = StoreSpec{spec.scheme, spec.name, spec.prefix, {}, {}}.to_url(),

@@ -4,8 +4,7 @@
 
 namespace godwit::table::postgres {
 
-/// `postgres://USER@HOST:PORT/DATABASE/PREFIX`: small objects in a PostgreSQL database; see
-/// README.md.
+/// The `postgres://USER@HOST:PORT/DATABASE/PREFIX` store, for small objects. See README.md.
 [[nodiscard]] SchemeInfo postgres_scheme();
 
 }  // namespace godwit::table::postgres

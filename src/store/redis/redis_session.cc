@@ -9,7 +9,7 @@ namespace godwit::table::redis {
 namespace {
 
 struct Meaning {
-  std::string_view word;  ///< with which the reply begins
+  std::string_view word;  ///< prefix of the error reply
   Code code;
 };
 
@@ -29,7 +29,7 @@ constexpr std::array kMeanings{Meaning{"NOAUTH", Code::permission_denied},
                                Meaning{"MOVED", Code::unsupported},
                                Meaning{"ERR invalid password", Code::permission_denied}};
 
-/// "NAME:VALUE" of what INFO tells.
+/// Returns the value of a "NAME:VALUE" line in the output of INFO.
 std::string_view value_of(std::string_view info, std::string_view name) {
   const std::size_t at = info.find(name);
   if (at == std::string_view::npos) return {};
@@ -37,7 +37,7 @@ std::string_view value_of(std::string_view info, std::string_view name) {
   return info.substr(0, info.find('\r'));
 }
 
-/// An evicted object could not be told from one that was removed.
+/// Rejects a server that evicts keys, because an evicted object would look deleted.
 Result<void> check_eviction(std::string_view memory) {
   const std::string_view policy = value_of(memory, "maxmemory_policy:");
   if (value_of(memory, "maxmemory:") == "0" || !policy.starts_with("allkeys")) return {};
@@ -62,7 +62,7 @@ Session::Session(World& world, Connection connection)
       socket_(std::make_unique<SocketWatch>(world, connection_->fd)) {}
 
 Task<std::unique_ptr<Session>> Session::open(const Context& context, const Server& server) {
-  // Names are looked up in there, which blocks.
+  // Connecting resolves the host name, which blocks.
   auto connect = [server] {
     return Connection(::redisConnectNonBlock(server.host.c_str(), server.port));
   };
@@ -86,7 +86,7 @@ Task<void> Session::log_in(const Context& context, const Server& server) {
   GODWIT_CO_CHECK(co_await run(context, select));
   const std::array<std::string_view, 2> info = {"INFO", "memory"};
   const auto memory = co_await run(context, info);
-  // Who may not ask is not told.
+  // Skip the eviction check if this user may not run INFO.
   if (!memory && memory.error().code() == Code::permission_denied) co_return Result<void>();
   if (!memory) co_return std::unexpected(memory.error());
   co_return check_eviction({(*memory)->str, (*memory)->len});
@@ -106,14 +106,14 @@ Task<Reply> Session::run(const Context& context, std::span<const std::string_vie
   }
   GODWIT_CO_CHECK(co_await send(context));
   auto reply = co_await receive(context);
-  // It was sent: the server may have done it, or do so yet.
+  // The command was sent, so the server may have executed it or may still do so.
   if (!reply) co_return fail(std::move(reply).error().with(Outcome::unknown));
   is_busy_ = false;
   if ((*reply)->type == REDIS_REPLY_ERROR) co_return fail(error_of({(*reply)->str, (*reply)->len}));
   co_return reply;
 }
 
-/// Failure: the server has no whole command, so it carries out none.
+/// Flushes the command. On failure the command is incomplete, so the server cannot execute it.
 Task<void> Session::send(const Context& context) {
   while (true) {
     int is_sent = 0;

@@ -15,7 +15,7 @@ struct Server {
   std::string host;
   int port = 6379;
   std::string database = "0";
-  std::string user;  ///< "": the default one
+  std::string user;  ///< empty for the default user
   std::string password;
 };
 
@@ -24,16 +24,16 @@ struct ReplyDeleter {
 };
 using Reply = std::unique_ptr<redisReply, ReplyDeleter>;
 
-/// A connection to a server. Concurrency: engine executor, one call at a time.
+/// A connection to a Redis server. Use only on the engine executor, one call at a time.
 class Session {
  public:
-  /// Connected, and logged in. Failure: unavailable; permission_denied; unsupported for a server
-  /// that would evict objects.
+  /// Connects and authenticates.
+  /// Errors: unavailable; permission_denied; unsupported if the server may evict objects.
   [[nodiscard]] static Task<std::unique_ptr<Session>> open(const Context& context,
                                                            const Server& server);
 
-  /// Sends a command and waits for what the server says. Failure: what that is, if it is an error,
-  /// by cause; unavailable, timed_out, cancelled: then the session is of no more use.
+  /// Sends a command and returns the reply, converting an error reply with `error_of`. After a
+  /// connection failure, timeout or cancellation, the session is unusable.
   [[nodiscard]] Task<Reply> run(const Context& context, std::span<const std::string_view> command);
   [[nodiscard]] bool is_usable() { return !is_busy_ && !socket_->is_closed(); }
 
@@ -50,11 +50,11 @@ class Session {
   [[nodiscard]] std::unexpected<Error> broken() const;
 
   Connection connection_;
-  std::unique_ptr<SocketWatch> socket_;  ///< goes before the connection
-  bool is_busy_ = false;                 ///< a command was sent, and not answered yet
+  std::unique_ptr<SocketWatch> socket_;  ///< destroyed before the connection
+  bool is_busy_ = false;  ///< a command is awaiting its reply
 };
 
-/// The server's own words, as an error. Nothing was changed.
+/// Converts an error reply to an Error with the outcome "not applied".
 [[nodiscard]] Error error_of(std::string_view reply);
 
 }  // namespace godwit::table::redis

@@ -17,13 +17,13 @@ using table::Part;
 using table::Row;
 using Texts = std::vector<std::string>;
 
-/// All keys in their order; also what begins the name of each object's hash. The braces keep them
-/// together in one slot.
+/// The sorted set of all keys, and the name prefix of each object's hash. The braces are a hash tag
+/// that keeps all objects in one cluster slot.
 const std::string kIndex = "{godwit}";
 
 std::string hash_of(const std::string& key) { return kIndex + "/" + key; }
 
-/// KEYS: index, hash. ARGV: key, condition, etag that is wanted, then fields and values.
+/// KEYS: index, hash. ARGV: key, condition, expected ETag, then fields and values.
 constexpr const char* kPut = R"(
 local old = redis.call('HGET', KEYS[2], 'etag')
 if ARGV[2] == 'absent' and old then return 0 end
@@ -32,7 +32,7 @@ redis.call('HSET', KEYS[2], unpack(ARGV, 4))
 redis.call('ZADD', KEYS[1], 0, ARGV[1])
 return 1)";
 
-/// KEYS: index, hashes. ARGV: etag that is wanted, keys.
+/// KEYS: index, hashes. ARGV: expected ETag, keys.
 constexpr const char* kRemove = R"(
 local old = ARGV[1] ~= '' and redis.call('HGET', KEYS[2], 'etag')
 if old and old ~= ARGV[1] then return 0 end
@@ -42,7 +42,7 @@ for i = 2, #KEYS do
 end
 return 1)";
 
-/// KEYS: index. ARGV: first, end, most.
+/// KEYS: index. ARGV: first key, end key, limit.
 constexpr const char* kScan = R"(
 local rows = {}
 for _, key in ipairs(redis.call('ZRANGEBYLEX', KEYS[1], ARGV[1], ARGV[2], 'LIMIT', 0, ARGV[3])) do
@@ -51,7 +51,7 @@ for _, key in ipairs(redis.call('ZRANGEBYLEX', KEYS[1], ARGV[1], ARGV[2], 'LIMIT
 end
 return rows)";
 
-/// "" of what is not there.
+/// Returns the reply's string, or "" for nil.
 std::string text_of(const redisReply& reply) {
   return reply.type == REDIS_REPLY_STRING ? std::string(reply.str, reply.len) : std::string();
 }
@@ -169,7 +169,7 @@ class RedisTable final : public table::Table {
   table::Connections<Session> sessions_;
 };
 
-/// Of "USER@HOST:PORT/DATABASE".
+/// Parses "USER@HOST:PORT/DATABASE".
 Result<Server> server_of(std::string_view name) {
   Server server;
   const std::size_t slash = name.rfind('/');

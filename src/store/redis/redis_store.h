@@ -4,7 +4,8 @@
 
 namespace godwit::table::redis {
 
-/// `redis://HOST:PORT/DATABASE/PREFIX`: small objects in a Redis or Valkey server; see README.md.
+/// The `redis://HOST:PORT/DATABASE/PREFIX` store, for small objects in Redis or Valkey. See
+/// README.md.
 [[nodiscard]] SchemeInfo redis_scheme();
 
 }  // namespace godwit::table::redis

@@ -7,7 +7,7 @@ namespace godwit::rocks {
 namespace {
 
 constexpr std::uint64_t kReserve = 1024;
-/// Up to here each chunk is erased by itself: ranges make later reads dearer.
+/// Bodies up to this many chunks are erased row by row, because range deletions slow down reads.
 constexpr std::uint32_t kFewChunks = 16;
 
 std::uint32_t chunks_of(Bytes size) {
@@ -52,7 +52,7 @@ Result<void> Bodies::number(StagedUpload& staged) {
   if (staged.run.number != 0) return {};
   const std::lock_guard lock(numbers_);
   if (next_ == reserved_) {
-    // A power loss may take the reservation, but then also all that was written under its numbers.
+    // No sync is needed: a power loss that drops the reservation also drops all later writes.
     kv::Batch batch;
     batch.put(kNumbersRow, encode_number(reserved_ + kReserve));
     GODWIT_CHECK(database_.write(batch, kv::Durability::later));

@@ -11,44 +11,44 @@
 
 namespace godwit::rocks {
 
-/// A body that is being written. Until it is `finish`ed nobody owns it, which a row says, so that a
-/// crash leaves no bytes behind. One that is made anew takes its first chunk without any call.
+/// A body that is being written. Until `finish`, a row marks the body as unowned, so that recovery
+/// can free its chunks. The first chunk stays in memory and needs no database call.
 struct StagedUpload {
-  Run run;           ///< `size`: of what was appended; `number`: 0 until something is written
-  std::string last;  ///< the chunk that is not written yet: it goes along with the owner
+  Run run;  ///< `size` counts the appended bytes; `number` is 0 until the first write
+  std::string last;  ///< the latest chunk; the last is written in the owner's batch
   bool marked = false;
 };
 
-/// The bytes of objects: written in chunks, pinned while they are read, freed when nobody owns or
-/// reads them. All calls block. Thread-safe.
+/// Stores object data in chunks. A body is pinned while it is read, and freed when it has neither
+/// an owner nor a reader. All calls block. Thread-safe.
 class Bodies {
  public:
-  /// Rows that are read or erased at once.
+  /// Maximum number of rows per scan or erase batch.
   static constexpr std::size_t kAtOnce = 1000;
 
   explicit Bodies(kv::Database& database) : database_(database) {}
 
-  /// Frees what a crash has left unowned. Before all other calls. Cost: one row for each body that
-  /// was being written, or read although it was replaced.
+  /// Frees the unowned bodies left by a crash. Call before any other method. Reads one row per body
+  /// that was being written, or was replaced but still being read.
   [[nodiscard]] Result<void> sweep();
 
-  /// `bytes`: a chunk. All but the last must be full.
+  /// Appends one chunk. All chunks except the last must have `kChunk` bytes.
   [[nodiscard]] Result<void> append(StagedUpload& staged, std::string bytes);
-  /// Adds to `batch` what makes the staged upload its owner's. Failure: nothing was added.
+  /// Adds the last chunk to `batch` and clears the unowned marker. Adds nothing on failure.
   [[nodiscard]] Result<void> finish(kv::Batch& batch, StagedUpload& staged);
-  /// Frees a staged upload that got no owner. Also after a write of unknown outcome, since the
-  /// write made here ends the doubt. What fails is done by the next `sweep`.
+  /// Frees a body that was not committed. Safe after a write with an unknown outcome, because this
+  /// write cancels the earlier one. On failure, the next `sweep` frees the body.
   void discard(const StagedUpload& staged);
 
-  /// Adds to `batch` that nobody owns these any more; `retire` must follow when it is written.
+  /// Adds unowned markers for `runs` to `batch`. Call `retire` after writing the batch.
   static void disown(kv::Batch& batch, const std::vector<Run>& runs);
-  /// Frees these now, or when the last one who reads them is done.
+  /// Frees `runs` now, or after their last reader has finished.
   void retire(const std::vector<Run>& runs);
 
   void pin(const std::vector<Run>& runs);
   void unpin(const std::vector<Run>& runs);
 
-  /// Failure: corrupted when it is not there, or not as long as it must be.
+  /// Reads a chunk. Errors: corrupted if the chunk is missing or has the wrong size.
   [[nodiscard]] Result<std::string> chunk(const Run& run, std::uint32_t index);
 
  private:
@@ -65,7 +65,7 @@ class Bodies {
   std::uint64_t reserved_ = 1;
   std::mutex pins_;
   std::map<std::uint64_t, Pinned> pinned_;
-  std::vector<Run> left_;  // by their last reader, who may not block: `retire` frees them
+  std::vector<Run> left_;  // unpinned runs for the next `retire` to free; `unpin` must not block
 };
 
 }  // namespace godwit::rocks

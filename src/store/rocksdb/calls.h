@@ -10,7 +10,7 @@
 
 namespace godwit::rocks {
 
-/// How coroutines get at the tables: on the blocking pool.
+/// Lets coroutines access the database tables through the blocking pool.
 class Calls {
  public:
   Calls(World& world, std::shared_ptr<Place> place) : world_(world), place_(std::move(place)) {}
@@ -18,7 +18,8 @@ class Calls {
   [[nodiscard]] World& world() const { return world_; }
   [[nodiscard]] const std::shared_ptr<Place>& place() const { return place_; }
 
-  /// What `work(const std::shared_ptr<Tables>&)` yields; or why there are no tables.
+  /// Opens the database if needed, and returns the result of `work(const
+  /// std::shared_ptr<Tables>&)`.
   template <class F>
   [[nodiscard]] auto run(F work) const {
     using R = std::invoke_result_t<F&, const std::shared_ptr<Tables>&>;
@@ -29,12 +30,12 @@ class Calls {
     return run_blocking(world_, std::move(job));
   }
 
-  /// Takes in a body as a staged upload, in memory of a chunk; one that is no longer than that
-  /// without a visit to the pool. Leaves nothing when it fails. Failure: of the body; corrupted
-  /// when it is not as long as announced; cancelled, timed_out.
+  /// Reads a body into a staged upload, buffering one chunk. A single-chunk body needs no job on
+  /// the blocking pool. Cleans up on failure.
+  /// Errors: the body's error; corrupted on a size mismatch; cancelled; timed_out.
   [[nodiscard]] Task<StagedUpload> receive(const Context& context, Upload upload) const;
   [[nodiscard]] Description description() const;
-  /// Ends what this has of the database. None may follow.
+  /// Releases this object's reference to the database. No call may follow.
   [[nodiscard]] Task<void> close();
 
  private:

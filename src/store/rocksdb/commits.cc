@@ -10,8 +10,8 @@ struct Commits::Batch {
   explicit Batch(const asio::any_io_executor& executor) : written(executor) {}
 
   std::vector<Put> puts;
-  Bytes bytes = 0;    // of what they hold in memory
-  Outcomes outcomes;  // none until it is written
+  Bytes bytes = 0;  // data that the puts hold in memory
+  Outcomes outcomes;  // empty until the batch is written
   Signal written;
 };
 
@@ -29,7 +29,7 @@ Task<PutResult> Commits::put(Put put) {
   batch->puts.push_back(std::move(put));
   const bool full = batch->puts.size() == kMostPuts || batch->bytes >= kMostBytes;
   if (full) next_ = make_batch();
-  // The first one writes for all.
+  // The first put writes the whole batch.
   if (place == 0) co_await write(batch);
   while (batch->outcomes.empty()) co_await batch->written.wait();
   co_return std::move(batch->outcomes[place]);
@@ -38,7 +38,7 @@ Task<PutResult> Commits::put(Put put) {
 asio::awaitable<void> Commits::write(std::shared_ptr<Batch> batch) {
   while (writing_) co_await turn_.wait();
   writing_ = true;
-  // Who was just answered may put again, and all of them share a batch, not all but the first one.
+  // Yield, so that the callers of the previous batch can add their next puts to this batch.
   co_await asio::post(calls_.world().executor(), asio::use_awaitable);
   if (next_ == batch) next_ = make_batch();
   const std::size_t count = batch->puts.size();

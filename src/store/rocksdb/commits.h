@@ -8,20 +8,18 @@
 
 namespace godwit::rocks {
 
-/// Makes staged uploads objects, many in one batch (group commit): those that come while others are
-/// being synced share the next visit to the pool, and its one sync. Each wake-up of a thread costs
-/// more than a small put does.
-///
-/// Concurrency: engine executor.
+/// Group commit for puts. Puts that arrive during a sync share the next batch, with one job on the
+/// blocking pool and one sync, because waking a thread costs more than a small put.
+/// Use only on the engine executor.
 class Commits {
  public:
-  /// In one batch.
+  /// Limits per batch.
   static constexpr std::size_t kMostPuts = 64;
   static constexpr Bytes kMostBytes = 4 * kMiB;
 
   explicit Commits(const Calls& calls);
 
-  /// Failure: as Objects::commit; or why there are no tables.
+  /// Commits `put` with the next batch. Errors: see `Objects::commit` and `Place::tables`.
   [[nodiscard]] Task<PutResult> put(Put put);
 
  private:

@@ -23,7 +23,7 @@ Result<void> check_condition(const PutOptions& options, const std::optional<Head
   return {};
 }
 
-/// Their object goes, or is replaced.
+/// Releases the body of an object that is being deleted or replaced.
 void give_up(const std::vector<Run>& runs, Objects::Along& along) {
   Bodies::disown(along.batch, runs);
   along.retired.insert(along.retired.end(), runs.begin(), runs.end());
@@ -77,7 +77,7 @@ std::vector<Result<PutResult>> Objects::commit(std::span<Put> puts) {
   return outcomes;
 }
 
-/// Of keys that differ.
+/// Commits `puts` in one batch. The keys must be distinct.
 std::vector<Result<PutResult>> Objects::commit_at_once(std::span<Put> puts) {
   std::vector<std::string> keys;
   keys.reserve(puts.size());
@@ -109,7 +109,7 @@ Result<PutResult> Objects::add(Put& put, Along& along) {
   return result;
 }
 
-/// Failure: nothing was added.
+/// Checks the condition and adds the header to `along`. Adds nothing on failure.
 Result<PutResult> Objects::add(const std::string& key, const Header& header,
                                const PutOptions& options, Along& along) {
   GODWIT_TRY(const std::optional<Header> old, look(key));
@@ -136,7 +136,7 @@ Result<void> Objects::write(std::span<const std::string> keys, const Along& alon
 }
 
 std::vector<std::unique_lock<std::mutex>> Objects::lock_commits(std::span<const std::string> keys) {
-  // In one order, so that two of these do not wait for each other.
+  // Lock in a fixed order to avoid deadlock.
   std::set<Stripe*, std::less<>> wanted;
   for (const std::string& key : keys) wanted.insert(&stripe_of(key));
   std::vector<std::unique_lock<std::mutex>> locks;
@@ -158,7 +158,8 @@ Result<void> Objects::remove(std::span<const std::string> keys, const RemoveOpti
   return write(keys, along);
 }
 
-// Who reads the header from here on sees the new one; who read the old one has pinned its body.
+// Acts as a barrier: later readers see the new header, and earlier readers have pinned the old
+// body.
 void Objects::see_off_readers(const std::string& key) {
   const std::lock_guard lock(stripe_of(key).reads);
 }

@@ -13,13 +13,13 @@
 
 namespace godwit::rocks {
 
-/// What a new header is made of, besides its body.
+/// The timestamp and default ETag for a new header.
 struct Description {
   WallTime now{};
-  std::string token;  ///< where the writer told no content token
+  std::string token;  ///< the ETag to use if the writer supplied no content ETag
 };
 
-/// A body that has come in, and the object that it is to become.
+/// A received body and the object to create from it.
 struct Put {
   std::string key;
   StagedUpload staged;
@@ -27,43 +27,43 @@ struct Put {
   Description description;
 };
 
-/// Objects as rows: each change is one batch, conditions are checked under a lock of the key.
+/// Stores objects as rows. Each change is one batch, and conditions are checked under a key lock.
 /// All calls block. Thread-safe.
 class Objects {
  public:
   Objects(kv::Database& database, Bodies& bodies, kv::Durability durability)
       : database_(database), bodies_(bodies), durability_(durability) {}
 
-  /// not_found.
+  /// Returns an object's header. Errors: not_found.
   [[nodiscard]] Result<Header> find(const std::string& key) const;
-  /// As `find`; the bytes stay until they are unpinned.
+  /// Like `find`, and pins the body until `Bodies::unpin`.
   [[nodiscard]] Result<Header> find_and_pin(const std::string& key);
-  /// Makes staged uploads objects, in one batch as long as no key comes again. One answer for each,
-  /// in order. Failure: precondition_failed; nothing is left of the staged upload.
+  /// Commits staged uploads, starting a new batch whenever a key repeats. Returns one result per
+  /// put, in order. A failed put (for example precondition_failed) has its staged upload discarded.
   [[nodiscard]] std::vector<Result<PutResult>> commit(std::span<Put> puts);
-  /// Adds what else must happen with it, and what the batch takes from other owners.
+  /// Further changes to write in the same batch, and the bodies to free afterwards.
   struct Along {
     kv::Batch batch;
     std::vector<Run> retired;
   };
-  /// Makes `header` the object, along with other changes. precondition_failed.
+  /// Atomically stores `header` under `key` and applies `along`. Errors: precondition_failed.
   [[nodiscard]] Result<PutResult> replace(const std::string& key, const Header& header,
                                           const PutOptions& options, Along along);
-  /// All of them, in one batch. precondition_failed: one is there in another version.
+  /// Deletes all `keys` in one batch. Errors: precondition_failed if an ETag does not match.
   [[nodiscard]] Result<void> remove(std::span<const std::string> keys,
                                     const RemoveOptions& options);
-  /// Rows of objects, from `range.first` on.
+  /// Returns the raw object rows in `range`.
   [[nodiscard]] Result<std::vector<kv::Row>> scan(const kv::Range& range) const {
     return database_.scan(range);
   }
   [[nodiscard]] static Header header_of(const PutOptions& options, const Description& description);
 
  private:
-  /// A removal of many keys may hold all of them, and the thread sanitizer follows no more than 64
-  /// locks that one thread holds.
+  /// Number of lock stripes. A bulk delete may hold them all, and ThreadSanitizer tracks at most 64
+  /// locks per thread.
   static constexpr std::size_t kStripes = 32;
-  /// Of the keys with one hash: `commits` is held while an object is changed, `reads` while its
-  /// header is read and its body pinned.
+  /// The locks for keys with the same hash. `commits` is held while an object changes, and `reads`
+  /// while a header is read and its body pinned.
   struct Stripe {
     std::mutex commits;
     std::mutex reads;

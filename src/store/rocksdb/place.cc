@@ -5,7 +5,7 @@
 namespace godwit::rocks {
 namespace {
 
-/// Each database has it.
+/// A file that every RocksDB database has.
 const std::string kDatabaseFile = "/CURRENT";
 
 }  // namespace
@@ -50,7 +50,7 @@ Result<void> Place::check_bound() const {
 Result<std::shared_ptr<Tables>> Place::open() {
   GODWIT_CHECK(check_bound());
   if (options_.missing == OnMissing::error) {
-    // A mistyped path makes no directory.
+    // Do not create a directory for a mistyped path.
     const Result<FileStat> directory = disk_.stat(options_.directory);
     if (!directory && directory.error().code() == Code::not_found) return not_there();
   }

@@ -9,7 +9,7 @@
 
 namespace godwit::rocks {
 
-/// What is in one open database. Whoever has it keeps the database open.
+/// An open database and its components. The database stays open while a reference exists.
 struct Tables {
   explicit Tables(std::unique_ptr<kv::Database> opened, kv::Durability durability)
       : database(std::move(opened)),
@@ -32,8 +32,8 @@ struct PlaceOptions {
   OnMissing missing = OnMissing::error;
 };
 
-/// A directory with a database, which the first call opens. Stores of one process share it, since
-/// it can be open only once; what the first of them wanted holds. Thread-safe.
+/// A database directory, opened on first use. RocksDB allows only one open handle, so the stores of
+/// a process share the `Place`, with the options of the first store. Thread-safe.
 class Place {
  public:
   Place(kv::Engine& engine, Disk& disk, PlaceOptions options)
@@ -42,16 +42,17 @@ class Place {
         options_(std::move(options)),
         root_(disk.root(options_.directory, Links::follow)) {}
 
-  /// Blocks. Failure: of kv::Engine::open; not_found where there is no store, unless it was to be
-  /// made; unsupported for a database of something else.
+  /// Returns the database, opening it if needed. Blocks.
+  /// Errors: any from `kv::Engine::open`; not_found if there is no store and `OnMissing::error` is
+  /// set; unsupported if the database is not a godwit store of this format.
   [[nodiscard]] Result<std::shared_ptr<Tables>> tables();
-  /// Of the directory that is there now: see Root. Blocks. "": there is none.
+  /// Returns the identifier of the current directory (see `Root`), or "" if it is missing. Blocks.
   [[nodiscard]] Result<std::string> name() const;
-  /// The same, of a store. Failure: unavailable where another directory without a database is in
-  /// its place: that may lie beneath a disk that is not mounted.
+  /// Like `name`, but fails with unavailable if the bound directory was replaced by a directory
+  /// without a database, which may be an empty mount point.
   [[nodiscard]] Result<std::string> name_of_store();
-  /// From now on no other directory is opened. One that is open and another one is closed, when
-  /// nobody uses it any more.
+  /// Restricts future opens to the directory identified by `name`. A database open in another
+  /// directory is closed after its last use.
   void bind(std::string name);
 
  private:
@@ -65,8 +66,8 @@ class Place {
   const PlaceOptions options_;
   std::unique_ptr<Root> root_;
   std::mutex opening_;
-  std::string bound_;   ///< "": any
-  std::string opened_;  ///< name of the directory that `tables_` are in
+  std::string bound_;  ///< identifier of the bound directory; empty if unbound
+  std::string opened_;  ///< identifier of the directory that `tables_` was opened in
   std::shared_ptr<Tables> tables_;
 };
 

@@ -6,7 +6,7 @@
 namespace godwit::rocks {
 namespace {
 
-/// A smaller body is read with its header: that saves a visit to the blocking pool.
+/// Bodies up to this size are read with the header, which saves a job on the blocking pool.
 constexpr Bytes kReadAtOnce = 64 * kKiB;
 
 class Pin {
@@ -47,7 +47,7 @@ class RocksBody final : public Body {
   }
 
  private:
-  /// To the run in which the range begins.
+  /// Moves to the run that contains the start of the range.
   void seek() {
     chunk_.clear();
     in_chunk_ = run_ = 0;
@@ -56,7 +56,7 @@ class RocksBody final : public Body {
     while (run_ < runs.size() && in_run_ >= runs[run_].size) in_run_ -= runs[run_++].size;
   }
 
-  /// The chunk at the position, which goes on behind it.
+  /// Loads the chunk at the current position and advances past the chunk.
   Task<void> load() {
     if (run_ == reading_.header.runs.size()) {
       co_return fail(Error(Code::corrupted, "the body is shorter than its size").at(place_));
@@ -84,7 +84,7 @@ class RocksBody final : public Body {
   ByteRange range_;
   Where place_;
   Bytes done_ = 0;
-  std::size_t run_ = 0;  // where the next chunk is
+  std::size_t run_ = 0;  // index of the run with the next chunk
   Bytes in_run_ = 0;
   std::string chunk_;
   std::size_t in_chunk_ = 0;
@@ -97,7 +97,7 @@ Result<Reading> begin_reading(const std::shared_ptr<Tables>& tables, const std::
   auto pin = std::make_shared<Pin>(tables, header.runs);
   Reading reading{std::move(header), std::move(pin)};
   const std::vector<Run>& runs = reading.header.runs;
-  // If that fails, the body does.
+  // Ignore errors here. Reading the body tries again and reports them.
   if (runs.size() == 1 && runs.front().size <= kReadAtOnce) {
     reading.small = tables->bodies.chunk(runs.front(), 0).value_or("");
   }

@@ -6,18 +6,18 @@
 
 namespace godwit::rocks {
 
-/// An object that is read: its bytes stay as long as this does, also when it is replaced.
+/// An object opened for reading. Pins the body, even if the object is replaced.
 struct Reading {
   Header header;
   std::shared_ptr<void> pin;
-  std::string small = {};  ///< all of a small body
+  std::string small = {};  ///< the prefetched content of a small body
 };
 
-/// not_found. Blocks.
+/// Opens an object for reading. Blocks. Errors: not_found.
 [[nodiscard]] Result<Reading> begin_reading(const std::shared_ptr<Tables>& tables,
                                             const std::string& key);
 
-/// The bytes of `range`. Holds one chunk in memory.
+/// Returns a body that streams `range`, holding one chunk in memory.
 [[nodiscard]] std::unique_ptr<Body> make_body(const Calls& calls, Reading reading, ByteRange range,
                                               Where place);
 

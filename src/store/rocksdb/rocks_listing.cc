@@ -8,12 +8,13 @@
 namespace godwit::rocks {
 namespace {
 
-/// Rows read where the next jump over a prefix may be near.
+/// Scan size after a common prefix, when another prefix to skip is likely to follow.
 constexpr std::size_t kFewRows = 16;
-/// No UTF-8 has this byte, so that it sorts behind all that can follow a prefix.
+/// This byte never occurs in UTF-8, so a prefix plus this byte sorts after all keys with the
+/// prefix.
 constexpr char kBehindAll = '\xff';
 
-/// The walk itself; blocking. All its keys are whole, with the store's root.
+/// The blocking part of a listing. Its keys include the store's root prefix.
 class Walk {
  public:
   Walk(const std::string& root, const ListOptions& options)
@@ -28,7 +29,7 @@ class Walk {
     if (!options.end_before.empty()) before_ = root + options.end_before;
   }
 
-  /// Failure: leaves the position where it was.
+  /// Returns the next page. A failure does not advance the position.
   Result<std::vector<ListEntry>> next(const Objects& objects) {
     Walk moved = *this;
     GODWIT_TRY(std::vector<ListEntry> page, moved.fill(objects));
@@ -51,7 +52,7 @@ class Walk {
 
   Result<void> take(const std::vector<kv::Row>& rows, std::vector<ListEntry>& page) {
     for (const kv::Row& row : rows) {
-      if (row.key < range_.first) continue;  // below a prefix that we have
+      if (row.key < range_.first) continue;  // under a common prefix already returned
       GODWIT_TRY(ListEntry entry, entry_of(row));
       const bool past = !entry.key.starts_with(prefix_) && entry.key > prefix_;
       if (past || (!before_.empty() && entry.key >= before_)) {
@@ -67,7 +68,7 @@ class Walk {
     return {};
   }
 
-  /// What a listing of this depth says of an object: itself, or the prefix that it is below.
+  /// Returns the listing entry for a row: the object itself, or its common prefix.
   [[nodiscard]] Result<ListEntry> entry_of(const kv::Row& row) const {
     const std::string key = row.key.substr(1);
     if (!hidden_.empty() && key.starts_with(hidden_))
@@ -90,9 +91,9 @@ class Walk {
   std::string prefix_;
   std::string after_;   // exclusive
   std::string before_;  // exclusive; empty: none
-  std::string hidden_;  ///< a prefix that is jumped over; empty: none
+  std::string hidden_;  ///< a prefix to skip; empty if none
   std::size_t root_size_;
-  kv::Range range_;  // what is still to come
+  kv::Range range_;  // the range still to scan
   std::size_t rows_ = kFewRows;
   bool ended_ = false;
 };

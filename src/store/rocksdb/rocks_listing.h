@@ -7,7 +7,7 @@
 
 namespace godwit::rocks {
 
-/// A walk through the objects whose keys begin with `root`, which entries are told without.
+/// Lists the objects whose keys start with `root`, and strips `root` from the returned keys.
 [[nodiscard]] std::unique_ptr<Listing> list_objects(const Calls& calls, const std::string& root,
                                                     const ListOptions& options, Where place);
 

@@ -4,7 +4,7 @@
 
 namespace godwit::rocks {
 
-/// Uploads in parts (uploads.h), as the interface wants them.
+/// Adapts the blocking `Uploads` (uploads.h) to the `Multipart` interface.
 class RocksMultipart final : public Multipart {
  public:
   RocksMultipart(const Store& store, const Calls& calls, const std::string& root)
@@ -26,9 +26,9 @@ class RocksMultipart final : public Multipart {
                                                  const std::string& prefix) override;
 
  private:
-  /// The upload as the tables know it, whose keys begin with the store's root.
+  /// Returns `upload` with the store's root prefix prepended to its key.
   [[nodiscard]] UploadId whole(const UploadId& upload) const;
-  /// Runs `work(uploads)` and says where it failed.
+  /// Runs `work(uploads)` on the blocking pool and adds the location to any error.
   template <class F>
   [[nodiscard]] auto run(const char* operation, const std::string& key, F work) const;
   [[nodiscard]] Task<PartInfo> receive_part(const Context& context, const UploadId& upload,

@@ -41,7 +41,7 @@ class RocksStore final : public Driver, public MountPoint {
     capabilities_.remove_if_match = true;
     capabilities_.list_has_etag = true;
     capabilities_.ends_with_process = true;
-    // Tokens of the form of an MD5 are those that the writer told.
+    // An MD5-style ETag was supplied by the writer or computed from the body.
     capabilities_.etag_is_md5 = true;
     capabilities_.list_after_write = capabilities_.list_from_anywhere = true;
     capabilities_.user_metadata = capabilities_.tags = true;
@@ -112,7 +112,7 @@ class RocksStore final : public Driver, public MountPoint {
       kept.metadata = got.info.metadata;
       kept.modified = got.info.modified;
     }
-    // The bytes are the same, so what is proven of them holds.
+    // The content is identical, so the source's content ETag remains valid.
     if (kept.content_etag.empty() && ContentEtag::parse(got.info.etag)) {
       kept.content_etag = got.info.etag;
     }
@@ -174,7 +174,7 @@ class RocksStore final : public Driver, public MountPoint {
   }
 
   Calls calls_;
-  std::string root_;  // what all keys of this store begin with in the database
+  std::string root_;  // prefix of this store's keys in the database
   StoreIdentity identity_;
   bool flushes_;
   Commits commits_;
@@ -209,7 +209,7 @@ Result<PlaceOptions> read_options(const StoreSpec& spec) {
   return place;
 }
 
-/// The places that stores are on, by directory.
+/// The open databases, by directory.
 using Places = std::map<std::string, std::weak_ptr<Place>>;
 
 }  // namespace

@@ -5,8 +5,8 @@
 
 namespace godwit::rocks {
 
-/// `rocksdb:///DIR//PREFIX`: objects in an embedded database (README.md). `engine` outlives the
-/// stores. One SchemeInfo opens a directory once, however many stores are on it.
+/// The `rocksdb:///DIR//PREFIX` store (see README.md). `engine` must outlive the stores. Stores
+/// opened through the same SchemeInfo share one database per directory.
 [[nodiscard]] SchemeInfo rocksdb_scheme(kv::Engine& engine);
 
 }  // namespace godwit::rocks

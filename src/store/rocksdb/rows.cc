@@ -58,7 +58,7 @@ std::string part_row(std::string_view id, std::uint32_t number) {
 }
 
 std::string behind(std::string prefix) {
-  // No name of ours ends in the highest byte where a prefix does.
+  // No prefix passed here ends in 0xff, so the increment cannot overflow.
   ++prefix.back();
   return prefix;
 }

@@ -9,19 +9,19 @@
 #include "store/object.h"
 #include "world/time.h"
 
-/// What the rows of a `rocksdb:` store are called, and what is in them:
-///   v              the format of all this
-///   n              no body has this number or a higher one
-///   o KEY          an object: its header
+/// The row keys of a `rocksdb:` store, and their values:
+///   v              the format version
+///   n              an exclusive upper bound on the body numbers in use
+///   o KEY          an object's header
 ///   c NUMBER INDEX a chunk of a body
-///   d NUMBER       a body that nobody owns, yet or any more
-///   u ID           an upload in parts
-///   p ID / PART    a part of one: a header
-/// Numbers are big-endian, so that rows are in their order.
+///   d NUMBER       marks a body without an owner (uncommitted or replaced)
+///   u ID           a multipart upload
+///   p ID / PART    a part's header
+/// Numbers are big-endian, so that rows sort numerically.
 namespace godwit::rocks {
 
-/// Measured: of 64 KiB cost a third more CPU to write; of 512 KiB gain a fifth, for twice the
-/// memory.
+/// Chunk size. In measurements, 64 KiB cost a third more CPU for writes, and 512 KiB saved a fifth
+/// but doubled the memory use.
 inline constexpr Bytes kChunk = 256 * kKiB;
 
 inline constexpr const char* kFormatRow = "v";
@@ -31,14 +31,14 @@ inline constexpr const char* kObjects = "o";
 inline constexpr const char* kUnowned = "d";
 inline constexpr const char* kUploads = "u";
 
-/// Bytes that lie in chunks under one number. All chunks but the last are full.
+/// A sequence of chunks that share a body number. All chunks except the last are full.
 struct Run {
   std::uint64_t number = 0;
   Bytes size = 0;
   bool operator==(const Run&) const = default;
 };
 
-/// All of an object but its bytes, which are those of its runs, one after the other.
+/// An object's attributes. Its content is the concatenation of `runs`.
 struct Header {
   Bytes size = 0;
   WallTime modified{};
@@ -50,27 +50,27 @@ struct Header {
 struct UploadRow {
   std::string key;
   WallTime started{};
-  std::optional<Metadata> like_s3 = {};  ///< of one with PutOptions::s3_etag
+  std::optional<Metadata> like_s3 = {};  ///< set if created with PutOptions::s3_etag
 };
 
 [[nodiscard]] std::string object_row(std::string_view key);
 [[nodiscard]] std::string chunk_row(std::uint64_t number, std::uint32_t index);
 [[nodiscard]] std::string unowned_row(std::uint64_t number);
 [[nodiscard]] std::string upload_row(std::string_view id);
-/// What the names of all parts of an upload begin with.
+/// Returns the key prefix of an upload's part rows.
 [[nodiscard]] std::string part_rows(std::string_view id);
 [[nodiscard]] std::string part_row(std::string_view id, std::uint32_t number);
-/// The first name behind all that begin with `prefix`.
+/// Returns the first key after all keys that start with `prefix`.
 [[nodiscard]] std::string behind(std::string prefix);
 
-/// The number at the end of a row's name. Precondition: there is one.
+/// Extract the trailing number from a row key, which must be of the matching type.
 [[nodiscard]] std::uint64_t number_of_unowned(std::string_view row);
 [[nodiscard]] std::uint32_t number_of_part(std::string_view row);
 
 [[nodiscard]] std::string encode(const Header& header);
 [[nodiscard]] std::string encode(const UploadRow& upload);
 [[nodiscard]] std::string encode_number(std::uint64_t number);
-/// Failure of these: corrupted.
+/// The decoders fail with corrupted on malformed input.
 [[nodiscard]] Result<Header> decode_header(std::string_view row);
 [[nodiscard]] Result<UploadRow> decode_upload(std::string_view row);
 [[nodiscard]] Result<std::uint64_t> decode_number(std::string_view row);

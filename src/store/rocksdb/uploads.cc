@@ -9,7 +9,7 @@ namespace {
 
 std::unexpected<Error> no_such_upload() { return fail(Code::not_found, "there is no such upload"); }
 
-/// Calls `take` for each row of `range`, page by page. Failure: of reading, and of `take`.
+/// Calls `take` for each row in `range`, page by page. Stops at the first error.
 template <class F>
 Result<void> each_row(kv::Database& database, kv::Range range, F take) {
   range.most = Bodies::kAtOnce;
@@ -41,7 +41,8 @@ Result<UploadRow> Uploads::find(const UploadId& upload) const {
   return found;
 }
 
-// Not synced: a power loss that takes a part takes it from `parts` too, and `complete` syncs all.
+// No sync is needed: a part lost in a power loss also disappears from `parts`, and `complete`
+// syncs.
 Result<PartInfo> Uploads::commit(const UploadId& upload, std::uint32_t number, StagedUpload& staged,
                                  const Description& description) {
   const std::lock_guard lock(lock_of(upload.id));

@@ -11,8 +11,8 @@
 
 namespace godwit::rocks {
 
-/// Uploads in parts as rows: a part is a header, whose body becomes the object's without being
-/// moved. All calls block. Thread-safe. Failure of all but `create` and `list`: not_found.
+/// Stores multipart uploads as rows. Each part has a header, and its body becomes part of the
+/// object without being copied. An unknown upload is not_found. All calls block. Thread-safe.
 class Uploads {
  public:
   Uploads(kv::Database& database, Bodies& bodies, Objects& objects)
@@ -20,17 +20,17 @@ class Uploads {
 
   [[nodiscard]] Result<void> create(const std::string& id, const UploadRow& upload);
   [[nodiscard]] Result<UploadRow> find(const UploadId& upload) const;
-  /// Makes the staged upload the part, in place of what it was.
+  /// Commits `staged` as part `number`, replacing any earlier version of the part.
   [[nodiscard]] Result<PartInfo> commit(const UploadId& upload, std::uint32_t number,
                                         StagedUpload& staged, const Description& description);
   [[nodiscard]] Result<std::vector<PartInfo>> parts(const UploadId& upload) const;
-  /// As Multipart::complete.
+  /// Implements `Multipart::complete`.
   [[nodiscard]] Result<PutResult> complete(const UploadId& upload, std::span<const PartInfo> wanted,
                                            const PutOptions& options,
                                            const Description& description);
-  /// Fine when it is gone.
+  /// Aborts an upload. Succeeds if the upload does not exist.
   [[nodiscard]] Result<void> remove(const UploadId& upload);
-  /// Of keys that begin with `prefix`.
+  /// Lists the open uploads for keys that start with `prefix`.
   [[nodiscard]] Result<std::vector<UploadId>> list(const std::string& prefix) const;
 
  private:
@@ -38,7 +38,7 @@ class Uploads {
   static constexpr std::size_t kStripes = 64;
   [[nodiscard]] std::mutex& lock_of(const std::string& id);
   [[nodiscard]] Result<Parts> read_parts(const std::string& id) const;
-  /// What ends the upload: its rows are erased, and bodies without an owner named.
+  /// Returns the changes that erase an upload's rows and release the bodies of the `unowned` parts.
   static Objects::Along end_of(const std::string& id, const Parts& unowned);
 
   kv::Database& database_;

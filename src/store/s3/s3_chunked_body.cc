@@ -9,7 +9,7 @@
 namespace godwit::s3 {
 namespace {
 
-/// The least that AWS takes is 8 KiB, but for the last one.
+/// AWS requires at least 8 KiB for every chunk except the last.
 constexpr Bytes kChunk = 64 * kKiB;
 constexpr std::string_view kSignatureField = ";chunk-signature=";
 constexpr std::string_view kTrailerSignature = "x-amz-trailer-signature:";
@@ -60,7 +60,7 @@ class ChunkedBody final : public Body {
   }
 
  private:
-  /// Empty at the end.
+  /// Fills `frame_` with the next encoded chunk, or leaves it empty at the end.
   Task<void> next_frame() {
     frame_.clear();
     at_ = 0;

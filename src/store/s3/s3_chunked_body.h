@@ -11,12 +11,12 @@
 
 namespace godwit::s3 {
 
-/// A checksum of the kind that the configuration names, computed on the way.
+/// An incremental checksum of the configured kind.
 class Checksum {
  public:
   explicit Checksum(ChecksumKind kind) : kind_(kind) {}
   void update(ByteSpan bytes);
-  /// As S3 writes it: big-endian, in base 64.
+  /// Returns the checksum in S3's format: big-endian, base64-encoded.
   [[nodiscard]] std::string text() const;
 
  private:
@@ -25,27 +25,25 @@ class Checksum {
   Crc64Nvme crc64_;
 };
 
-/// "x-amz-checksum-crc32c".
+/// Returns the header name for `kind`, such as "x-amz-checksum-crc32c".
 [[nodiscard]] std::string_view checksum_header(ChecksumKind kind);
 
-/// What goes along with the bytes of a body in S3's own chunks ("aws-chunked").
+/// Options for S3's "aws-chunked" content encoding.
 struct ChunkOptions {
-  std::optional<http::ChunkSigner> signer;     ///< each chunk is signed
-  ChecksumKind checksum = ChecksumKind::none;  ///< told behind the last chunk
+  std::optional<http::ChunkSigner> signer;  ///< if set, signs each chunk
+  ChecksumKind checksum = ChecksumKind::none;  ///< sent as a trailer
 };
 
-/// How many bytes `size` (> 0) bytes become.
+/// Returns the encoded length of a body of `size` (> 0) bytes.
 [[nodiscard]] Bytes chunked_size(Bytes size, const ChunkOptions& options);
 
-/// Writes the `size` bytes of `inner` in chunks. The last chunk leaves only when `inner` has said
-/// that there were no more bytes, and that they were right.
-/// Failure: what `inner` failed with; corrupted when it has more or fewer bytes. Rewinds if `inner`
-/// does. `inner` must outlive it.
+/// Encodes the `size` bytes of `inner` as aws-chunked. The final chunk is sent only after `inner`
+/// has ended without error. Rewindable if `inner` is; `inner` must outlive the result.
+/// Errors: the error of `inner`; corrupted if its length is not `size`.
 [[nodiscard]] std::unique_ptr<Body> make_chunked_body(Body& inner, Bytes size,
                                                       const ChunkOptions& options);
 
-/// Checks the bytes of `inner` against the checksum that the service told: at the end, corrupted
-/// when they differ.
+/// Wraps `inner` to verify the service's checksum. Fails with corrupted at the end on a mismatch.
 [[nodiscard]] std::unique_ptr<Body> make_checked_body(std::unique_ptr<Body> inner,
                                                       ChecksumKind kind, std::string expected);
 

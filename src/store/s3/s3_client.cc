@@ -14,17 +14,18 @@ namespace {
 
 constexpr std::size_t kLongestKey = 1024;
 constexpr Bytes kLargestErrorBody = 64 * kKiB;
-/// Bodies over this ask first, so that a refusal does not cost their transfer.
+/// Larger bodies use "Expect: 100-continue", so that a rejected request does not transfer the body.
 constexpr Bytes kAskFirst = kMiB;
-/// Of one call: for a clock, a region, a host and keys that were wrong, and not for ever.
+/// Maximum attempts per call: enough to correct the clock, region, host and credentials.
 constexpr int kMostTries = 5;
-/// AWS refuses what is off by 15 minutes, others less.
+/// Minimum skew that can explain a 403 without a body. AWS tolerates 15 minutes, other services
+/// less.
 constexpr Duration kLeastSkew = std::chrono::minutes(4);
-/// What the service itself calls a skew is corrected from here on; its dates are whole seconds.
+/// Minimum skew to correct after RequestTimeTooSkewed. The Date header has whole seconds.
 constexpr Duration kLeastToldSkew = std::chrono::seconds(2);
 constexpr const char* kChunkedSize = "x-amz-decoded-content-length";
 
-/// Knows whether it has given bytes away: if not, it need not be rewound to be sent again.
+/// Tracks whether a body has been read. An unread body can be resent without rewinding.
 class WatchedBody final : public Body {
  public:
   explicit WatchedBody(Body* inner) : inner_(inner) {}
@@ -51,13 +52,13 @@ Refusal refusal_of(unsigned status, const std::string& body) {
   return {.status = status, .code = find_text(body, "Code"), .message = find_text(body, "Message")};
 }
 
-/// AWS answers 404 to a write that expects an object where there is none any more, others 412.
+/// Detects an If-Match write to a missing object, for which AWS returns 404 and other services 412.
 bool misses_its_match(const Call& call, const Refusal& refusal) {
   const bool writes = call.body != nullptr && call.headers.find("if-match").has_value();
   return writes && refusal.status == 404 && (refusal.code == "NoSuchKey" || refusal.code.empty());
 }
 
-/// Whether other keys may help. Services have many names for it, and some say no more than "no".
+/// Returns true if fresh credentials may help. The error codes vary, and some services send none.
 bool refuses_keys(const Refusal& refusal) {
   constexpr std::array<std::string_view, 3> kOfExpired{"ExpiredToken", "TokenRefreshRequired",
                                                        "InvalidToken"};
@@ -87,7 +88,7 @@ Where Client::place(const Call& call) const {
           .key = call.key == nullptr ? std::string() : *call.key};
 }
 
-/// Reading changes nothing, however it ends.
+/// Adds the location to `error`. A failed read always has the outcome not_applied.
 Error Client::failed(const Call& call, Error error) const {
   const std::string_view method = call.method;
   if (method == "GET" || method == "HEAD") error = std::move(error).with(Outcome::not_applied);
@@ -112,13 +113,13 @@ Task<http::Credentials> Client::keys(const Context& context) {
   co_return co_await credentials_.get(context);
 }
 
-/// What x-amz-content-sha256 says.
+/// Returns the value of x-amz-content-sha256.
 std::string Client::payload_of(const Attempt& attempt, const Call& call) const {
   static const std::string kEmpty = payload_hash("");
   if (!call.body_hash.empty()) return call.body_hash;
   if (call.body == nullptr) return kEmpty;
   const bool sums = config_.checksum != ChecksumKind::none;
-  // Trailing headers without a signature are taken over TLS only.
+  // Services accept unsigned trailers only over TLS.
   const bool open = attempt.route.endpoint().scheme == http::Scheme::http;
   const bool chunk_signed = config_.payload == Payload::signed_bytes || (sums && open);
   if (call.body_size == 0) return std::string(chunk_signed ? kEmpty : http::kUnsignedPayload);
@@ -154,7 +155,7 @@ Client::Signed Client::sign(const Attempt& attempt, const Call& call, Body* body
   const std::string sum_header(checksum_header(config_.checksum));
   if (chunked) headers.add(kChunkedSize, std::to_string(call.body_size));
   if (chunked && sums) headers.add("x-amz-trailer", sum_header);
-  // Of no bytes, the sum is known before.
+  // The checksum of an empty body is known in advance, so send it as a header.
   if (!chunked && sums) headers.add(sum_header, Checksum(config_.checksum).text());
   if (!attempt.keys.anonymous() || chunked) headers.add("x-amz-content-sha256", payload);
   ChunkOptions chunks{.signer = {}, .checksum = config_.checksum};
@@ -168,7 +169,7 @@ Client::Signed Client::sign(const Attempt& attempt, const Call& call, Body* body
   return made;
 }
 
-/// Adds the signature. Yields what signs the chunks, if `payload` says that there are such.
+/// Signs the request. Returns a chunk signer if `payload` calls for signed chunks.
 std::optional<http::ChunkSigner> Client::authorize(const Attempt& attempt, const Call& call,
                                                    std::string_view payload,
                                                    http::Request& request) {
@@ -197,7 +198,7 @@ std::optional<http::ChunkSigner> Client::authorize(const Attempt& attempt, const
   return chunks;
 }
 
-/// Takes over what this or another call has learned.
+/// Applies the corrections that this or another call has made to `attempt`.
 void Client::refresh(Attempt& attempt) const {
   attempt.clock_offset = clock_offset_;
   attempt.route = attempt.route.in_region(attempt.region, signer_.region());
@@ -206,7 +207,7 @@ void Client::refresh(Attempt& attempt) const {
 
 Client::Again Client::learn_time(const Attempt& attempt, const http::Response& response,
                                  Duration least) {
-  // Another call may have learned it meanwhile.
+  // A concurrent call may already have corrected the offset.
   if (clock_offset_ != attempt.clock_offset) return Again::yes;
   const auto date = response.headers.find("Date");
   const auto theirs = date ? parse_http_date(*date) : std::nullopt;
@@ -220,7 +221,7 @@ Client::Again Client::learn_time(const Attempt& attempt, const http::Response& r
 Client::Again Client::learn_region(const Attempt& attempt, const std::string& region) {
   if (region.empty() || region == attempt.region) return Again::no;
   if (region == signer_.region()) return Again::yes;
-  // AWS answers each region at an endpoint of its own.
+  // AWS has a separate endpoint per region.
   route_ = route_.in_region(signer_.region(), region);
   signer_ = http::Signer(region, "s3");
   config_.region = region;
@@ -245,7 +246,7 @@ Client::Again Client::learn_place(Attempt& attempt, const Call& call,
 Client::Again Client::learn(Attempt& attempt, const Call& call, const http::Response& response,
                             const std::string& body) {
   const std::string code = find_text(body, "Code");
-  // A HEAD that is refused says nothing but what is in its headers.
+  // An error response to HEAD has no body, only headers.
   const bool mute = body.empty();
   if (code == "RequestTimeTooSkewed") return learn_time(attempt, response, kLeastToldSkew);
   if (mute && response.status == 403) return learn_time(attempt, response, kLeastSkew);
@@ -308,7 +309,7 @@ Task<std::string> Client::send_for_text(const Context& context, Call& call) {
   GODWIT_CO_TRY(http::Response response, co_await send(context, call));
   Result<std::string> body = co_await read_all(*response.body, kLargestAnswer);
   if (!body) co_return fail(std::move(body).error().at(place(call)));
-  // Some calls begin their answer before they know how it ends.
+  // Some operations send status 200 first and report a failure in the body.
   if (body->find("<Error>") != std::string::npos && root_name(*body) == "Error") {
     Error error = to_error(refusal_of(500, *body), response.headers);
     co_return fail(std::move(error).at(place(call)));

@@ -11,64 +11,64 @@
 
 namespace godwit::s3 {
 
-/// One call of the S3 API.
+/// One S3 API request.
 struct Call {
-  const char* operation = "";  ///< "put", for errors
+  const char* operation = "";  ///< name for error messages, such as "put"
   const char* method = "GET";
-  const std::string* key = nullptr;  ///< relative to the store; null: the bucket itself
-  std::string query;                 ///< encoded, without '?'
+  const std::string* key = nullptr;  ///< relative to the store; null for a bucket request
+  std::string query;  ///< URL-encoded, without '?'
   http::Headers headers;
   Body* body = nullptr;
   Bytes body_size = 0;
-  /// Of a body in memory (`payload_hash`); empty for bytes of objects, which are signed and
-  /// checksummed as the configuration says.
+  /// The `payload_hash` of an in-memory body. Empty for object data, which is signed and
+  /// checksummed as configured.
   std::string body_hash;
-  /// `second` for what is asked while an answer is held; calls with a body are there anyway,
-  /// because it may come from one.
+  /// The connection pool to use. Choose `second` for a request made while a response is still open.
+  /// Requests with a body always use `second`, because the body may come from an open response.
   http::Lane lane = http::Lane::first;
 };
 
 inline constexpr Bytes kLargestAnswer = 64 * kMiB;
 
-/// Signs and sends calls for one bucket, and turns refusals into errors.
+/// Signs and sends requests for one bucket, and converts error responses to Errors.
 ///
-/// Learns on the way, and tries again within the call (kMostTries): the server's clock when ours is
-/// off by whatever, the bucket's region when another was named, another host when it redirects, new
-/// keys when these have expired. A body goes again if it was not touched yet, or rewinds.
-/// Concurrency: engine executor; what one call has learned serves all.
+/// Corrects clock skew, a wrong region, redirects and expired credentials from the response, and
+/// retries within the call (`kMostTries`). A retry requires a body that is unread or rewindable.
+/// Corrections apply to all later calls. Use only on the engine executor.
 class Client {
  public:
   Client(World& world, http::Transport& transport, Config config, const StoreSpec& spec);
 
-  /// Success: status below 300. Failure: see s3_errors.h; the place is filled in.
+  /// Sends a request and returns any response with a status below 300. Other responses become
+  /// errors (see s3_errors.h) that name the store, operation and key.
   [[nodiscard]] Task<http::Response> send(const Context& context, Call& call);
-  /// The same for answers that are short texts; a success with an error inside is an error.
+  /// Like `send`, but returns the response body. A 200 response with an <Error> body is an error.
   [[nodiscard]] Task<std::string> send_for_text(const Context& context, Call& call);
 
-  /// A URL with which anybody can make a call that has no body, for `lifetime`. It is signed as
-  /// the calls before it have taught. Failure: that of the keys; unsupported where there are none.
+  /// Returns a presigned URL for a request without a body, valid for `lifetime`. Uses the region
+  /// and clock offset learned so far. Errors: any credentials error; unsupported if anonymous.
   [[nodiscard]] Task<std::string> presign(const Context& context, const Call& call,
                                           std::chrono::seconds lifetime);
 
   [[nodiscard]] const Config& config() const { return config_; }
-  /// What listings have learned of the service.
+  /// Returns the service's listing order, as detected by earlier listings.
   [[nodiscard]] ListOrder list_order() const { return list_order_; }
   void set_list_order(ListOrder order) { list_order_ = order; }
   [[nodiscard]] Where place(const Call& call) const;
-  /// Failure: invalid_argument where the service cannot hold the key with its prefix.
+  /// Fails with invalid_argument if the key is invalid or too long with the store's prefix.
   [[nodiscard]] Result<void> check_key(const Call& call) const;
-  /// "/bucket/prefix-key", encoded, as CopyObject names its source.
+  /// Returns the encoded "/bucket/prefix-key" for the x-amz-copy-source header.
   [[nodiscard]] std::string copy_source(const std::string& key) const;
 
  private:
-  /// What a request was made with, to tell what has changed since.
+  /// The parameters of one attempt, kept to detect later corrections.
   struct Attempt {
     Route route;
     std::string region;
     Duration clock_offset{};
     http::Credentials keys;
   };
-  /// A request, and the body in chunks that it may have.
+  /// A signed request and its aws-chunked body, if any.
   struct Signed {
     http::Request request;
     std::unique_ptr<Body> chunks;
@@ -98,11 +98,11 @@ class Client {
   CredentialsProvider credentials_;
   http::Signer signer_;
   Route route_;
-  Duration clock_offset_{};  // the server's clock minus ours
+  Duration clock_offset_{};  // server clock minus local clock
   ListOrder list_order_ = ListOrder::unknown;
 };
 
-/// The hex SHA-256 of a body in memory.
+/// Returns the hex SHA-256 of an in-memory body.
 [[nodiscard]] std::string payload_hash(std::string_view body);
 
 }  // namespace godwit::s3

@@ -19,7 +19,7 @@ Result<void> check_bucket(const std::string& bucket) {
                   .with_hint("3 to 63 lower-case letters, digits, '-' and '.'"));
 }
 
-/// What the environment says, by the first of these names that is set.
+/// Returns the value of the first non-empty environment variable in `names`.
 std::optional<std::string> first_set(World& world, std::initializer_list<const char*> names) {
   for (const char* name : names) {
     if (auto value = world.environment(name); value && !value->empty()) return value;
@@ -45,7 +45,7 @@ void read_profile_name(World& world, const OptionReader& options, Config& config
                                          : ProfileFrom::fallback;
 }
 
-/// Region and endpoint that nobody named in the URL.
+/// The region and endpoint from the URL, the environment or the profile, in that order.
 struct Defaults {
   std::optional<std::string> region;
   std::optional<std::string> endpoint;
@@ -104,7 +104,7 @@ Result<void> read_tls(World& world, const OptionReader& options, Config& config)
                   .with_hint("name the certificate, too"));
 }
 
-/// Options that say how the service differs from what most do.
+/// Reads the options that describe the service's features.
 Result<void> read_service(const OptionReader& options, Config& config) {
   const bool kms = config.server_side_encryption.starts_with("aws:kms");
   GODWIT_TRY(const std::string etag, options.choice("etag"));

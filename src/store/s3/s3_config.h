@@ -9,22 +9,22 @@
 namespace godwit::s3 {
 
 enum class Addressing : std::uint8_t { path, virtual_host };
-/// Whether a bucket's ETags are MD5s; encryption with KMS or customer keys makes them opaque.
+/// Whether a bucket's ETags are MD5s. Encryption with KMS or customer keys makes ETags opaque.
 enum class EtagKind : std::uint8_t { md5, opaque };
 enum class Signing : std::uint8_t { signed_requests, anonymous };
 enum class Support : std::uint8_t { yes, no };
-/// Whether signatures cover the bytes of objects, chunk by chunk.
+/// Whether signatures cover object data, chunk by chunk.
 enum class Payload : std::uint8_t { unsigned_bytes, signed_bytes };
-/// What goes along with the bytes of objects, and is checked by the service.
+/// The checksum sent with object data for the service to verify.
 enum class ChecksumKind : std::uint8_t { none, crc32c, crc64nvme };
-/// ListObjects, for services that know no other, or ListObjectsV2.
+/// ListObjects, for services without V2, or ListObjectsV2.
 enum class ListVersion : std::uint8_t { v1, v2 };
-/// How a service lists a bucket: by the bytes of the keys, or folder by folder.
+/// The order in which a service lists a bucket: bytewise by key, or folder by folder.
 enum class ListOrder : std::uint8_t { unknown, keys, folders };
-/// Who named the profile: the URL's option, AWS_PROFILE, or nobody.
+/// The origin of the profile name: the default, AWS_PROFILE or the URL option.
 enum class ProfileFrom : std::uint8_t { fallback, environment, option };
 
-/// A bucket, and how to speak to it.
+/// A bucket and its connection settings.
 struct Config {
   http::Endpoint endpoint;
   std::string bucket;
@@ -44,14 +44,14 @@ struct Config {
   std::string storage_class;
   std::string server_side_encryption;
   std::string kms_key_id;
-  std::string url;  ///< printable
+  std::string url;  ///< without secrets
 };
 
 [[nodiscard]] const std::vector<OptionInfo>& option_table();
 
-/// Reads the profile's file, which may name region and endpoint, where nothing else does: a small
-/// local file, which decides who the store is.
-/// Failure: invalid_argument naming the option, or a bucket name that S3 does not allow.
+/// Builds the configuration from `spec` and the environment. If those name no region or endpoint,
+/// reads the AWS profile (small local files), because the store's identity depends on both.
+/// Errors: invalid_argument for a bad option or bucket name.
 [[nodiscard]] Result<Config> read_config(World& world, const StoreSpec& spec);
 
 }  // namespace godwit::s3

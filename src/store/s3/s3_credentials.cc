@@ -14,14 +14,14 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kRefreshBefore = 5min;
-/// Files are written anew when keys are rotated, and do not say until when theirs are good. So they
-/// are read again each minute.
+/// Assumed lifetime of credentials from files, which have no expiry time. The files are thus reread
+/// every minute, to pick up rotated keys.
 constexpr Duration kFilesHold = kRefreshBefore + 1min;
-/// Between two looks for keys that the service has refused: it may refuse one object after another
-/// for reasons of its own.
+/// Minimum interval between refreshes after a rejection. The service may be rejecting many objects
+/// for unrelated reasons.
 constexpr Duration kRenewPause = 1s;
-/// After a refresh that failed, and for keys that are (nearly) expired when they come: a clock
-/// that is off must not make every call fetch anew.
+/// Delay after a failed refresh, or after receiving (nearly) expired credentials. Keeps a skewed
+/// clock from causing a fetch on every call.
 constexpr Duration kRefreshPause = 30s;
 
 asio::awaitable<void> wake_at(World& world, MonoTime deadline, CancelToken stopped,
@@ -32,7 +32,7 @@ asio::awaitable<void> wake_at(World& world, MonoTime deadline, CancelToken stopp
 
 }  // namespace
 
-/// A look for keys that several callers wait for.
+/// A credentials fetch shared by concurrent callers.
 struct CredentialsProvider::Fetch {
   explicit Fetch(World& world) : changed(world.executor()), owner(world.executor()) {}
 
@@ -89,7 +89,7 @@ Task<http::Credentials> CredentialsProvider::look(const Context& context) {
   const std::shared_ptr<Fetch> fetch = fetch_;
   ++fetch->waiting;
   if (first) {
-    // Others go on with the old keys meanwhile, while those are valid.
+    // Let other calls keep using the old credentials during the fetch, while those are valid.
     refresh_at_ = world_.wall_now() + kRefreshPause;
     fetch->owner.spawn(run(*fetch));
   }
@@ -100,7 +100,7 @@ Task<http::Credentials> CredentialsProvider::look(const Context& context) {
   co_return *fetch->answer;
 }
 
-/// Returns when there is an answer. Failure: cancelled and timed_out of this caller.
+/// Waits for the fetch's result. Errors: cancelled or timed_out, from this caller's context.
 Task<void> CredentialsProvider::wait(const Context& context, Fetch& fetch) {
   const CancelRegistration registration =
       context.cancel().on_cancel([&fetch] { fetch.changed.notify_all(); });
@@ -120,15 +120,15 @@ Task<void> CredentialsProvider::wait(const Context& context, Fetch& fetch) {
   co_return wanted;
 }
 
-/// The last one that waited goes: nobody is left to want the answer, or to join.
+/// Cancels and joins the fetch. Called by the last waiter.
 asio::awaitable<void> CredentialsProvider::leave(Fetch& fetch) {
   if (fetch_.get() == &fetch)
-    fetch_ = nullptr;  // who comes now needs one that is not being stopped
+    fetch_ = nullptr;  // later callers must start a new fetch
   fetch.stop.cancel();
   co_await fetch.owner.join();
 }
 
-/// `fetch` is kept by those who wait for it, the last of whom joins.
+/// Runs the fetch. The waiters keep `fetch` alive, and the last waiter joins this task.
 asio::awaitable<void> CredentialsProvider::run(Fetch& fetch) {
   const Context context = Context(world_).with_cancel(fetch.stop.token());
   Result<TemporaryKeys> found = co_await find(context);
@@ -171,7 +171,7 @@ Task<TemporaryKeys> CredentialsProvider::find(const Context& context) {
                      "access_key and secret_key with the store"));
 }
 
-/// What a file says now; what was given where it says nothing.
+/// Returns the spec's credentials, preferring the current contents of any NAME_file.
 TemporaryKeys CredentialsProvider::from_spec() const {
   const auto read = [this](const std::string& file, const std::string& given) {
     if (file.empty()) return given;
@@ -186,7 +186,7 @@ TemporaryKeys CredentialsProvider::from_spec() const {
 }
 
 Result<std::optional<http::Credentials>> CredentialsProvider::from_environment() const {
-  // A profile that the URL names is meant for this store, the environment for all.
+  // A profile in the URL is specific to this store, so it overrides the environment.
   if (profile_from_ == ProfileFrom::option) return std::nullopt;
   const std::string access_key = world_.environment("AWS_ACCESS_KEY_ID").value_or("");
   const std::string secret_key = world_.environment("AWS_SECRET_ACCESS_KEY").value_or("");
@@ -214,7 +214,7 @@ Task<std::optional<http::Credentials>> CredentialsProvider::from_profile() {
                 co_await run_blocking(world_, std::move(load)));
   if (settings) co_return keys_of(*settings, profile_);
   if (profile_from_ == ProfileFrom::fallback) co_return std::nullopt;
-  // Other keys in place of those of the profile would be a surprise.
+  // Do not fall back to other credentials when an explicitly named profile is missing.
   co_return fail(Error(Code::invalid_argument, "there is no profile '" + profile_ + "'")
                      .with_hint("see ~/.aws/config and ~/.aws/credentials"));
 }

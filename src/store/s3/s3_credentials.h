@@ -11,16 +11,17 @@
 
 namespace godwit::s3 {
 
-/// Where keys come from, in the order of the AWS SDKs: the spec, the environment (but for a
-/// profile that the URL names), the profile in the shared credentials and config files, the
-/// container's and the instance's metadata service.
-/// Keys that expire are fetched again five minutes before; files are read again each minute, since
-/// keys may be rotated: those of a profile, and the file that the secret NAME_file of the spec
-/// names for the secret NAME. When the service refuses keys, they are looked for again at once.
-/// Keys are never printed. Source: docs.aws.amazon.com,
-/// "AWS SDKs and Tools standardized credential providers". Concurrency: engine executor; calls at
-/// once that find no valid keys share one fetch. It ends when it has an answer or nobody waits for
-/// it any more, and whoever leaves last joins it: so none is under way when no call is.
+/// Finds and refreshes credentials, and never logs them. The order follows the AWS SDKs: the spec,
+/// the environment (skipped if the URL names a profile), the profile in the shared credentials and
+/// config files, then the container and instance metadata services.
+/// Source: docs.aws.amazon.com, "AWS SDKs and Tools standardized credential providers".
+///
+/// Temporary credentials are refreshed five minutes before they expire. Files are reread every
+/// minute to pick up rotated keys; this covers profiles and the spec's NAME_file secrets. Rejected
+/// credentials are refreshed immediately.
+///
+/// Use only on the engine executor. Concurrent callers share one fetch. The last waiter cancels and
+/// joins the fetch, so no fetch outlives the calls.
 class CredentialsProvider {
  public:
   CredentialsProvider(World& world, http::Transport& transport, const Config& config,
@@ -28,14 +29,15 @@ class CredentialsProvider {
   CredentialsProvider(CredentialsProvider&&) = delete;
   ~CredentialsProvider();
 
-  /// Failure: permission_denied when no place has keys, naming the places; invalid_argument for a
-  /// file or setting that cannot be followed; what the metadata service failed with, but not while
-  /// the keys from before are valid; cancelled and timed_out for this caller alone.
+  /// Returns valid credentials, fetching them if needed. A failed refresh is ignored while the old
+  /// credentials are valid.
+  /// Errors: permission_denied if no source has credentials; invalid_argument for a bad file or
+  /// setting; the metadata service's error; cancelled and timed_out, for this caller only.
   [[nodiscard]] Task<http::Credentials> get(const Context& context);
-  /// Nothing to wait for: keys are here and valid.
+  /// Returns the cached credentials, or null if they are missing or due for a refresh.
   [[nodiscard]] const http::Credentials* ready() const;
-  /// The service has refused these. Looks for them again, at most once a second; true when there
-  /// are others now. Nothing is lost where there are none: who looks in vain keeps what he has.
+  /// Refreshes the credentials after the service has rejected `refused`, at most once per second.
+  /// Returns true if different credentials are now available. A failed refresh keeps the old ones.
   [[nodiscard]] asio::awaitable<bool> renew(const Context& context,
                                             const http::Credentials& refused);
 
@@ -58,12 +60,12 @@ class CredentialsProvider {
   std::string profile_;
   ProfileFrom profile_from_;
   http::Credentials given_;
-  http::Credentials files_;  ///< of those: paths, or empty
+  http::Credentials files_;  ///< paths of the files that hold the secrets, or empty
   std::optional<http::Credentials> current_;
   WallTime refresh_at_ = WallTime::max();
   WallTime expires_ = WallTime::max();
   MonoTime renew_at_{};
-  std::shared_ptr<Fetch> fetch_;  // the one under way
+  std::shared_ptr<Fetch> fetch_;  // the fetch in flight, if any
 };
 
 }  // namespace godwit::s3

@@ -79,8 +79,8 @@ Code code_of_status(unsigned status) {
   }
 }
 
-/// Seconds, or a moment by the server's own clock. A service that is mistaken, or wants to be rid
-/// of us, must not stop a run for hours.
+/// Parses Retry-After, given in seconds or as a date on the server's clock. Caps the delay, so that
+/// a misbehaving service cannot stall a run for hours.
 std::optional<std::chrono::milliseconds> retry_after(const http::Headers& headers) {
   const auto value = headers.find("Retry-After");
   if (!value) return std::nullopt;
@@ -120,14 +120,14 @@ Error to_error(const Refusal& refusal, const http::Headers& headers) {
   if (refusal.code.empty()) message += std::to_string(refusal.status);
   if (refusal.code.empty() && refusal.status == 404) message = "there is no such object";
   if (!refusal.message.empty()) message += ": " + refusal.message;
-  // By which the service's people find it in their logs.
+  // The request ID lets the provider find the request in its logs.
   if (const auto id = headers.find("x-amz-request-id")) message += " [" + std::string(*id) + "]";
   Error error(code, std::move(message));
   if (row != kCodes.end() && !row->hint.empty()) {
     error = std::move(error).with_hint(std::string(row->hint));
   }
   if (const auto pause = retry_after(headers)) error = std::move(error).with_retry_after(*pause);
-  // A server error may have struck after the change was made.
+  // A server error may have occurred after the change was applied.
   if (refusal.status >= 500 && code == Code::unavailable) {
     error = std::move(error).with(Outcome::unknown);
   }

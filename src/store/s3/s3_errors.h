@@ -6,22 +6,21 @@
 
 namespace godwit::s3 {
 
-/// What a refused request's answer says.
+/// The contents of an S3 error response.
 struct Refusal {
   unsigned status = 0;
-  std::string code;     ///< S3's, such as "NoSuchKey"; empty without a body
-  std::string message;  ///< the service's words
+  std::string code;  ///< S3 error code, such as "NoSuchKey"; empty without a body
+  std::string message;  ///< the service's message
 };
 
-/// The one place where S3's codes and statuses become ours.
-/// Source: docs.aws.amazon.com, Amazon S3 API, "Error responses"; and what Ceph RGW answers.
+/// Converts an error response to an Error. This is the only place that maps S3 codes and statuses.
+/// Source: docs.aws.amazon.com, Amazon S3 API, "Error responses", and observed Ceph RGW responses.
 [[nodiscard]] Error to_error(const Refusal& refusal, const http::Headers& headers);
 
-/// A copy that answers without the token of what it made has not said that it is done.
+/// Returns the error for a copy response without an ETag. The outcome is unknown.
 [[nodiscard]] Error no_etag();
 
-/// A put that was answered with another MD5 than that of what was sent: something else is there
-/// now.
+/// Returns the error for a put whose response ETag differs from the MD5 of the data sent.
 [[nodiscard]] Error other_bytes(const std::string& sent, const std::string& stored);
 
 }  // namespace godwit::s3

@@ -28,7 +28,7 @@ std::string decode_base64(std::string_view text) {
   return plain;
 }
 
-/// "caf=C3=A9_au_lait", where '_' is a space. What is no escape stays as it is.
+/// Decodes Q-encoding, such as "caf=C3=A9_au_lait" ('_' is a space). Keeps invalid escapes as is.
 std::string decode_quoted(std::string_view text) {
   std::string plain;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -43,8 +43,8 @@ std::string decode_quoted(std::string_view text) {
   return plain;
 }
 
-/// Values that are not plain ASCII come as "=?UTF-8?B?...?=" or "=?UTF-8?Q?...?=" (RFC 2047) from
-/// AWS, and from Ceph where they are no UTF-8.
+/// Decodes "=?UTF-8?B?...?=" and "=?UTF-8?Q?...?=" (RFC 2047). AWS uses these forms for non-ASCII
+/// values, and Ceph for values that are not UTF-8.
 std::string decode_word(std::string_view value) {
   static constexpr std::string_view kStart = "=?UTF-8?";
   static constexpr std::string_view kEnd = "?=";
@@ -105,7 +105,7 @@ void add_metadata(http::Headers& headers, const PutOptions& options, const Confi
   }
 }
 
-// Tokens go without quotes: AWS takes either form, Ceph RGW compares the bytes as they come.
+// ETags are sent unquoted: AWS accepts both forms, but Ceph RGW compares the header literally.
 void add_condition(http::Headers& headers, const PutOptions& options) {
   switch (options.condition) {
     case Condition::none: break;
@@ -140,7 +140,7 @@ Result<ObjectInfo> read_info(const std::string& key, const http::Headers& header
     } else if (name == "content-length" && !size) {
       size = to_size(value);
     } else if (name == "content-range") {
-      // "bytes 0-9/100"
+      // The format is "bytes 0-9/100".
       const std::size_t slash = value.find('/');
       if (slash != std::string::npos) size = to_size(std::string_view(value).substr(slash + 1));
     }

@@ -11,7 +11,7 @@
 
 namespace godwit::s3 {
 
-/// Headers of metadata, but for the user's own: the name in lower case, and where it is kept.
+/// The standard metadata headers, in lower case, and their fields in `Metadata`.
 inline constexpr std::array<std::pair<std::string_view, std::string Metadata::*>, 7> kFields = {{
     {"content-type", &Metadata::content_type},
     {"cache-control", &Metadata::cache_control},
@@ -23,20 +23,20 @@ inline constexpr std::array<std::pair<std::string_view, std::string Metadata::*>
 }};
 inline constexpr std::string_view kUserPrefix = "x-amz-meta-";
 
-/// Adds what a new object is to be: metadata, tags, storage class, encryption.
+/// Adds the headers for a new object: metadata, tags, storage class and encryption.
 void add_metadata(http::Headers& headers, const PutOptions& options, const Config& config);
 /// Adds If-None-Match or If-Match.
 void add_condition(http::Headers& headers, const PutOptions& options);
 void add_condition(http::Headers& headers, const RemoveOptions& options);
 
-/// What the head of an answer to GET or HEAD tells. `size` is the whole object's.
-/// Failure: corrupted when there is no length, or no time of the last change.
+/// Parses the headers of a GET or HEAD response. `size` is the size of the whole object.
+/// Errors: corrupted if the length or Last-Modified is missing.
 [[nodiscard]] Result<ObjectInfo> read_info(const std::string& key, const http::Headers& headers);
 
-/// A whole number of bytes in decimal digits, or nothing.
+/// Parses a decimal byte count. Returns nullopt if `text` is malformed.
 [[nodiscard]] std::optional<Bytes> to_size(std::string_view text);
 
-/// How many tags the object has, as GET and HEAD tell.
+/// Returns the object's tag count from a GET or HEAD response.
 [[nodiscard]] unsigned tag_count(const http::Headers& headers);
 
 }  // namespace godwit::s3

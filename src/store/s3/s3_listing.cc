@@ -16,11 +16,11 @@ constexpr std::string_view kReserved = ".godwit/";
 
 std::string encode(std::string_view text) { return http::uri_encode(text, http::Slash::encode); }
 
-/// What of a bucket is asked for. Keys are those of the store.
+/// The parameters of one list request. Keys are relative to the store's prefix.
 struct PageRequest {
   const std::string& prefix;
   const std::optional<std::string>& start_after;
-  const std::string& token;  ///< of the page before; of the first version: its marker
+  const std::string& token;  ///< the previous page's continuation token, or its marker in V1
   Depth depth = Depth::all;
   std::size_t size = kLargestPage;
 };
@@ -48,7 +48,8 @@ std::unexpected<Error> broken(const Client& client, const std::string& why) {
                        .key = {}}));
 }
 
-/// A page, whose keys are those of the store. One that is named as the store's own prefix has none.
+/// Fetches a page and strips the store's prefix from its keys. An object named exactly like the
+/// prefix gets an empty key.
 Task<ListPage> ask_page(const Context& context, Client& client, const PageRequest& request) {
   Call call;
   call.operation = "list";
@@ -67,7 +68,7 @@ Task<ListPage> ask_page(const Context& context, Client& client, const PageReques
   co_return page;
 }
 
-/// Of a service that lists folder by folder.
+/// The listing for services that list folder by folder.
 class FolderListing final : public Listing {
  public:
   FolderListing(Client& client, ListOptions options)
@@ -86,7 +87,7 @@ class FolderListing final : public Listing {
       if (!options_.end_before.empty() && entry.key >= options_.end_before) break;
       if (entry.is_prefix && options_.depth == Depth::all) {
         const Result<void> entered = co_await enter(context, entry.key);
-        // What was found comes first; the next call enters it again.
+        // Return the entries found so far. The next call retries the folder.
         if (!entered && !page.empty()) break;
         if (!entered) co_return std::unexpected(entered.error());
         continue;
@@ -98,10 +99,10 @@ class FolderListing final : public Listing {
   }
 
  private:
-  /// The last comes first.
+  /// A folder's entries in reverse order.
   using Folder = std::vector<ListEntry>;
 
-  /// Puts what is in a folder in the place of its name.
+  /// Replaces a folder's entry with its contents.
   Task<void> enter(const Context& context, const std::string& prefix) {
     GODWIT_CO_TRY(Folder folder, co_await read(context, prefix));
     if (!folders_.empty()) folders_.back().pop_back();
@@ -130,7 +131,7 @@ class FolderListing final : public Listing {
       token = v1 ? std::move(page.next_marker) : std::move(page.next_token);
     }
     std::ranges::sort(folder, std::greater(), &ListEntry::key);
-    // A folder may be told on each page on which there is something of it.
+    // A subfolder may appear on several pages.
     const auto twice = std::ranges::unique(folder, {}, &ListEntry::key);
     folder.erase(twice.begin(), twice.end());
     co_return folder;
@@ -146,7 +147,7 @@ class FolderListing final : public Listing {
 
   Client& client_;
   ListOptions options_;
-  std::vector<Folder> folders_;  // on the way to where the walk is
+  std::vector<Folder> folders_;  // the folders from the top to the current position
   bool began_ = false;
 };
 
@@ -169,7 +170,7 @@ class S3Listing final : public Listing {
       GODWIT_CO_CHECK(co_await learn_order(context, page.entries));
       if (client_.list_order() == ListOrder::folders) continue;
       GODWIT_CO_TRY(std::vector<ListEntry> entries, take(std::move(page)));
-      // A page may hold nothing but our own objects.
+      // A page may contain only godwit's internal objects.
       if (!entries.empty()) co_return entries;
     }
     co_return std::vector<ListEntry>();
@@ -185,8 +186,8 @@ class S3Listing final : public Listing {
     co_return co_await folders_->next(context);
   }
 
-  /// Asks for what comes behind "F.~~~~", where there is something in the folder F: by the order of
-  /// bytes it is that, and where folders are listed as names it is not.
+  /// Detects the listing order. For a non-empty folder F, requests the first key after "F.~~~~".
+  /// That key is inside F in bytewise order, but not in folder order.
   Task<void> learn_order(const Context& context, const std::vector<ListEntry>& entries) {
     if (!std::ranges::is_sorted(entries, {}, &ListEntry::key)) {
       client_.set_list_order(ListOrder::folders);
@@ -209,20 +210,20 @@ class S3Listing final : public Listing {
     co_return Result<void>();
   }
 
-  /// The order is checked here, and not only by who compares listings: what is beyond
-  /// `end_before` is cut off here, so a key that came too early would hide those behind it.
+  /// Validates and filters a page. The order must be checked here, because the listing stops at
+  /// `end_before`: a key that arrived too early would hide all later keys.
   [[nodiscard]] Result<std::vector<ListEntry>> take(ListPage page) {
     std::vector<ListEntry> entries;
     entries.reserve(page.entries.size());
     std::string last = after_;
     bool moved = began_;
     for (ListEntry& entry : page.entries) {
-      // Of a level, the service tells a prefix as long as there are keys below it behind the start.
+      // With a delimiter, the service returns a prefix whenever any key under it follows the start.
       if (entry.is_prefix && entry.key <= options_.start_after) continue;
-      // An object that is named as the store's own prefix comes first, and has no name in it.
+      // An object named exactly like the store's prefix comes first, with an empty key.
       const bool nameless = entry.key.empty() && last.empty() && !moved;
       if (entry.key <= last && !nameless) {
-        // The next listing does without its order.
+        // Make the next listing sort locally.
         if (entry.key < last) client_.set_list_order(ListOrder::folders);
         return broken(client_,
                       "it is not in key order: '" + entry.key + "' came after '" + last + "'");
@@ -242,13 +243,13 @@ class S3Listing final : public Listing {
     return entries;
   }
 
-  /// Notes where the next page begins.
+  /// Records where the next page starts.
   [[nodiscard]] Result<void> go_on(ListPage page) {
     const bool says_where = !page.next_token.empty() || !page.entries.empty();
     if (page.truncated && !says_where) {
       return broken(client_, "it has more, and does not say where");
     }
-    // Empty pages are legal, and without end they are none.
+    // Empty pages are legal, but an endless run of them is an error.
     empty_pages_ = page.entries.empty() ? empty_pages_ + 1 : 0;
     if (empty_pages_ > kMostEmptyPages) return broken(client_, "page after page is empty");
     ended_ = !page.truncated;
@@ -261,7 +262,7 @@ class S3Listing final : public Listing {
   ListOptions options_;
   std::string after_;
   std::string token_;
-  bool began_ = false;  // some key was seen, be it the one without a name
+  bool began_ = false;  // a key has been seen, possibly the empty key
   bool ended_ = false;
   int empty_pages_ = 0;
   std::unique_ptr<FolderListing> folders_;

@@ -7,12 +7,12 @@
 
 namespace godwit::s3 {
 
-/// A walk through a bucket in the order of the bytes of its keys.
+/// Lists a bucket in bytewise key order.
 ///
-/// Some services list folder by folder: what is in "a/" before "a-b", where a walk through keys has
-/// '-' before '/'. Which kind a service is shows at the first key with a '/', by one request more;
-/// from then on the client knows it. Such a bucket is read one folder after the other, each as a
-/// whole (up to kMostInFolder entries), and sorted here.
+/// Some services list folder by folder: "a/x" comes before "a-b", although '-' sorts before '/'.
+/// One extra request at the first key with a '/' detects the order, and the client remembers the
+/// result. For such a service, each folder is read whole (up to `kMostInFolder` entries) and sorted
+/// locally.
 [[nodiscard]] std::unique_ptr<Listing> make_listing(Client& client, const ListOptions& options);
 
 inline constexpr std::size_t kMostInFolder = 1'000'000;

@@ -20,7 +20,7 @@ constexpr Bytes kLargestAnswer = 64 * kKiB;
 constexpr const char* kContainerHost = "http://169.254.170.2";
 constexpr const char* kInstanceHost = "http://169.254.169.254";
 constexpr const char* kRolePath = "/latest/meta-data/iam/security-credentials/";
-/// Of ECS and EKS: they are on the machine itself.
+/// The ECS and EKS credential endpoints, which are local to the machine.
 constexpr std::array<std::string_view, 3> kLocalServices = {"169.254.170.2", "169.254.170.23",
                                                             "fd00:ec2::23"};
 
@@ -41,12 +41,12 @@ Result<http::Request> request_to(const std::string& method, const std::string& u
   request.method = method;
   request.endpoint = std::move(parsed.endpoint);
   request.target = std::move(parsed.target);
-  // A proxy would give the keys of its own machine, or learn ours.
+  // A proxy would return its own host's credentials, or could see these.
   request.proxying = http::Proxying::never;
   return request;
 }
 
-/// Empty where the field is absent or no string.
+/// Returns a string field, or "" if the field is absent or not a string.
 std::string text_of(const nlohmann::json& object, const char* name) {
   if (!object.is_object()) return {};
   const auto field = object.find(name);
@@ -76,7 +76,8 @@ Result<http::Request> container_request(const std::string& uri) {
                   .with_hint("use https, or a loopback address"));
 }
 
-/// The token that the container's service wants, from the file that may change, or as it is.
+/// Returns the container authorization token. Rereads the token file each time, since it may
+/// change.
 Task<std::string> container_token(World& world) {
   const auto path = world.environment("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
   if (!path) co_return world.environment("AWS_CONTAINER_AUTHORIZATION_TOKEN").value_or("");
@@ -126,7 +127,7 @@ Task<std::optional<TemporaryKeys>> keys_of_container(const Context& context,
   co_return keys;
 }
 
-// A token first. A machine that has no such service is no error: it has no keys there.
+// IMDSv2 needs a session token first. A missing service means no credentials, not an error.
 Task<std::optional<TemporaryKeys>> keys_of_instance(const Context& context,
                                                     http::Transport& transport) {
   World& world = context.world();

@@ -18,7 +18,7 @@ std::string part_query(const UploadId& upload, std::uint32_t number) {
   return "partNumber=" + std::to_string(number) + "&uploadId=" + encode(upload.id);
 }
 
-/// A list that would never end, or shows what nobody asked for.
+/// Returns the error for a listing that makes no progress or returns keys outside its prefix.
 std::unexpected<Error> stuck(Where place) {
   return fail(Error(Code::corrupted, "the service's list does not go on, or left its prefix")
                   .at(std::move(place)));
@@ -37,7 +37,7 @@ Task<UploadId> S3Multipart::create(const Context& context, const std::string& ke
   add_metadata(call.headers, options, client_.config());
   const ChecksumKind kind = client_.config().checksum;
   if (kind != ChecksumKind::none) {
-    // Of the whole object, so that the parts' sums need not be told again at the end.
+    // With a full-object checksum, `complete` need not repeat the parts' checksums.
     call.headers.add("x-amz-checksum-algorithm",
                      kind == ChecksumKind::crc32c ? "CRC32C" : "CRC64NVME");
     call.headers.add("x-amz-checksum-type", "FULL_OBJECT");
@@ -115,7 +115,7 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   call.method = "POST";
   call.key = &upload.key;
   call.query = "uploadId=" + encode(upload.id);
-  // Ceph RGW 16 takes parts in any order and sorts them.
+  // Check the order here, because Ceph RGW 16 accepts unordered parts and sorts them.
   Result<void> checked = check_parts(parts);
   if (!checked) co_return fail(std::move(checked).error().at(client_.place(call)));
   add_condition(call.headers, options);
@@ -136,7 +136,8 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   }
   if (!answer) {
     Error error = std::move(answer).error();
-    // An upload that is gone while its object is there was completed, by this call or one before.
+    // If the upload is gone and the object exists, this call or an earlier call completed the
+    // upload.
     const bool gone = error.code() == Code::not_found;
     if (gone) expected.since.reset();
     if (!gone && error.outcome() != Outcome::unknown) co_return fail(std::move(error));
@@ -144,7 +145,7 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   }
   const std::string etag = unquote(find_text(*answer, "ETag"));
   if (!etag.empty()) co_return PutResult{etag};
-  // Ceph RGW leaves it out.
+  // Ceph RGW omits the ETag from the response.
   Call ask;
   ask.operation = "head";
   ask.method = "HEAD";
@@ -172,13 +173,13 @@ Task<std::vector<UploadId>> S3Multipart::list(const Context& context, const std:
   for (;;) {
     Call call;
     call.operation = "list uploads";
-    // Not encoding-type=url: Ceph RGW 16 then encodes the keys without saying so.
+    // Avoid encoding-type=url: Ceph RGW 16 would encode the keys without declaring the encoding.
     call.query = "uploads=&prefix=" + encode(own + prefix) + markers;
     GODWIT_CO_TRY(std::string answer, co_await client_.send_for_text(context, call));
     Result<UploadsPage> page = parse_uploads_page(answer);
     if (!page) co_return fail(std::move(page).error().at(client_.place(call)));
     for (UploadId& upload : page->uploads) {
-      // Not ours: aborting it under a name that was cut would hit another one.
+      // Stripping the prefix from a foreign key could make the caller abort the wrong upload.
       if (!upload.key.starts_with(own + prefix)) co_return stuck(client_.place(call));
       upload.key.erase(0, own.size());
       all.push_back(std::move(upload));

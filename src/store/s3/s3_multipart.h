@@ -5,7 +5,7 @@
 
 namespace godwit::s3 {
 
-/// The multipart calls of one bucket.
+/// Implements `Multipart` for one bucket.
 class S3Multipart final : public Multipart {
  public:
   explicit S3Multipart(Client& client) : client_(client) {}
@@ -29,7 +29,7 @@ class S3Multipart final : public Multipart {
   Client& client_;
 };
 
-/// The client behind a store of this scheme; null for any other store.
+/// Returns the client of an S3 store, or null for any other store.
 [[nodiscard]] Client* client_of(Store* store);
 
 }  // namespace godwit::s3

@@ -11,13 +11,13 @@ namespace {
 
 constexpr std::string_view kBlanks = " \t\r\n";
 
-/// Settings that stand for keys from elsewhere. The AWS tools prefer all but the last to keys that
-/// lie beside them, so keys beside them would be the wrong ones.
+/// Settings that select an unsupported credential source. In the AWS tools, all but the last
+/// override static keys in the same profile, so using those keys would be wrong.
 constexpr std::array<std::string_view, 7> kOtherWays = {
     "role_arn",      "source_profile", "web_identity_token_file", "sso_session",
     "sso_start_url", "sso_account_id", "credential_process"};
 
-/// `profile "my own"` → `profile my own`.
+/// Normalizes a section title: `profile "my own"` → `profile my own`.
 std::string title_of(std::string_view inside) {
   std::string title(trim(inside));
   std::erase(title, '"');
@@ -95,7 +95,7 @@ Result<std::optional<Settings>> load_profile(World& world, const std::string& pr
   }
   GODWIT_TRY(std::optional<Settings> keys, load_section(world.disk(), credentials, titles));
   if (!settings) return keys;
-  // What is in both is meant as the credentials file has it.
+  // The credentials file wins for settings that appear in both files.
   if (keys) keys->merge(*settings);
   return keys ? keys : settings;
 }

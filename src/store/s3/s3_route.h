@@ -9,24 +9,24 @@
 
 namespace godwit::s3 {
 
-/// Where and under which paths a bucket is asked. A value.
+/// The endpoint and addressing style used to reach a bucket. A value type.
 class Route {
  public:
   explicit Route(const Config& config);
 
   [[nodiscard]] const http::Endpoint& endpoint() const { return endpoint_; }
-  /// What Host says.
+  /// Returns the value of the Host header.
   [[nodiscard]] const std::string& authority() const { return authority_; }
-  /// Encoded; of the bucket itself when `key` is null.
+  /// Returns the encoded request path of `key`, or of the bucket if `key` is null.
   [[nodiscard]] std::string path_of(const std::string* key) const;
 
-  /// The same bucket where AWS answers for `region`; unchanged for an endpoint of another name.
+  /// Returns the route with the AWS region `from` replaced by `to`. Other endpoints are unchanged.
   [[nodiscard]] Route in_region(const std::string& from, const std::string& to) const;
-  /// The same bucket where a redirect points to, or nothing when that is another path, or plain
-  /// http where this is https: nobody may talk us out of that.
+  /// Returns the route for a redirect to `location`. Returns nullopt if the redirect changes the
+  /// path or downgrades HTTPS to HTTP.
   [[nodiscard]] std::optional<Route> redirected(const http::Url& location,
                                                 const std::string* key) const;
-  /// As `redirected`, where only "HOST" or "HOST:PORT" is told.
+  /// Like the overload above, for a redirect that names only "HOST" or "HOST:PORT".
   [[nodiscard]] std::optional<Route> redirected(std::string_view host) const;
 
   bool operator==(const Route&) const = default;
@@ -35,7 +35,7 @@ class Route {
   Route(const Route& other, http::Endpoint endpoint);
 
   std::string bucket_;
-  std::string prefix_;  // encoded
+  std::string prefix_;  // URL-encoded
   http::Endpoint endpoint_;
   Addressing addressing_;
   std::string authority_;

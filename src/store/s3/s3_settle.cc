@@ -8,10 +8,10 @@
 namespace godwit::s3 {
 namespace {
 
-/// Last-Modified tells whole seconds, and nodes of a service differ a little.
+/// Last-Modified has whole seconds, and the clocks of a service's nodes differ slightly.
 constexpr Duration kTolerance = std::chrono::seconds(2);
 
-/// How long ago the object was written when the service answered, by the service's clock.
+/// Returns the object's age at the time of the response, by the service's clock.
 std::optional<Duration> age_of(const http::Headers& headers) {
   const auto now = parse_http_date(headers.find("Date").value_or(""));
   const auto then = parse_http_date(headers.find("Last-Modified").value_or(""));
@@ -28,7 +28,7 @@ Task<PutResult> settle(Client& client, const Context& context, const std::string
   call.operation = "head";
   call.method = "HEAD";
   call.key = &key;
-  // What is left of the put's body may hold a connection.
+  // The source of the put's body may still hold a connection.
   call.lane = http::Lane::second;
   const Result<http::Response> response = co_await client.send(context, call);
   if (!response) co_return fail(std::move(error));

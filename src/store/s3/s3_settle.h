@@ -8,17 +8,16 @@
 
 namespace godwit::s3 {
 
-/// What a write whose answer is lost would have left, and since when it may be there.
+/// Describes the object that a write with a lost response would have created.
 struct Expected {
-  std::string etag;               ///< of our bytes; empty: not known, and nothing can be proven
-  std::optional<MonoTime> since;  ///< when the call began; nothing: it may be of a call before
+  std::string etag;  ///< ETag of the data sent; if empty, nothing can be confirmed
+  std::optional<MonoTime> since;  ///< start of the call; nullopt accepts an object of any age
 };
 
-/// Looks whether a write that failed with `error` took effect all the same: an object that has our
-/// token and was not written before `since`, by the service's own clock, is what was to be written.
-/// Yields its token, or `error` as it was when that is not proven: an object that is not there may
-/// yet appear, and one of another token may have replaced ours.
-/// Two writers of the same bytes at the same time cannot be told apart.
+/// Resolves an in-doubt write with a HEAD. The write succeeded if the object has the expected ETag
+/// and, by the service's clock, is not older than `since`. Returns the ETag in that case and
+/// `error` otherwise: a missing object may still appear, and a different object may have replaced
+/// this write. Cannot distinguish concurrent writers of identical data.
 [[nodiscard]] Task<PutResult> settle(Client& client, const Context& context, const std::string& key,
                                      const Expected& expected, Error error);
 

@@ -26,8 +26,8 @@ constexpr const char* kWhereKeysAre =
     "env)\"` turns it into keys. Files are read again each minute, and at once when the service "
     "refuses the keys:\nso they can be rotated without a restart.";
 
-/// No object is larger: a range that reaches further is one to the end, and its last byte is a
-/// number that every service can read.
+/// Larger than any object. Longer ranges are sent open-ended, so that no service overflows when it
+/// parses the last offset.
 constexpr Bytes kLargestObject = 1024 * kTiB;
 
 std::string range_header(const ByteRange& range) {
@@ -36,7 +36,7 @@ std::string range_header(const ByteRange& range) {
   return from + std::to_string(range.offset + range.size - 1);
 }
 
-/// "aabb" → the bytes aa bb in base 64, as Content-MD5 is written.
+/// Converts a hex MD5 to the base64 form that Content-MD5 requires.
 std::string md5_header(std::string_view hex) {
   std::string bytes;
   for (std::size_t i = 0; i + 1 < hex.size(); i += 2) {
@@ -45,7 +45,7 @@ std::string md5_header(std::string_view hex) {
   return to_base64(as_bytes(bytes));
 }
 
-/// The bytes that come are those that were asked for, as the service says.
+/// Checks that the response's status and Content-Range match the requested range.
 Result<void> check_range(const http::Response& response, const std::optional<ByteRange>& range) {
   if (!range && response.status == 200) return {};
   if (!range) return fail(Code::corrupted, "the service sent a part that nobody asked for");
@@ -57,7 +57,7 @@ Result<void> check_range(const http::Response& response, const std::optional<Byt
               "the service sent another range: " + std::string(told.value_or("none")));
 }
 
-/// Puts the store's name and the key into errors of a body that comes later.
+/// Adds the store and key to errors that occur while a response body is read.
 class PlacedBody final : public Body {
  public:
   PlacedBody(std::unique_ptr<Body> inner, Where place)
@@ -99,7 +99,8 @@ class S3Store final : public Store {
       : client_(world, transport, config, spec),
         multipart_(client_),
         capabilities_(capabilities_of(config)) {
-    // Who may read there with other keys is not known, so such stores are two services.
+    // Stores with different credentials count as different services, because either may be unable
+    // to read the other's objects in a server-side copy.
     const auto keys = spec.secrets.find("access_key");
     const std::string endpoint = "s3 " + config.endpoint.to_string();
     identity_ = {.scheme = "s3",
@@ -150,7 +151,7 @@ class S3Store final : public Store {
     GetResult result;
     result.info = *std::move(info);
     const auto sum = response.headers.find(checksum_header(kind));
-    // One with a '-' is a sum over sums of parts.
+    // A value with '-' is a composite of part checksums and cannot be verified here.
     if (sum && response.status == 200 && sum->find('-') == std::string_view::npos) {
       response.body = make_checked_body(std::move(response.body), kind, std::string(*sum));
     }
@@ -164,7 +165,8 @@ class S3Store final : public Store {
     const bool is_refused = !stored && options.condition == Condition::matches &&
                             stored.error().code() == Code::precondition_failed;
     if (!is_refused) co_return stored;
-    // Ceph RGW 16 refuses each If-Match where the bucket keeps versions, and ignores If-None-Match.
+    // In versioned buckets, Ceph RGW 16 rejects every If-Match and ignores If-None-Match. If the
+    // ETag does match, disable conditional writes and put unconditionally.
     const auto there = co_await ask_head(context, key, "");
     const bool holds = there && unquote(there->headers.find("ETag").value_or("")) == options.etag;
     if (!holds || !upload.body->rewind()) co_return stored;
@@ -214,7 +216,7 @@ class S3Store final : public Store {
         batch.push_back(i);
         continue;
       }
-      // In the request for many it would make the service refuse all of them.
+      // In a bulk delete, this key would make the service reject the whole request.
       Result<void> removed = co_await remove_one(context, keys[i], options);
       outcome[i] = std::move(removed);
     }
@@ -297,16 +299,16 @@ class S3Store final : public Store {
     co_return Result<void>();
   }
 
-  /// Whether the service itself refuses a body that arrives changed.
+  /// Returns true if the service itself rejects a body that was corrupted in transit.
   [[nodiscard]] bool checks_bodies() const {
     const Config& config = client_.config();
     return config.checksum != ChecksumKind::none || config.payload == Payload::signed_bytes;
   }
 
-  /// Done when the service has answered with the MD5 of what was sent. Where that is not known, the
-  /// bytes are hashed on the way (1.6 CPU-s per GiB).
-  /// A put with a condition cannot be made again to learn what became of it: our own object would
-  /// stand in its way. So it is looked after when its answer is lost.
+  /// Sends a put and verifies that the response's ETag is the MD5 of the data. If `token` does not
+  /// supply the MD5, hashes the body while sending (1.6 CPU-s per GiB).
+  /// A conditional put with a lost response cannot be retried, because its own object would fail
+  /// the condition. Such a put is resolved with `settle`.
   Task<PutResult> put_and_prove(const Context& context, Call& call, std::string token,
                                 Condition condition) {
     const bool settles = condition != Condition::none && capabilities_.etag_is_md5;
@@ -340,7 +342,7 @@ class S3Store final : public Store {
     if (count == 0) co_return Result<void>();
     Call call = make_call("get tags", "GET", info.key);
     call.query = "tagging=";
-    // A get still holds its connection.
+    // The calling get still holds its connection.
     call.lane = http::Lane::second;
     GODWIT_CO_TRY(const std::string answer, co_await client_.send_for_text(context, call));
     auto tags = parse_tags(answer);
@@ -349,7 +351,8 @@ class S3Store final : public Store {
     co_return Result<void>();
   }
 
-  /// Asks for the head of part 1. A service that ignores the number answers with the whole size.
+  /// Finds the part size with a HEAD of part 1. Services that ignore partNumber return the full
+  /// size.
   asio::awaitable<void> add_part_size(const Context& context, ObjectInfo& info) {
     if (*info.parts == 1) {
       info.part_size = info.size;
@@ -391,7 +394,7 @@ Task<std::string> link_to(const Context& context, Store& store, const std::strin
                        .with_hint("S3 has them, for objects that are stored as they are")
                        .at(location_of(store, "link", key)));
   }
-  // It may not be there; and the answer teaches the client the region and the service's time.
+  // The HEAD checks that the object exists, and corrects the client's region and clock offset.
   GODWIT_CO_CHECK(co_await store.head(context, key));
   Call call;
   call.operation = "link";

@@ -7,18 +7,16 @@
 
 namespace godwit::s3 {
 
-/// `s3://BUCKET/PREFIX?endpoint=…`: any service that speaks the S3 API.
-/// `transport` must outlive the stores.
+/// The `s3://BUCKET/PREFIX?endpoint=…` store, for any S3-compatible service. `transport` must
+/// outlive the stores.
 [[nodiscard]] SchemeInfo s3_scheme(http::Transport& transport);
 
-/// The longest that a link can hold, by the protocol.
+/// The protocol's maximum lifetime of a presigned URL.
 inline constexpr Duration kLongestLink = std::chrono::days(7);
 
-/// A URL from which anybody can GET the object, without keys, for `lifetime`; or until the keys end
-/// that sign it, if they are temporary.
-/// Failure: invalid_argument for a lifetime under a second or over kLongestLink; not_found;
-/// unsupported for a store that is not of this scheme, one that is opened without keys, and one
-/// that compresses or seals, whose bytes would mean nothing to whoever gets them.
+/// Returns a presigned GET URL, valid for `lifetime` or until temporary credentials expire.
+/// Errors: invalid_argument for a lifetime under a second or over `kLongestLink`; not_found;
+/// unsupported for a non-S3 store, an anonymous store, or a store that compresses or encrypts.
 [[nodiscard]] Task<std::string> link_to(const Context& context, Store& store,
                                         const std::string& key, Duration lifetime);
 

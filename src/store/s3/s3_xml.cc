@@ -13,7 +13,7 @@ namespace {
 
 using Event = XmlReader::Event;
 
-/// Less than any row takes, so that a page's rows are stored without growing.
+/// A lower bound on the XML size of an entry, used to reserve enough entries for a page.
 constexpr std::size_t kLeastRow = 250;
 
 std::unexpected<Error> not_a(const char* what) {
@@ -44,7 +44,7 @@ bool read_text(std::string_view raw, std::string& text) {
 }
 
 bool read_etag(std::string_view raw, std::string& etag) {
-  // As AWS and Ceph write it.
+  // Fast path for the quoting that AWS and Ceph use.
   static constexpr std::string_view kQuote = "&quot;";
   if (raw.starts_with(kQuote) && raw.ends_with(kQuote) && raw.size() >= 2 * kQuote.size()) {
     raw = raw.substr(kQuote.size(), raw.size() - 2 * kQuote.size());
@@ -60,8 +60,8 @@ bool read_time(std::string_view text, WallTime& time) {
   return parsed.has_value();
 }
 
-/// Hands each child's name and raw text to `take`, up to the end of the element that has just
-/// started. False when the XML or what `take` says is.
+/// Calls `take(name, raw text)` for each child of the element that has just started. Returns false
+/// if the XML is malformed or `take` returns false.
 template <class Take>
 bool read_children(XmlReader& reader, Take take) {
   for (const std::size_t own = reader.depth();;) {
@@ -73,8 +73,8 @@ bool read_children(XmlReader& reader, Take take) {
   }
 }
 
-/// Reads a whole document: `take(name, raw text)` for the root's children, but for those called
-/// rows, which `take_row(reader)` reads to their end.
+/// Parses a document. For each child of the root, calls `take_row(reader)` at the start tag. Unless
+/// `take_row` consumed the element, calls `take(name, raw text)` at the end tag.
 template <class TakeRow, class Take>
 bool read_document(std::string_view xml, std::string_view root, TakeRow take_row, Take take) {
   XmlReader reader(xml);
@@ -102,7 +102,7 @@ int digits(std::string_view text, std::size_t at, std::size_t count) {
   return number;
 }
 
-/// What 64 bits of nanoseconds can tell lies between these.
+/// Times in these years fit in 64-bit nanoseconds.
 constexpr int kFirstYear = 1700;
 constexpr int kLastYear = 2200;
 
@@ -119,10 +119,10 @@ std::optional<WallTime> to_time(std::array<int, 6> parts) {
          std::chrono::seconds(second);
 }
 
-/// Keys come percent-encoded where the answer says so; some services write a space as '+'.
+/// Decodes a key from a response with EncodingType=url. Some services encode a space as '+'.
 bool decode_key(std::string& key) { return percent_decode(key, Plus::space); }
 
-/// False for a row that lacks what every row has.
+/// Parses a <Contents> element. Returns false if a required field is missing.
 bool read_entry(XmlReader& reader, ListEntry& entry) {
   bool sized = false;
   bool timed = false;
@@ -316,7 +316,7 @@ bool fits_xml(std::string_view key) {
   const bool controls = std::ranges::any_of(key, [](char c) {
     return static_cast<unsigned char>(c) < ' ' && c != '\t' && c != '\n' && c != '\r';
   });
-  // Nor can it say the characters U+FFFE and U+FFFF.
+  // XML cannot represent U+FFFE and U+FFFF either.
   return !controls && key.find("\xef\xbf\xbe") == std::string_view::npos &&
          key.find("\xef\xbf\xbf") == std::string_view::npos;
 }

@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::size_t kLongestReference = 10;
 
-// Loops of our own: tags and the text between them are shorter than what a library call costs.
+// Hand-written loops, because tags and texts are too short to amortize a library call.
 constexpr bool is_blank(char c) { return c == ' ' || c == '\n' || c == '\r' || c == '\t'; }
 
 bool is_blank(std::string_view text) {
@@ -18,7 +18,7 @@ bool is_blank(std::string_view text) {
 
 bool ends_name(char c) { return c == '>' || c == '/' || c == '<' || is_blank(c); }
 
-/// Where the tag ends whose inside begins `text`: a '>' outside of quotes.
+/// Returns the index of the first '>' outside quotes, which ends the current tag.
 std::size_t end_of_tag(std::string_view text) {
   char quote = 0;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -53,7 +53,7 @@ void append_utf8(std::string& to, std::uint32_t point) {
   }
 }
 
-/// `name` is what stands between '&' and ';'.
+/// Appends the character for a reference. `name` is the text between '&' and ';'.
 bool append_reference(std::string& to, std::string_view name) {
   static constexpr std::array<std::pair<std::string_view, char>, 5> kNamed = {
       {{"amp", '&'}, {"lt", '<'}, {"gt", '>'}, {"quot", '"'}, {"apos", '\''}}};
@@ -87,7 +87,7 @@ XmlReader::Event XmlReader::fail() {
   return Event::broken;
 }
 
-/// Passes over a declaration or comment. False when it is neither, or has no end.
+/// Skips a declaration or comment. Returns false for other or unterminated markup.
 bool XmlReader::skip_markup() {
   const bool comment = rest_.starts_with("!--");
   if (!comment && !rest_.starts_with('?')) return false;
@@ -105,7 +105,7 @@ XmlReader::Event XmlReader::next() {
     const std::size_t angle = rest_.starts_with('<') ? 0 : rest_.find('<');
     const std::string_view text = rest_.substr(0, angle);
     const bool last = angle == std::string_view::npos;
-    // Text belongs to the innermost element that has no children.
+    // Only leaf elements may contain text.
     if ((!leaf_ || last) && !is_blank(text)) return fail();
     if (last) {
       if (depth_ > 0 || !seen_root_) return fail();
@@ -117,7 +117,7 @@ XmlReader::Event XmlReader::next() {
       text_ = leaf_ ? text : std::string_view();
       return take_end_tag() ? close() : fail();
     }
-    // What is beside the text of an element would cut it in two.
+    // Reject mixed content, which would split an element's text.
     if (!is_blank(text)) return fail();
     if (!rest_.starts_with('!') && !rest_.starts_with('?')) {
       return take_start_tag() ? open() : fail();
@@ -126,7 +126,7 @@ XmlReader::Event XmlReader::next() {
   }
 }
 
-/// Of the innermost element; no other end can be right here.
+/// Consumes an end tag, which must match the innermost open element.
 bool XmlReader::take_end_tag() {
   if (depth_ == 0) return false;
   rest_.remove_prefix(1);

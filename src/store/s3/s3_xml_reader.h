@@ -8,25 +8,24 @@
 
 namespace godwit::s3 {
 
-/// Walks once over the elements of an XML document, as S3 services write them: elements, text,
-/// references, comments; attributes are passed over.
+/// A pull parser for the XML subset that S3 services send: elements, text, references and comments.
+/// Attributes are skipped.
 ///
-/// Strict, so that what was cut or spoiled on the way is never taken for whole: every element must
-/// be closed by its name, and there is one root. Document types and CDATA, which no service sends,
-/// are refused like what is not well-formed.
-/// Cost: about a nanosecond per four bytes; allocates nothing. `xml` must outlive the reader.
+/// The parser is strict, so that truncated or corrupt input never looks complete: tags must match,
+/// and there must be one root. DOCTYPE and CDATA, which no service sends, are rejected.
+/// Parses about 4 bytes per nanosecond and does not allocate. `xml` must outlive the reader.
 class XmlReader {
  public:
   explicit XmlReader(std::string_view xml);
 
   enum class Event : std::uint8_t { start, end, finished, broken };
-  /// The next tag. After `finished` and `broken` it stays so.
+  /// Advances to the next tag. `finished` and `broken` are final.
   Event next();
-  /// Of the element that started or ended.
+  /// Returns the name of the current element.
   [[nodiscard]] std::string_view name() const { return name_; }
-  /// How many elements are open: 1 in the root. At a start and at an end, the element counts.
+  /// Returns the nesting depth of the current element; the root has depth 1.
   [[nodiscard]] std::size_t depth() const { return depth_ + (at_end_ ? 1 : 0); }
-  /// At an end: the text of an element without children, as it is written, with its references.
+  /// At an end tag, returns the text of a leaf element, with references unresolved.
   [[nodiscard]] std::string_view raw_text() const { return text_; }
 
  private:
@@ -45,13 +44,13 @@ class XmlReader {
   std::array<std::string_view, kDeepest> open_{};
   std::size_t depth_ = 0;
   bool at_end_ = false;
-  bool leaf_ = false;           // nothing but text since the last start
-  bool close_pending_ = false;  // of `<Element/>`
+  bool leaf_ = false;  // only text has followed the last start tag
+  bool close_pending_ = false;  // the end event of `<Element/>` is due
   bool seen_root_ = false;
   bool broken_ = false;
 };
 
-/// Text with its references (`&amp;`, `&#10;`) resolved; nothing when one is none.
+/// Resolves references such as `&amp;` and `&#10;`. Returns nullopt for an invalid reference.
 [[nodiscard]] std::optional<std::string> resolve_references(std::string_view raw);
 
 }  // namespace godwit::s3

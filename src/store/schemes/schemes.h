@@ -9,9 +9,9 @@
 
 namespace godwit {
 
-/// Of all kinds of stores: "s3", "file", ...
+/// Returns the URL schemes of all built-in store types: "s3", "file", ...
 [[nodiscard]] std::vector<std::string> scheme_names();
-/// Makes them known. `transport` and `engine` outlive the stores that are opened.
+/// Registers all built-in store types. `transport` and `engine` must outlive the opened stores.
 void add_schemes(StoreRegistry& registry, http::Transport& transport, kv::Engine& engine);
 
 }  // namespace godwit

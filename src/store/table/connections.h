@@ -9,8 +9,8 @@
 
 namespace godwit::table {
 
-/// Connections to a server, each used by one caller at a time, and kept for the next one. Who finds
-/// all of them in use waits for one. Concurrency: engine executor.
+/// A connection pool. Each connection serves one caller at a time, and callers wait when all are in
+/// use. Use only on the engine executor.
 template <class Connection>
 class Connections {
  public:
@@ -18,14 +18,13 @@ class Connections {
 
   explicit Connections(World& world) : in_use_(world) {}
 
-  /// A place for one connection, which is empty at first. Whoever has it makes the connection, and
-  /// drops one that is of no more use.
+  /// Exclusive use of one pool slot, initially empty. The holder opens or replaces the connection.
   struct Lease {
     KeyLocks::Held held;
     std::unique_ptr<Connection>* connection;
   };
 
-  /// Failure: cancelled, timed_out.
+  /// Waits for a slot. Errors: cancelled, timed_out.
   [[nodiscard]] Task<Lease> take(const Context& context) {
     std::size_t place = 0;
     while (place < kMost && in_use_.held(std::to_string(place))) ++place;
@@ -38,7 +37,7 @@ class Connections {
  private:
   KeyLocks in_use_;
   std::array<std::unique_ptr<Connection>, kMost> connections_;
-  std::size_t next_ = 0;  ///< to wait for
+  std::size_t next_ = 0;  ///< round-robin slot to wait for when all are in use
 };
 
 }  // namespace godwit::table

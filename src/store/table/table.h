@@ -9,16 +9,16 @@
 
 #include "store/store.h"
 
-/// Stores over database servers, which hold each object whole, in one row.
+/// Shared code for stores on database servers, which keep each object in a single row.
 namespace godwit::table {
 
-/// A row is read and written as a whole, so that larger objects belong into another store.
+/// Maximum object size. A row is always read and written whole.
 inline constexpr Bytes kLargestObject = 16 * kMiB;
-/// What a server has not answered by then, it is not waited for. Shorter than any
-/// `late_write_window`: a statement that goes on at the server must end before that.
+/// Timeout for a statement. Shorter than any `late_write_window`, because a statement still running
+/// on the server must end within that window.
 inline constexpr Duration kPatience = std::chrono::seconds(20);
 
-/// An object with its bytes.
+/// An object's attributes and content.
 struct Row {
   ObjectInfo info;
   std::string body;
@@ -31,38 +31,37 @@ enum class Part : std::uint8_t {
 
 struct KeyRange {
   std::string first;  ///< inclusive
-  std::string end;    ///< exclusive; empty: to the last key
+  std::string end;  ///< exclusive; empty means no upper bound
   std::size_t most = 1;
 };
 
-/// The rows of a server. Each call is one atomic statement there.
-///
-/// Failure of all: as of Store. Concurrency: engine executor, any number of calls at once.
+/// The backend interface to a database server. Each call is one atomic statement.
+/// Errors are as for `Store`. Calls may run concurrently on the engine executor.
 class Table {
  public:
   virtual ~Table() = default;
 
   [[nodiscard]] virtual Task<std::optional<Row>> find(const Context& context,
                                                       const std::string& key, Part part) = 0;
-  /// Makes it the row of its key, if the condition of `options` holds. False: it does not.
+  /// Inserts or replaces the row. Returns false if the condition in `options` is not met.
   [[nodiscard]] virtual Task<bool> put(const Context& context, const Row& row,
                                        const PutOptions& options) = 0;
-  /// `etag`: only that version of the one key that is given; "": whatever is there. False: it is
-  /// another version, which stays. An absent key is a success.
+  /// Deletes `keys`; an absent key is a success. A non-empty `etag` makes the delete of a single
+  /// key conditional: on a mismatch, the row stays and the result is false.
   [[nodiscard]] virtual Task<bool> remove(const Context& context, std::span<const std::string> keys,
                                           const std::string& etag) = 0;
-  /// In the order of the keys' bytes.
+  /// Returns the rows in `range`, in bytewise key order.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> scan(const Context& context,
                                                           const KeyRange& range) = 0;
-  /// No call may be under way, none may follow.
+  /// Closes the connections. No call may be in flight or follow.
   virtual void close() = 0;
 };
 
-/// A store whose keys begin with `root` in the table.
+/// Creates a store over the table's keys that start with `root`.
 [[nodiscard]] std::unique_ptr<Store> make_table_store(World& world, std::unique_ptr<Table> table,
                                                       StoreIdentity identity, std::string root);
 
-/// Starts no I/O. `table` outlives it.
+/// Creates a listing without any I/O. `table` must outlive the listing.
 [[nodiscard]] std::unique_ptr<Listing> list_table(Table& table, const std::string& root,
                                                   const ListOptions& options, Where place);
 

@@ -7,12 +7,13 @@
 namespace godwit::table {
 namespace {
 
-/// Rows that are read where the next jump over a common prefix may be near.
+/// Scan size after a common prefix, when another prefix to skip is likely to follow.
 constexpr std::size_t kFewRows = 16;
-/// No key has a NUL in it, so that nothing lies between a key and the same with this behind it.
+/// Keys contain no NUL, so a key plus this byte is the next possible key.
 constexpr char kNext = '\x01';
 
-/// The first text behind all that begin with `prefix`; "": not told, for it would be no UTF-8.
+/// Returns the first string after all strings that start with `prefix`. Returns "" (no bound) if
+/// that string might not be valid UTF-8.
 std::string behind(std::string prefix) {
   constexpr unsigned char kLastAscii = 0x7f;
   if (prefix.empty() || static_cast<unsigned char>(prefix.back()) >= kLastAscii) return {};
@@ -20,7 +21,7 @@ std::string behind(std::string prefix) {
   return prefix;
 }
 
-/// What is still to come of a listing. All its keys are whole, with the store's root.
+/// The position of a listing. Its keys include the store's root prefix.
 class Walk {
  public:
   Walk(const std::string& root, const ListOptions& options)
@@ -43,7 +44,7 @@ class Walk {
   void take(const std::vector<ListEntry>& rows, std::vector<ListEntry>& page) {
     is_over_ = rows.size() < rows_;
     for (const ListEntry& row : rows) {
-      if (row.key < first_) continue;  // below a prefix that was told
+      if (row.key < first_) continue;  // under a common prefix already returned
       ListEntry entry = entry_of(row);
       const bool is_past = !entry.key.starts_with(prefix_);
       if (is_past || (!before_.empty() && entry.key >= before_)) {
@@ -59,7 +60,7 @@ class Walk {
   }
 
  private:
-  /// What a listing of this depth says of an object: itself, or the prefix that it is below.
+  /// Returns the listing entry for a row: the object itself, or its common prefix.
   [[nodiscard]] ListEntry entry_of(const ListEntry& row) const {
     if (!hidden_.empty() && row.key.starts_with(hidden_))
       return {.key = hidden_, .is_prefix = true};
@@ -76,11 +77,11 @@ class Walk {
   std::string prefix_;
   std::string after_;   ///< exclusive
   std::string before_;  ///< exclusive; empty: none
-  std::string hidden_;  ///< a prefix that is jumped over; empty: none
+  std::string hidden_;  ///< a prefix to skip; empty if none
   std::size_t root_size_;
   std::string first_;
   std::string end_;
-  std::size_t rows_ = kFewRows;  ///< that were asked for last
+  std::size_t rows_ = kFewRows;  ///< row limit of the last scan
   bool is_over_ = false;
 };
 
