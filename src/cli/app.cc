@@ -46,19 +46,19 @@ void add_globals(CLI::App& app, GlobalOptions& options) {
   app.add_flag_callback("--no-progress", [&options] { options.progress = false; }, "show none");
 }
 
-/// What may be meant by a word that is none of `commands`. Earlier releases had three for `review`.
+/// Suggests a command for an unknown word, including the three commands that `review` replaced.
 std::string hint_of_command(const std::string& word, const std::vector<std::string>& commands) {
   if (word == "conflicts" || word == "rescued") return "see godwit review --kind conflict";
   if (word == "dead-letters") return "see godwit review --kind dead_letter";
   return suggest(word, commands);
 }
 
-/// CLI11 says only that an argument was not expected; people want to know what was meant.
+/// Rewrites CLI11's "argument not expected" error to name the unknown word and suggest a fix.
 std::string explain(const CLI::App& app, const CLI::ParseError& error,
                     const std::vector<std::string>& arguments) {
   std::string text = error.what();
   const CLI::App* used = &app;
-  std::size_t after = 0;  // the name of `used`
+  std::size_t after = 0;  // index of the argument after the name of `used`
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     for (const CLI::App* command : used->get_subcommands({})) {
       if (command->get_name() != arguments[i]) continue;

@@ -11,14 +11,14 @@ class App;
 
 namespace godwit::cli {
 
-/// Parses a command line and does what it says; the program in all but its process.
-/// `arguments` are without the program's name.
+/// Parses and runs a command line, and returns the exit code. `arguments` excludes the program
+/// name.
 [[nodiscard]] int run_app(std::vector<std::string> arguments, const Streams& streams);
 
-/// What a subcommand will do once its options are parsed.
+/// The subcommand to run. Each `add_*` function below sets `chosen` when its command is parsed.
 using Chosen = Session::Command;
 
-/// Adds `sync copy verify repair gc`; the chosen one is put into `chosen`.
+/// Adds `sync copy verify repair gc`.
 void add_sync_commands(CLI::App& app, Chosen& chosen);
 /// Adds `ls cat put get head rm`.
 void add_object_commands(CLI::App& app, Chosen& chosen);
@@ -28,14 +28,14 @@ void add_link_command(CLI::App& app, Chosen& chosen);
 void add_prune_command(CLI::App& app, Chosen& chosen);
 /// Adds `bench-store`.
 void add_bench_command(CLI::App& app, Chosen& chosen);
-/// `run`, which is no command of a Session: it has a world of its own.
+/// The arguments of `run`, which creates its own World instead of using a Session.
 struct RunRequest {
   bool chosen = false;
   std::vector<std::string> settings;  ///< SECTION.KEY=VALUE
 };
 /// Adds `run`.
 void add_run_command(CLI::App& app, RunRequest& request);
-/// Runs the daemon to its end. Yields the exit code.
+/// Runs the daemon until it stops, and returns the exit code.
 [[nodiscard]] int run_service(const RunRequest& request, const GlobalOptions& options,
                               const Streams& streams);
 /// Adds `status lag queue events targets failover switchover failback`.
@@ -52,9 +52,9 @@ void add_postgres_command(CLI::App& app, Chosen& chosen);
 void add_config_command(CLI::App& app, Chosen& chosen);
 /// Adds `key`.
 void add_key_command(CLI::App& app, Chosen& chosen);
-/// Adds `completions`, and `complete`, which is not shown in the help.
+/// Adds `completions` and the hidden command `complete`.
 void add_completions_command(CLI::App& app, Chosen& chosen);
-/// Adds `reference`, which is not shown in the help.
+/// Adds the hidden command `reference`.
 void add_reference_command(CLI::App& app, Chosen& chosen);
 
 }  // namespace godwit::cli

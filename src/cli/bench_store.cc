@@ -17,7 +17,7 @@ struct BenchArguments {
 };
 using SharedBench = std::shared_ptr<BenchArguments>;
 
-/// What is measured of one kind of operation.
+/// The measurements for one kind of operation.
 struct Phase {
   const char* name;
   std::vector<Duration> latencies;
@@ -122,7 +122,7 @@ std::string report(Phase& phase, Bytes size) {
 Task<int> run_bench(Session& session, SharedBench a) {
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open_tree(a->location, Role::target));
   GODWIT_CO_TRY(const Bytes size, parse_bytes(a->size));
-  // A name of its own, so that nothing that was there is read, replaced or removed.
+  // Use a random prefix, so that existing objects are never touched.
   const std::string prefix = "godwit-bench-" + std::to_string(session.world().random()) + "/";
   Bench bench(session, *store, prefix, size);
   std::size_t failed = 0;

@@ -6,21 +6,20 @@
 namespace godwit::cli {
 namespace {
 
-// The shells ask the program itself what a word can be: so they know what it knows, the names of
-// stores among it.
+// The shell scripts call `godwit complete`, so completions include names from the config.
 
-/// What can stand at a place, and what it means.
+/// A possible completion and its description.
 struct Candidate {
   std::string word;
   std::string help;
 };
 using Candidates = std::vector<Candidate>;
 
-/// A command line up to the word that is being typed.
+/// The parser state just before the word being completed.
 struct Typed {
-  const CLI::App* command = nullptr;      ///< null: it comes now
-  const CLI::Option* awaited = nullptr;   ///< an option without its value
-  std::vector<const CLI::Option*> names;  ///< of the command's arguments that are still to come
+  const CLI::App* command = nullptr;  ///< null until a command has been typed
+  const CLI::Option* awaited = nullptr;  ///< an option that still needs its value
+  std::vector<const CLI::Option*> names;  ///< the command's remaining positional arguments
 };
 
 bool takes_value(const CLI::Option& option) { return option.get_items_expected_max() > 0; }
@@ -33,7 +32,7 @@ std::vector<const CLI::Option*> arguments_of(const CLI::App& command) {
   return all;
 }
 
-/// Of those that can come next; null for another word.
+/// Returns the subcommand named `word` at this position, or null.
 const CLI::App* command_of(const CLI::App& app, const Typed& typed, const std::string& word) {
   const CLI::App& above = typed.command == nullptr ? app : *typed.command;
   for (const CLI::App* command : above.get_subcommands({})) {
@@ -62,7 +61,7 @@ Typed read(const CLI::App& app, std::span<const std::string> words) {
   return typed;
 }
 
-/// Those that CLI::IsMember allows, which says so as "{size,time}".
+/// Extracts the choices of a CLI::IsMember option from its type name, such as "{size,time}".
 Candidates choices_of(const CLI::Option& option) {
   Candidates all;
   const std::string type = option.get_type_name();
@@ -73,7 +72,7 @@ Candidates choices_of(const CLI::Option& option) {
   return all;
 }
 
-/// Names that the config knows; none where it may be a file, or anything.
+/// Returns the group or store names from the config that fit `option`, if any.
 Candidates names_of(const CLI::App& command, const CLI::Option& option, const Config& config) {
   Candidates all;
   const std::string name = option.get_name();
@@ -136,7 +135,7 @@ Task<int> complete(Session& session, const CLI::App& app, std::vector<std::strin
   co_return kDone;
 }
 
-// Where there are no candidates, shells complete names of files, and quote what is special in them.
+// Without candidates, the shells fall back to file name completion, which handles quoting.
 
 constexpr const char* kBash =
     R"(# bash completion of godwit: godwit completions bash > /etc/bash_completion.d/godwit
@@ -198,7 +197,7 @@ void add_completions_command(CLI::App& app, Chosen& chosen) {
 
   const auto words = std::make_shared<std::vector<std::string>>();
   CLI::App& asked = *app.add_subcommand("complete", "print what the last word can be");
-  // Without a group: for those scripts, not in the help.
+  // An empty group hides the command from the help.
   asked.group("");
   asked.add_option("WORDS", *words, "behind `--`: the command line so far, without `godwit`");
   asked.callback([&chosen, &app, words] {

@@ -11,7 +11,7 @@ namespace {
 
 constexpr Bytes kLargestFile = kMiB;
 
-/// The endpoint that a provider of rclone stands for, and the rest of a section.
+/// Converts one section of rclone.conf to a store specification.
 Result<StoreSpec> rclone_remote(const std::string& file, const std::string& name,
                                 const std::map<std::string, std::string>& section) {
   const auto get = [&section](const char* key) {
@@ -51,7 +51,7 @@ std::string trim(const std::string& text) {
   return text.substr(first, text.find_last_not_of(" \t\r") - first + 1);
 }
 
-/// One that listens at every address is asked by the loopback.
+/// Returns the API's URL, using loopback for a wildcard listen address.
 Result<std::string> api_url(const service::ApiConfig& api) {
   auto parsed = service::parse_listen(api.listen);
   if (!parsed) return fail(std::move(parsed).error().because_of("'listen' of [api]"));

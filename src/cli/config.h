@@ -9,25 +9,24 @@
 
 namespace godwit::cli {
 
-/// Remotes by name, as godwit.toml and rclone.conf define them.
+/// The CLI's config, including the remotes (named stores) from godwit.toml and rclone.conf.
 struct Config {
   std::map<std::string, StoreSpec> remotes;
-  /// Why godwit cannot use remotes that rclone.conf has, and the whole of that file (by the name
-  /// ""): only who names one hears of it.
+  /// Errors for unusable rclone remotes, by name; "" holds an error for the whole file. An error is
+  /// reported only when a command refers to the remote.
   std::map<std::string, Error> unusable;
-  std::vector<std::string> groups;  ///< of godwit.toml
-  std::string file;                 ///< where godwit.toml was read from; empty: there is none
-  std::string api;  ///< where the daemon of this config answers on its own machine: a URL
+  std::vector<std::string> groups;  ///< group names from godwit.toml
+  std::string file;  ///< path of godwit.toml; empty if there is none
+  std::string api;  ///< URL of the daemon's API on this machine
 };
 
-/// Reads godwit.toml as service::load_config does; then remotes of rclone.conf ($RCLONE_CONFIG or
-/// ~/.config/rclone/rclone.conf), which never hide ours. An rclone.conf that cannot be read, or is
-/// encrypted, is no failure: see `unusable`.
-/// Failure: invalid_argument with file, line and key; unknown keys with the nearest match.
+/// Loads godwit.toml (see `service::load_config`), then adds the remotes from $RCLONE_CONFIG or
+/// ~/.config/rclone/rclone.conf. godwit.toml wins if both define a name. An unreadable or encrypted
+/// rclone.conf is recorded in `unusable` and is not an error.
 [[nodiscard]] Result<Config> load_config(World& world, const std::string& named,
                                          const std::string& working_directory);
 
-/// The part that needs no disk, for tests.
+/// Parses the text of an rclone.conf. Exposed for tests.
 [[nodiscard]] Result<std::map<std::string, Result<StoreSpec>>> parse_rclone(
     const std::string& text, const std::string& file);
 

@@ -22,8 +22,8 @@ void describe_s3(Session& session, const service::S3Config& s3) {
   session.output().line("  clients make buckets in the group " + config.new_buckets_in);
 }
 
-/// Their files are there, and right: looked at here, since who only asks the daemon cannot read
-/// them.
+/// Validates a store's encryption key file. Normal config loading skips this, because a CLI user
+/// may not be allowed to read the daemon's keys.
 Result<void> check_keys(World& world, const std::string& name, StoreSpec spec) {
   GODWIT_TRY(const auto coding, coding::take_coding(spec));
   if (!coding || coding->key_file.empty()) return {};

@@ -9,7 +9,7 @@
 namespace godwit::cli {
 namespace {
 
-constexpr std::size_t kMargin = 10;  // of the widest severity, and two blanks
+constexpr std::size_t kMargin = 10;  // the longest severity plus padding
 
 std::string upper(std::string text) {
   std::ranges::transform(text, text.begin(),

@@ -4,12 +4,12 @@
 
 #include "cli/service_view.h"
 
-// What people see of a daemon's self-examination. Pure: from its answer to text.
+// Formats the doctor's JSON response as text.
 namespace godwit::cli {
 
-/// What is not well, the worst first, each with its reason and what to do; then how much is well.
+/// Lists each failed check with its reason and remedy, then the number of passed checks.
 [[nodiscard]] std::string doctor_view(const ServiceJson& answer);
-/// By the worst: kDifferences: a problem; kPartial: a warning; kDone: advice at most.
+/// Returns kDifferences for any problem, else kPartial for any warning, else kDone.
 [[nodiscard]] int exit_code_of_doctor(const ServiceJson& answer);
 
 }  // namespace godwit::cli

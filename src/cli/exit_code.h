@@ -2,15 +2,15 @@
 
 namespace godwit::cli {
 
-/// What the process tells its caller; documented in `--help` and docs/reference/cli.md.
+/// Process exit codes, documented in `--help` and docs/reference/cli.md.
 enum ExitCode : int {
-  kDone = 0,         ///< all done, or all the same
-  kDifferences = 1,  ///< verify found differences; a daemon, what needs attention
+  kDone = 0,  ///< success, or no differences
+  kDifferences = 1,  ///< verify found differences, or a daemon needs attention
   kUsage = 2,        ///< bad option, URL or config; nothing was done
-  kPartial = 3,      ///< some objects failed, a listing broke off, deletes were refused
+  kPartial = 3,  ///< some objects failed, a listing was cut short, or deletes were refused
   kFatal = 4,        ///< nothing could be done, or standard output could not be written
-  kTaken = 5,        ///< of a daemon: another one has what it needs
-  kUnproven = 6,     ///< verify found no difference, and no proof that there is none
+  kTaken = 5,  ///< another daemon holds the port, the data_dir or the group
+  kUnproven = 6,  ///< verify found no differences but could not prove equality
   kInterrupted = 130
 };
 

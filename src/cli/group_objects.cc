@@ -11,7 +11,7 @@
 namespace godwit::cli {
 namespace {
 
-/// The GROUP of GROUP:KEY.
+/// Returns the GROUP of GROUP:KEY, or nullopt if `text` does not name a group.
 std::optional<std::string> group_of(Session& session, const std::string& text) {
   const std::size_t colon = text.find(':');
   if (colon == std::string::npos || text.find('/') < colon) return std::nullopt;

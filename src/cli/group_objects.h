@@ -8,18 +8,19 @@
 
 namespace godwit::cli {
 
-/// An object of a group that a daemon serves, named GROUP:KEY. What is written there is a write of
-/// the group, and what is read has been acknowledged.
+/// An object named GROUP:KEY, accessed through the daemon. Writes are replicated by the group, and
+/// reads return acknowledged data.
 class GroupObject {
  public:
-  /// Nothing where `text` is a URL, a path, or begins with a store of the config: those go before a
-  /// group of the same name. Where the config has no groups, $GODWIT_API says that there are some.
-  /// A key that ends with '/' gets `name` behind it. Failure: as ServiceClient::make.
+  /// Parses GROUP:KEY. Returns nullopt if `text` is a URL or a path, or names a store; stores take
+  /// precedence over groups. If the config has no groups but $GODWIT_API is set, any other name
+  /// counts as a group. Appends the base name of `name` to a key that is empty or ends in '/'.
+  /// Errors: invalid_argument if there is no key; those of `ServiceClient::make`.
   [[nodiscard]] static Result<std::optional<GroupObject>> find(Session& session,
                                                                const std::string& text,
                                                                const std::string& name);
 
-  /// `size` may be http::kUnknownSize. Failure: as ServiceClient.
+  /// Uploads the object. `size` may be `http::kUnknownSize`. Errors: see `ServiceClient`.
   [[nodiscard]] Task<void> put(Body& body, Bytes size, const Metadata& metadata);
 
   struct Found {

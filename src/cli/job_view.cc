@@ -8,9 +8,9 @@
 namespace godwit::cli {
 namespace {
 
-constexpr std::uint64_t kBar = 20;  ///< characters
+constexpr std::uint64_t kBar = 20;  ///< width of the progress bar
 
-/// "-" where it has not happened.
+/// Formats a duration field, or "-" if absent.
 std::string time_of(const ServiceJson& json, const char* name) {
   return json.contains(name) ? duration_of(json, name) : "-";
 }
@@ -21,8 +21,8 @@ std::string result_of(const ServiceJson& store) {
   return result;
 }
 
-/// "50%, 1200 of about 2400"; "1200 done" where nobody knows of how many; empty where nothing is
-/// known.
+/// Returns "50%, 1200 of about 2400", "1200 done" if the total is unknown, or "" before any
+/// progress.
 std::string progress_of(const ServiceJson& job) {
   if (!job.contains("done")) return "";
   const std::string done = shown(count_of(job, "done"));
@@ -38,7 +38,7 @@ std::string state_of(const ServiceJson& job) {
   return state == "running" && !far.empty() ? state + " " + far : state;
 }
 
-/// Of a verify that found nothing: the objects that nothing proves to be the same.
+/// For a verify without findings, returns the number of objects not proven equal.
 std::uint64_t unproven_of(const ServiceJson& job) {
   const auto report = job.find("report");
   const bool well = text_of(job, "kind") == "verify" && job.value("all_well", false);
@@ -62,7 +62,7 @@ std::string outcome_of(const ServiceJson& job) {
   return job.contains("all_well") ? (all_well ? "all well" : "not all well") : "";
 }
 
-/// Why not all is as the primary has it.
+/// Explains why the target still differs from the primary.
 std::string trouble_of(const ServiceJson& job) {
   const ServiceJson& report = job["report"];
   const std::string only = text_of(job, "target");

@@ -4,28 +4,28 @@
 
 #include "cli/service_view.h"
 
-// What people see of a daemon's jobs. Pure: from its answers to text.
+// Formats the daemon's JSON responses about jobs as text.
 namespace godwit::cli {
 
-/// A line for each.
+/// Formats a table with one row per job.
 [[nodiscard]] std::string jobs_view(const ServiceJson& jobs);
 
-/// How far a job is, with a bar where its share is known; at most `width` wide.
+/// Formats a progress line of at most `width` characters, with a bar if the total is known.
 [[nodiscard]] std::string job_line(const ServiceJson& job, std::size_t width);
 
-/// What a sync, a verify or a repair has found, a line for each, and how it ended.
+/// Lists the findings and the outcome of a sync, verify or repair.
 [[nodiscard]] std::string job_view(const ServiceJson& job);
-/// kDone: all is well now; kDifferences: a verify has found some; kPartial: not all could be
-/// mended; kFatal: it has failed.
+/// Returns kDone if no problems remain, kDifferences if a verify found some, kUnproven if it was
+/// inconclusive, kPartial if the work is incomplete, and kFatal if the job failed.
 [[nodiscard]] int exit_code_of_job(const ServiceJson& job);
 
-/// A table of the stores that a drill has tried, and what to do where it failed.
+/// Formats a drill's per-store results, with remedies for failures.
 [[nodiscard]] std::string drill_view(const ServiceJson& job);
-/// kDone: all are proven; kDifferences: one has failed; kPartial: one could not be tried; kFatal:
-/// nothing could.
+/// Returns kDone if all stores passed, kDifferences if one failed, kPartial if one could not be
+/// tested, and kFatal if the drill did not run.
 [[nodiscard]] int exit_code_of_drill(const ServiceJson& job);
 
-/// Of the exit codes of two jobs. What could not be proven is less than what was found.
+/// Returns the more severe of two job exit codes. kUnproven ranks just above kDone.
 [[nodiscard]] int worse_of(int one, int other);
 
 }  // namespace godwit::cli

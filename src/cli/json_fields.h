@@ -6,7 +6,7 @@
 #include "cli/output.h"
 #include "cli/service_view.h"
 
-// Fields of a daemon's answers; those that are not there are empty.
+// Accessors for the daemon's JSON responses. Missing fields yield an empty or zero value.
 namespace godwit::cli {
 
 [[nodiscard]] inline std::string text_of(const ServiceJson& json, const char* name) {

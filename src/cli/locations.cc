@@ -9,7 +9,7 @@
 namespace godwit::cli {
 namespace {
 
-/// "name:prefix", where name is no scheme and the text is no path.
+/// Returns true for "name:prefix", unless `name` is a URL scheme or `text` is a path.
 bool looks_like_remote(const std::string& text) {
   const std::size_t colon = text.find(':');
   if (colon == std::string::npos || text.find('/') < colon) return false;
@@ -18,8 +18,8 @@ bool looks_like_remote(const std::string& text) {
          text.compare(colon + 1, 2, "//") != 0;
 }
 
-/// Puts what follows "REMOTE:" behind what the remote names. A remote of rclone names no bucket:
-/// it comes first in the text.
+/// Appends the text after "REMOTE:" to the remote's prefix. An rclone remote has no bucket, so the
+/// first path component becomes the bucket.
 void append(StoreSpec& spec, std::string rest) {
   if (spec.scheme == "s3" && spec.name.empty()) {
     while (rest.starts_with('/')) rest.erase(0, 1);
@@ -71,14 +71,15 @@ Result<StoreSpec> parse_spec(const std::string& text, const Config& config,
   return parse_store_url(text, working_directory);
 }
 
-/// Whether a path ends in '/', which it loses when it is made absolute.
+/// Returns true if `text` ends in '/'. Checks the original text, since absolute paths drop the
+/// slash.
 bool names_directory(const std::string& text) {
   const bool is_url = is_store_url(text) && !looks_like_remote(text);
   if (is_url) return without_options(text).ends_with('/');
   return parse_plain_name(text).value_or("").ends_with('/');
 }
 
-/// Cuts the last element off a file's path, or takes all of an S3 key.
+/// Moves the key out of the prefix: a file's base name, or the whole prefix for other stores.
 void split_key(Location& location) {
   StoreSpec& spec = location.spec;
   if (spec.scheme == "file") {

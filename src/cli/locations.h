@@ -7,7 +7,7 @@
 
 namespace godwit::cli {
 
-/// What a location names on the command line.
+/// Whether a location refers to many objects or to one.
 enum class Names : std::uint8_t {
   tree,   ///< all keys below a prefix or directory
   object  ///< one key
@@ -18,14 +18,15 @@ struct Location {
   std::string key;  ///< for Names::object
 };
 
-/// Reads a URL, REMOTE:PREFIX or a path; only a URL has options. Keys are taken as they stand. A
-/// prefix means the keys below it: "s3://b/logs" is "logs/…", never "logs-old/…". Failure:
-/// invalid_argument; an unknown remote with the nearest match.
+/// Parses a URL, REMOTE:PREFIX or path. Only URLs can have options, and keys are not
+/// percent-decoded. A tree prefix ends at a '/': "s3://b/logs" matches "logs/…" but not
+/// "logs-old/…".
+/// Errors: invalid_argument, with a suggestion for an unknown remote.
 [[nodiscard]] Result<Location> parse_location(const std::string& text, Names names,
                                               const Config& config,
                                               const std::string& working_directory);
 
-/// For a place to put an object: a key that ends in '/' (or is empty) is a directory for `name`.
+/// Parses the destination of a copy. Appends `name` if the key is empty or ends in '/'.
 [[nodiscard]] Result<Location> parse_destination(const std::string& text, const std::string& name,
                                                  const Config& config,
                                                  const std::string& working_directory);

@@ -14,7 +14,7 @@
 
 namespace {
 
-/// Threads keep freed memory at hand, by default up to 32 MiB of it: a quarter serves as well.
+/// Limits tcmalloc's thread caches to 8 MiB, which performs as well as the default 32 MiB.
 void limit_heaps() {
 #ifdef GODWIT_TCMALLOC
   constexpr std::size_t kAtHand = 8U << 20U;

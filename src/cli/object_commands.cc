@@ -43,21 +43,21 @@ Result<OpenObject> open_object(Session& session, const std::string& text) {
   return object;
 }
 
-/// `below`: where it was listed.
+/// `below` is the prefix that was listed.
 void print_entry(Session& session, ListEntry entry, const std::string& below,
                  const ObjectArguments& a) {
-  // What is printed can be put behind the location, and then means the key.
+  // Escape a key that looks like URL options, so that it can be appended to the location.
   const bool is_text = session.output().format() == Format::text;
   if (is_text && needs_closing(below + entry.key)) entry.key += '?';
   session.output().entry(entry, a.long_format ? Detail::verbose : Detail::normal);
 }
 
-/// Where no key lies below the location, it may be an object itself.
+/// Fallback for an empty listing: the location may name a single object.
 Task<void> print_object(Session& session, const ObjectArguments& a) {
   const auto object = open_object(session, a.location);
   if (!object || object->key.ends_with('/')) co_return Result<void>();
   const auto info = co_await object->store->head(session.context(), object->key);
-  // Who may only list hears nothing, as of any prefix without keys.
+  // Ignore errors, so that a user with only list permission sees an empty result.
   if (!info) co_return Result<void>();
   ListEntry entry = row_of(*info);
   entry.key.erase(0, entry.key.find_last_of('/') + 1);
@@ -81,7 +81,7 @@ Task<int> run_ls(Session& session, SharedObject a) {
   bool any = false;
   while (!is_file) {
     GODWIT_CO_TRY(std::vector<ListEntry> page, co_await listing->next(session.context()));
-    // Nor is there more to do where the reader has gone.
+    // Also stop if standard output has been closed.
     if (page.empty() || !session.streams().out) break;
     any = true;
     for (ListEntry& entry : page) print_entry(session, std::move(entry), below, *a);
@@ -114,7 +114,7 @@ Task<int> print_body(Session& session, Body& body) {
     GODWIT_CO_TRY(const std::size_t count, co_await body.read(space));
     if (count == 0) co_return kDone;
     session.streams().out.write(buffer.data(), static_cast<std::streamsize>(count));
-    // The reader has gone (`| head`), which is its right; of all else `run_app` tells.
+    // A closed pipe (`| head`) is not an error. `run_app` reports other write failures.
     if (!session.streams().out) co_return kDone;
   }
 }
@@ -131,7 +131,7 @@ Task<int> run_cat(Session& session, SharedObject a) {
   co_return co_await print_body(session, *got.body);
 }
 
-/// What is known of an object that is to be copied. Failure: as `head`, with a word on folders.
+/// Returns the source object's metadata. Adds a hint to not_found if the key is a folder.
 Task<ObjectInfo> look(Session& session, const OpenObject& object) {
   Result<ObjectInfo> info = co_await object.store->head(session.context(), object.key);
   if (info || info.error().code() != Code::not_found) co_return info;
@@ -145,7 +145,7 @@ Task<ObjectInfo> look(Session& session, const OpenObject& object) {
       std::move(info).error().with_hint("it is a folder: `godwit copy` copies all below it"));
 }
 
-/// Copies one object as large ones are: in parts where that is safer, or the only way.
+/// Copies one object with the transfer engine, which uses multipart uploads where appropriate.
 Task<void> copy_one(Session& session, const OpenObject& from, const OpenObject& to,
                     const transfer::Annotate* annotate) {
   GODWIT_CO_TRY(const ObjectInfo info, co_await look(session, from));
@@ -219,7 +219,7 @@ Task<int> put_stdin(Session& session, const OpenObject& to, const PutOptions& op
   co_return kDone;
 }
 
-/// The type that an object gets where none was named, by its own name or that of the file.
+/// Guesses a content type from the object's key, or else from the file's name.
 std::string usual_type(const OpenObject& to, const std::string& file) {
   if (to.store->capabilities().keeps_modified) return {};
   const std::string_view type = transfer::content_type_of(to.key);
@@ -250,7 +250,7 @@ Task<int> run_put(Session& session, SharedObject a) {
   if (type.empty()) type = usual_type(to, a->file);
   if (a->file == "-") co_return co_await put_stdin(session, to, options);
   GODWIT_CO_TRY(const OpenObject from, open_object(session, a->file));
-  // It gets what was said of it, not what the file carries.
+  // Use the metadata from the command line instead of the file's.
   const transfer::Annotate annotate = [&options](const ObjectInfo&, PutOptions& copy) {
     copy.metadata = options.metadata;
   };
@@ -280,8 +280,7 @@ Task<std::size_t> remove_batch(Session& session, Store& store, std::vector<std::
   co_return failed;
 }
 
-/// Consoles mark a folder by an object whose name is that of the folder, with its '/'. It goes with
-/// what is below it.
+/// Deletes the folder marker, an object named "FOLDER/" that web consoles create.
 Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
   GODWIT_CO_TRY(Location folder, session.locate(a.location, Names::tree));
   const std::string marker = std::exchange(folder.spec.prefix, {});
@@ -319,7 +318,7 @@ Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
 Task<int> run_rm(Session& session, SharedObject a) {
   if (a->recursive) co_return co_await run_rm_tree(session, *a);
   GODWIT_CO_TRY(const OpenObject object, open_object(session, a->location));
-  // S3 calls the removal of nothing a success; a person who mistyped wants to know.
+  // S3 reports success for deleting a missing key. Check first, to catch typos.
   GODWIT_CO_CHECK(co_await object.store->head(session.context(), object.key));
   std::vector<std::string> keys = {object.key};
   GODWIT_CO_TRY(const std::size_t failed,

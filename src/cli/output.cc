@@ -57,7 +57,7 @@ std::string count(std::uint64_t number, const char* what) {
   return std::to_string(number) + " " + what;
 }
 
-/// "3 deleted"; of a dry run "3 would be deleted".
+/// Returns "3 deleted", or "3 would be deleted" for a dry run.
 std::string done(std::uint64_t number, const char* what, transfer::Run run) {
   return count(number, run == transfer::Run::dry ? "would be " : "") + what;
 }
@@ -81,7 +81,7 @@ bool always_told(EventKind kind) {
 std::string printable(std::string_view key) {
   const bool plain = std::ranges::none_of(key, [](unsigned char c) { return c < ' '; });
   if (plain && is_utf8(key)) return std::string(key);
-  // The JSON writer knows how to escape; but what is no string of JSON needs no care for quotes.
+  // Reuse JSON escaping, but drop the enclosing quotes and unescape the inner ones.
   const std::string quoted = dump(Json(std::string(key)));
   std::string text;
   for (std::size_t i = 1; i + 1 < quoted.size(); ++i) {

@@ -14,14 +14,14 @@ namespace godwit::cli {
 enum class Format : std::uint8_t { text, json };
 enum class Detail : std::uint8_t { quiet, normal, verbose };
 
-/// What a run asked of its stores.
+/// Request counts for one run.
 struct Traffic {
-  std::uint64_t requests = 0;  ///< HTTP requests, repeated ones too
+  std::uint64_t requests = 0;  ///< HTTP requests, including retries
   const StoreMetrics& calls;
 };
 
-/// Prints what happens: lines for people, or one JSON object per line.
-/// Failures go to `err` as they happen; results to `out`.
+/// Prints results and progress events, as text or as one JSON object per line.
+/// Results go to `out`. Failures go to `err` as they occur.
 class Output final : public transfer::Observer {
  public:
   Output(std::ostream& out, std::ostream& err, Format format, Detail detail)
@@ -42,12 +42,12 @@ class Output final : public transfer::Observer {
   [[nodiscard]] Format format() const { return format_; }
   [[nodiscard]] Detail detail() const { return detail_; }
   [[nodiscard]] std::ostream& out() { return out_; }
-  /// Counts of the run under way; null before it starts and after its summary.
+  /// Returns the current run's counters, or null before it starts and after its summary.
   [[nodiscard]] const transfer::Progress* progress() const { return progress_; }
-  /// Called before a line is printed, so that a progress bar can step aside.
+  /// Called before each line is printed, to erase the progress line.
   std::function<void()> before_line = [] {};
-  /// The request that a daemon has refused last, by which its log can be searched; printed with the
-  /// error. Empty: none, or others have succeeded since.
+  /// The daemon's request ID if the last request failed, otherwise empty. Printed with the error,
+  /// so that the user can search the daemon's log.
   std::string refused_request;
 
  private:
@@ -61,14 +61,13 @@ class Output final : public transfer::Observer {
   const transfer::Progress* progress_ = nullptr;
 };
 
-/// A key as one line can show it: as it is, or, where it has control characters or broken UTF-8,
-/// with these escaped.
+/// Makes a key printable on one line: escapes control characters and replaces invalid UTF-8.
 [[nodiscard]] std::string printable(std::string_view key);
-/// The same for a shell: what is escaped stands in $'...', which a shell takes for the key itself.
+/// Like `printable`, but wraps an escaped key in $'...' for pasting into a shell.
 [[nodiscard]] std::string pasteable(std::string_view key);
-/// "1 key", "3 keys".
+/// Formats a count: "1 key", "3 keys".
 [[nodiscard]] std::string counted(std::uint64_t number, const std::string& what);
-/// "2026-11-21 05:31:10Z".
+/// Formats a time in UTC: "2026-11-21 05:31:10Z".
 [[nodiscard]] std::string format_time(WallTime time);
 
 }  // namespace godwit::cli

@@ -16,7 +16,7 @@ std::string listed(const std::vector<patroni::ClusterConfig>& clusters) {
   return names;
 }
 
-/// Where nobody has named the servers, those that etcd knows.
+/// If no servers are configured, uses the members registered in etcd.
 void add_servers(PatroniCluster& cluster) {
   if (!cluster.config.servers.empty()) return;
   for (const patroni::Member& member : cluster.state.members) {

@@ -14,30 +14,30 @@ class App;
 
 namespace godwit::cli {
 
-/// Which cluster is meant: one of godwit.toml, or one that an etcd knows.
+/// Selects a cluster, either by its name in godwit.toml or by its location in etcd.
 struct ClusterChoice {
-  std::string name;               ///< of [postgres.NAME]; "": the only one
-  std::vector<std::string> etcd;  ///< its URLs; none: godwit.toml says all
-  std::string scope;              ///< "": `name`
+  std::string name;  ///< NAME of [postgres.NAME]; empty if there is only one
+  std::vector<std::string> etcd;  ///< etcd URLs; empty: use godwit.toml
+  std::string scope;  ///< defaults to `name`
   std::string name_space = "/service";
 };
 
-/// A cluster that Patroni manages, as it stands in etcd.
+/// A Patroni cluster with its current state from etcd.
 struct PatroniCluster {
   patroni::ClusterConfig config;
   std::unique_ptr<etcd::Client> etcd;
   patroni::State state;
 };
 
-/// Adds CLUSTER, and the options that name one without godwit.toml.
+/// Adds the CLUSTER argument and the options for selecting a cluster without godwit.toml.
 void add_cluster_options(CLI::App& command, ClusterChoice& choice);
 
-/// Those of godwit.toml. Failure: as `service::load_config`.
+/// Returns the clusters in godwit.toml. Errors: see `service::load_config`.
 [[nodiscard]] Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session);
-/// Failure: invalid_argument where it is not known which one is meant, with those that there are.
+/// Resolves `choice`. Errors: invalid_argument if it is unknown or ambiguous.
 [[nodiscard]] Result<patroni::ClusterConfig> find_cluster(Session& session,
                                                           const ClusterChoice& choice);
-/// Asks etcd. Failure also: as `patroni::read_state`.
+/// Resolves `choice` and reads its state. Errors: see `find_cluster` and `patroni::read_state`.
 [[nodiscard]] Task<PatroniCluster> look_at_cluster(Session& session, ClusterChoice choice);
 
 }  // namespace godwit::cli

@@ -20,7 +20,7 @@ struct PatroniArguments {
 };
 using SharedPatroni = std::shared_ptr<PatroniArguments>;
 
-/// Shows who could take over, and refuses where `to` could not ("": nobody could).
+/// Prints the candidates for promotion. Fails if `to` (or, if empty, every standby) is ineligible.
 Task<void> show_plan(Session& session, const patroni::MemberApi& api, const PatroniCluster& cluster,
                      std::string to) {
   GODWIT_CO_TRY(const std::vector<patroni::Candidate> candidates,
@@ -31,7 +31,7 @@ Task<void> show_plan(Session& session, const patroni::MemberApi& api, const Patr
   co_return Result<void>();
 }
 
-/// Whether more than the plan is wanted; else says so.
+/// Returns true if the user confirmed with --yes. Otherwise prints that nothing was changed.
 bool is_wanted(Session& session, const PatroniArguments& a) {
   if (a.yes && !a.dry_run) return true;
   print(session, wants_json(session) ? "" : "Nothing has changed; --yes does it.\n");
@@ -55,7 +55,7 @@ Task<int> run_switchover(Session& session, SharedPatroni a) {
   co_return now.leader.empty() || now.leader == cluster.state.leader ? kFatal : kDone;
 }
 
-/// How to log in as a superuser. Machines that `setup` has made know his password.
+/// Returns superuser connection strings, using the password file from `pg setup` if it is readable.
 Result<std::vector<std::string>> superuser_logins(Session& session,
                                                   const patroni::ClusterConfig& config,
                                                   const std::string& user) {

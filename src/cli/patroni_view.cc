@@ -13,7 +13,7 @@ namespace {
 
 using patroni::Candidate;
 
-/// What PostgreSQL writes of each ordinary promotion.
+/// The reason that PostgreSQL records for an ordinary promotion.
 constexpr const char* kOrdinary = "no recovery target specified";
 
 double seconds_of(Duration duration) {

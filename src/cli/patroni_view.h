@@ -9,27 +9,27 @@
 #include "patroni/state.h"
 #include "postgres/drill.h"
 
-// What people and programs see of a cluster that Patroni manages. Pure.
+// Formats information about a Patroni cluster as text or JSON.
 namespace godwit::cli {
 
-/// {"leader", "synchronous", "standbys": [{"name", "lag_bytes", "why_not"}]}
+/// Returns {"leader", "synchronous", "standbys": [{"name", "lag_bytes", "why_not"}]}.
 [[nodiscard]] ServiceJson plan_json(const patroni::State& state,
                                     const std::vector<patroni::Candidate>& candidates);
-/// Who leads, and a table of who could take over.
+/// Formats the leader and a table of candidates for promotion.
 [[nodiscard]] std::string plan_view(const patroni::State& state,
                                     const std::vector<patroni::Candidate>& candidates);
 
-/// A line for each promotion, the oldest first: {"timeline", "time", "leader", "why", "seconds"}.
-/// `seconds`: without a commit, where a drill has measured it; else null.
+/// Returns one {"timeline", "time", "leader", "why", "seconds"} per promotion, oldest first.
+/// `seconds` is the write outage if a drill measured it, otherwise null.
 [[nodiscard]] ServiceJson history_json(const patroni::State& state,
                                        const std::vector<patroni::Drill>& drills);
-/// The same as a table.
+/// Formats the result of `history_json` as a table.
 [[nodiscard]] std::string history_view(const ServiceJson& history);
 
-/// {"before", "after", "timeline", "seconds", "commits", "lost_commits"}
+/// Returns {"before", "after", "timeline", "seconds", "commits", "lost_commits"}.
 [[nodiscard]] ServiceJson drill_json(const postgres::DrillReport& report);
 [[nodiscard]] std::string drill_view(const postgres::DrillReport& report);
-/// kDifferences: commits are lost; kPartial: the same server came back; kDone: all went well.
+/// Returns kDifferences if commits were lost, kPartial if no failover occurred, otherwise kDone.
 [[nodiscard]] int exit_code_of(const postgres::DrillReport& report);
 
 }  // namespace godwit::cli

@@ -2,7 +2,7 @@
 
 #include "cli/app.h"
 
-// The commands below `pg`, which `add_postgres_command` puts together.
+// Subcommands of `pg`, registered by `add_postgres_command`.
 namespace godwit::cli {
 
 /// Adds `setup`.

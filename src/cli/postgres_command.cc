@@ -26,14 +26,14 @@ struct PostgresArguments {
 using SharedPostgres = std::shared_ptr<PostgresArguments>;
 using postgres::ClusterStatus;
 
-/// Servers, and what Patroni says of them where godwit.toml names the cluster.
+/// The servers to query, plus Patroni's state if the cluster is defined in godwit.toml.
 struct FoundServers {
   postgres::ClusterOptions options;
   std::optional<PatroniCluster> managed;
-  bool has_etcd_failed = false;  ///< it does not answer, or does not know the cluster
+  bool has_etcd_failed = false;  ///< etcd is unreachable or does not know the cluster
 };
 
-/// Without any, those of the environment (PGHOST and so on).
+/// Resolves the SERVER arguments. Without any, libpq uses the environment (PGHOST and so on).
 Task<FoundServers> find_servers(Session& session, SharedPostgres a) {
   FoundServers asked{.options = {.servers = a->servers}, .managed = {}};
   if (a->servers.empty()) asked.options.servers.emplace_back();
@@ -47,7 +47,7 @@ Task<FoundServers> find_servers(Session& session, SharedPostgres a) {
   if (managed) {
     asked.managed = *std::move(managed);
   } else {
-    session.output().error(managed.error());  // the servers can be asked all the same
+    session.output().error(managed.error());  // the servers can still be queried
     asked.has_etcd_failed = !meant->etcd.endpoints.empty();
   }
   co_return asked;

@@ -31,7 +31,7 @@ std::string cluster_view(const postgres::ClusterStatus& status) {
   std::vector<std::vector<std::string>> rows{
       {"SERVER", "ROLE", "HEALTH", "LAG", "LACKS", "TIMELINE", "WHY"}};
   for (const ServerStatus& server : status.servers) {
-    // The second line of an error of libpq would break the table; --json has it.
+    // Print only the first line of a libpq error. --json has the full text.
     rows.push_back({server.name, std::string(to_string(server.role)),
                     std::string(to_string(server.health)), lag_of(server), missing_of(server),
                     std::to_string(server.timeline), server.why.substr(0, server.why.find('\n'))});

@@ -4,14 +4,14 @@
 
 #include "godwit/postgres.h"
 
-// What people see of a cluster of PostgreSQL servers. Pure.
+// Formats the status of a PostgreSQL cluster as text.
 namespace godwit::cli {
 
-/// Alarms first, then a table of the servers.
+/// Formats the alarms, followed by a table of the servers.
 [[nodiscard]] std::string cluster_view(const postgres::ClusterStatus& status);
-/// A line for each standby: how much it lags.
+/// Formats a table of each standby's lag.
 [[nodiscard]] std::string cluster_lag_view(const postgres::ClusterStatus& status);
-/// kDone: there is one primary, and all servers are healthy; else kDifferences.
+/// Returns kDone if there is one primary and all servers are healthy, otherwise kDifferences.
 [[nodiscard]] int exit_code_of(const postgres::ClusterStatus& status);
 
 }  // namespace godwit::cli

@@ -9,8 +9,8 @@
 
 namespace godwit::cli {
 
-/// The one line that shows how far a run is, redrawn a few times a second on a terminal.
-/// Concurrency: engine executor; `stop` before it goes.
+/// A terminal progress line, redrawn a few times a second.
+/// Use only on the World's executor. Await `stop` before destroying it.
 class ProgressLine {
  public:
   ProgressLine(World& world, Output& output, std::ostream& terminal, std::size_t width);
@@ -30,7 +30,7 @@ class ProgressLine {
   TaskGroup redrawing_;
 };
 
-/// The text of the line, at most `width` wide. `elapsed` since the start of the run.
+/// Formats the line, at most `width` characters wide. `elapsed` is the duration of the run so far.
 [[nodiscard]] std::string progress_text(const transfer::Progress& progress, Duration elapsed,
                                         std::size_t width);
 

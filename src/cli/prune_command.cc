@@ -17,7 +17,7 @@ namespace {
 using transfer::Retained;
 using transfer::Retention;
 
-/// Looks at objects at once.
+/// Number of concurrent HEAD requests.
 constexpr std::size_t kLooks = 16;
 
 struct PruneArguments {
@@ -31,8 +31,8 @@ struct PruneArguments {
 };
 using SharedPrune = std::shared_ptr<PruneArguments>;
 
-/// When a backup was made, as its metadata say: the version that a group gave it, and the time that
-/// the file had which it was. A store knows only since when it has it, which may be years later.
+/// Returns a backup's creation time: the earlier of its godwit version and its original file mtime.
+/// The store's own timestamp is only the upload time, which may be years later.
 std::optional<WallTime> made(std::string_view version, std::string_view modified) {
   const auto kept = transfer::parse_modified(modified);
   const auto written = Version::parse(version);
@@ -40,13 +40,13 @@ std::optional<WallTime> made(std::string_view version, std::string_view modified
   return std::min(written->time.wall(), kept.value_or(WallTime::max()));
 }
 
-/// Where the backups are.
+/// A collection of backups, in a store or in a group.
 class Backups {
  public:
   virtual ~Backups() = default;
-  /// The objects at the location, those in folders below it aside.
+  /// Lists the objects directly under the location, without recursing.
   [[nodiscard]] virtual Task<std::vector<ListEntry>> list() = 0;
-  /// When the one of a listing was made.
+  /// Returns the creation time of a listed backup.
   [[nodiscard]] virtual Task<WallTime> look(const ListEntry& backup) = 0;
   [[nodiscard]] virtual Task<void> remove(const std::string& key) = 0;
 };
@@ -83,7 +83,7 @@ class InStore final : public Backups {
   std::unique_ptr<Store> store_;
 };
 
-/// In a group, whose daemon removes them from all of its stores.
+/// Backups in a group. The daemon deletes them from all of the group's stores.
 class InGroup final : public Backups {
  public:
   InGroup(ServiceClient client, const std::string& group, std::string prefix)
@@ -146,7 +146,7 @@ Task<std::unique_ptr<Backups>> open(Session& session, const PruneArguments& a) {
   co_return std::make_unique<InGroup>(std::move(client), group, a.location);
 }
 
-/// What the looks at a list of backups share.
+/// Work queue shared by the concurrent `look_at_some` tasks.
 struct Looks {
   Backups& backups;
   std::vector<ListEntry>& all;
@@ -166,7 +166,7 @@ asio::awaitable<void> look_at_some(Looks& looks) {
   }
 }
 
-/// The backups that take part, each with the time at which it was made.
+/// Returns the backups that match `filter`, with `modified` set to their creation time.
 Task<std::vector<ListEntry>> find(Session& session, Backups& backups,
                                   const transfer::Filter& filter) {
   GODWIT_CO_TRY(std::vector<ListEntry> all, co_await backups.list());
@@ -175,7 +175,7 @@ Task<std::vector<ListEntry>> find(Session& session, Backups& backups,
   TaskGroup tasks(session.world().executor());
   for (std::size_t i = 0; i < kLooks; ++i) tasks.spawn(look_at_some(looks));
   co_await tasks.join();
-  // Who is not known to be old must not be taken for it.
+  // Fail if any age is unknown, instead of risking the deletion of a recent backup.
   if (!looks.failed) co_return std::unexpected(std::move(looks.failed).error());
   co_return all;
 }
@@ -199,7 +199,7 @@ Result<transfer::Filter> filter_of(const PruneArguments& a) {
   return filter;
 }
 
-/// What becomes of one: `verdict` is keep, would_delete or deleted.
+/// Prints the result for one backup. `verdict` is "keep", "would_delete" or "deleted".
 void tell(Session& session, const Retained& one, const char* verdict) {
   const ListEntry& backup = one.backup;
   if (wants_json(session)) {

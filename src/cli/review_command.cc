@@ -9,13 +9,13 @@
 namespace godwit::cli {
 namespace {
 
-/// The most that a daemon lists at once.
+/// The daemon's maximum page size.
 constexpr std::size_t kReviewPage = 1000;
 
 struct ReviewArguments {
   ServiceOptions service;
   std::string action = "list";
-  std::vector<std::string> names;  ///< ids or keys
+  std::vector<std::string> names;  ///< item IDs or keys
   std::string kind;
   std::string store;
   bool all = false;
@@ -25,11 +25,11 @@ struct ReviewArguments {
 using SharedReview = std::shared_ptr<ReviewArguments>;
 
 struct ReviewList {
-  ServiceJson items = ServiceJson::array();  ///< each with its `group`
-  bool is_whole = true;                      ///< else an error has said what is missing
+  ServiceJson items = ServiceJson::array();  ///< each with an added `group` field
+  bool is_whole = true;  ///< false if items are missing; an error was printed
 };
 
-/// Adds the items of one group that the options ask for.
+/// Appends one group's matching review items to `list`.
 Task<void> fetch_review(Session& session, ServiceClient& client, const ReviewArguments& a,
                         const std::string& group, ReviewList& list) {
   const auto encoded = [](const std::string& text) {
@@ -87,7 +87,7 @@ Task<int> list_review(Session& session, ServiceClient& client, const ReviewArgum
   co_return list.items.empty() ? kDone : kDifferences;
 }
 
-/// What became of an item, or would: "dropped", "would_drop".
+/// Applies the action to one item and returns the outcome, such as "dropped" or "would_drop".
 Task<std::string> resolve_item(ServiceClient& client, const ReviewArguments& a,
                                const ServiceJson& item) {
   if (a.dry_run) co_return "would_" + a.action;
@@ -95,14 +95,14 @@ Task<std::string> resolve_item(ServiceClient& client, const ReviewArguments& a,
                    .path = group_path(item.value("group", ""), "/review/resolve")};
   call.body = {{"id", item["id"]}, {"action", a.action}};
   const auto done = co_await client.call(call);
-  // It was on the list a moment ago: an item before it, or a retry of the daemon's, has ended it.
+  // Already resolved, by an earlier item or by the daemon's own retry.
   if (!done && done.error().code() == Code::not_found) co_return "gone";
   if (!done) co_return std::unexpected(done.error());
   if (a.action == "retry") co_return "delivered";
   co_return a.action == "drop" ? "dropped" : "restored";
 }
 
-/// The list is read to its end first: what a restored version replaces comes onto it.
+/// Fetches the whole list before acting, because a restore adds the replaced version to the list.
 Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArguments& a) {
   GODWIT_CO_TRY(const ReviewAction action, parse_review_action(a.action));
   GODWIT_CO_TRY(const std::string group, co_await client.group());

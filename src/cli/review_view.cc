@@ -37,10 +37,10 @@ std::string reason_of(const ServiceJson& item) {
          (next.empty() ? "" : "; next try " + next);
 }
 
-/// One action means different things for conflicts and removals; and of two versions that are
-/// restored, chance would choose.
+/// Rejects ambiguous selections. An action means different things for conflicts and removals, and
+/// restoring two versions of one key would have an arbitrary result.
 Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
-  std::map<std::string, std::string> losers;  // ids by key
+  std::map<std::string, std::string> losers;  // IDs of losing versions, by key
   for (const ServiceJson& item : chosen) {
     if (item["kind"] != chosen.front()["kind"]) {
       return fail(Error(Code::invalid_argument, "that means both conflicts and removals")

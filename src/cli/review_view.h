@@ -8,37 +8,36 @@
 #include "cli/service_view.h"
 #include "godwit/review.h"
 
-// The review list and older versions on the command line. Pure: from a daemon's answers to text.
+// Formats the daemon's JSON responses about review items and object versions as text.
 namespace godwit::cli {
 
-/// A table of items, each with its `group`, and below it what can be done about their kinds.
+/// Formats a table of items, each with a `group` field, followed by the available actions.
 [[nodiscard]] std::string review_view(const ServiceJson& items);
 
-/// Those of `items` that take `action` and that `names` mean, each an id or a key; no names: all.
-/// Failure: not_found for a name that means none. invalid_argument for an id that does not take the
-/// action, and where it is not clear what is meant: conflicts and removals at once, or two versions
-/// of one key to be restored.
+/// Selects the items that support `action` and match `names` (IDs or keys; empty means all).
+/// Errors: not_found if a name matches nothing; invalid_argument if a named ID does not support the
+/// action, the selection mixes conflicts and removals, or it would restore two versions of a key.
 [[nodiscard]] Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
                                                const std::vector<std::string>& names);
 
-/// A table of the versions of one key.
+/// Formats a table of one key's versions.
 [[nodiscard]] std::string versions_view(const ServiceJson& versions);
 
-/// What a restore has done so far, or would do.
+/// Running totals of a restore or its dry run.
 struct RestoreCounts {
   bool dry_run = false;
-  std::string at = {};  ///< the time that was meant; "": a version was named
+  std::string at = {};  ///< the point in time; empty if a version was named
   std::uint64_t restored = 0;
   std::uint64_t removed = 0;
   std::uint64_t failed = 0;
-  Bytes bytes = 0;  ///< of what is restored
+  Bytes bytes = 0;  ///< total size of the restored objects
 
   void add(const ServiceJson& step);
 };
 
-/// "would restore  KEY  (5 B, written TIME)"; with its error where it has failed.
+/// Formats one step, such as "would restore  KEY  (5 B, written TIME)", or its error.
 [[nodiscard]] std::string step_view(const ServiceJson& step, const RestoreCounts& counts);
-/// "restored 2 objects (10 B) as of TIME, removed 1, 1 FAILED".
+/// Formats the summary: "restored 2 objects (10 B) as of TIME, removed 1, 1 FAILED".
 [[nodiscard]] std::string restore_view(const RestoreCounts& counts);
 
 }  // namespace godwit::cli

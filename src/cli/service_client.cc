@@ -20,7 +20,7 @@ E named(const std::string& name, E last, E fallback) {
   return fallback;
 }
 
-/// What a daemon said instead of an answer.
+/// Converts an error response to an Error.
 Error error_of(unsigned status, const ServiceClient::Json& answer) {
   if (!answer.is_object()) {
     Error error(Code::corrupted, "HTTP " + std::to_string(status) + ", and no error of godwit");
@@ -28,7 +28,7 @@ Error error_of(unsigned status, const ServiceClient::Json& answer) {
   }
   const auto text = [&answer](const char* name) { return answer.value(name, ""); };
   Error error(named(text("code"), Code::internal, Code::internal), text("message"));
-  // The API speaks of a header; who types a command has other ways.
+  // Replace the API's hint about the Authorization header with one for CLI users.
   const bool no_token = status == 401;
   return std::move(error)
       .with(answer.value("retry", false) ? Retry::later : Retry::never)
@@ -96,7 +96,7 @@ Task<http::Response> ServiceClient::send(const ServiceCall& call) {
   co_return response;
 }
 
-/// A refusal is an error.
+/// Converts a status of 300 or above to an error.
 Task<http::Response> ServiceClient::ask(const ServiceCall& call) {
   session_->output().refused_request.clear();
   GODWIT_CO_TRY(http::Response response, co_await send(call));

@@ -9,53 +9,51 @@
 
 namespace godwit::cli {
 
-/// Where a daemon is, and who we are.
+/// The daemon's address and the credentials for calling it.
 struct ServiceOptions {
-  std::string api;         ///< empty: $GODWIT_API, else what the config says
-  std::string token_file;  ///< empty: $GODWIT_TOKEN, if it is set
-  std::string group;       ///< empty: the only one
+  std::string api;  ///< defaults to $GODWIT_API, then to the config
+  std::string token_file;  ///< empty: use $GODWIT_TOKEN, if set
+  std::string group;  ///< empty: the daemon's only group
 };
 
 enum class Followed : std::uint8_t {
   all,
-  no_writes  ///< all but write_replicated, which comes for each write
+  no_writes  ///< omits the per-write `write_replicated` events
 };
 
-/// What is asked of a daemon.
+/// A request to the daemon's API.
 struct ServiceCall {
   std::string method = "GET";
   std::string path;
-  nlohmann::ordered_json body;  ///< null: none, or `content`
+  nlohmann::ordered_json body;  ///< JSON body; null if there is none
   http::Headers headers = {};
-  Body* content = nullptr;  ///< bytes, in place of JSON
+  Body* content = nullptr;  ///< raw body, used instead of `body`
   Bytes content_size = 0;
 };
 
-/// A running `godwit run`, over its API.
-/// Failure of all calls: what the daemon says, with its code and hint; unavailable where none
-/// answers, with what to do.
+/// Client for the HTTP API of a running daemon. Calls fail with the daemon's error code and hint,
+/// or with unavailable if the daemon is unreachable.
 class ServiceClient {
  public:
   using Json = nlohmann::ordered_json;
 
-  /// Failure: invalid_argument for the URL and the token file.
+  /// Errors: invalid_argument for a bad URL or token file.
   [[nodiscard]] static Result<ServiceClient> make(Session& session, const ServiceOptions& options);
 
-  /// How long each call may take from now on; without, as long as the command.
+  /// Sets a timeout for each subsequent call. By default only the command's timeout applies.
   void set_patience(Duration patience) { patience_ = patience; }
 
-  /// Null where the answer has no body.
+  /// Makes a call and returns the JSON response, or null if the body is empty.
   [[nodiscard]] Task<Json> call(const ServiceCall& call);
-  /// The answer's head; its body is still on its way.
+  /// Makes a call and returns the response while its body is still streaming.
   [[nodiscard]] Task<http::Response> ask(const ServiceCall& call);
-  /// What the headers of an answer say that has no body.
+  /// Sends a HEAD request and returns the response headers.
   [[nodiscard]] Task<http::Headers> head(const std::string& path);
-  /// All groups, or the one that the options name.
+  /// Returns the status of the selected group, or of all groups if none is selected.
   [[nodiscard]] Task<Json> groups();
-  /// The name of the group that is meant: that of the options, or the only one.
+  /// Returns the name of the selected group, or of the daemon's only group.
   [[nodiscard]] Task<std::string> group();
-  /// Calls `take` with the data of each event, until it says false. Failure: also unavailable when
-  /// the daemon stops.
+  /// Streams events to `take` until it returns false. Fails with unavailable if the daemon stops.
   [[nodiscard]] Task<void> follow(Followed followed,
                                   const std::function<bool(const std::string&)>& take);
 
@@ -71,7 +69,7 @@ class ServiceClient {
   std::optional<Duration> patience_;
 };
 
-/// The path of a group, with what follows: "/api/v1/groups/NAME/review".
+/// Returns a group's API path with `rest` appended: "/api/v1/groups/NAME/review".
 [[nodiscard]] std::string group_path(const std::string& group, const std::string& rest);
 
 }  // namespace godwit::cli

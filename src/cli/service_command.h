@@ -9,7 +9,7 @@
 #include "cli/service_client.h"
 #include "http/url.h"
 
-// What the commands that ask a daemon share.
+// Helpers for the commands that call the daemon.
 namespace godwit::cli {
 
 inline void print(Session& session, const std::string& text) {
@@ -21,26 +21,26 @@ inline void print(Session& session, const std::string& text) {
   return session.output().format() == Format::json;
 }
 
-/// The path of a target, or of the primary, in a group.
+/// Returns the API path of a group's store.
 [[nodiscard]] inline std::string target_path(const std::string& group, const std::string& target) {
   return group_path(group, "/targets/" + http::uri_encode(target, http::Slash::encode));
 }
 
-/// The line on a terminal that says how far a command is; gone with it.
+/// A progress line on the terminal, erased on destruction.
 class StatusLine {
  public:
   explicit StatusLine(Session& session) : session_(session), draws_(session.wants_progress()) {}
   StatusLine(StatusLine&&) = delete;
   ~StatusLine() { erase(); }
 
-  /// Characters that it can show.
+  /// Returns the usable width in characters.
   [[nodiscard]] std::size_t width() const {
     return std::max(session_.streams().terminal_width, kNarrowest) - 1;
   }
   void draw(const std::string& text) {
     if (draws_) session_.streams().err << "\r\x1b[K" << text.substr(0, width()) << std::flush;
   }
-  /// Before anything else is printed.
+  /// Call before printing anything else.
   void erase() { draw(""); }
 
  private:
@@ -50,7 +50,7 @@ class StatusLine {
   bool draws_;
 };
 
-/// Adds a command that `runner` does. `A` has a `ServiceOptions service`.
+/// Adds a subcommand that runs `runner`. `A` must have a member `ServiceOptions service`.
 template <class A>
 CLI::App& add_service_command(CLI::App& app, Chosen& chosen, const std::shared_ptr<A>& a,
                               const char* name, const char* help,

@@ -7,9 +7,9 @@ namespace godwit::cli {
 namespace {
 
 constexpr Duration kRedraw = std::chrono::seconds(2);
-/// The same while nobody answers: who watches wants to know when that ends.
+/// Poll interval while the daemon is unreachable; shorter, to notice recovery quickly.
 constexpr Duration kRetry = std::chrono::milliseconds(500);
-/// A daemon that hangs is one that does not answer.
+/// Request timeout, so that a hung daemon is reported as unreachable.
 constexpr Duration kPatience = std::chrono::seconds(5);
 
 struct ServiceArguments {
@@ -32,7 +32,7 @@ struct ServiceArguments {
 };
 using SharedService = std::shared_ptr<ServiceArguments>;
 
-/// Each element in a line of its own.
+/// Prints each element as one line of JSON.
 void print_lines(Session& session, const ServiceJson& list) {
   for (const ServiceJson& each : list) print(session, each.dump() + "\n");
 }
@@ -49,7 +49,7 @@ void show(Session& session, const ServiceJson& groups, const std::string& text) 
   }
 }
 
-/// The groups, and behind them the PostgreSQL clusters, where none of the groups is chosen.
+/// Returns the group `only`, or if that is empty, all groups followed by all PostgreSQL clusters.
 Task<ServiceJson> ask_all(ServiceClient& client, const std::string& only) {
   GODWIT_CO_TRY(ServiceJson all, co_await client.groups());
   if (!only.empty()) co_return all;
@@ -59,8 +59,8 @@ Task<ServiceJson> ask_all(ServiceClient& client, const std::string& only) {
   co_return all;
 }
 
-/// Once the daemon has answered nothing ends this but Ctrl-C: its silence is shown, and what it
-/// said last.
+/// Redraws the status until Ctrl-C. After the first response, an unreachable daemon is not fatal:
+/// the error is displayed with the last known status.
 Task<int> watch_status(Session& session, ServiceClient client, std::string only) {
   client.set_patience(kPatience);
   ServiceJson groups;
@@ -112,7 +112,7 @@ Task<int> run_queue(Session& session, SharedService a) {
   co_return kDone;
 }
 
-/// The target is a store of the daemon's config.
+/// Adds a target, which must be a store in the daemon's config.
 Task<int> add_target(Session& session, SharedService a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
@@ -158,7 +158,7 @@ void print_event(Session& session, const std::string& data) {
   print(session, (plain ? data : event_view(event)) + "\n");
 }
 
-/// Says that nobody answers, and returns when somebody does again.
+/// Reports that the daemon is unreachable and waits until it responds again.
 Task<void> wait_for_answer(Session& session, ServiceClient client, std::string why) {
   const std::string since = format_time(session.world().wall_now());
   const ServiceJson line{{"no_answer_since", since}, {"error", why}};
@@ -174,7 +174,7 @@ Task<void> wait_for_answer(Session& session, ServiceClient client, std::string w
   co_return Result<void>();
 }
 
-/// Once the daemon has answered nothing ends this but Ctrl-C, or that nobody reads.
+/// Prints events until Ctrl-C or until stdout closes. Reconnects if the daemon goes away.
 Task<int> follow_events(Session& session, ServiceClient client, Followed followed) {
   const std::function<bool(const std::string&)> take = [&session](const std::string& data) {
     print_event(session, data);
@@ -203,7 +203,7 @@ Task<int> run_events(Session& session, SharedService a) {
   co_return kDone;
 }
 
-/// Moves of the primary, and why there was none, as far as the daemon remembers.
+/// Prints the recorded changes of primary and failed failovers.
 Task<int> print_moves(Session& session, ServiceClient& client, const std::string& group) {
   const ServiceCall call{.path = group_path(group, "/events?writes=false")};
   GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
@@ -223,7 +223,7 @@ Task<int> set_failover(Session& session, ServiceClient& client, const std::strin
   co_return kDone;
 }
 
-/// The dry run first, always; then, if it was wanted, the move.
+/// Runs a failover, switchover or failback: always a dry run first, then the real move with --yes.
 Task<int> run_move(Session& session, SharedService a) {
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());

@@ -10,12 +10,12 @@
 namespace godwit::cli {
 namespace {
 
-/// A move's writes at risk that are named; the rest is counted.
+/// Maximum number of at-risk writes to list. The rest are only counted.
 constexpr std::size_t kMostNamed = 20;
 
 const ServiceJson& targets_of(const ServiceJson& group) { return list_of(group, "targets"); }
 
-/// What needs attention, in the daemon's words, and below it what helps.
+/// Adds a group's problems, each followed by its remedy.
 void add_attention(const ServiceJson& group, StatusView& view) {
   for (const ServiceJson& each : list_of(group, "attention")) {
     const std::string target = text_of(each, "target");
@@ -27,7 +27,7 @@ void add_attention(const ServiceJson& group, StatusView& view) {
   }
 }
 
-/// "any of 3 stores takes writes; 2 must have each, and 2 answer a read".
+/// Describes the quorums of a group that has no primary.
 std::string quorums_of(const ServiceJson& group) {
   const std::uint64_t write = count_of(group, "write_quorum");
   const std::uint64_t read = count_of(group, "read_quorum");
@@ -37,7 +37,7 @@ std::string quorums_of(const ServiceJson& group) {
   return text;
 }
 
-/// What a daemon tells as null nobody knows.
+/// Returns "unknown" if the field is null, otherwise `text`.
 std::string unless_unknown(const ServiceJson& target, const char* name, std::string text) {
   const auto found = target.find(name);
   return found != target.end() && found->is_null() ? "unknown" : std::move(text);
@@ -51,7 +51,7 @@ std::string tasks_of(const ServiceJson& target) {
   return unless_unknown(target, "tasks", shown(count_of(target, "tasks")));
 }
 
-/// When the primary last had to move, and how it comes back; empty where it never had to.
+/// Describes the last failover and how to fail back. Returns "" if there has been no failover.
 std::string failover_text(const ServiceJson& group) {
   const std::string when = text_of(group, "last_failover");
   if (when.empty()) return "";
@@ -88,7 +88,7 @@ std::string group_text(const ServiceJson& group) {
                     text_of(target, "state"), lag_of(target), tasks_of(target),
                     text_of(target, "compared"), text_of(target, "note")});
   }
-  // Stores that all take writes are compared with one another only when somebody asks for it.
+  // Without a primary, comparisons run only on request, so hide the column until there is one.
   const auto was_compared = [](const ServiceJson& each) {
     return each.contains("last_comparison");
   };
@@ -99,7 +99,7 @@ std::string group_text(const ServiceJson& group) {
   return text + table(rows);
 }
 
-/// Of PostgreSQL servers.
+/// Formats a PostgreSQL cluster.
 std::string cluster_text(const ServiceJson& cluster) {
   const std::string leader = text_of(cluster, "leader");
   std::string text = text_of(cluster, "name") + ": PostgreSQL, " +
@@ -107,7 +107,7 @@ std::string cluster_text(const ServiceJson& cluster) {
   std::vector<std::vector<std::string>> rows = {{"SERVER", "ROLE", "HEALTH", "LAG"}};
   for (const ServiceJson& server : list_of(cluster, "servers")) {
     const bool is_primary = text_of(server, "role") == "primary";
-    // What one that is away has been says nothing of what it is.
+    // The last known role of an unreachable server may be outdated.
     const bool is_away = text_of(server, "health") == "unhealthy";
     rows.push_back({text_of(server, "name"), is_away ? "unknown" : text_of(server, "role"),
                     text_of(server, "health"), is_primary ? "" : lag_of(server)});
@@ -123,7 +123,7 @@ std::string groups_text(const ServiceJson& groups) {
   return text;
 }
 
-/// A table with a row for each target of each group.
+/// Builds a table with one row per target of each group.
 template <class Cells>
 std::string rows_of_targets(const ServiceJson& groups, std::vector<std::string> head, Cells cells) {
   std::vector<std::vector<std::string>> rows = {std::move(head)};
@@ -137,7 +137,7 @@ std::string rows_of_targets(const ServiceJson& groups, std::vector<std::string> 
   return table(rows);
 }
 
-/// Which keys the new primary is behind with, and what becomes of them.
+/// Describes how many keys the new primary is missing, and how many other stores can supply.
 std::string lacks_of(const ServiceJson& report, bool dry) {
   const std::uint64_t lacking = count_of(report, "lacking");
   const std::string to = "  " + text_of(report, "to");
@@ -147,7 +147,7 @@ std::string lacks_of(const ServiceJson& report, bool dry) {
          (dry ? " of them could be given by others.\n" : " of them were given by others.\n");
 }
 
-/// Objects at the new primary that its last comparison has found to differ: no feed brings them.
+/// Counts the differences in a target's last comparison, which the change feed will not repair.
 std::uint64_t differing_at(const ServiceJson& group, const std::string& name) {
   for (const ServiceJson& target : targets_of(group)) {
     const auto last = target.find("last_comparison");
@@ -156,7 +156,7 @@ std::uint64_t differing_at(const ServiceJson& group, const std::string& name) {
   return 0;
 }
 
-/// What is lost, or may be, by name.
+/// Lists the writes that may be lost.
 std::string risk_of(const ServiceJson& report, const ServiceJson& group) {
   const ServiceJson& at_risk = list_of(report, "at_risk");
   const std::string to = text_of(report, "to");
@@ -221,7 +221,7 @@ std::string colored(std::string_view status) {
     if (!color.empty()) text += "\x1b[0m";
     text += '\n';
   }
-  text.pop_back();  // what follows the last line's end is no line
+  text.pop_back();  // the loop added one newline too many
   return text;
 }
 

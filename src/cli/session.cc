@@ -12,7 +12,7 @@ namespace godwit::cli {
 
 namespace {
 
-/// Cron jobs and containers often have a home that is not theirs, or none.
+/// Cron jobs and containers often have no writable home directory.
 bool may_write_in(Disk& disk, const std::string& directory) {
   if (!disk.make_directory(directory, Access::owner_only)) return false;
   const auto file = disk.open_unnamed(directory);
@@ -111,7 +111,7 @@ Result<std::unique_ptr<Store>> Session::open(StoreSpec spec, Role role) {
 
 Result<std::unique_ptr<Store>> Session::open_tree(const std::string& text, Role role) {
   GODWIT_TRY(Location location, locate(text, Names::tree));
-  // One flush at the end of a run makes it durable as a whole; a put alone is synced at once.
+  // Sync a tree once, at the end of the run. Single objects are synced immediately.
   if (location.spec.on_disk()) location.spec.options.try_emplace("fsync", "batch");
   return open(std::move(location.spec), role);
 }

@@ -20,46 +20,45 @@
 
 namespace godwit::cli {
 
-/// What every command understands.
+/// Options common to all commands.
 struct GlobalOptions {
   std::string config_file;
   std::string ca_file;
   std::string timeout;
-  std::optional<double> calls_per_second;  ///< to each store
+  std::optional<double> calls_per_second;  ///< rate limit per store
   Format format = Format::text;
   Detail detail = Detail::normal;
-  std::optional<bool> progress;  ///< absent: on a terminal
+  std::optional<bool> progress;  ///< default: only on a terminal
 };
 
 struct Streams {
   std::istream& in;
   std::ostream& out;
   std::ostream& err;
-  std::size_t terminal_width = 0;  ///< of `err`; 0: no terminal
+  std::size_t terminal_width = 0;  ///< width of `err`; 0 if it is not a terminal
   bool out_is_terminal = false;
   std::string working_directory;
 };
 
 enum class Role : std::uint8_t { source, target };
 
-/// One run of the program: its world, connections, stores and output.
+/// The state of one CLI invocation: World, connections, stores and output.
 class Session {
  public:
   Session(const GlobalOptions& options, const Streams& streams);
   Session(Session&&) = delete;
 
   using Command = std::function<Task<int>(Session&)>;
-  /// Runs `command` to its end; prints its error, closes connections. SIGINT cancels it.
+  /// Runs `command`, prints any error, and returns the exit code. SIGINT cancels the command.
   [[nodiscard]] int run(const Command& command);
 
-  /// As `parse_location`. Failure: also for a remote without its ':', unless there is a file or a
-  /// directory of that name.
+  /// Like `parse_location`, but rejects a remote's name without its ':', unless a file or directory
+  /// has that name.
   [[nodiscard]] Result<Location> locate(const std::string& text, Names names);
-  /// As `parse_destination`; a directory that is there takes the object under its name, as `cp`
-  /// does it.
+  /// Like `parse_destination`, but appends `name` to an existing directory, as `cp` does.
   [[nodiscard]] Result<Location> locate_destination(const std::string& text,
                                                     const std::string& name);
-  /// A target directory may not exist yet, a source must.
+  /// Opens a store. A source directory must exist; a target directory need not.
   [[nodiscard]] Result<std::unique_ptr<Store>> open(StoreSpec spec, Role role);
   [[nodiscard]] Result<std::unique_ptr<Store>> open_tree(const std::string& text, Role role);
 
@@ -67,11 +66,11 @@ class Session {
   [[nodiscard]] Output& output() { return output_; }
   [[nodiscard]] World& world() { return world_; }
   [[nodiscard]] http::Client& client() { return *client_; }
-  /// Of all stores of this run together.
+  /// Returns the request counts for all stores together.
   [[nodiscard]] Traffic traffic() const { return {client_->stats().requests, metrics_}; }
   [[nodiscard]] const Config& config() const { return config_; }
   [[nodiscard]] const StoreRegistry& registry() const { return registry_; }
-  /// Empty where the user's home cannot be written: runs do without checkpoints and locks then.
+  /// Returns the directory for checkpoints and locks, or "" (disabling both) if it is not writable.
   [[nodiscard]] std::string default_state_directory();
   [[nodiscard]] bool wants_progress() const;
   [[nodiscard]] const Streams& streams() const { return streams_; }
@@ -95,11 +94,11 @@ class Session {
   int interrupts_ = 0;
 };
 
-/// The exit code that fits an error that ended a command.
+/// Maps an error that ended a command to an exit code.
 [[nodiscard]] int exit_code_of(const Error& error);
 
-/// Before something is removed for good; `what` says so. Failure: invalid_argument unless the
-/// caller has said --yes, or only looks.
+/// Guards a permanent deletion: fails with invalid_argument and the message `what` unless the user
+/// passed --yes or --dry-run.
 [[nodiscard]] Result<void> check_consent(bool yes, bool dry_run, std::string what);
 
 }  // namespace godwit::cli

@@ -36,7 +36,7 @@ struct SetupArguments {
 };
 using SharedSetup = std::shared_ptr<SetupArguments>;
 
-/// The newest PostgreSQL of this machine; else that of Debian 12.
+/// Returns the newest installed PostgreSQL version, defaulting to Debian 12's.
 std::string installed_postgres(Disk& disk) {
   int newest = 0;
   const auto versions = disk.list(kPrograms);
@@ -46,7 +46,7 @@ std::string installed_postgres(Disk& disk) {
   return newest == 0 ? "15" : std::to_string(newest);
 }
 
-/// The same of Patroni, which says `__version__ = '3.0.2'`.
+/// Returns Patroni's major version from a line like `__version__ = '3.0.2'`, defaulting to 3.
 unsigned installed_patroni(Disk& disk) {
   const auto text = read_file_if_there(disk, kPatroniVersion, kLargestFile);
   if (!text || !*text) return 3;
@@ -56,7 +56,7 @@ unsigned installed_patroni(Disk& disk) {
              : static_cast<unsigned>(std::atoi((*text)->c_str() + quote + 1));
 }
 
-/// Only an address of this machine can be bound to.
+/// Returns true if `address` belongs to this machine, tested by binding to it.
 bool is_own(const std::string& address) {
   const addrinfo hints{.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};
   addrinfo* found = nullptr;
@@ -68,7 +68,7 @@ bool is_own(const std::string& address) {
   return is_bound;
 }
 
-/// The passwords that all machines share: made by the first one, copied to the others.
+/// Loads the shared passwords. The first machine generates them; the rest need a copy of its file.
 Result<Passwords> take_passwords(World& world, const Plan& plan, std::size_t machine) {
   const std::string path = patroni::passwords_path(plan.scope);
   GODWIT_TRY(const auto text, read_secret_if_there(world.disk(), path, kLargestFile));
@@ -90,7 +90,7 @@ Result<Passwords> take_passwords(World& world, const Plan& plan, std::size_t mac
   return made;
 }
 
-/// Packages bring files that explain all settings, and make none.
+/// Returns true if `text` has more than comments. The packages' default files have only comments.
 bool has_settings(const std::string& text) {
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) {
@@ -100,7 +100,8 @@ bool has_settings(const std::string& text) {
   return false;
 }
 
-/// Failure: precondition_failed where another file would be lost, or its owner is missing.
+/// Fails with precondition_failed if writing would overwrite settings, or PostgreSQL's user is
+/// missing.
 Result<void> check_file(Disk& disk, const SetupFile& file) {
   GODWIT_TRY(const auto there, read_file_if_there(disk, file.path, kLargestFile));
   if (there && *there != file.text && has_settings(*there)) {
@@ -119,13 +120,13 @@ Result<void> write_file(Disk& disk, const SetupFile& file) {
   const std::string directory = file.path.substr(0, file.path.rfind('/'));
   GODWIT_CHECK(disk.make_directory(directory, Access::shared));
   GODWIT_TRY(const auto written, replace_file(disk, file.path, as_bytes(file.text), access));
-  // Where no package has made a user for the daemon, it runs as root.
+  // If no package has created the daemon's user, the daemon runs as root.
   const passwd* owner = file.owner.empty() ? nullptr : ::getpwnam(file.owner.c_str());
   if (owner == nullptr) return {};
   return written->set_permissions({.mode = 0600, .owner = owner->pw_uid, .group = owner->pw_gid});
 }
 
-/// Adds the cluster to godwit.toml, unless it is there.
+/// Adds the cluster's section to godwit.toml, unless it is already there.
 Result<void> write_section(Disk& disk, const Plan& plan, std::size_t machine) {
   const std::string section = patroni::config_section(plan, machine);
   GODWIT_TRY(const auto there, read_file_if_there(disk, kConfigFile, kLargestFile));
@@ -170,7 +171,7 @@ Result<void> write_all(Session& session, const Plan& plan) {
   return {};
 }
 
-/// The files of this machine, or of the first one; without passwords, for screens are copied.
+/// Prints the files for this machine (or the first one), with placeholders instead of passwords.
 void show_all(Session& session, const Plan& plan) {
   const auto own = std::ranges::find_if(plan.machines, is_own);
   const auto machine =
@@ -196,7 +197,7 @@ void show_all(Session& session, const Plan& plan) {
                      "\n  sudo godwit pg setup ... --write\n");
 }
 
-/// A cluster that is there, held against what this would make.
+/// Compares an existing cluster with the recommended settings.
 Task<int> check_cluster(Session& session, Plan plan) {
   ClusterChoice choice{.name = plan.scope, .scope = plan.scope};
   for (const std::string& machine : plan.machines) {

@@ -13,15 +13,15 @@ namespace godwit::cli {
 bool occupy_standard_descriptors() {
   for (const int descriptor : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (::fcntl(descriptor, F_GETFD) != -1) continue;
-    // The wrong way round: whoever uses it is to hear that it was closed.
+    // Open in the opposite direction, so that using the descriptor still fails.
     const int mode = descriptor == STDIN_FILENO ? O_WRONLY : O_RDONLY;
     if (::open("/dev/null", mode) != descriptor) return false;
   }
   return true;
 }
 
-/// Whether the call that just failed is worth another try. A pipe that others share may have been
-/// made non-blocking by them: then this waits.
+/// Returns true if the failed call should be retried. Waits on EAGAIN, since another process may
+/// have made a shared pipe non-blocking.
 bool DescriptorBuffer::try_again(short events) {
   if (errno == EINTR) return true;
   if (errno != EAGAIN) {

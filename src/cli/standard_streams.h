@@ -10,18 +10,17 @@
 
 namespace godwit::cli {
 
-/// Opens those of the descriptors 0 to 2 that our caller has closed, so that no file of a store
-/// gets their number. What is read from them, or written to them, fails. To be called before
-/// anything is opened. False when that cannot be done.
+/// Reopens any closed descriptor from 0 to 2, so that a store's file cannot get that number. I/O on
+/// the replacement fails. Call before opening any file. Returns false on failure.
 [[nodiscard]] bool occupy_standard_descriptors();
 
-/// Reads from a descriptor, or writes to it, and keeps the reason of a failure, which streams of
-/// the standard library forget. Does not own the descriptor.
+/// A stream buffer over a file descriptor that, unlike the standard streams, records `errno`. Does
+/// not own the descriptor.
 class DescriptorBuffer final : public std::streambuf {
  public:
   explicit DescriptorBuffer(int descriptor) : descriptor_(descriptor) {}
 
-  /// `errno` of the first call that failed; 0: none has.
+  /// Returns the `errno` of the first failed call, or 0.
   [[nodiscard]] int error() const { return error_; }
 
  protected:
@@ -39,8 +38,7 @@ class DescriptorBuffer final : public std::streambuf {
   std::array<char, 8 * kKiB> space_{};
 };
 
-/// Whether all that was asked of a standard stream has been done; `name` is in the error otherwise.
-/// That the reader of our output has left (`| head`) is no failure.
+/// Returns an error mentioning `name` if I/O on the stream has failed. Ignores EPIPE (`| head`).
 [[nodiscard]] Result<void> check_stream(const std::ios& stream, std::string_view name);
 
 }  // namespace godwit::cli

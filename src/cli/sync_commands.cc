@@ -12,7 +12,7 @@ namespace {
 
 using namespace transfer;
 
-/// The options of the commands that move or compare trees, as text; checked in `parse`.
+/// Raw options of the commands that copy or compare trees. The `parse_*` functions validate them.
 struct SyncArguments {
   std::string source;
   std::string target;
@@ -199,7 +199,7 @@ Result<RepairOptions> parse_repair(Session& session, const SyncArguments& a) {
   return options;
 }
 
-/// Runs `task` below a progress line, where one is wanted.
+/// Runs `task`, with a progress line if enabled.
 template <class T>
 Task<T> with_progress(Session& session, Task<T> task) {
   if (!session.wants_progress()) co_return co_await std::move(task);
@@ -225,7 +225,7 @@ Result<OpenPair> open_pair(Session& session, const SyncArguments& a) {
 
 int exit_code_of_sync(const SyncSummary& summary) {
   if (summary.interrupted) return kInterrupted;
-  // Nothing was even listed: the store cannot be reached, or is not there.
+  // Nothing was listed, so the store is unreachable or does not exist.
   if (summary.listing_error && summary.progress.total == 0) return kFatal;
   const bool partial = summary.listing_error || summary.delete_refused ||
                        summary.progress.failed + summary.progress.delete_failed > 0;
@@ -244,7 +244,7 @@ struct FoundObject {
   ObjectInfo info;
 };
 
-/// The object that a location names; nothing where it names a tree, or nothing that is there.
+/// Returns the object at a location, or nullopt if the location is a tree or does not exist.
 Task<std::optional<FoundObject>> find_object(Session& session, const std::string& text) {
   const Result<Location> from = session.locate(text, Names::object);
   if (!from || from->key.ends_with('/')) co_return std::nullopt;
@@ -299,8 +299,8 @@ Task<SyncSummary> copy_object(Session& session, const SyncArguments& a, const Fo
   co_return summary;
 }
 
-/// A prefix is there only with the keys that it holds: one without any was misspelt. A directory
-/// that is not there is reported when it is listed.
+/// Rejects a prefix without keys, which is probably a typo. A missing directory is reported later,
+/// by the listing.
 Task<void> check_tree(Session& session, const std::string& text) {
   GODWIT_CO_TRY(const Location from, session.locate(text, Names::tree));
   if (from.spec.scheme == "file" || from.spec.prefix.empty()) co_return Result<void>();
@@ -314,7 +314,7 @@ Task<void> check_tree(Session& session, const std::string& text) {
                      .with_hint("`godwit ls` shows what is there"));
 }
 
-/// One object, or a tree, of which it never deletes any.
+/// Copies one object or a tree. Never deletes.
 Task<int> run_copy(Session& session, SharedSync a) {
   GODWIT_CO_TRY(const std::optional<FoundObject> object, co_await find_object(session, a->source));
   if (!object) {

@@ -7,13 +7,13 @@
 namespace godwit::cli {
 namespace {
 
-/// Between two looks at a job.
+/// Poll interval for a job's status.
 constexpr Duration kLook = std::chrono::milliseconds(200);
 
 struct UpkeepArguments {
   ServiceOptions service;
   std::string action = "list";
-  std::string which;  ///< a job or a target
+  std::string which;  ///< a job number or a target name
   std::string within;
   std::string prefix;
   std::string level;
@@ -41,7 +41,7 @@ Task<ServiceJson> ended(Session& session, ServiceClient& client, const std::stri
   }
 }
 
-/// Begins a job and waits for its end.
+/// Starts a job and waits for it to finish.
 Task<ServiceJson> do_job(Session& session, ServiceClient& client, const std::string& group,
                          ServiceJson order) {
   const ServiceCall call{
@@ -96,7 +96,7 @@ Task<int> cancel_job(ServiceClient& client, const std::string& job) {
   co_return kDone;
 }
 
-/// The targets that jobs are begun for, one each; an empty name: one job for all.
+/// Returns the targets that each get a job. An empty name means one job for all targets.
 Task<std::vector<std::string>> targets_for(ServiceClient& client, const std::string& group,
                                            const UpkeepArguments& a) {
   std::vector<std::string> names{a.which};
@@ -114,7 +114,7 @@ Task<std::vector<std::string>> targets_for(ServiceClient& client, const std::str
   co_return names;
 }
 
-/// What would be mended is what a verify finds.
+/// Builds the job request. A dry run is a verify, which finds what would be repaired.
 ServiceJson order_of(const UpkeepArguments& a, const std::string& target) {
   ServiceJson order{{"kind", a.dry_run ? "verify" : a.action}};
   if (!target.empty()) order["target"] = target;

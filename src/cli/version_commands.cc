@@ -9,7 +9,7 @@
 namespace godwit::cli {
 namespace {
 
-/// Steps of one call: few, so that a long restore shows how far it is, and Ctrl-C ends it soon.
+/// Restore steps per request. Small, so that progress is visible and Ctrl-C takes effect soon.
 constexpr std::size_t kStepsAtOnce = 100;
 
 struct VersionArguments {
@@ -29,8 +29,7 @@ struct GroupKey {
   std::string key;
 };
 
-/// Of "[GROUP:]KEY". What stands before a colon is part of the key unless the daemon has that
-/// group.
+/// Splits "[GROUP:]KEY". The text before a colon is a group only if the daemon has such a group.
 Task<GroupKey> split_group(ServiceClient& client, const std::string& text) {
   const std::size_t colon = text.find(':');
   GroupKey found{.group = text.substr(0, colon), .key = text};
@@ -76,7 +75,7 @@ Result<void> check_restore(const VersionArguments& a) {
   if (a.key.empty() != a.prefix.has_value()) {
     return refuse("name either a key or a --prefix", "godwit restore --help");
   }
-  // As a variable that is not set leaves it.
+  // An empty prefix usually comes from an unset shell variable.
   if (a.prefix == "") return refuse("the prefix is empty", "all of a group is --prefix GROUP:");
   if (a.prefix && (a.at.empty() || !a.version.empty())) {
     return refuse("a prefix is restored to a time", "--at 2h, or --at 2026-11-21T05:30:00Z");
@@ -107,7 +106,7 @@ void print_step(Session& session, const ServiceJson& step, const RestoreCounts& 
   }
 }
 
-/// Calls until the daemon says that this was all. `counts` has what is done, also on failure.
+/// Requests pages until the restore is complete. `counts` is valid even after a failure.
 Task<void> restore_all(Session& session, ServiceClient& client, ServiceCall call,
                        RestoreCounts& counts) {
   StatusLine line(session);
@@ -115,7 +114,7 @@ Task<void> restore_all(Session& session, ServiceClient& client, ServiceCall call
     line.draw(restore_view(counts) + " ...");
     GODWIT_CO_TRY(const ServiceJson page, co_await client.call(call));
     line.erase();
-    // An age means the same time in each call.
+    // Pin a relative time such as "2h", so that all pages use the same point in time.
     counts.at = page.value("at", "");
     if (!counts.at.empty()) call.body["at"] = counts.at;
     for (const ServiceJson& step : list_of(page, "steps")) {
