@@ -11,8 +11,7 @@ class App;
 
 namespace godwit::cli {
 
-/// Parses and runs a command line, and returns the exit code. `arguments` excludes the program
-/// name.
+/// Runs a command line and returns the exit code. `arguments` excludes the program name.
 [[nodiscard]] int run_app(std::vector<std::string> arguments, const Streams& streams);
 
 /// The subcommand to run. Each `add_*` function below sets `chosen` when its command is parsed.

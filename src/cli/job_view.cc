@@ -21,8 +21,7 @@ std::string result_of(const ServiceJson& store) {
   return result;
 }
 
-/// Returns "50%, 1200 of about 2400", "1200 done" if the total is unknown, or "" before any
-/// progress.
+/// Returns "50%, 1200 of about 2400", "1200 done" (unknown total), or "" (no progress yet).
 std::string progress_of(const ServiceJson& job) {
   if (!job.contains("done")) return "";
   const std::string done = shown(count_of(job, "done"));

@@ -71,8 +71,7 @@ Result<StoreSpec> parse_spec(const std::string& text, const Config& config,
   return parse_store_url(text, working_directory);
 }
 
-/// Returns true if `text` ends in '/'. Checks the original text, since absolute paths drop the
-/// slash.
+/// Returns true if the original text ends in '/', which is lost when a path is made absolute.
 bool names_directory(const std::string& text) {
   const bool is_url = is_store_url(text) && !looks_like_remote(text);
   if (is_url) return without_options(text).ends_with('/');

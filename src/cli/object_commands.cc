@@ -46,7 +46,7 @@ Result<OpenObject> open_object(Session& session, const std::string& text) {
 /// `below` is the prefix that was listed.
 void print_entry(Session& session, ListEntry entry, const std::string& below,
                  const ObjectArguments& a) {
-  // Escape a key that looks like URL options, so that it can be appended to the location.
+  // Mark a key that ends like URL options with '?', so that it can be pasted into a location.
   const bool is_text = session.output().format() == Format::text;
   if (is_text && needs_closing(below + entry.key)) entry.key += '?';
   session.output().entry(entry, a.long_format ? Detail::verbose : Detail::normal);

@@ -137,7 +137,7 @@ std::string rows_of_targets(const ServiceJson& groups, std::vector<std::string> 
   return table(rows);
 }
 
-/// Describes how many keys the new primary is missing, and how many other stores can supply.
+/// Describes how many keys the new primary is missing, and how many of them other stores have.
 std::string lacks_of(const ServiceJson& report, bool dry) {
   const std::uint64_t lacking = count_of(report, "lacking");
   const std::string to = "  " + text_of(report, "to");

@@ -100,8 +100,7 @@ bool has_settings(const std::string& text) {
   return false;
 }
 
-/// Fails with precondition_failed if writing would overwrite settings, or PostgreSQL's user is
-/// missing.
+/// Fails if writing would overwrite existing settings, or if the `postgres` user is missing.
 Result<void> check_file(Disk& disk, const SetupFile& file) {
   GODWIT_TRY(const auto there, read_file_if_there(disk, file.path, kLargestFile));
   if (there && *there != file.text && has_settings(*there)) {

@@ -9,8 +9,7 @@
 namespace godwit::gateway {
 namespace {
 
-/// Prefix of the marker objects. Cannot collide with a bucket, since '_' is illegal in bucket
-/// names.
+/// Prefix of the marker objects. No bucket can have this name, because '_' is illegal.
 constexpr const char* kMarkers = "_buckets/";
 constexpr Duration kSeenFor = std::chrono::seconds(10);
 /// Minimum transfer rate in bytes per second, used to compute deadlines.

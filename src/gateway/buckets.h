@@ -45,8 +45,7 @@ struct Bucket {
 /// Use only on the groups' executor.
 class Buckets {
  public:
-  /// `config` must outlive this object. `groups` are the open groups. `stop` cancels all
-  /// operations.
+  /// `config` must outlive this object. `groups` must be open. `stop` cancels all operations.
   Buckets(const Config& config, Groups groups, const CancelToken& stop);
 
   /// Resolves a bucket. Errors: NoSuchBucket; 503 if the bucket's group is not open.
@@ -64,8 +63,7 @@ class Buckets {
 
   const Config& config_;
   Groups groups_;
-  /// when each client-created bucket's marker was last seen
-  std::map<std::string, MonoTime> seen_;
+  std::map<std::string, MonoTime> seen_;  ///< when each bucket marker was last seen
 };
 
 }  // namespace godwit::gateway

@@ -16,8 +16,7 @@ namespace godwit::gateway {
 /// destroying the gateway.
 class Gateway {
  public:
-  /// `groups` are the open groups that `config` uses. The groups and `log` must outlive the
-  /// gateway.
+  /// `groups` are the open groups that `config` uses. They and `log` must outlive the gateway.
   Gateway(World& world, Config config, Groups groups, LogSink& log);
   Gateway(Gateway&&) = delete;
 

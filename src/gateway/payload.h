@@ -18,8 +18,7 @@ namespace godwit::gateway {
 /// that the client sent. Same threading rules as `http::Exchange`.
 class Payload final : public Body {
  public:
-  /// Checks the headers that describe the body, without reading it. Fails if they are invalid or
-  /// unsupported.
+  /// Validates the headers that describe the body. Does not read the body yet.
   [[nodiscard]] static OrRefused<std::unique_ptr<Payload>> open(http::Exchange& exchange,
                                                                 const Request& request,
                                                                 const Signed& by);

@@ -23,9 +23,8 @@ class Room {
 
   explicit Room(World& world) : world_(world) {}
 
-  /// Admits a PUT body. Reserves memory if the body is small enough and memory is available,
-  /// because a buffered body can be retried on another store. Otherwise reserves a stream. Errors:
-  /// SlowDown.
+  /// Admits a PUT body. Prefers to reserve memory for a small body, because a buffered body can be
+  /// retried on another store. Otherwise reserves a stream. Errors: SlowDown.
   [[nodiscard]] Step<Share> for_put(transfer::Incoming& body) {
     const Bytes size = body.size.value_or(transfer::kHeldBody);
     if (size <= kSmall) co_return Share();

@@ -56,8 +56,7 @@ inline constexpr S3Code kChunkSignatureMismatch{400, "SignatureDoesNotMatch"};
 /// An error to return to an S3 client.
 struct S3Error {
   S3Error(S3Code what, std::string why) : code(what), message(std::move(why)) {}
-  /// Default mapping from a group error. Errors that the request did not cause become retryable 5xx
-  /// responses.
+  /// Default mapping from a group error. Errors not caused by the request become retryable 5xx.
   S3Error(const Error& error);  // NOLINT(google-explicit-constructor): GODWIT_TRY converts
 
   S3Code code;

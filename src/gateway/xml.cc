@@ -126,8 +126,7 @@ OrRefused<Deletions> parse_deletions(std::string_view xml) {
 OrRefused<std::vector<PartInfo>> parse_completion(std::string_view xml) {
   std::vector<PartInfo> parts;
   PartInfo part;
-  // Ignore checksums: each was verified when its part was uploaded, and the ETag identifies the
-  // data.
+  // Ignore checksums: each part was verified on upload, and its ETag identifies the data.
   const auto take = [&](const Element& element) -> OrRefused<void> {
     if (element.name == "ETag") part.etag = s3::unquote(element.text);
     if (element.name == "PartNumber") {

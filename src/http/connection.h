@@ -67,8 +67,7 @@ class Lease {
   void extend(MonoTime deadline);
   /// Marks the connection as reusable.
   void keep() { keep_ = true; }
-  /// Converts a socket error to an `Error`. If the connection was aborted, reports the abort
-  /// reason.
+  /// Converts a socket error to an `Error`, or returns the reason for an earlier abort.
   [[nodiscard]] Error explain(std::string_view doing, const boost::system::error_code& error) const;
   [[nodiscard]] ClientStats& stats() const;
   [[nodiscard]] const ClientOptions& options() const;
@@ -169,8 +168,7 @@ class Pool : public std::enable_shared_from_this<Pool> {
   World& world_;
   ClientOptions options_;
   ClientStats stats_;
-  // keyed by the request's options; must outlive the connections
-  std::map<TlsOptions, TlsContext> tls_;
+  std::map<TlsOptions, TlsContext> tls_;  // by request options; must outlive the connections
   std::map<Endpoint, std::vector<std::unique_ptr<Host>>> hosts_;
   std::vector<Connection*> in_use_;
   std::size_t waiting_ = 0;

@@ -27,8 +27,7 @@ struct ServerOptions {
   Duration head_timeout = std::chrono::seconds(10);  ///< Time allowed for receiving a request head.
   /// Maximum idle time between requests. The wait for the first request uses `head_timeout`.
   Duration keep_alive = std::chrono::seconds(75);
-  /// Maximum time without progress on a request body or a response.
-  Duration idle_timeout = std::chrono::seconds(30);
+  Duration idle_timeout = std::chrono::seconds(30);  ///< maximum stall of a body or a response
   std::string certificate_file;  ///< PEM chain; empty disables TLS
   std::string key_file;  ///< PEM; defaults to `certificate_file`
   /// Builds the server's own error responses (400, 408, 431, 500, 501, 503). Null means plain text.
@@ -70,8 +69,7 @@ class Exchange {
   [[nodiscard]] virtual bool answered() const = 0;
   /// Cancelled when the server stops. Handlers of endless streams should then finish.
   [[nodiscard]] virtual const CancelToken& stopping() const = 0;
-  /// Cancelled if the client disconnects or the `answer_by` deadline passes before the response has
-  /// started.
+  /// Cancelled if, before the response starts, the client disconnects or `answer_by` expires.
   [[nodiscard]] virtual const CancelToken& unwanted() const = 0;
   virtual void answer_by(MonoTime deadline) = 0;
   /// Abandons the request body. Pending and later calls to `read` fail with `cancelled`.

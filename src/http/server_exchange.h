@@ -25,8 +25,7 @@ struct Wire {
   /// connection, and the client could lose the response.
   [[nodiscard]] asio::awaitable<void> drain();
   /// Interrupts I/O that has timed out, and cancels `unwanted` if the client has disconnected or
-  /// `answer_due` has passed. The server calls this periodically instead of using per-operation
-  /// timers.
+  /// `answer_due` has passed. Called periodically, to avoid a timer per operation.
   void look(MonoTime now);
 
   [[nodiscard]] ByteSpan unread() const {

@@ -53,8 +53,7 @@ class ChunkSigner {
   [[nodiscard]] std::string sign(ByteSpan chunk);
   /// Like `sign`, but takes the chunk's SHA-256.
   [[nodiscard]] std::string sign_digest(ByteSpan digest);
-  /// Signs the trailer: one "name:value" line per header, each ending in LF. Call after the last
-  /// chunk.
+  /// Signs the trailer ("name:value" lines, each ending in LF). Call after the final empty chunk.
   [[nodiscard]] std::string sign_trailer(std::string_view trailer);
 
  private:

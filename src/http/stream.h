@@ -46,8 +46,7 @@ class Stream {
   /// Returns true if the peer has neither closed this idle connection nor sent unexpected data.
   /// Costs one system call.
   [[nodiscard]] virtual bool quiet() = 0;
-  /// Returns true if the peer has closed its side, even if unread data remains. Costs one system
-  /// call.
+  /// Returns true if the peer has closed its side, even with data unread. Costs one system call.
   [[nodiscard]] virtual bool has_left() = 0;
   /// Fails pending operations. The stream stays open.
   virtual void interrupt() = 0;

@@ -20,8 +20,7 @@ struct Drill {
 /// Returns Patroni's dynamic configuration, or an empty object if there is none.
 [[nodiscard]] nlohmann::json settings_of(const State& state);
 
-// Drills are stored in the dynamic configuration, where all nodes can read them. Patroni ignores
-// unknown keys.
+// Drills are stored in Patroni's dynamic configuration, which all nodes can read.
 
 /// Returns the recorded drills, oldest first.
 [[nodiscard]] std::vector<Drill> drills_of(const nlohmann::json& settings);

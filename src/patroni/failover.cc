@@ -29,10 +29,9 @@ constexpr Duration kBetweenChecks = 30s;
 /// (one minute by default) would close it.
 constexpr Duration kHeldFor = 10s;
 
-/// Returns true if Patroni reports that PostgreSQL has crashed ("unknown" means that the cause is
-/// unknown) or, with synchronous replication, has been stopped. After a clean stop Patroni keeps
-/// the leader key until a standby has the last commits; with synchronous replication one already
-/// does.
+/// Returns true if Patroni reports that PostgreSQL has crashed ("unknown": cause not determined)
+/// or, with synchronous replication, was stopped. After a clean stop Patroni keeps the leader key
+/// until a standby has the last commits; a synchronous standby already has them.
 bool says_ended(const MemberReport& report, Synchronous synchronous) {
   constexpr std::array<std::string_view, 3> kDied{"crashed", "unknown", "start failed"};
   constexpr std::array<std::string_view, 2> kWasStopped{"stopping", "stopped"};
@@ -171,8 +170,7 @@ asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leade
   const MonoTime replaced = world_.mono_now() + kHeldFor;
   co_await machines_.wait_for_end(held.with_timeout(kHeldFor), std::move(postgres.line));
   const bool has_fallen_silent = silence.token().cancelled();
-  // Trust an early close only if the previous connection lasted: `authentication_timeout` may be
-  // short.
+  // Trust an early close only if the last connection survived `authentication_timeout`.
   const bool has_lasted = world_.mono_now() >= replaced;
   if (!has_lasted && !has_fallen_silent && lasting_ == leader.session) watch_.doubt_leader();
   lasting_ = has_lasted ? leader.session : 0;

@@ -99,8 +99,7 @@ class Failover {
   MonoTime next_check_{};  ///< time of the next permission check
   std::int64_t fenced_ = 0;  ///< lease for which the fence command last ran
   std::int64_t guarded_ = 0;  ///< lease of the leader being monitored
-  /// lease of the leader, if the last idle connection lasted `kHeldFor`
-  std::int64_t lasting_ = 0;
+  std::int64_t lasting_ = 0;  ///< leader's lease, if the last idle connection lasted `kHeldFor`
   CancelSource over_;  ///< cancelled when the leader changes
   CancelSource stop_;
   Context context_ = Context(world_).with_cancel(stop_.token()).with_request_id("patroni");

@@ -37,8 +37,7 @@ struct Parts {
   std::unique_ptr<etcd::Client> etcd;  ///< null if Patroni does not use etcd
   std::unique_ptr<Machines> machines;
   std::unique_ptr<postgres::Cluster> servers;
-  /// maps Patroni's "HOST:PORT" to the name in `servers`
-  std::map<std::string, std::string> names;
+  std::map<std::string, std::string> names;  ///< Patroni's "HOST:PORT" to the name in `servers`
 };
 
 std::string name_of(const std::string& host, std::uint16_t port) {

@@ -7,8 +7,7 @@
 
 #include "world/world.h"
 
-// Generates the files that new machines need to run Debian's etcd, Patroni and PostgreSQL packages.
-// Does no I/O.
+// Generates config files for Debian's etcd, Patroni and PostgreSQL packages. Does no I/O.
 namespace godwit::patroni {
 
 /// The description of a cluster to create.

@@ -11,8 +11,7 @@ namespace godwit::postgres {
 
 struct DrillOptions {
   std::vector<std::string> servers;  ///< like `ClusterOptions::servers`; needs a superuser
-  /// Maximum wait for a successful commit after the crash.
-  Duration patience = std::chrono::minutes(2);
+  Duration patience = std::chrono::minutes(2);  ///< timeout for a commit after the crash
 };
 
 /// The effect of a failover on clients.

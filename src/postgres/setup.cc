@@ -217,8 +217,7 @@ Result<std::vector<std::string>> advice_for(const NewReplica& replica, Connectio
   return advice;
 }
 
-/// Creates the config files that the copy lacks when, as on Debian, they are outside the data
-/// directory.
+/// Creates config files missing from the copy. Debian keeps them outside the data directory.
 Result<void> complete_settings(const NewReplica& replica, Connection& primary) {
   std::error_code error;
   const std::string own = replica.directory + "/postgresql.conf";

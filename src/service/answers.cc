@@ -26,8 +26,7 @@ Schema of(const Shape& shape) {
 Schema of(const auto&... empty) { return of(shape_of(empty...)); }
 
 // Hand-written schemas are only for responses without a `Shape`: small ones built by their
-// handlers, the series of history.cc, and the servers of postgres/json.cc (a lower layer than
-// api/json.h).
+// handlers, the series of history.cc, and the servers of postgres/json.cc (a lower layer).
 std::vector<Schema> system_schemas() {
   return {
       {"Error",

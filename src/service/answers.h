@@ -22,8 +22,7 @@ struct Schema {
 };
 
 /// Returns the schemas of all responses, for the OpenAPI document. Most are derived from the
-/// `Shape` that builds the response (api/json.h). ServiceTest validates every response against
-/// them.
+/// response's `Shape` (api/json.h). ServiceTest validates every response against them.
 [[nodiscard]] const std::vector<Schema>& schemas();
 
 /// Converts a `Property::type` to JSON Schema.

@@ -95,8 +95,7 @@ Task<Reply> group_events(Call& call) {
   co_return reply;
 }
 
-/// Parses the options common to failover, switchover and failback. An empty `to` picks the best
-/// target.
+/// Parses the options of a failover, switchover or failback. An empty `to` picks the best target.
 Result<MoveOptions> move_options(const Call& call, MoveKind kind) {
   MoveOptions options{
       .kind = kind, .to = field(call, "to"), .dry_run = true, .request_id = call.id};

@@ -220,8 +220,7 @@ std::string path_of_store(const toml::node& node, const std::string& group,
   return "groups." + group + "." + list + (name.empty() ? "" : "." + name);
 }
 
-/// Moves a target's `compression` to its store, so that every user of the store can decode the
-/// data.
+/// Applies a target's `compression` to its store, so that all users of the store can decode it.
 Result<void> Reader::compress(StoreSpec& store, const TargetDraft& draft,
                               const toml::node& node) const {
   if (draft.compression.empty()) return {};

@@ -56,8 +56,7 @@ BOOST_DESCRIBE_ENUM(LogFormat, text, json)
 struct LogConfig {
   LogLevel level = LogLevel::info;
   LogFormat format = LogFormat::text;
-  /// threshold for slow-request warnings; 0 disables them
-  Duration slow = std::chrono::seconds(10);
+  Duration slow = std::chrono::seconds(10);  ///< slower requests log a warning; 0 disables this
 };
 
 /// How a group detects external changes to the stores that accept writes.
@@ -94,8 +93,7 @@ struct Config {
 /// Pairs of "SECTION.KEY" and value, for keys in [node], [api] or [log].
 using Overrides = std::vector<std::pair<std::string, std::string>>;
 
-/// Fails with invalid_argument if the API listens on a non-loopback address without an operate
-/// token.
+/// Fails with invalid_argument if the API has a non-loopback address but no operate token.
 [[nodiscard]] Result<void> check_reach(const ApiConfig& api);
 
 /// Returns the configured keys that have no effect because `group` has no primary.
@@ -118,8 +116,7 @@ struct SectionInfo {
 /// Returns the environment variable for a key of [node], [api] or [log]: "GODWIT_API_LISTEN".
 [[nodiscard]] std::string variable_of(const std::string& section, const std::string& key);
 
-/// Returns the default search path for godwit.toml. "~" is the home directory and "." the working
-/// directory.
+/// Returns the search path for godwit.toml. "~" is the home and "." the working directory.
 [[nodiscard]] const std::vector<std::string>& config_places();
 
 /// Loads `named` if given, else $GODWIT_CONFIG, else the first existing file in config_places().

@@ -39,8 +39,7 @@ class Jobs {
  public:
   static constexpr std::size_t kMostRunning = 8;
   static constexpr std::size_t kMostKept = 100;  ///< finished jobs to retain
-  /// retained per job; the rest are only counted
-  static constexpr std::size_t kMostFindings = 1000;
+  static constexpr std::size_t kMostFindings = 1000;  ///< kept per job; the rest are only counted
 
   explicit Jobs(World& world) : world_(world) {}
   Jobs(Jobs&&) = delete;

@@ -26,8 +26,7 @@ class RateLimit {
 
   /// Changes the rate for subsequent calls.
   void configure(Rate rate) { rate_ = rate; }
-  /// Takes a token. Returns nullopt if the call is allowed, otherwise the time until the next
-  /// token.
+  /// Takes a token. Returns nullopt on success, otherwise the time until the next token.
   [[nodiscard]] std::optional<Duration> take(const std::string& caller, MonoTime now);
   [[nodiscard]] std::size_t callers() const { return buckets_.size(); }
 

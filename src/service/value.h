@@ -48,7 +48,7 @@ template <class E>
 /// Parses a possibly fractional number of `unit`s.
 [[nodiscard]] Result<void> read_units(const Value& value, Duration unit, Duration& into);
 
-/// Where a secret is stored.
+/// The location of a secret.
 enum class SecretIn : std::uint8_t { value, variable, file };
 /// Resolves a secret given inline, by variable name or by file name. A relative file name is
 /// resolved against systemd's $CREDENTIALS_DIRECTORY.
