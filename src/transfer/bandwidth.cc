@@ -11,9 +11,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// How often a sleeping stream looks whether the timetable has moved on.
+/// How often a waiting stream checks whether the timetable has lifted the limit.
 constexpr Duration kLongestNap = 1s;
-/// What may be sent ahead after a quiet time.
+/// Maximum credit that accumulates while idle.
 constexpr Duration kBurst = 100ms;
 
 std::unexpected<Error> bad_timetable(std::string_view text) {

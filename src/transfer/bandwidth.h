@@ -10,14 +10,14 @@
 
 namespace godwit::transfer {
 
-/// Bytes per second by time of day (UTC). Empty: no limit.
+/// A bandwidth limit in bytes per second, by time of day (UTC). An empty timetable is unlimited.
 ///
-/// Text forms: "10MiB" (always), "off", and a timetable "08:00,1MiB 18:30,10MiB 23:00,off".
+/// Text forms: "10MiB" (all day), "off", or a schedule such as "08:00,1MiB 18:30,10MiB 23:00,off".
 class BandwidthTimetable {
  public:
-  /// Failure: invalid_argument, with the accepted forms.
+  /// Parses one of the text forms. Errors: invalid_argument.
   [[nodiscard]] static Result<BandwidthTimetable> parse(std::string_view text);
-  /// The limit in force; nullopt: none.
+  /// Returns the limit at time `now`, or nullopt if unlimited.
   [[nodiscard]] std::optional<Bytes> at(WallTime now) const;
   [[nodiscard]] bool unlimited() const { return entries_.empty(); }
 
@@ -26,22 +26,22 @@ class BandwidthTimetable {
     Duration from{};  // since midnight
     std::optional<Bytes> limit;
   };
-  std::vector<Entry> entries_;  // sorted; the last one reaches over midnight
+  std::vector<Entry> entries_;  // sorted; the last entry continues past midnight
 };
 
-/// One token bucket for all streams of a run. A second's worth may burst.
-/// Concurrency: engine executor.
+/// A token bucket shared by all streams of a run. Allows bursts of 100 ms at the current rate.
+/// Use only on the engine executor.
 class BandwidthLimiter {
  public:
   BandwidthLimiter(World& world, BandwidthTimetable timetable);
   [[nodiscard]] bool unlimited() const { return timetable_.unlimited(); }
-  /// Returns when `bytes` more may move. Waiters are served in order.
+  /// Waits until `bytes` more bytes may be transferred. Waiters are served in FIFO order.
   [[nodiscard]] Task<void> take(const Context& context, Bytes bytes);
 
  private:
   World& world_;
   BandwidthTimetable timetable_;
-  MonoTime free_at_{};  // when all that was granted has been paid for
+  MonoTime free_at_{};  // when the bytes granted so far are paid off
 };
 
 }  // namespace godwit::transfer

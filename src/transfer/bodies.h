@@ -12,7 +12,7 @@
 
 namespace godwit::transfer {
 
-/// Counts what passes and holds it to the bandwidth limit.
+/// Wraps a body to count its bytes and apply the bandwidth limit.
 class MeteredBody final : public Body {
  public:
   MeteredBody(Body& inner, const Context& context, BandwidthLimiter& limiter, Bytes& counter)
@@ -26,15 +26,15 @@ class MeteredBody final : public Body {
   Bytes& counter_;
 };
 
-/// Takes the content token of what passes, and refuses to end when it is not the expected one,
-/// so that a store that commits at the end of the body never commits other bytes.
+/// Wraps a body to compute its content ETag. Fails at the end if the ETag is not the expected ETag,
+/// so that a store that commits at the end of the body never commits corrupt data.
 class HashingBody final : public Body {
  public:
-  /// `part_size`: the token is that of parts cut there; nullopt: of one body.
-  /// `expected`: empty to hash only.
+  /// Computes a multipart ETag for `part_size`, or a plain MD5 if `part_size` is nullopt. An empty
+  /// `expected` skips the check.
   HashingBody(Body& inner, std::optional<Bytes> part_size, std::string expected);
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
-  /// The token; valid once `read` has returned 0.
+  /// Returns the ETag. Valid once `read` has returned 0.
   [[nodiscard]] const std::string& etag() const { return etag_; }
 
  private:
@@ -50,7 +50,7 @@ class HashingBody final : public Body {
   std::string etag_;
 };
 
-/// Reads all of `body` and keeps none of it. `bytes_read` grows by what came.
+/// Reads and discards all of `body`, adding its length to `bytes_read`.
 [[nodiscard]] Task<void> read_through(Body& body, Bytes& bytes_read);
 
 }  // namespace godwit::transfer

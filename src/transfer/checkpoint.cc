@@ -10,8 +10,8 @@ namespace godwit::transfer {
 namespace {
 
 constexpr int kFormat = 3;
-/// 10,000 parts of 40 bytes, the head, and notes: those of a coded store have up to 8 bytes for
-/// each MiB of the object.
+/// Maximum file size: the JSON line, 10,000 part lines of 40 bytes, and the notes. A compressed or
+/// encrypted store needs up to 8 bytes of notes per MiB of the object.
 constexpr Bytes kLargest = 64 * kMiB;
 constexpr std::string_view kNote = "+ ";
 

@@ -14,45 +14,45 @@
 
 namespace godwit::transfer {
 
-/// A name for files about one pair of objects, or of places.
+/// Returns a hash of a source and a target (objects or stores), for use in file names.
 [[nodiscard]] std::string pair_name(const std::string& source, const std::string& target);
 
-/// What must be known to go on with a multipart copy that was cut off.
+/// The state needed to resume an interrupted multipart copy.
 struct UploadState {
-  std::string source_etag;  ///< the version that the parts are of
+  std::string source_etag;  ///< the source version being copied
   Bytes size = 0;
   Bytes part_size = 0;
-  std::string metadata;  ///< `fingerprint` of what the upload was begun with
+  std::string metadata;  ///< `fingerprint` of the metadata that the upload was created with
   std::string upload_id;
   std::vector<std::string> notes;  ///< PartInfo::notes of all parts
-  /// MD5 of parts that were hashed on the way and are proven, by number.
+  /// MD5s of the parts that were hashed and verified during the transfer, by part number.
   std::map<std::uint32_t, std::string> part_md5s;
 };
 
-/// Equal for equal metadata. An upload keeps those of its beginning.
+/// Returns a hash of `metadata`, to detect changes: an upload keeps the metadata it was created
+/// with.
 [[nodiscard]] std::string fingerprint(const Metadata& metadata);
 
-/// The durable note of one multipart copy under way, one small file per (source, target) pair of
-/// objects. The parts themselves are at the target, which is asked what has arrived.
+/// Persists the state of one multipart copy, in a small file per source and target object. The list
+/// of uploaded parts comes from the target.
 ///
-/// Format: a line of JSON, then a line "NUMBER MD5" per hashed part, and "+ NOTE" per note of the
-/// target. A torn last line is dropped: that part is sent again. Concurrency: engine executor; one
-/// Checkpoint per copy.
+/// Format: a line of JSON, then "NUMBER MD5" for each hashed part and "+ NOTE" for each of the
+/// target's resume notes. A torn last line is ignored, and its part is sent again.
+/// Use only on the engine executor, with one Checkpoint per copy.
 class Checkpoint {
  public:
-  /// An empty directory: nothing is kept, `load` finds nothing.
+  /// An empty `directory` disables checkpoints.
   Checkpoint(World& world, const std::string& directory, const std::string& source,
              const std::string& target);
 
-  /// What an earlier run left, if it can be read; a damaged file counts as none.
+  /// Returns the state left by an earlier run, or nullopt if the file is missing or damaged.
   [[nodiscard]] asio::awaitable<std::optional<UploadState>> load();
-  /// Replaces the file. Durable when it returns.
+  /// Durably replaces the file with `state`.
   [[nodiscard]] Task<void> begin(const UploadState& state);
-  /// Adds a hashed part. Not synced: what a crash loses is sent again.
+  /// Appends a hashed part without syncing. If a crash loses the line, the part is sent again.
   [[nodiscard]] Task<void> add_part(std::uint32_t number, const std::string& md5);
-  /// Adds what the target tells with a part; as `add_part`.
+  /// Appends a part's resume notes (PartInfo::notes) without syncing.
   [[nodiscard]] Task<void> add_notes(const std::vector<std::string>& notes);
-  /// Forgets it.
   [[nodiscard]] Task<void> remove();
 
  private:

@@ -8,15 +8,15 @@
 namespace godwit::transfer {
 namespace {
 
-/// Finer differences mean nothing.
+/// Smaller time differences are ignored.
 constexpr Duration kTimePrecision = std::chrono::milliseconds(1);
-/// Clocks of machines that keep time agree to this.
+/// Assumed maximum skew between synchronized clocks.
 constexpr Duration kClocksDiffer = std::chrono::seconds(2);
-/// What FAT and exFAT leave of a time: full seconds, two of them, or hundredths of one.
+/// FAT and exFAT round times to 2 s, 1 s or 10 ms.
 constexpr Duration kCoarsest = std::chrono::seconds(2);
 constexpr Duration kFinest = std::chrono::milliseconds(10);
 
-/// Whether a disk may have made the time of the target of that of the source.
+/// Returns true if `target` could be `source` rounded down by a file system.
 bool may_be_rounded(WallTime source, WallTime target) {
   return target < source && source - target < kCoarsest &&
          target.time_since_epoch() % kFinest == Duration::zero();
@@ -31,8 +31,8 @@ Verdict compare_tokens(std::string_view source, std::string_view target, Bytes s
   if (source == target) return Verdict::same;
   if (a->parts != b->parts) return Verdict::unproven;
   if (a->parts <= 1) return Verdict::different;
-  // As many parts, another digest: other bytes, unless the parts were cut elsewhere. They were
-  // not where only one usual part size gives that count.
+  // With the same part count, different digests prove different content only if the part sizes are
+  // equal. Assume that they are if only one plausible part size yields this count.
   return guess_part_sizes(size, a->parts).size() == 1 ? Verdict::different : Verdict::unproven;
 }
 
@@ -64,7 +64,7 @@ Decision Comparison::by_time(const ListEntry& source, const ListEntry& target) c
         source.changed != WallTime{} && source.changed + kClocksDiffer < target.modified;
     return untouched ? Decision::leave : Decision::ask_time;
   }
-  // A file that was made of an object without a time of its own has the one at which that was put.
+  // A file downloaded from an object without mtime metadata has the object's upload time.
   if (target_keeps_times_) {
     return source.modified == target.modified ? Decision::leave : Decision::ask_time;
   }

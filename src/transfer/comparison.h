@@ -10,7 +10,7 @@ namespace godwit::transfer {
 
 enum class Verdict : std::uint8_t { same, different, unproven };
 
-/// What a sync does about a key that both sides have.
+/// The action for a key that exists on both sides.
 enum class Decision : std::uint8_t {
   leave,
   copy,
@@ -19,23 +19,21 @@ enum class Decision : std::uint8_t {
   ask_permissions,  ///< copy unless `same_permissions`
 };
 
-/// What two rows of listings prove about one key. Pure and quick: it runs once per key.
+/// Compares the listing entries of a key in two stores. Does no I/O, because it runs for every key.
 class Comparison {
  public:
   Comparison(const Capabilities& source, const Capabilities& target);
 
-  /// Sizes, then content tokens where both stores' tokens tell the content.
-  /// `unproven`: the same size, and the tokens do not compare (other part sizes, or none, or one
-  /// is doubtful).
+  /// Compares sizes, then ETags if both stores have content ETags. Returns `unproven` if the sizes
+  /// match but the ETags are missing, doubtful or based on different part sizes.
   [[nodiscard]] Verdict content(const ListEntry& source, const ListEntry& target) const;
-  /// What `mode` makes of it. A target in doubt is copied again under each. `unproven` pairs are
-  /// decided by time:
-  /// - two directories must agree on it, or their contents, where a disk may have rounded it; where
-  ///   the source was touched later than the target, it may have become private;
-  /// - of two buckets the target must not be older: each tells when it was put;
-  /// - a file and an object of a bucket agree when the file was not touched since the object was
-  ///   put, by the clock of its file system, or when the object was put with the file's time, for
-  ///   which it must be asked.
+  /// Decides whether to copy under `mode`. A doubtful target is copied in every mode. Under
+  /// Compare::automatic, `unproven` pairs are decided by time:
+  /// - Two directories: the mtimes must match. If the target's file system may have rounded the
+  ///   mtime, compare contents. If the source has the later ctime, compare permissions.
+  /// - Two buckets: the target's upload time must not be older than the source's.
+  /// - A file and a bucket: they match if the file's ctime precedes the upload, or if the object's
+  ///   metadata has the file's mtime (which needs a HEAD).
   [[nodiscard]] Decision decide(const ListEntry& source, const ListEntry& target,
                                 Compare mode) const;
 
@@ -47,10 +45,10 @@ class Comparison {
   bool target_keeps_times_;
 };
 
-/// Whether two times are one. File systems and protocols keep them to different fractions.
+/// Returns true if two times are within 1 ms. File systems and protocols differ in precision.
 [[nodiscard]] bool is_one_time(WallTime a, WallTime b);
 
-/// What two content tokens prove about bodies of one size.
+/// Compares the content ETags of two objects that both have `size` bytes.
 [[nodiscard]] Verdict compare_tokens(std::string_view source, std::string_view target, Bytes size);
 
 }  // namespace godwit::transfer

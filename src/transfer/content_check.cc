@@ -20,7 +20,7 @@ namespace {
 
 constexpr std::size_t kCompareBuffer = 128 * kKiB;
 
-/// The token that the bytes would have in a store that tells MD5s, cut as `like` was.
+/// Reads an object and computes its S3-style ETag for `part_size` (nullopt for a single PUT).
 Task<std::string> hash_like(const Context& context, Store& store, const std::string& key,
                             std::optional<Bytes> part_size, Bytes& bytes_read) {
   const GetOptions options;
@@ -62,7 +62,7 @@ Task<bool> same_bytes(const Context& context, const StorePair& stores, const std
   co_return *ours == *theirs;
 }
 
-/// How the content token of an object was made, where it can be made again.
+/// An object's content ETag, and the part size needed to recompute it.
 struct Recipe {
   std::string etag;
   std::optional<Bytes> part_size;
@@ -76,7 +76,7 @@ std::optional<Recipe> recipe_of(const Store& store, const std::string& etag, Byt
   if (part_size == Bytes{0}) return std::nullopt;
   if (part_size) return Recipe{etag, part_size};
   const std::vector<Bytes> sizes = guess_part_sizes(size, token->parts);
-  // With several guesses a mismatch would prove nothing.
+  // With several candidate part sizes, a mismatch would prove nothing.
   if (sizes.size() != 1) return std::nullopt;
   return Recipe{etag, sizes.front()};
 }
@@ -115,7 +115,7 @@ asio::awaitable<void> head_into(const Context& context, Store& store, const std:
 bool same_metadata(const Capabilities& source, const Capabilities& target, const Metadata& a,
                    const Metadata& b) {
   if (!source.user_metadata || !target.user_metadata) return true;
-  // A store that was told no type names its own default.
+  // Ignore a missing content type, because the other store may have filled in a default.
   const bool types_differ =
       !a.content_type.empty() && !b.content_type.empty() && a.content_type != b.content_type;
   if (types_differ) return false;
@@ -128,7 +128,7 @@ bool same_metadata(const Capabilities& source, const Capabilities& target, const
     for (const char* name : kMetadataOfBytes) kept.erase(name);
     return kept;
   };
-  // A plain file says nothing of what its uploader has told the bucket.
+  // A plain file has no metadata to compare with the metadata that an uploader has set.
   static const Metadata kNone;
   const bool is_plain_file = source.keeps_modified && fields(a) == fields(kNone) && user(a).empty();
   return is_plain_file || (fields(a) == fields(b) && user(a) == user(b));
@@ -173,7 +173,7 @@ Task<bool> same_permissions(const Context& context, const StorePair& stores,
                             const std::string& key) {
   const Result<ObjectInfo> ours = co_await stores.source.head(context, key);
   const Result<ObjectInfo> theirs = co_await stores.target.head(context, key);
-  // The copy will say what is wrong.
+  // Report a difference. The copy will then fail with the actual error.
   if (!ours || !theirs) co_return false;
   if (!ours->permissions || !theirs->permissions) co_return true;
   co_return replacing(*theirs->permissions, *ours->permissions) == *theirs->permissions;

@@ -12,7 +12,7 @@ namespace {
 
 using Row = std::pair<std::string_view, std::string_view>;
 
-/// As IANA has registered them. In the order of extensions.
+/// Media types as registered with IANA, sorted by extension.
 constexpr std::array kTypes = std::to_array<Row>({
     {"7z", "application/x-7z-compressed"},
     {"aac", "audio/aac"},
@@ -95,7 +95,7 @@ constexpr std::array kTypes = std::to_array<Row>({
 });
 static_assert(std::ranges::is_sorted(kTypes, {}, &Row::first));
 
-/// What services call an object whose writer has said nothing.
+/// Returns true for the default types that services assign when the writer gives none.
 bool says_nothing(std::string_view type) {
   return type == "binary/octet-stream" || type == "application/octet-stream";
 }
@@ -127,7 +127,7 @@ asio::awaitable<void> ContentTypes::keep(const Context& context, const std::stri
                                          const std::string& target_key) {
   if (!are_lacking_) co_return;
   const Result<ObjectInfo> there = co_await target_.head(context, target_key);
-  // Who may write but not read gets the type of the extension.
+  // Without read permission on the target, fall back to the extension.
   if (!there) co_return;
   const std::string& type = there->metadata.content_type;
   if (!type.empty() && !says_nothing(type)) kept_[key] = type;

@@ -8,31 +8,30 @@
 
 namespace godwit::transfer {
 
-/// What browsers and other clients take the bytes for, by the extension of `name`: "text/html".
-/// Empty for an extension that is not known.
+/// Returns the media type for the extension of `name`, such as "text/html", or "" if unknown.
 [[nodiscard]] std::string_view content_type_of(std::string_view name);
 
-/// The types of objects that are made of files, which tell none: that of the object which a copy
-/// replaces, for somebody may have set it; else that of the extension.
-/// Concurrency: engine executor.
+/// Chooses content types when uploading files, which have none. Keeps the type of the object being
+/// replaced, which may have been set manually, and otherwise uses the file's extension.
+/// Use only on the engine executor.
 class ContentTypes {
  public:
   explicit ContentTypes(const StorePair& stores);
   ContentTypes(ContentTypes&&) = delete;
 
-  /// For the copier of these stores. Null where objects bring their types along.
+  /// Returns the hook for the `Copier`, or null if the source provides content types.
   [[nodiscard]] const Annotate* annotate() const { return are_lacking_ ? &annotate_ : nullptr; }
-  /// The copy of `key` that follows replaces the object `target_key`. Cost: a HEAD of that, where
-  /// types are lacking.
+  /// Call before copying `key` over the existing `target_key`, to remember the existing object's
+  /// type. Costs a HEAD if the source has no content types.
   [[nodiscard]] asio::awaitable<void> keep(const Context& context, const std::string& key,
                                            const std::string& target_key);
-  /// That copy has ended.
+  /// Call after the copy has ended.
   void forget(const std::string& key) { kept_.erase(key); }
 
  private:
   Store& target_;
   bool are_lacking_;
-  std::map<std::string, std::string> kept_;  // by the source's key
+  std::map<std::string, std::string> kept_;  // by source key
   Annotate annotate_;
 };
 

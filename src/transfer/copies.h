@@ -6,19 +6,19 @@
 
 namespace godwit::transfer {
 
-/// What copies of single objects need around them, where there is no run and nobody listens.
-/// Concurrency: engine executor.
+/// Provides the resources for copying single objects outside a sync run, without an observer.
+/// Use only on the engine executor.
 class Copies {
  public:
   Copies(World& world, TransferOptions options)
       : world_(world), slots_(world, Slots::kMost), options_(std::move(options)) {}
   Copies(Copies&&) = delete;
 
-  /// Lives no longer than this, the stores and `annotate`.
+  /// Returns a copier, which must not outlive this object, the stores or `annotate`.
   [[nodiscard]] Copier between(const StorePair& stores, const Annotate* annotate = nullptr) {
     return {stores, options_, {world_, slots_, progress_, deaf_, annotate}};
   }
-  /// Moved until now.
+  /// Returns the bytes transferred so far.
   [[nodiscard]] Bytes bytes() const { return progress_.bytes; }
 
  private:

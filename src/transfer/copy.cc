@@ -30,12 +30,12 @@ Error not_wanted(const Store& source, const std::string& key) {
       .at(location_of(source, "get", key));
 }
 
-/// How the bytes of one streamed object are proven on their way. Whether the target has got what
-/// was sent is the target's to prove, where it can (`put_tells_md5`).
+/// How to verify the data read from the source during a streamed copy. A target with
+/// `put_tells_md5` verifies the data that it receives.
 struct Proof {
   bool hash = false;
-  std::optional<Bytes> part_size;  // of the source's token
-  std::string expected;            // that must come out of the hash
+  std::optional<Bytes> part_size;  // part size of the source's ETag
+  std::string expected;  // the ETag that the hash must produce
 };
 
 Proof proof_for(const StorePair& stores, const ObjectInfo& info) {
@@ -45,7 +45,7 @@ Proof proof_for(const StorePair& stores, const ObjectInfo& info) {
   if (token->parts == 0) {
     return {.hash = !target_tells, .part_size = {}, .expected = info.etag};
   }
-  // Bytes that were cut at a place which we only guess prove nothing, and must not be refused.
+  // Skip verification if the part size is unknown: a wrong guess would reject valid data.
   const std::optional<Bytes> part_size = token->parts == 1 ? info.size : info.part_size;
   if (part_size.value_or(0) == 0) return {};
   return {.hash = true, .part_size = part_size, .expected = info.etag};
@@ -63,7 +63,7 @@ PutOptions put_options_for(const StorePair& stores, const ObjectInfo& info,
   PutOptions options;
   options.metadata = info.metadata;
   options.metadata.storage_class.clear();
-  // Between stores without times of their own, metadata travel untouched.
+  // Between two stores without native mtimes, leave the metadata unchanged.
   if (stores.source.capabilities().keeps_modified || stores.target.capabilities().keeps_modified) {
     options.modified = modified_of(info);
   }
@@ -80,7 +80,8 @@ struct Copier::Impl {
         resources(shared),
         bandwidth(shared.world, chosen.bandwidth) {}
 
-  /// `info`: the version to copy; null: whatever the source has, with its own metadata.
+  /// Copies server-side. `info` is the version to copy; null copies the current version and
+  /// metadata.
   Task<Bytes> in_service(const Context& context, const ListEntry& entry,
                          const std::string& target_key, const ObjectInfo* info) {
     CopySource from;
@@ -90,7 +91,7 @@ struct Copier::Impl {
     if (info != nullptr) {
       put = put_options_for(stores, *info, resources.annotate);
       from.metadata = MetadataFrom::options;
-      // What is said of it must be true of what is copied.
+      // The new metadata describes this exact version.
       from.if_match = info->etag;
     }
     auto done = co_await stores.target.copy(context, target_key, from, put);
@@ -102,7 +103,7 @@ struct Copier::Impl {
     const auto wanted = token_of(stores.source, entry.etag);
     const auto stored = token_of(stores.target, copied.etag);
     if (wanted && stored && entry.etag != copied.etag && wanted->parts == stored->parts) {
-      // Replaced since it was listed, or not copied as it is.
+      // Either the source was replaced after the listing, or the copy is corrupt.
       GODWIT_CO_TRY(const ObjectInfo now, co_await stores.source.head(context, entry.key));
       if (now.etag != copied.etag) co_return fail(not_proven(now.etag, copied.etag));
     }
@@ -120,7 +121,7 @@ struct Copier::Impl {
     if (got.info.etag == entry.etag && cuts.size() == 1) got.info.part_size = cuts.front();
     const Proof proof = proof_for(stores, got.info);
     PutOptions put = put_options_for(stores, got.info, resources.annotate);
-    // A token that nothing will prove must not be recorded as if it were.
+    // Record an ETag only if the transfer verifies it.
     put.content_etag = proof.expected;
     put.condition = guard.target.condition;
     put.etag = guard.target.etag;
@@ -132,8 +133,8 @@ struct Copier::Impl {
     co_return Copied{.source = std::move(got.info), .etag = std::move(stored.etag)};
   }
 
-  /// Where an object of parts was cut, which a `head` tells and a `get` does not. Asked before, so
-  /// that no connection waits for another one.
+  /// Fetches a multipart object's part size, which only `head` reports. Call this before the get,
+  /// to avoid waiting for a connection while holding another.
   Task<ObjectInfo> layout_of(const Context& context, const ListEntry& entry) {
     const auto token = token_of(stores.source, entry.etag);
     const bool cut = token && token->parts > 1;
@@ -145,7 +146,7 @@ struct Copier::Impl {
     Store& target = stores.target;
     if (target.multipart() == nullptr) return false;
     if (entry.size > target.capabilities().max_put_size) return true;
-    // A store on another node tells what its tokens prove only with its first answer.
+    // A store on another node reports its ETag capabilities only after its first response.
     const auto token =
         keeps_etag ? ContentEtag::parse(entry.etag) : token_of(stores.source, entry.etag);
     const bool cut = token && token->parts > 0;

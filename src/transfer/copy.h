@@ -13,96 +13,93 @@
 
 namespace godwit::transfer {
 
-/// From where to where.
+/// The source and target of a transfer.
 struct StorePair {
   Store& source;
   Store& target;
 };
 
-/// The target can copy from the source inside of its service: no bytes pass through us.
+/// Returns true if the target can copy from the source server-side.
 [[nodiscard]] bool same_service(const StorePair& stores);
 
-/// Changes what a copy is put with, given the very version of the source that is copied.
+/// A hook that adjusts a copy's put options, given the exact source version being copied.
 using Annotate = std::function<void(const ObjectInfo& source, PutOptions& copy)>;
 
-/// What the target must hold for a copy to take its place (RFC 9110, 13.1).
+/// A condition on the target object that a copy replaces (RFC 9110, 13.1).
 struct Precondition {
   Condition condition = Condition::none;
-  std::string etag;  ///< of Condition::matches
+  std::string etag;  ///< for Condition::matches
 };
 
 /// A name, for a temporary as the default of a coroutine's parameter is destroyed twice (GCC 12).
 inline const Precondition kAnything{};
 
-/// Whether the version of the source that was found is one to copy. Empty: any is.
+/// Returns true if this source version should be copied. An empty function accepts any version.
 using Fits = std::function<bool(const ObjectInfo&)>;
 
-/// When a copy is to be made.
+/// The conditions on the target and the source of a conditional copy.
 struct CopyGuard {
   Precondition target;
   Fits fits;
 };
 
-/// What a copy on a condition was made of, and its token at the target.
+/// The result of a conditional copy: the source version and the target's new ETag.
 struct Copied {
   ObjectInfo source;
   std::string etag;
 };
 
-/// What copies of one run share.
+/// The resources that all copies of a run share.
 struct CopyResources {
   World& world;
-  Slots& slots;  ///< for more streams of one object than the one that its job has
+  Slots& slots;  ///< for extra part streams, beyond the job's own slot
   Progress& progress;
   Observer& observer;
-  const Annotate* annotate;  ///< null: copies carry what their sources do
+  const Annotate* annotate;  ///< if null, copies keep the source's metadata
 };
 
-/// Copies between one pair of stores, each object as a whole.
-///
-/// How one object moves is decided here and nowhere else, in this order:
-/// 1. both ends are one service → the service moves the bytes; none pass through us;
-/// 2. the source was put in parts, or is too large for one put, or is large and a restart could
-///    not prove what is there → parts, at the source's own boundaries where it has some, going
-///    on from the checkpoint if there is one;
-/// 3. else one GET streams into one PUT.
-/// Every copy is proven before it is called done: equal content tokens of both ends, or a
-/// checksum taken on the way against the end that can tell one.
-/// Concurrency: any number of copies at once on the engine's executor.
+/// Copies whole objects from one store to another, using the first method that applies:
+/// 1. A multipart copy, if the source is a multipart object, is too large for one PUT, or is large
+///    and has no content ETag. Keeps the source's part boundaries and resumes from a checkpoint.
+///    Within one service, the parts are copied server-side.
+/// 2. A server-side copy, if both stores are on the same service.
+/// 3. One GET streamed into one PUT.
+/// A copy is verified before it succeeds, by comparing content ETags, or by checking a hash of the
+/// transferred data against whichever store has a content ETag.
+/// Copies may run concurrently on the engine executor.
 class Copier {
  public:
   Copier(StorePair stores, const TransferOptions& options, CopyResources resources);
   Copier(Copier&&) = delete;
   ~Copier();
 
-  /// From now on an object that was put in parts is copied in parts, however small it is, so that
-  /// its copy gets the same ETag. `cuts`: where it was cut (`cuts_of`); empty: that is guessed.
+  /// Makes later copies of multipart objects use multipart uploads regardless of size, to preserve
+  /// the ETag. `cuts` are the source's part sizes (see `cuts_of`); if empty, the sizes are guessed.
   void keep_etag(std::vector<Bytes> cuts);
-  /// Copies `entry`, a row of the source's listing, to `target_key`; yields the bytes moved.
-  /// Effect: the target holds one version that the source had during the call, or what it held
-  /// before. `progress.bytes` grows as bytes move.
-  /// Failure: not_found when the source has lost it meanwhile, and, to be retried, when somebody
-  /// freed the upload of its parts; corrupted when the proof failed
-  /// (nothing of it becomes visible where the target can check before it commits);
-  /// precondition_failed, of the source, when it changed while its parts were read, and, of the
-  /// target, where `replaced` does not hold; the stores' errors. A copy inside of a service has no
-  /// conditions: there `replaced` is ignored.
+  /// Copies the listed source object `entry` to `target_key` and returns the bytes transferred,
+  /// which are also added to `progress.bytes`. Afterwards the target holds either its previous
+  /// version or a version that the source had during the call. A single-request server-side copy
+  /// ignores `replaced`.
+  /// Errors, in addition to the stores' own:
+  /// - not_found if the source was deleted, or (retryable) if the upload was aborted externally.
+  /// - corrupted if verification failed. A target that verifies before committing stays unchanged.
+  /// - precondition_failed if the source changed during a multipart copy or `replaced` is not met.
   [[nodiscard]] Task<Bytes> copy(const Context& context, const ListEntry& entry,
                                  const std::string& target_key,
                                  const Precondition& replaced = kAnything);
-  /// Between stores of one service: copies the version that a HEAD finds, if that `fits`, and no
-  /// other. Failure: as `copy`; precondition_failed, of the source, where it does not fit.
+  /// Copies server-side exactly the version that a HEAD finds, provided that `fits` accepts it.
+  /// Errors: as for `copy`; precondition_failed from the source if `fits` rejects the version.
   [[nodiscard]] Task<Bytes> copy_in_service(const Context& context, const ListEntry& entry,
                                             const std::string& target_key, const Fits& fits);
-  /// Whether `copy_if` can move it: by case 3.
+  /// Returns true if `entry` would be copied with one GET and one PUT.
   [[nodiscard]] bool goes_in_one_put(const ListEntry& entry) const;
-  /// Copies an object that goes in one put where `guard` allows it: one GET, one PUT, no look at
-  /// either side before. Failure: as `copy`; precondition_failed, of the source, where it does not
-  /// fit, and, of the target, where the condition does not hold.
+  /// Copies an object if `guard` allows. A small object takes one GET and one PUT; a multipart copy
+  /// adds a HEAD of each side. Errors: as for `copy`; precondition_failed from the source if
+  /// `guard.fits` rejects the version, or from the target if `guard.target` is not met.
   [[nodiscard]] Task<Copied> copy_if(const Context& context, const ListEntry& entry,
                                      const std::string& target_key, const CopyGuard& guard);
-  /// The same, in parts, going on from an upload of this very object that somebody else has begun,
-  /// whose parts are known to be the object's.
+  /// Finishes a multipart copy from the existing upload `begun`, whose parts are known to belong to
+  /// this object.
   [[nodiscard]] Task<Bytes> go_on(const Context& context, const std::string& source_key,
                                   const std::string& target_key, const UploadState& begun,
                                   const Precondition& replaced);

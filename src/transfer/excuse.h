@@ -6,9 +6,9 @@
 
 namespace godwit::transfer {
 
-/// Why it is no failure of a run that `key` could not be read: the source has deleted it meanwhile,
-/// or has it in an archive, from which nobody can read now. Empty: it is one.
-/// Asks the source, and does not guess, for `error` may also speak of the target.
+/// Returns the reason to skip `key` instead of failing on `error`: the source has deleted or
+/// archived the object. Returns "" for a real failure. Checks with the source, because `error` may
+/// have come from the target.
 [[nodiscard]] asio::awaitable<std::string> excuse_for(const Context& context, Store& source,
                                                       const std::string& key, const Error& error);
 

@@ -12,7 +12,7 @@ bool was_stopped(const Error& error) {
   return error.code() == Code::cancelled || error.code() == Code::timed_out;
 }
 
-/// A key that the source cannot hold is not there either.
+/// A key that is invalid for the source is absent too.
 bool says_absent(const Error& error) {
   return error.code() == Code::not_found || error.code() == Code::invalid_argument;
 }
@@ -52,7 +52,7 @@ void Extras::leave_out(const std::string& key, std::string_view what, const Filt
        std::string(what) + " is left out; what the target has there stays");
 }
 
-/// Whether `key`, or a directory above it, is something else at the source.
+/// Returns true if `key` or one of its parents is a link or special file in the source.
 bool Extras::is_left_out(std::string_view key) const {
   if (left_out_.empty()) return false;
   for (std::size_t end = key.find('/'); end != std::string_view::npos;
@@ -143,7 +143,8 @@ Task<void> Extras::remove_all() {
   co_return outcome;
 }
 
-/// A listing is older than what was put since, and some services leave objects out of it.
+/// Drops from `keys` every key that the source has now. The listing may be stale, and some services
+/// omit objects.
 asio::awaitable<void> Extras::keep_what_source_has(std::vector<std::string>& keys) {
   TaskGroup questions(resources_.world.executor());
   for (std::string& key : keys) {
@@ -154,7 +155,7 @@ asio::awaitable<void> Extras::keep_what_source_has(std::vector<std::string>& key
   std::erase(keys, std::string());
 }
 
-/// Empties a key that is to stay.
+/// Checks `key` at the source, and clears `key` if it must not be deleted. Releases one slot.
 asio::awaitable<void> Extras::ask_source(std::string& key) {
   const Result<ObjectInfo> there = co_await stores_.source.head(context_, key);
   const bool absent = !there && says_absent(there.error());
@@ -169,7 +170,7 @@ asio::awaitable<void> Extras::ask_source(std::string& key) {
   key.clear();
 }
 
-/// Has a slot, and gives it back.
+/// Deletes `keys` from the target, and releases the slot that the caller acquired.
 asio::awaitable<void> Extras::remove_batch(std::vector<std::string> keys) {
   const bool dry = options_.run == Run::dry;
   Result<std::vector<Result<void>>> removed(std::in_place, keys.size());

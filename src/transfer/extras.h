@@ -12,14 +12,14 @@
 
 namespace godwit::transfer {
 
-/// What kept a run from doing all that it was asked.
+/// The reasons why a run is incomplete.
 struct Shortfall {
-  std::optional<Error> listing_error;   ///< a listing broke off
-  std::optional<Error> interrupted;     ///< cancelled, or out of time
-  std::optional<Error> delete_refused;  ///< extras were to go, and stay
+  std::optional<Error> listing_error;  ///< a listing failed
+  std::optional<Error> interrupted;  ///< cancelled or timed out
+  std::optional<Error> delete_refused;  ///< the extras were not deleted
 };
 
-/// Why a run has not seen and copied all, once its jobs are joined.
+/// Determines why a run is incomplete. Call after joining `jobs`.
 [[nodiscard]] Shortfall shortfall_of(const Context& context, const Result<void>& listed,
                                      const Jobs& jobs);
 
@@ -29,40 +29,42 @@ struct ExtrasOptions {
   Run run = Run::real;
 };
 
-/// The objects that only the target has, and the one rule of when they may go: at the very end,
-/// when both listings came to their end, no copy was left out or failed, the source holds
-/// something, there are not more of them than were allowed, and the source, asked for each by
-/// name, lacks it still.
+/// Collects and deletes extras: the objects that only the target has. Extras are deleted at the end
+/// of the run, and only if both listings completed, no copy failed or was dropped, the source is
+/// not empty, and their number is within `max_delete`. A HEAD confirms that the source still has no
+/// such key.
 ///
-/// A copy that the target cannot hold (invalid_argument) holds up none of them: one of them may be
-/// in its way, as `x/old` is in that of a file `x`. So it waits, and is tried again after them.
-/// Where the source has a link or the like in the place of an object or of a directory, what the
-/// target has there is no extra.
+/// A copy that the target rejects with invalid_argument does not block the deletes, because an
+/// extra may be in its way (`x/old` blocks a file `x`). Such a copy is retried after the deletes.
+/// Objects at or under the name of a link or special file in the source are not extras.
 ///
-/// Concurrency: engine executor. Memory: bounded, as `KeySpool`.
-/// Cost: one HEAD of the source per extra, then one removal per `max_removes` of them.
+/// Use only on the engine executor. Memory is bounded by `KeySpool`. Costs one HEAD per extra, and
+/// one delete request per `max_removes` extras.
 class Extras {
  public:
-  /// `state_directory` is where they are kept when there are many; it may be empty.
+  /// Large sets of extras spill to `state_directory`, which may be empty.
   Extras(const Context& context, StorePair stores, ExtrasOptions options,
          const std::string& state_directory, CopyResources resources);
 
-  /// Beyond this many copies do not wait, but fail; beyond this many links nothing is removed.
+  /// Maximum number of deferred copies, after which copies fail, and maximum number of skipped
+  /// links and special files, after which nothing is deleted.
   static constexpr std::size_t kMostWaiting = 10'000;
   static constexpr std::size_t kMostLeftOut = 100'000;
 
   void add(std::string key);
-  /// See DiffSink::left_out. Tells of it once, unless `filter` excludes it.
+  /// Records a non-object entry (see DiffSink::left_out). Reports it once, unless `filter` excludes
+  /// it.
   void leave_out(const std::string& key, std::string_view what, const Filter& filter);
-  /// True when a copy that failed waits until they are gone; it did not fail then.
+  /// Returns true if the failed copy was deferred until after the deletes, and so has not failed
+  /// yet.
   [[nodiscard]] bool lets_wait(const ListEntry& source, const Error& error);
-  /// The source was seen to hold something, whether it takes part or not.
+  /// Records that the source is not empty. Filtered objects count too.
   void source_has_some() { source_has_some_ = true; }
-  /// Call it between pages. Failure: as `KeySpool::spill`.
+  /// Call between listing pages. Errors: see `KeySpool::spill`.
   [[nodiscard]] Task<void> spill() { return keys_.spill(); }
 
-  /// Removes them, or none, and then `run` says why. Then has `jobs`, which are joined, copy what
-  /// waited. Failure: of the target's flush after that.
+  /// Deletes the extras, or records in `run` why not. Then retries the deferred copies on `jobs`,
+  /// which must be idle. Errors: from flushing the target afterwards.
   [[nodiscard]] Task<void> remove(Shortfall& run, Jobs& jobs);
 
  private:
@@ -82,7 +84,7 @@ class Extras {
   KeySpool keys_;
   std::set<std::string, std::less<>> left_out_;
   std::vector<ListEntry> waiting_;
-  bool removed_ = false;  // or found that they may not go
+  bool removed_ = false;  // `remove` has been called
   bool source_has_some_ = false;
 };
 

@@ -14,7 +14,7 @@ std::unexpected<Error> bad_pattern(std::string_view pattern, std::string_view wh
               "pattern '" + std::string(pattern) + "': " + std::string(why));
 }
 
-/// The end of the brace group that opens at `open`, or kNone.
+/// Returns the index of the '}' that matches the '{' at `open`, or kNone.
 std::size_t closing_brace(std::string_view pattern, std::size_t open) {
   int depth = 0;
   for (std::size_t i = open; i < pattern.size(); ++i) {
@@ -85,7 +85,7 @@ Result<void> expand_braces(std::string_view pattern, std::vector<std::string>& i
   return {};
 }
 
-/// The end of the class that opens at `open` ("[!a-z]"), or kNone.
+/// Returns the index of the ']' that closes the character class at `open`, or kNone.
 std::size_t closing_bracket(std::string_view pattern, std::size_t open) {
   std::size_t i = open + 1;
   if (i < pattern.size() && (pattern[i] == '!' || pattern[i] == '^')) ++i;
@@ -117,7 +117,7 @@ std::size_t character_length(std::string_view text, std::size_t at) {
   return length;
 }
 
-/// Matches one literal, `?` or class at both positions and steps over it.
+/// Matches one literal, `?` or character class, and advances `p` and `t` on success.
 bool step(std::string_view pattern, std::size_t& p, std::string_view text, std::size_t& t) {
   if (t == text.size()) return false;
   if (pattern[p] == '?') {
@@ -140,14 +140,14 @@ bool step(std::string_view pattern, std::size_t& p, std::string_view text, std::
   return true;
 }
 
-/// A place to come back to: the star's successor in the pattern, and where it stopped eating.
+/// A backtracking point: the pattern position after a star, and the end of the star's match.
 struct Star {
   std::size_t pattern = kNone;
   std::size_t text = 0;
 };
 
-/// Only the last star of each kind needs to be retried: an earlier one could only leave less.
-/// `may_end` says where in the text the pattern may come to its end.
+/// Matches `pattern` at the start of `text`. `may_end(position)` decides where a match may end.
+/// Backtracks only to the last star of each kind, since extending an earlier star cannot help.
 template <class F>
 bool match_here(std::string_view pattern, std::string_view text, F may_end) {
   Star one;
@@ -197,7 +197,7 @@ Result<void> check_classes(std::string_view pattern) {
 
 Result<Glob> Glob::parse(std::string_view pattern) {
   if (pattern.empty() || pattern == "/") return bad_pattern(pattern, "is empty");
-  // What another program takes for a rule must not silently match nothing.
+  // Reject rclone's regular expression syntax instead of silently matching nothing.
   if (pattern.starts_with("{{") && pattern.ends_with("}}")) {
     return bad_pattern(pattern, "regular expressions are not understood here");
   }

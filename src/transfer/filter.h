@@ -11,29 +11,29 @@ namespace godwit::transfer {
 
 enum class FilterAction : std::uint8_t { include, exclude };
 
-/// A glob over the names of files and folders: `*` and `?` stop at '/', `**` does not, `[a-z]`,
-/// `{a,b}`, `\` escapes. Without a leading '/' it matches at the end of a name, from a path element
-/// on ("*.tmp" matches "a/b.tmp"); with one, from the start. With a '/' at its end it matches
-/// folders only. docs/patterns.md is the users' page.
+/// A glob pattern for keys: `*` and `?` do not match '/', `**` does; also `[a-z]`, `{a,b}` and `\`
+/// escapes. A leading '/' anchors the pattern at the start of the key. Otherwise the pattern may
+/// start at any path component ("*.tmp" matches "a/b.tmp"). A trailing '/' matches only folders.
+/// docs/patterns.md documents the syntax for users.
 class Glob {
  public:
-  /// Failure: invalid_argument (unbalanced bracket or brace, empty, what only others understand).
+  /// Errors: invalid_argument for an empty pattern, unbalanced brackets or another tool's syntax.
   [[nodiscard]] static Result<Glob> parse(std::string_view pattern);
-  /// The key itself; with a '/' at the pattern's end, a folder above it.
+  /// Returns true if the pattern matches `key` or, with a trailing '/', a parent folder of `key`.
   [[nodiscard]] bool matches(std::string_view key) const;
-  /// The key itself, or a folder above it.
+  /// Returns true if the pattern matches `key` or any parent folder of `key`.
   [[nodiscard]] bool covers(std::string_view key) const;
-  /// It says "each folder" and nothing else, as rsync must be told to look into any.
+  /// Returns true for "all folders", a rule that rsync needs in order to descend into directories.
   [[nodiscard]] bool is_each_folder() const { return pattern_ == "*/" || pattern_ == "**/"; }
   [[nodiscard]] const std::string& pattern() const { return pattern_; }
 
  private:
-  /// What may end where the pattern does.
+  /// Selects where a match may end: at the end of the key, at the end of a folder name, or either.
   enum class End : std::uint8_t { key, folder, either };
   [[nodiscard]] bool matches_to(End end, std::string_view key) const;
 
   std::string pattern_;
-  std::vector<std::string> alternatives_;  // braces expanded; with '/' at either end as above
+  std::vector<std::string> alternatives_;  // the pattern with braces expanded
 };
 
 struct FilterRule {
@@ -41,31 +41,29 @@ struct FilterRule {
   Glob glob;
 };
 
-/// Which objects take part. What does not take part is neither copied nor removed nor counted.
+/// Selects the objects of a run. Other objects are not copied, deleted or counted.
 struct Filter {
-  /// The first rule that matches decides; none: taken, unless there are only include rules. To
-  /// exclude a folder is to exclude all below it.
+  /// The first matching rule decides. A key that matches no rule is included, unless all rules are
+  /// include rules. Excluding a folder excludes everything under it.
   std::vector<FilterRule> rules;
   std::optional<Bytes> min_size;
   std::optional<Bytes> max_size;
-  /// Modified at least / at most this long before the run began.
+  /// Bounds on the time since the last modification, measured at the start of the run.
   std::optional<Duration> min_age;
   std::optional<Duration> max_age;
 
   [[nodiscard]] bool takes_key(std::string_view key) const;
-  /// Whether a rule says so.
+  /// Returns true if a rule explicitly excludes `key`.
   [[nodiscard]] bool excludes(std::string_view key) const;
-  /// Key, size and age. `now`: the start of the run.
+  /// Returns true if `entry` passes the key, size and age filters. `now` is the start of the run.
   [[nodiscard]] bool takes(const ListEntry& entry, WallTime now) const;
 
  private:
   [[nodiscard]] const FilterRule* rule_for(std::string_view key) const;
 };
 
-/// The rules of a file: "+ GLOB" and "- GLOB", a line each; lines that are empty or begin with '#'
-/// or
-/// ';' say nothing, nor do spaces and returns at the ends of a line.
-/// Failure: invalid_argument with the number of the line.
+/// Parses a rules file with one "+ GLOB" or "- GLOB" per line. Ignores blank lines, surrounding
+/// whitespace and lines that start with '#' or ';'. Errors: invalid_argument with the line number.
 [[nodiscard]] Result<std::vector<FilterRule>> parse_rules(std::string_view text);
 
 }  // namespace godwit::transfer

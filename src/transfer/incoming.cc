@@ -12,7 +12,7 @@
 namespace godwit::transfer {
 namespace {
 
-/// For one try of a part of the usual size.
+/// Timeout for one attempt to upload a part of `kUsualPart` bytes.
 constexpr Duration kPatience = std::chrono::minutes(2);
 
 std::unexpected<Error> wrong_size(const Incoming& incoming) {
@@ -22,8 +22,8 @@ std::unexpected<Error> wrong_size(const Incoming& incoming) {
                   .with(Outcome::not_applied));
 }
 
-/// Of the first part. Known sizes fit the store's number of parts; of an unknown one nothing is
-/// known but that most are small.
+/// Returns the size of the first part. For a known size, the parts must fit the store's part limit.
+/// An unknown size starts with `kUsualPart`, because most bodies are small.
 Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
   if (!incoming.size) return std::clamp(kUsualPart, store.min_part_size, store.max_part_size);
   const auto layout = choose_layout(*incoming.size, kHeldBody, store);
@@ -33,7 +33,7 @@ Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
                   .with(Outcome::not_applied));
 }
 
-/// Gives the body to `upload`, part after part, at the store's pace.
+/// Feeds the body to `upload` part by part, at the store's pace.
 Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& body, Bytes first,
                       const Capabilities& store) {
   Bytes size = 0;
@@ -47,7 +47,7 @@ Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& bod
     const PartPlace place{.number = number, .offset = size};
     size += bytes.size();
     upload.add({.place = place, .bytes = std::make_shared<const std::string>(std::move(bytes))});
-    // Parts that have grown are held one by one.
+    // Once the parts have grown, buffer only one at a time.
     const std::size_t held = part_size > first ? 0 : PartUpload::kStreams;
     GODWIT_CO_CHECK(co_await upload.until_behind(context, held));
     if (is_last) break;
@@ -84,7 +84,7 @@ Bytes Uploaded::size() const {
 std::vector<Bytes> cuts_of(const BegunBody& body) {
   const Incoming& incoming = body.rest;
   if (incoming.uploaded == nullptr) {
-    // What is held is copied whole anyway.
+    // A buffered body is copied in one put anyway.
     if (body.is_whole || !incoming.size || !incoming.s3_etag) return {};
     return {*incoming.size};
   }
@@ -98,7 +98,7 @@ Task<BegunBody> begin_body(const Incoming& incoming) {
   const bool streams =
       incoming.s3_etag && incoming.size && (*incoming.size >= kHeldBody || !incoming.may_be_held);
   if (streams || incoming.uploaded != nullptr) co_return body;
-  // One byte more shows that there is more than was announced.
+  // Read one extra byte to detect a body that is longer than declared.
   const Bytes most = std::min(incoming.size.value_or(kHeldBody) + 1, kHeldBody);
   GODWIT_CO_TRY(body.begun, co_await read_up_to(*incoming.body, {}, most));
   body.is_whole = body.begun.size() < kHeldBody;

@@ -8,38 +8,37 @@
 
 namespace godwit::transfer {
 
-/// A body that lies in a store already, as the parts of an upload with PutOptions::s3_etag.
+/// A body that a store already holds, as the parts of an upload with PutOptions::s3_etag.
 struct Uploaded {
-  std::string store;  ///< its name in the group
+  std::string store;  ///< the store's name in the group
   UploadId upload;
   std::vector<PartInfo> parts;
 
   [[nodiscard]] Bytes size() const;
 };
 
-/// A body that comes in, of a length that may not be known yet.
+/// The body of a client's write. Its length may be unknown.
 struct Incoming {
   Body* body = nullptr;
-  std::optional<Bytes> size;  ///< that it must have; absent: as far as it reaches
-  /// It goes to the store in one put where that takes its size, and gets its MD5 as its ETag.
+  std::optional<Bytes> size;  ///< the declared size, if any
+  /// Gives the object its MD5 as the ETag, by using a single put if the size allows.
   bool s3_etag = false;
-  /// Its ETag, where that is known before. If that is an MD5, a body that has another one fails at
-  /// its end.
+  /// The ETag, if known in advance. If it is an MD5, a mismatch fails the write at the body's end.
   std::string etag = {};
-  /// False where memory is short: then one put streams it, and no other store can take it after
-  /// that.
+  /// False when memory is short. The body is then streamed in one put and cannot be sent to a
+  /// second store.
   bool may_be_held = true;
-  const Uploaded* uploaded = nullptr;  ///< in place of `body`
+  const Uploaded* uploaded = nullptr;  ///< replaces `body` if set
 };
 
-/// A body of which the beginning has been read: all of it where it is small.
+/// An incoming body whose start has been read into `begun`. A small body has been read whole.
 struct BegunBody {
   Incoming rest;
   std::string begun;
   bool is_whole = false;
 };
 
-/// What was read of a body, and then the rest of it.
+/// Replays the bytes already read from a `BegunBody`, then continues with the rest.
 class ChainedBody final : public Body {
  public:
   explicit ChainedBody(BegunBody& body) : begun_(as_bytes(body.begun)), rest_(*body.rest.body) {}
@@ -54,21 +53,22 @@ class ChainedBody final : public Body {
   Body& rest_;
 };
 
-/// Bodies up to this size are held in memory.
+/// Bodies smaller than this are buffered in memory.
 inline constexpr Bytes kHeldBody = 8 * kMiB;
 
-/// Reads up to kHeldBody bytes; none of one that goes in one put and is not held. Failure: what the
-/// body failed with; invalid_argument where a whole one is of another size than announced.
+/// Buffers up to `kHeldBody` bytes of the body, or nothing if the body will be streamed in one put.
+/// Errors: the body's error; invalid_argument if a whole body differs from its declared size.
 [[nodiscard]] Task<BegunBody> begin_body(const Incoming& incoming);
 
-/// Puts all of a body: in one put where it is held, else in parts as it comes in. Memory: a few
-/// parts, which may grow (`part_of_unknown_body`). `body` can be put again where it is whole.
-/// Failure: as Store::put, and of the body; invalid_argument for another size than announced;
-/// limit_exceeded for one of unknown length where the store has no multipart uploads.
+/// Writes a body to `store`: in one put if it is buffered or needs an MD5 ETag, otherwise in parts
+/// as it arrives. Buffers a few parts (see `part_of_unknown_body`). A whole body can be put again.
+/// Errors: as for Store::put; the body's error; invalid_argument on a size mismatch; limit_exceeded
+/// for a large body of unknown length if the store has no multipart uploads.
 [[nodiscard]] Task<PutResult> put_body(const Context& context, Store& store, const std::string& key,
                                        BegunBody& body, PutOptions options);
 
-/// How copies of a body must be cut to get its ETag. Empty where no client has asked for that.
+/// Returns the part sizes with which copies of the body reproduce its ETag, or nothing if the ETag
+/// need not be preserved.
 [[nodiscard]] std::vector<Bytes> cuts_of(const BegunBody& body);
 
 }  // namespace godwit::transfer

@@ -68,7 +68,7 @@ Job Jobs::pop() {
   return job;
 }
 
-// Whoever ends starts the next one, so the queue is empty when the group is idle.
+// Starts queued jobs. Each finishing job calls this, so the queue is empty when no task is running.
 void Jobs::pump() {
   if (!context_.check()) {
     dropped_ = dropped_ || !heap_.empty();
@@ -110,7 +110,7 @@ asio::awaitable<void> Jobs::come_back(Job job, Duration pause) {
   pump();
 }
 
-// Exponential with full jitter (Brooker, "Exponential Backoff And Jitter", AWS 2015).
+// Exponential backoff with full jitter (Brooker, "Exponential Backoff And Jitter", AWS 2015).
 Duration Jobs::pause_before_retry(std::size_t tries, const Error& error) const {
   const Duration ceiling =
       std::min(kLongestPause, kFirstPause * (1U << std::min(tries, kMostDoublings)));

@@ -11,46 +11,46 @@
 
 namespace godwit::transfer {
 
-/// One object to be dealt with.
+/// One object to compare or copy.
 struct Job {
   ListEntry source;
-  /// The target's row, where the two must be compared first.
+  /// The target's listing entry, set if the objects must be compared first.
   std::unique_ptr<ListEntry> target;
-  bool replaces = false;     ///< the target has an object of this key
-  std::uint64_t number = 0;  ///< of arrival
+  bool replaces = false;  ///< the target already has this key
+  std::uint64_t number = 0;  ///< arrival order
   std::size_t tries = 0;
 };
 
-/// What is done with jobs.
+/// The handler that executes jobs.
 class Work {
  public:
   virtual ~Work() = default;
-  /// Deals with one object; the value is the number of bytes that it moved.
+  /// Processes one job and returns the number of bytes transferred.
   [[nodiscard]] virtual Task<Bytes> run(const Job& job) = 0;
-  /// A try failed and another will follow / none will.
+  /// Called after a failed attempt that will be retried, and after the final failure.
   virtual void retrying(const Job& job, const Error& error) = 0;
   virtual void gave_up(const Job& job, const Error& error) = 0;
 };
 
-/// A bounded queue of jobs and the slots that work it off, best first.
+/// A bounded priority queue that runs jobs as slots become free.
 ///
-/// A job that fails for a passing reason comes back after a growing, jittered pause, in which it
-/// holds no slot. Concurrency: engine executor.
+/// A job with a transient failure is requeued after a jittered exponential backoff, during which it
+/// holds no slot. Use only on the engine executor.
 class Jobs {
  public:
-  /// Beyond this many waiting jobs `room` holds producers up.
+  /// Queue length at which `room` blocks producers.
   static constexpr std::size_t kQueueLength = 10'000;
 
   Jobs(const Context& context, const TransferOptions& options, Slots& slots, Work& work);
   Jobs(Jobs&&) = delete;
 
-  /// Never waits; call `room` between batches.
+  /// Queues a job without waiting. Call `room` between batches.
   void push(Job job);
-  /// Returns when the queue is short enough for more.
+  /// Waits until the queue is below `kQueueLength`.
   [[nodiscard]] asio::awaitable<void> room();
-  /// Returns when every job has ended, or, after a cancellation, every one that had begun.
+  /// Waits for all jobs or, after a cancellation, for the jobs that have started.
   [[nodiscard]] asio::awaitable<void> join();
-  /// True where jobs were dropped because the context was cancelled or out of time.
+  /// Returns true if jobs were dropped because of cancellation or a timeout.
   [[nodiscard]] bool dropped() const { return dropped_; }
 
  private:

@@ -6,7 +6,7 @@
 namespace godwit::transfer {
 namespace {
 
-// Keys are read as fractions in base 95, a digit for each printable character.
+// Keys are treated as base-95 fractions, with one digit per printable character.
 constexpr unsigned kFirst = 0x20;
 constexpr unsigned kBase = 95;
 constexpr std::size_t kDigits = 9;  // 95^9 < 2^63
@@ -53,7 +53,7 @@ std::optional<std::string> key_between(std::string_view low, std::string_view hi
       high.empty() ? digits_of("", Beyond::nines) : digits_of(high.substr(shared), Beyond::zeros);
   if (to <= from + 1) return std::nullopt;
   const std::string middle = text_of(from + (to - from) / 2);
-  // The shortest form that still lies between reads best and splits most evenly.
+  // Prefer the shortest key in the range, which is the most readable and splits most evenly.
   for (std::size_t length = 1; length <= kDigits; ++length) {
     std::string key(low.substr(0, shared));
     key += middle.substr(0, length);

@@ -6,14 +6,12 @@
 
 namespace godwit::transfer {
 
-/// A key between two others, about half-way if keys were evenly spread over printable ASCII.
-///
-/// `low` < result < `high` in byte order; an empty `high` is the end of all keys. The result is
-/// printable ASCII behind what the two share, so that any service takes it as a start of a
-/// listing. Nothing when there is no such key.
+/// Returns a key strictly between `low` and `high`, about halfway if keys were uniform over
+/// printable ASCII, or nullopt if there is none. An empty `high` means no upper bound. After the
+/// common prefix the result is printable ASCII, so any service accepts it as a listing start.
 [[nodiscard]] std::optional<std::string> key_between(std::string_view low, std::string_view high);
 
-/// The smallest key greater than `key`.
+/// Returns the smallest key greater than `key`.
 [[nodiscard]] inline std::string just_after(std::string_view key) {
   return std::string(key) + '\0';
 }

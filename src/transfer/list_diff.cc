@@ -15,17 +15,17 @@
 namespace godwit::transfer {
 namespace {
 
-/// A walk shorter than this is not worth a probe.
+/// Pages that a range must list before each attempt to split it.
 constexpr std::size_t kPagesBeforeSplit = 4;
-/// One-key listings spent on one attempt to cut a range; what they teach is kept for the next.
+/// Maximum one-key probes per attempt to split a range. The next attempt reuses their results.
 constexpr std::size_t kProbesPerSplit = 12;
 
-/// A stretch of the key space: keys in (after, before), an empty `before` being the end.
+/// The keys in the open interval (after, before). An empty `before` means no upper bound.
 struct Range {
   std::string after;
   std::string before;
-  std::string handed;      // the last key that went to the sink
-  std::string empty_from;  // where a probe found no more source keys; empty: not known
+  std::string handed;  // the last key passed to the sink
+  std::string empty_from;  // the source has no keys after this; empty if unknown
   std::size_t pages = 0;
   std::size_t pages_at_probe = 0;
 };
@@ -60,7 +60,7 @@ class Side {
     co_return Result<void>();
   }
 
-  /// The next row before `before`, or null when there is none in the pages that are here.
+  /// Returns the next entry below `before`, or null if the current page has none.
   [[nodiscard]] ListEntry* front(const std::string& before) {
     if (at_ == page_.size()) return nullptr;
     ListEntry* entry = &page_[at_];
@@ -102,7 +102,7 @@ class Diff {
 
   Task<void> run() {
     auto all = std::make_unique<Range>();
-    // Where there are no keys it is not worth to cut.
+    // Narrow the range to the prefix, so that splits do not land in empty key space.
     all->handed = options_.prefix;
     all->before = after_all_of(options_.prefix);
     start(std::move(all));
@@ -145,7 +145,7 @@ class Diff {
     co_return Result<void>();
   }
 
-  /// Asks for both pages at once where both are due.
+  /// Fetches the next page for each side that needs one, concurrently.
   Task<void> fill(Side& source, Side& target) {
     if (source.needs_page() && target.needs_page()) {
       TaskGroup other(context_.world().executor());
@@ -160,7 +160,7 @@ class Diff {
     co_return co_await target.fill(context_);
   }
 
-  /// Hands over what both sides' pages decide; true when the range has come to its end.
+  /// Merges the current pages into the sink. Returns true at the end of the range.
   bool merge(Range& range, Side& source, Side& target) {
     while (!source.needs_page() && !target.needs_page()) {
       ListEntry* s = source.front(range.before);
@@ -200,7 +200,7 @@ class Diff {
     return std::ranges::any_of(ranges_, [wanted](const auto& r) { return r.get() == wanted; });
   }
 
-  // The range may end, or be walked past the middle, while a probe is under way.
+  // During a probe, the range may finish or advance past the midpoint.
   asio::awaitable<void> split(Range* range) {
     range->pages_at_probe = range->pages;
     for (std::size_t probe = 0; probe < kProbesPerSplit; ++probe) {
@@ -243,7 +243,7 @@ class Diff {
   DiffOptions options_;
   DiffSink& sink_;
   Signal changed_;
-  std::vector<std::unique_ptr<Range>> ranges_;  // being walked
+  std::vector<std::unique_ptr<Range>> ranges_;  // ranges in progress
   std::optional<Error> error_;
   TaskGroup walks_;
 };

@@ -6,34 +6,33 @@
 
 namespace godwit::transfer {
 
-/// Takes in what a diff finds.
+/// Receives the results of `list_diff`.
 class DiffSink {
  public:
   virtual ~DiffSink() = default;
-  /// One key: the rows of both sides; one may be null, not both. The rows may be moved from.
-  /// Keys come in byte order within a key range, and once in all. Must not block.
+  /// Called once per key with both listing entries, of which at most one is null. May move from the
+  /// entries, and must not block. Keys are in byte order within each key range.
   virtual void pair(ListEntry* source, ListEntry* target) = 0;
-  /// The source has something of this name that is no object: see ListOptions::left_out. Comes
-  /// before the keys that only the target has there.
+  /// Called for a source entry that is not an object (see ListOptions::left_out), before any
+  /// target-only keys at or under that name.
   virtual void left_out(const std::string& key, std::string_view what);
-  /// Called between pages; the walk goes on when it returns. A failure ends the diff with it.
+  /// Called between pages to apply backpressure. An error aborts the diff.
   [[nodiscard]] virtual Task<void> room() = 0;
 };
 
 struct DiffOptions {
-  std::size_t listers = 8;  ///< key ranges that are walked at once, at most
+  std::size_t listers = 8;  ///< maximum number of key ranges listed concurrently
   std::size_t page_size = 1000;
-  std::string prefix;  ///< only keys that begin so; empty: all
+  std::string prefix;  ///< only keys with this prefix
 };
 
-/// Walks the listings of two stores side by side and hands every key to `sink`.
+/// Merge-joins the listings of two stores and passes every key to `sink`. Holds a few pages in
+/// memory, regardless of the number of keys.
 ///
-/// Two ordered streams are merge-joined, so memory is some pages, whatever the number of keys.
-/// Where both stores list from anywhere, the key space is cut into ranges on the way: an idle
-/// lister takes over the far half of a range whose walk is long, found by a few one-key probes.
-/// Failure: of a listing, or `corrupted` where one is out of order. Then the sink has seen only
-/// some of the keys; success means that it has seen all of them.
-/// Concurrency: engine executor. Cost: a LIST per page of either side, and the probes.
+/// If both stores have `list_from_anywhere`, long ranges are split during the run: an idle lister
+/// takes over the upper half, which it finds with a few one-key probes.
+/// Errors: any listing error; corrupted if a listing is out of order. The sink has seen all keys
+/// only on success. Use only on the engine executor.
 [[nodiscard]] Task<void> list_diff(const Context& context, Store& source, Store& target,
                                    const DiffOptions& options, DiffSink& sink);
 

@@ -8,7 +8,8 @@
 namespace godwit::transfer {
 
 std::optional<WallTime> parse_modified(std::string_view text) {
-  constexpr std::int64_t kMostSeconds = 17'000'000'000;  // file systems end before, in 2486
+  // beyond the year 2486, where file system times end
+  constexpr std::int64_t kMostSeconds = 17'000'000'000;
   std::int64_t seconds = 0;
   const char* end = text.data() + text.size();
   const auto [rest, error] = std::from_chars(text.data(), end, seconds);

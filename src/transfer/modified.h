@@ -7,12 +7,10 @@
 
 namespace godwit::transfer {
 
-/// Reads what kModifiedMetadata (store/object.h) holds, "1699999999.123456789". Nothing for what is
-/// no time.
+/// Parses a `kModifiedMetadata` value such as "1699999999.123456789". Returns nullopt if malformed.
 [[nodiscard]] std::optional<WallTime> parse_modified(std::string_view text);
 
-/// When the content of an object was changed last, as far as known: the time of the file that it
-/// was made of, else when it was put.
+/// Returns the original file's mtime from the object's metadata, or else the object's own time.
 [[nodiscard]] WallTime modified_of(const ObjectInfo& info);
 
 }  // namespace godwit::transfer

@@ -15,41 +15,41 @@
 
 namespace godwit::transfer {
 
-/// How two listings are told apart.
+/// How a sync decides whether an object differs.
 enum class Compare : std::uint8_t {
-  automatic,  ///< size; then content tokens where both sides have comparable ones, else time
-  size_only,  ///< size alone
-  time,       ///< size, then: the target is not older than the source
-  checksum    ///< size, then content tokens; contents are read where there are none
+  automatic,  ///< size, then content ETags if comparable, otherwise time
+  size_only,  ///< size only
+  time,  ///< size, then modification time
+  checksum  ///< size, then content ETags if comparable, otherwise the content
 };
 
-/// The order in which what differs is moved. Holds within the queue (kQueueLength objects), so
-/// that memory does not grow with the number of objects.
+/// The order in which objects are copied. Applies only within the queue (`Jobs::kQueueLength`
+/// objects), so that memory use is bounded.
 enum class Order : std::uint8_t {
-  listed,  ///< as found
+  listed,  ///< listing order
   smallest_first,
   largest_first,
   oldest_first,
   newest_first
 };
 
-/// How objects are moved, in every command that moves some.
+/// The transfer settings common to all commands that copy objects.
 struct TransferOptions {
-  /// Objects (and parts of large ones) under way at once; absent: adapts to what pays.
+  /// Number of concurrent transfers of objects or parts. If absent, adapts to the throughput.
   std::optional<std::size_t> transfers;
-  /// Key ranges listed at once, where a store can list from anywhere.
+  /// Number of key ranges listed concurrently, if the stores have `list_from_anywhere`.
   std::size_t listers = 8;
   BandwidthTimetable bandwidth;
   Order order = Order::listed;
-  /// From this size on an object of a store without part layout moves in resumable parts.
+  /// Larger objects without a content ETag are copied in resumable parts.
   Bytes multipart_threshold = 64 * kMiB;
-  /// Size of parts where the source has no layout to keep; grows to fit the target's max_parts.
+  /// Part size if the source has no part layout to preserve. Grows to fit the target's `max_parts`.
   Bytes part_size = 16 * kMiB;
-  /// Parts of one object under way at once over a slow link.
+  /// Number of concurrent part transfers per object over a high-latency link.
   std::size_t part_streams = 4;
-  /// Tries per object, with pauses between them that hold no slot.
+  /// Maximum attempts per object. A job holds no slot between attempts.
   std::size_t attempts = 4;
-  /// Where checkpoints and locks are kept; absolute. Empty: no resume across runs, no lock.
+  /// Absolute directory for checkpoints and locks. Empty disables locking and resuming across runs.
   std::string state_directory;
 };
 
@@ -57,7 +57,7 @@ using godwit::Extra;
 using godwit::VerifyLevel;
 
 enum class Run : std::uint8_t { real, dry };
-/// What an empty source means when extras are to be removed.
+/// Whether an empty source may cause all target objects to be deleted.
 enum class EmptySource : std::uint8_t { refuse, accept };
 
 struct SyncOptions {
@@ -65,7 +65,7 @@ struct SyncOptions {
   Filter filter;
   Compare compare = Compare::automatic;
   Extra extra = Extra::keep;
-  /// More removals than this: none is made, and the run fails with limit_exceeded.
+  /// If more objects would be deleted, none are, and the run fails with limit_exceeded.
   std::uint64_t max_delete = std::numeric_limits<std::uint64_t>::max();
   EmptySource empty_source = EmptySource::refuse;
   Run run = Run::real;
@@ -75,7 +75,7 @@ struct VerifyOptions {
   TransferOptions transfer;
   Filter filter;
   VerifyLevel level = VerifyLevel::listing;
-  std::string prefix;  ///< only keys that begin so are listed; empty: all
+  std::string prefix;  ///< only keys with this prefix
 };
 
 struct RepairOptions {

@@ -6,7 +6,7 @@
 namespace godwit::transfer {
 namespace {
 
-// Defaults of rclone (5), aws (8), s3cmd (15), ours (16), and round settings.
+// The defaults of rclone (5), aws (8), s3cmd (15) and godwit (16), then common manual settings.
 constexpr std::array<Bytes, 13> kCommonMiB = {5,   8,   15,  16,  10,   32, 64,
                                               100, 128, 256, 512, 1024, 20};
 
@@ -46,7 +46,7 @@ std::optional<PartLayout> layout_of_cuts(Bytes size, const std::vector<Bytes>& c
     end += cuts[i];
     layout.uneven_ends.push_back(end);
   }
-  // Only a last part that is empty repeats never.
+  // The repeating size must be 0 exactly when no bytes remain.
   if ((cuts.back() == 0) != (end == size)) return std::nullopt;
   return layout;
 }
@@ -73,7 +73,7 @@ std::vector<Bytes> guess_part_sizes(Bytes size, std::uint32_t parts) {
 std::optional<PartLayout> choose_layout(Bytes size, Bytes wanted, const Capabilities& target) {
   const Bytes needed = divide_up(size, target.max_parts);
   PartLayout layout{size, std::max({wanted, target.min_part_size, needed, Bytes{1}})};
-  // Grown sizes are whole MiB, so that a later reader can guess them from the ETag.
+  // Round an increased size to whole MiB, so that `guess_part_sizes` can recover it later.
   if (layout.part_size > wanted) layout.part_size = divide_up(layout.part_size, kMiB) * kMiB;
   layout.part_size = std::min(layout.part_size, target.max_part_size);
   if (!fits(layout, target)) return std::nullopt;

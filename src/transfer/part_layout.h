@@ -9,44 +9,44 @@
 
 namespace godwit::transfer {
 
-/// How an object is cut: all parts of one size but the last, which is not larger. Parts of other
-/// sizes may come before those.
+/// The division of an object into parts: optionally some parts of arbitrary sizes, then parts of
+/// `part_size`, of which the last may be shorter.
 struct PartLayout {
-  Bytes size = 0;                       ///< of the object
+  Bytes size = 0;  ///< object size
   Bytes part_size = 0;                  ///< > 0
-  std::vector<Bytes> uneven_ends = {};  ///< where each of those others ends
+  std::vector<Bytes> uneven_ends = {};  ///< end offsets of the leading arbitrary parts
 
   [[nodiscard]] std::uint32_t count() const;
   [[nodiscard]] Bytes offset(std::uint32_t number) const;
-  [[nodiscard]] Bytes part(std::uint32_t number) const;  ///< number from 1 to count()
+  /// part size; `number` is from 1 to count()
+  [[nodiscard]] Bytes part(std::uint32_t number) const;
 };
 
-/// The sizes of an object's parts, in short: the last one repeats until the object ends.
+/// Compresses a list of part sizes into "cuts", where the last size repeats until the object ends.
 [[nodiscard]] std::vector<Bytes> cuts_of(std::vector<Bytes> sizes);
-/// What `cuts_of` has said of an object of `size` bytes; nothing where that cannot be.
+/// Expands `cuts` for an object of `size` bytes. Returns nullopt if they do not fit that size.
 [[nodiscard]] std::optional<PartLayout> layout_of_cuts(Bytes size, const std::vector<Bytes>& cuts);
 
-/// The part sizes that cut `size` bytes into `parts` parts and that uploaders use, the likeliest
-/// first: sizes of whole MiB, those that are common defaults before the others. At most
-/// kMostGuesses. Empty when none fits.
+/// `guess_part_sizes` returns up to `kMostGuesses` part sizes, in whole MiB, that divide `size`
+/// bytes into `parts` parts. The defaults of common uploaders come first. The result may be empty.
 inline constexpr std::size_t kMostGuesses = 6;
 [[nodiscard]] std::vector<Bytes> guess_part_sizes(Bytes size, std::uint32_t parts);
 
-/// The smallest layout with parts of at least `wanted` that a store takes; nothing if none does.
+/// Returns the layout with the smallest parts of at least `wanted` bytes that `target` accepts, or
+/// nullopt if the object is too large.
 [[nodiscard]] std::optional<PartLayout> choose_layout(Bytes size, Bytes wanted,
                                                       const Capabilities& target);
 
-/// The size of most parts of bodies that come in.
+/// The default part size for incoming bodies.
 inline constexpr Bytes kUsualPart = 16 * kMiB;
 
-/// The size of part `number` of a body that comes in, and whose length nobody knows. The first half
-/// of the parts that a store takes have `first` bytes; then the size doubles with each further
-/// twentieth. So 10,000 parts that begin with 16 MiB hold 78 GiB before they grow, and 8 TiB in
-/// all.
+/// Returns the size of part `number` for a body of unknown length. The first half of the store's
+/// `max_parts` have `first` bytes; then the size doubles every twentieth of `max_parts`. With
+/// 10,000 parts starting at 16 MiB, parts grow after 78 GiB and hold 8 TiB in total.
 [[nodiscard]] Bytes part_of_unknown_body(Bytes first, std::uint32_t number,
                                          const Capabilities& target);
 
-/// Whether a store takes an upload of this layout.
+/// Returns true if `target` accepts an upload with this layout.
 [[nodiscard]] bool fits(const PartLayout& layout, const Capabilities& target);
 
 }  // namespace godwit::transfer

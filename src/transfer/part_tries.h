@@ -7,8 +7,8 @@
 
 namespace godwit::transfer {
 
-/// Sends one part by `send`, a callable that yields Task<PartInfo>, up to three times, with pauses,
-/// while the failures are such that a later try may succeed. Adds further tries to `retries`.
+/// Uploads one part by calling `send`, which returns Task<PartInfo>. Makes up to three attempts on
+/// retryable errors, with pauses, and counts the retries in `retries`.
 template <class Send>
 [[nodiscard]] Task<PartInfo> send_with_tries(const Context& context, Send& send,
                                              std::uint64_t& retries) {
@@ -22,7 +22,7 @@ template <class Send>
   }
 }
 
-/// The target has answered with another MD5 than that of the part that was sent.
+/// Returns the error for a part whose ETag at the target differs from the MD5 of the data sent.
 [[nodiscard]] inline Error other_part(const PartInfo& arrived, const std::string& md5) {
   return Error(Code::corrupted, "part " + std::to_string(arrived.number) +
                                     " arrived with the checksum " + arrived.etag + ", sent was " +

@@ -136,7 +136,6 @@ std::optional<std::string> PartUpload::id() const {
   return upload_.id;
 }
 
-/// Until anything has changed.
 Task<void> PartUpload::wait(const Context& context) {
   const CancelScope either(context, heard_.token());
   (void)co_await context.world().sleep_until(context.deadline(), either.context().cancel());

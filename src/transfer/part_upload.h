@@ -13,51 +13,50 @@
 
 namespace godwit::transfer {
 
-/// Some bytes of a body that lie together, shared by all who send them.
+/// One buffered part of a body, shared by the uploads to all stores.
 struct BodyPart {
   PartPlace place;
   std::shared_ptr<const std::string> bytes;
-  /// Of the bytes, in hexadecimal, which a store that tells MD5s is held to; empty: it is not.
+  /// The hex MD5 of `bytes`, checked against the store's response if possible. Empty skips the
+  /// check.
   std::string md5{};
 };
 
-/// An upload in parts of a body that is still coming in: its parts are added as they come, and
-/// sent several at once. Nothing becomes visible before `complete`.
+/// A multipart upload of a body that is still arriving. Parts are queued as they arrive and sent
+/// concurrently. The object is invisible until `complete`.
 ///
-/// Its owner has one task run `run` to its end. Ends with `complete` or `abandon`; whoever needs
-/// what has arrived for something else calls `stop`.
-/// Memory: the parts that are `behind`; the owner bounds them.
-/// Concurrency: engine executor. Lives no longer than the store.
+/// The owner runs `run` in a task, and ends the upload with `complete` or `abandon`, or with `stop`
+/// to keep the uploaded parts. The owner also bounds memory use by limiting `behind()`.
+/// Use only on the engine executor. Must not outlive the store.
 class PartUpload {
  public:
   static constexpr std::size_t kStreams = 4;
 
-  /// `context` bounds all that is sent, `patience` each try of a part of 16 MiB or less.
+  /// `context` covers the whole upload. `patience` is the timeout per attempt for each 16 MiB.
   PartUpload(const Context& context, Store& store, std::string key, PutOptions options,
              Duration patience);
   PartUpload(PartUpload&&) = delete;
 
-  /// Sends what is added; returns when all has arrived and nothing more comes (`seal`), or at the
-  /// first failure.
+  /// Sends the queued parts. Returns when all are uploaded after `seal`, or at the first failure.
   [[nodiscard]] asio::awaitable<void> run();
-  /// Never waits. After a failure the part is dropped.
+  /// Queues a part without waiting. After a failure, drops the part.
   void add(BodyPart part);
-  /// Nothing more is added.
+  /// Signals that no more parts will be added.
   void seal();
-  /// Parts that were added and have not arrived.
+  /// Returns the number of parts that are queued or in flight.
   [[nodiscard]] std::size_t behind() const { return pending_.size() + sending_; }
-  /// Returns once no more than `most` parts are behind. Failure: the upload's; the context's.
+  /// Waits until `behind()` is at most `most`. Fails if the upload or `context` does.
   [[nodiscard]] Task<void> until_behind(const Context& context, std::size_t most);
-  /// Returns once `run` has ended well. Failure: the upload's; the context's.
+  /// Waits until `run` has succeeded. Fails if the upload or `context` does.
   [[nodiscard]] Task<void> until_sent(const Context& context);
-  /// As Multipart::complete, of all that was added; after `until_sent`.
+  /// Completes the upload with all parts. Call after `until_sent`.
   [[nodiscard]] Task<PutResult> complete(const Context& context,
                                          const Precondition& replaced = kAnything);
-  /// Sends nothing more; returns when `run` has ended.
+  /// Stops sending and waits for `run` to return.
   [[nodiscard]] asio::awaitable<void> stop();
-  /// `stop`, and frees what has arrived, as far as the store answers (`godwit gc` finds the rest).
+  /// Calls `stop` and tries to abort the upload. `godwit gc` removes any leftovers.
   [[nodiscard]] asio::awaitable<void> abandon();
-  /// With what a copy can go on from what has arrived; nothing when the upload was not begun.
+  /// Returns the upload ID, with which a copy can resume, or nullopt if no upload was created.
   [[nodiscard]] std::optional<std::string> id() const;
 
  private:
@@ -80,8 +79,8 @@ class PartUpload {
   std::optional<Error> error_;
   bool sealed_ = false;
   bool ended_ = false;
-  Signal more_;         // streams wait for parts
-  CancelSource heard_;  // others wait for anything to change
+  Signal more_;  // wakes the streams that wait for parts
+  CancelSource heard_;  // cancelled to wake `wait` on any state change
 };
 
 }  // namespace godwit::transfer

@@ -13,21 +13,21 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A first byte that comes sooner than this means that one stream fills the way already.
+/// If the first byte arrives faster than this, one stream can saturate the link.
 constexpr Duration kNearby = 10ms;
-/// So much of a file is read before its parts: see `prove_source`.
+/// Length of a file's prefix that is read before its parts; see `prove_source`.
 constexpr Bytes kBeginning = 4 * kKiB;
 
-/// How the parts of one attempt are cut and proven.
+/// The part layout and verification method of one attempt.
 struct Plan {
   PartLayout layout;
-  /// Parts are hashed on the way, because one end cannot tell their MD5.
+  /// Hash the parts during the transfer, because only one of the two stores can report their MD5s.
   bool hash_parts = false;
-  /// The composed token must be the source's; else the layout was guessed wrongly.
+  /// The resulting ETag must equal the source's. A mismatch suggests a wrongly guessed layout.
   bool must_match_source = false;
 };
 
-/// One upload of one object with one plan.
+/// Copies one object with one plan.
 class PartsCopy {
  public:
   PartsCopy(const Context& context, const PartsCopyNeeds& needs, const ObjectInfo& source,
@@ -45,14 +45,14 @@ class PartsCopy {
         put_options_(put_options_for(needs.stores, source, needs.resources.annotate)),
         streams_(needs.resources.world.executor()) {}
 
-  /// False: all parts are there and do not compose to the source's token; the upload is aborted.
+  /// Returns false, after aborting the upload, if the parts do not reproduce the source's ETag.
   Task<bool> run() {
     Result<bool> done = co_await upload_all();
     if (!done) {
       const bool freed = co_await was_freed(done.error());
       if (freed) done = fail(std::move(done).error().with(Retry::later));
     }
-    // Nothing is visible before the parts are put together.
+    // The target is unchanged until `complete` is called.
     if (!done && !completes_) done = fail(std::move(done).error().with(Outcome::not_applied));
     const bool keep =
         !done && (done.error().retry() == Retry::later || done.error().code() == Code::cancelled);
@@ -84,14 +84,14 @@ class PartsCopy {
     options.etag = needs_.replaced.etag;
     completes_ = true;
     GODWIT_CO_CHECK(co_await multipart_.complete(context_, upload_, parts, options));
-    // The object is there; a checkpoint that cannot be removed is found stale later.
+    // The copy has succeeded. A leftover checkpoint will be recognized as stale.
     (void)co_await checkpoint_.remove();
     co_return true;
   }
 
-  /// A file may have been appended to, as logs are. What was sent is what it had at first if all of
-  /// that is still there: its parts were read at different moments. One that was written anew has
-  /// another beginning.
+  /// Verifies that a source file that changed during the copy was only appended to, like a log. The
+  /// parts were read at different times, so the copied range must still match them. The first
+  /// bytes, read before any part, detect a rewritten file.
   Task<void> prove_source(const std::vector<std::string>& md5s) {
     if (!may_be_appended_to()) co_return Result<void>();
     Store& source = needs_.stores.source;
@@ -117,7 +117,7 @@ class PartsCopy {
     co_return co_await read_all(*got->body, kBeginning);
   }
 
-  /// From the source. Where it lacks a range that it had, it became shorter meanwhile.
+  /// Reads from the source. An invalid range means that the source has shrunk.
   Task<GetResult> get(const GetOptions& options) {
     auto got = co_await needs_.stores.source.get(context_, source_.key, options);
     const bool is_shorter = !got && got.error().code() == Code::invalid_argument;
@@ -133,7 +133,7 @@ class PartsCopy {
     return fail(Code::precondition_failed, "the source was replaced during the copy");
   }
 
-  /// Finds the upload that an earlier run left, or begins a new one.
+  /// Resumes the upload of an earlier run, or creates a new upload.
   Task<void> open() {
     std::optional<UploadState> left;
     if (needs_.begun != nullptr) {
@@ -145,7 +145,7 @@ class PartsCopy {
       GODWIT_CO_TRY(const bool resumed, co_await resume(*left));
       if (resumed) co_return co_await checkpoint_.begin(state_);
     } else if (left && needs_.begun == nullptr) {
-      // Its note is overwritten: nobody would find it.
+      // Abort the stale upload now, because its checkpoint is about to be overwritten.
       const UploadId outdated{.key = target_key_, .id = left->upload_id};
       (void)co_await multipart_.abort(context_, outdated);
     }
@@ -165,7 +165,7 @@ class PartsCopy {
            left.part_size == plan_.layout.part_size;
   }
 
-  /// False: the upload is gone.
+  /// Loads the uploaded parts of `left`. Returns false if the upload no longer exists.
   Task<bool> resume(const UploadState& left) {
     context_.world().mark("a copy goes on from what an upload holds");
     upload_ = {.key = target_key_, .id = left.upload_id, .started = {}, .notes = left.notes};
@@ -230,7 +230,7 @@ class PartsCopy {
     needs_.resources.slots.release(error_ ? Ended::badly : Ended::well, moved_ - before);
   }
 
-  /// Far away, one stream does not fill the link: more of them, as slots are free.
+  /// On a high-latency link, adds more part streams if slots are free.
   void widen(Duration first_byte_after) {
     if (std::exchange(widened_, true) || first_byte_after < kNearby) return;
     for (std::size_t i = 1; i < needs_.options.part_streams; ++i) {
@@ -250,7 +250,7 @@ class PartsCopy {
     co_return co_await send(number);
   }
 
-  /// No store has a range of no bytes.
+  /// Uploads an empty part without reading the source, because stores reject empty ranges.
   Task<PartInfo> send_empty(std::uint32_t number) {
     ViewBody nothing({});
     const Upload part{&nothing, 0};
@@ -300,9 +300,8 @@ class PartsCopy {
     co_return co_await checkpoint_.add_part(part.number, md5);
   }
 
-  /// Whether somebody else freed the upload meanwhile, as `godwit gc` and the rules of a bucket do
-  /// to old ones. Asked, not guessed: not_found may also speak of the source. The next try finds no
-  /// upload to go on with, and begins a new one.
+  /// Returns true if the upload was aborted externally, by `godwit gc` or a bucket lifecycle rule.
+  /// Checks with the target, because not_found may also refer to the source.
   asio::awaitable<bool> was_freed(const Error& error) {
     if (error.code() != Code::not_found || upload_.id.empty()) co_return false;
     const Result<std::vector<PartInfo>> arrived = co_await multipart_.parts(context_, upload_);
@@ -313,7 +312,7 @@ class PartsCopy {
 
   asio::awaitable<void> give_up() {
     if (upload_.id.empty()) co_return;
-    // Best effort, also after a cancellation; `godwit gc` finds what stays behind.
+    // Abort on a best-effort basis, even after cancellation. `godwit gc` removes any leftovers.
     const Context last = Context(context_.world()).with_timeout(5s);
     (void)co_await multipart_.abort(last, upload_);
     (void)co_await checkpoint_.remove();
@@ -334,8 +333,8 @@ class PartsCopy {
   PutOptions put_options_;
   UploadId upload_;
   UploadState state_;
-  std::string beginning_;                    // of a file
-  std::map<std::uint32_t, PartInfo> parts_;  // arrived
+  std::string beginning_;  // the first bytes of a source file
+  std::map<std::uint32_t, PartInfo> parts_;  // uploaded parts
   std::uint32_t next_ = 1;
   bool widened_ = false;
   bool completes_ = false;
@@ -344,7 +343,7 @@ class PartsCopy {
   TaskGroup streams_;
 };
 
-/// The ways to cut `info`, the likeliest first; the last one needs no luck.
+/// Returns the candidate plans, most likely first. The last plan does not depend on a guess.
 Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInfo& info) {
   const Capabilities& from = needs.stores.source.capabilities();
   const Capabilities& to = needs.stores.target.capabilities();
@@ -367,7 +366,7 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
       const PartLayout layout{info.size, part_size};
       if (fits(layout, to)) plans.push_back({layout, !to.put_tells_md5, true});
     }
-    // Where nothing was guessed, parts that do not match are damaged ones.
+    // The part size is known, so a mismatch means corruption and needs no fallback plan.
     if (info.part_size && !plans.empty()) return plans;
   }
   const std::optional<PartLayout> own = choose_layout(info.size, needs.options.part_size, to);

@@ -12,31 +12,32 @@
 
 namespace godwit::transfer {
 
-/// What a Copier lends to the copy of one object in parts.
+/// The parameters and resources for one multipart copy.
 struct PartsCopyNeeds {
   StorePair stores;
   const TransferOptions& options;
   CopyResources resources;
   BandwidthLimiter& bandwidth;
-  /// An upload to go on from, whose parts need no proof; null: perhaps there is a checkpoint.
+  /// An upload to resume, whose parts need no verification. If null, the checkpoint is used.
   const UploadState* begun;
   const Precondition& replaced;
-  /// The source's token: another version is refused. "": whatever it has when the copy begins.
+  /// The required source ETag. Empty accepts the version current at the start of the copy.
   std::string version = {};
   std::vector<Bytes> cuts = {};  ///< see Copier::keep_etag
 };
 
-/// The metadata, time and content token that a copy of `info` is put with.
+/// Returns the put options for a copy of `info`: metadata, mtime, permissions and content ETag.
 [[nodiscard]] PutOptions put_options_for(const StorePair& stores, const ObjectInfo& info,
                                          const Annotate* annotate);
 
-/// Copies one object in parts, at the source's own part boundaries where it has some, so that
-/// the target computes the very ETag of the source, which proves the copy.
+/// Copies one object in parts. Keeps the source's part boundaries, if any, so that the target
+/// computes the same ETag, which verifies the copy.
 ///
-/// Goes on from a checkpoint of the same source version. A transient failure leaves the upload
-/// and its checkpoint for the next try or the next run; any other aborts it.
-/// An upload that somebody freed meanwhile is such a failure: the next try begins a new one.
-/// Failure and effect: as Copier::copy; precondition_failed where the source has another `version`.
+/// Resumes from a checkpoint of the same source version. With a state directory, a transient
+/// failure or cancellation keeps the upload and checkpoint; other failures abort the upload. An
+/// upload that was aborted externally is a transient failure, and the next attempt starts a new
+/// upload.
+/// Errors: as for Copier::copy; precondition_failed if the source's ETag is not `needs.version`.
 [[nodiscard]] Task<Bytes> copy_in_parts(const Context& context, const PartsCopyNeeds& needs,
                                         const std::string& source_key,
                                         const std::string& target_key);

@@ -10,8 +10,7 @@ bool lies_below(std::string_view key, std::string_view object) {
   return key.size() > object.size() && key.starts_with(object) && key[object.size()] == '/';
 }
 
-/// Whether keys below `object` may still follow `key` in the order of bytes: "a-b" lies between "a"
-/// and "a/b".
+/// Returns true if keys under `object` can still follow `key`: "a-b" sorts between "a" and "a/b".
 bool may_be_followed(std::string_view key, std::string_view object) {
   return key.starts_with(object) && static_cast<unsigned char>(key[object.size()]) < '/';
 }
@@ -41,7 +40,7 @@ bool PathGate::takes(ListEntry& source, const ListEntry* target) {
   return true;
 }
 
-/// What `next`, or the end of all keys when it is empty, tells of those that are held back.
+/// Copies or skips the held objects that the key `next` decides. An empty `next` decides them all.
 void PathGate::decide(std::string_view next) {
   for (; !held_.empty(); held_.pop_back()) {
     Held& last = held_.back();

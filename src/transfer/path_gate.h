@@ -8,26 +8,25 @@
 
 namespace godwit::transfer {
 
-/// Keeps from a target whose keys are paths (`Capabilities::check_path`) what it can never hold, so
-/// that nothing fails, and nobody else waits, for an object that no run can copy. Each is named
-/// once, by a note, and counts as skipped:
-/// 1. keys that no file can have: "docs/", "a//b";
-/// 2. of an object and those below its name, "a" and "a/b": the object. Where the target has it
-///    already, it stays, and those below are left out.
+/// Filters out the objects that a target with path-like keys (`Capabilities::check_path`) can never
+/// hold, so that they do not fail every run. Each is reported once and counted as skipped:
+/// 1. Keys that are not valid paths: "docs/", "a//b".
+/// 2. The object "a" if the source also has "a/b". If the target already has "a", that object stays
+///    and "a/b" is skipped instead.
 ///
-/// Such a target is listed in one range, so objects come here in the order of their keys. An object
-/// is held back until it is known whether others lie below it. Memory: no more than one for each
-/// byte of a key. Concurrency: engine executor.
+/// Such a target is listed as one range, so objects arrive in key order. An object is held back
+/// until it is clear whether any keys lie under it; at most one object per byte of a key is held.
+/// Use only on the engine executor.
 class PathGate {
  public:
   PathGate(const Store& target, Jobs& jobs, CopyResources resources)
       : check_path_(target.capabilities().check_path), jobs_(jobs), resources_(resources) {}
 
-  /// Takes the next object of the source, and `target`'s row of it, or null. True where it is dealt
-  /// with: then it is copied, or left out, and `source` is moved from.
+  /// Offers the next source object, with the target's entry or null. Returns true if the gate takes
+  /// over the object to copy or skip it; `source` may then be moved from.
   [[nodiscard]] bool takes(ListEntry& source, const ListEntry* target);
-  /// To be called after the last one. What was held back when a listing broke off is not copied,
-  /// nor counted: the next run decides.
+  /// Call after the last object. If the listing failed, held objects are neither copied nor
+  /// counted.
   void finish(const Result<void>& listed);
 
  private:
@@ -43,7 +42,7 @@ class PathGate {
   Result<void> (*check_path_)(std::string_view key);
   Jobs& jobs_;
   CopyResources resources_;
-  std::vector<Held> held_;  ///< each begins the next one
+  std::vector<Held> held_;  ///< each key is a prefix of the next
 };
 
 }  // namespace godwit::transfer

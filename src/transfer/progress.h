@@ -11,19 +11,19 @@
 
 namespace godwit::transfer {
 
-/// Live counts of one run. Read them at any moment on the engine's executor.
-/// When a run has ended: replicated + skipped + failed == total.
+/// Live counters of a run, readable at any time on the engine executor.
+/// At the end of a run, replicated + skipped + failed == total.
 struct Progress {
-  std::uint64_t total = 0;       ///< source objects looked at, after filters
-  std::uint64_t replicated = 0;  ///< copied (in a dry run: that would be)
-  std::uint64_t skipped = 0;     ///< found to be the same, or left alone for a reason told
+  std::uint64_t total = 0;  ///< source objects seen, after filters
+  std::uint64_t replicated = 0;  ///< copied, or would be copied in a dry run
+  std::uint64_t skipped = 0;  ///< already identical, or skipped with a reported reason
   std::uint64_t failed = 0;
-  std::uint64_t deleted = 0;  ///< at the target (in a dry run: that would be)
+  std::uint64_t deleted = 0;  ///< deleted from the target, or would be in a dry run
   std::uint64_t delete_failed = 0;
-  Bytes bytes = 0;         ///< moved to the target, parts that were repeated included
-  Bytes bytes_queued = 0;  ///< of objects found to differ, whether moved yet or not
+  Bytes bytes = 0;  ///< transferred to the target, including repeated parts
+  Bytes bytes_queued = 0;  ///< total size of the objects queued so far
   std::uint64_t retries = 0;
-  bool listing_done = false;  ///< from here on `total` does not grow
+  bool listing_done = false;  ///< once true, `total` is final
 };
 
 enum class EventKind : std::uint8_t {
@@ -31,22 +31,22 @@ enum class EventKind : std::uint8_t {
   would_copy,
   deleted,
   would_delete,
-  failed,   ///< `error` says why; the run goes on
-  retried,  ///< `error` says why
-  resumed,  ///< a large copy goes on from its checkpoint; `bytes` are already there
-  missing,  ///< verify: the target lacks it
-  extra,    ///< verify: only the target has it
+  failed,  ///< `error` is set; the run continues
+  retried,  ///< `error` is set
+  resumed,  ///< a copy resumed from its checkpoint, with `bytes` already uploaded
+  missing,  ///< verify: only the source has the object
+  extra,  ///< verify: only the target has the object
   different,
-  doubtful,  ///< verify: a power loss may have spoiled it since it was written
+  doubtful,  ///< verify: a power loss may have corrupted the object
   metadata_only,
   unreadable,
-  note  ///< `message`: something the operator should know
+  note  ///< `message` has information for the operator
 };
 
-/// `--json` and docs: "would_copy".
+/// Returns the name used in `--json` and the docs, such as "would_copy".
 [[nodiscard]] std::string_view to_string(EventKind kind);
 
-/// One thing that happened to one object. Views live during the call only.
+/// An event for one object. The views and `error` are valid only during the callback.
 struct Event {
   EventKind kind = EventKind::note;
   std::string_view key;
@@ -55,15 +55,14 @@ struct Event {
   std::string_view message;
 };
 
-/// Hears what happens, on the engine's executor. Must be quick: it holds up the engine.
+/// Receives a run's events on the engine executor. Callbacks block the engine and must be fast.
 class Observer {
  public:
   virtual ~Observer() = default;
   virtual void on_event(const Event& event) = 0;
-  /// Called at the start with counts that stay valid until the run returns.
+  /// Called at the start. `progress` stays valid until the run returns.
   virtual void on_start(const Progress& progress) = 0;
-  /// Called between pages of a verification, which goes on when it returns: what was told can be
-  /// worked off, so that it does not pile up. A failure ends the verification with it.
+  /// Called between the pages of a verification to apply backpressure. An error aborts the run.
   [[nodiscard]] virtual Task<void> room();
 };
 

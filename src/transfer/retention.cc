@@ -16,7 +16,7 @@ using std::chrono::floor;
 using std::chrono::hours;
 using std::chrono::year_month_day;
 
-// The number of the period that a time lies in.
+// These functions return the index of the period that contains `time`.
 
 std::int64_t hour_of(WallTime time) { return floor<hours>(time).time_since_epoch().count(); }
 std::int64_t day_of(WallTime time) { return floor<days>(time).time_since_epoch().count(); }
@@ -31,7 +31,7 @@ std::int64_t month_of(WallTime time) {
   return year_of(time) * 12 + static_cast<unsigned>(year_month_day(floor<days>(time)).month());
 }
 
-/// Keeps the newest of each of `left` more periods.
+/// Keeps the newest backup in each of the next `left` periods.
 struct Rule {
   const char* name = "";
   std::uint64_t left = 0;
@@ -50,7 +50,7 @@ struct Rule {
 }  // namespace
 
 std::vector<Retained> apply(const Retention& retention, std::vector<ListEntry> backups) {
-  // Stores tell times in whole seconds; names often go on.
+  // Break ties by key: stores report whole seconds, and backup names are often sequential.
   const auto age = [](const ListEntry& backup) { return std::tie(backup.modified, backup.key); };
   std::ranges::sort(backups, std::greater(), age);
   std::array rules = {

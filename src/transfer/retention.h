@@ -8,29 +8,29 @@
 
 namespace godwit::transfer {
 
-/// Which of a series of backups stay, each an object: those that any of the rules keeps. The rules
-/// are those of restic and borg. Periods are of the calendar, in UTC, and those without a backup do
-/// not count: so where no more backups are made, no more go.
+/// Retention rules for a series of backup objects, as in restic and borg. A backup is kept if any
+/// rule selects it. Periods are calendar periods in UTC. Periods without a backup do not count, so
+/// no more backups expire once new backups stop.
 struct Retention {
-  std::uint64_t last = 0;     ///< the newest ones
-  std::uint64_t hourly = 0;   ///< the newest of each of so many hours
-  std::uint64_t daily = 0;    ///< the same of days
-  std::uint64_t weekly = 0;   ///< of weeks, which begin on Mondays
-  std::uint64_t monthly = 0;  ///< of months
-  std::uint64_t yearly = 0;   ///< of years
-  Duration within{};          ///< all that are at most so much older than the newest one
+  std::uint64_t last = 0;  ///< keep this many of the newest backups
+  std::uint64_t hourly = 0;  ///< keep the newest backup of this many hours
+  std::uint64_t daily = 0;  ///< likewise for days
+  std::uint64_t weekly = 0;  ///< likewise for weeks, starting on Monday
+  std::uint64_t monthly = 0;  ///< likewise for months
+  std::uint64_t yearly = 0;  ///< likewise for years
+  Duration within{};  ///< keep all backups within this time of the newest
 
-  /// No rule: all but the newest one would go.
+  /// Returns true if no rule is set, so that only the newest backup would be kept.
   [[nodiscard]] bool keeps_nothing() const { return *this == Retention(); }
   bool operator==(const Retention&) const = default;
 };
 
 struct Retained {
   ListEntry backup;
-  std::vector<std::string> reasons;  ///< "daily", "monthly"; none: it goes
+  std::vector<std::string> reasons;  ///< matching rules, such as "daily"; empty means delete
 };
 
-/// Judges each, the newest first; that one stays whatever the rules say.
+/// Applies the rules and returns all backups, newest first. The newest is always kept.
 [[nodiscard]] std::vector<Retained> apply(const Retention& retention,
                                           std::vector<ListEntry> backups);
 

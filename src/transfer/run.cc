@@ -11,7 +11,7 @@ namespace {
 Result<std::shared_ptr<void>> lock_file(Disk& disk, const std::string& directory,
                                         const std::string& path) {
   const Result<void> made = disk.make_directory(directory, Access::owner_only);
-  // Another code: what stands in its way is no other run.
+  // Avoid precondition_failed, which would mean that another run holds the lock.
   if (!made) return fail(Code::unavailable, made.error().message());
   return disk.lock(path);
 }

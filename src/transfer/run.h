@@ -8,11 +8,12 @@
 
 namespace godwit::transfer {
 
-/// Two stores may share no object: a sync onto itself would delete or overwrite what it reads.
+/// Checks that the stores do not overlap. Otherwise a sync could delete or overwrite its source.
 [[nodiscard]] Result<void> check_pair(const StorePair& stores);
 
-/// Keeps a second run of the same pair on this machine out until it is destroyed. Without a state
-/// directory there is no lock. Failure: precondition_failed when another run holds it.
+/// Locks out other runs for the same source and target on this machine, until the result is
+/// destroyed. Does nothing without a state directory. Errors: precondition_failed if already
+/// locked.
 [[nodiscard]] Task<std::shared_ptr<void>> lock_pair(const Context& context, const StorePair& stores,
                                                     const std::string& state_directory);
 

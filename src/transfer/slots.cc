@@ -8,7 +8,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kShortestWindow = 150ms;
-/// An object's fixed cost, in bytes that could have moved meanwhile.
+/// The fixed cost per object, expressed in bytes of transfer.
 constexpr double kObjectWork = 64.0 * kKiB;
 constexpr double kWorthwhile = 1.05;
 constexpr std::size_t kRestWindows = 12;
@@ -71,7 +71,7 @@ void Slots::observe(Bytes bytes) {
   if (window_count_ < 2 * limit_) return;
   const Duration elapsed = world_.mono_now() - window_start_;
   if (elapsed < kShortestWindow) return;
-  // A window in which slots stood empty says nothing about the limit.
+  // Ignore a window with idle slots, because the limit was not the bottleneck.
   const bool busy = used_ + 1 >= limit_;
   if (busy) close_window(window_work_ / std::chrono::duration<double>(elapsed).count());
   window_start_ = world_.mono_now();

@@ -12,33 +12,32 @@ namespace godwit::transfer {
 
 enum class Ended : std::uint8_t { well, badly, throttled };
 
-/// Between what an adaptive limit moves. Equal ones: it is fixed.
+/// The range of an adaptive limit. Equal bounds make the limit fixed.
 struct SlotBounds {
   std::size_t least = 1;  ///< > 0
   std::size_t most = 1;
 };
 
-/// How many transfers may be under way at once: a fixed number, or what pays.
+/// Limits the number of concurrent transfers, to a fixed or an adaptive value.
 ///
-/// The adaptive limit climbs while throughput grows by it, falls back when it does not, tries
-/// again now and then, and halves when the service asks to slow down.
-/// Concurrency: engine executor.
+/// The adaptive limit rises while throughput improves, steps back when it does not, probes again
+/// periodically, and halves when the service throttles. Use only on the engine executor.
 class Slots {
  public:
   static constexpr std::size_t kFirst = 8;
-  /// Each transfer may hold half a MiB of buffers: all of them stay within 64 MiB.
+  /// Each transfer may buffer 0.5 MiB, so all transfers together stay within 64 MiB.
   static constexpr std::size_t kMost = 128;
 
   Slots(World& world, std::optional<std::size_t> fixed);
-  /// An adaptive limit begins with the least.
+  /// The limit starts at `bounds.least`.
   Slots(World& world, SlotBounds bounds);
 
   [[nodiscard]] bool try_acquire();
   [[nodiscard]] asio::awaitable<void> acquire();
-  /// Gives one back, and tells what became of it.
+  /// Releases a slot and records the transfer's result.
   void release(Ended ended, Bytes bytes);
   [[nodiscard]] std::size_t limit() const { return limit_; }
-  /// From now on. Who has a slot keeps it.
+  /// Changes the bounds. Slots in use are not revoked.
   void bound(SlotBounds bounds);
 
  private:
@@ -51,13 +50,13 @@ class Slots {
   SlotBounds bounds_;
   std::size_t limit_;
   std::size_t used_ = 0;
-  // The window in which throughput is measured at one limit.
+  // The current window for measuring throughput at one limit.
   MonoTime window_start_;
   std::size_t window_count_ = 0;
   double window_work_ = 0;
-  // The climb.
+  // Hill-climbing state.
   double best_ = 0;
-  std::size_t before_climb_ = 0;  // the limit to fall back to; 0: not climbing
+  std::size_t before_climb_ = 0;  // the limit to fall back to
   std::size_t rest_windows_ = 0;
 };
 

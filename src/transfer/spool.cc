@@ -10,8 +10,8 @@ namespace {
 
 constexpr std::size_t kReadStep = 256 * kKiB;
 
-// A record is the key's length in four bytes of this machine, and the key: the file does not
-// outlive the run.
+// A record is a 4-byte length followed by the key. Native byte order suffices, because the file
+// does not outlive the run.
 void append_record(std::string& to, const std::string& key) {
   const auto length = static_cast<std::uint32_t>(key.size());
   to.append(reinterpret_cast<const char*>(&length), sizeof length);
@@ -85,7 +85,7 @@ Task<void> KeySpool::read_back() {
   const std::size_t used = take_records(text, keys);
   if (used == 0) co_return fail(Code::corrupted, "the list of keys in " + path_ + " is damaged");
   read_ += used;
-  // What never went to the file comes last.
+  // The keys still in memory follow the keys from the file.
   keys.insert(keys.end(),
               std::make_move_iterator(keys_.begin() + static_cast<std::ptrdiff_t>(given_)),
               std::make_move_iterator(keys_.end()));

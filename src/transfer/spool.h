@@ -10,27 +10,26 @@
 
 namespace godwit::transfer {
 
-/// A list of keys of any length in bounded memory: what does not fit goes to a scratch file, in
-/// the order of adding, and is read back in batches.
-///
-/// Concurrency: engine executor; `spill` and `next` one at a time.
+/// A list of keys in bounded memory. Excess keys spill to a temporary file and are read back in
+/// batches. Use only on the engine executor; calls to `spill` and `next` must not overlap.
 class KeySpool {
  public:
-  /// Keys kept in memory before they go to the file.
+  /// Number of keys kept in memory before spilling.
   static constexpr std::size_t kInMemory = 20'000;
-  /// The bound where there is no directory to spill to.
+  /// Maximum number of keys if there is no directory to spill to.
   static constexpr std::uint64_t kMostWithoutFile = 1'000'000;
 
-  /// `directory` empty: no file. The file is `name` in it; one left by a crash is replaced.
+  /// Spills to the file `name` in `directory`, replacing any leftover. An empty `directory`
+  /// disables spilling.
   KeySpool(World& world, std::string directory, const std::string& name);
 
   void add(std::string key);
   [[nodiscard]] std::uint64_t size() const { return added_; }
-  /// Writes what is over the bound to the file. Failure: of the disk; limit_exceeded.
+  /// Writes the keys to the file if there are over `kInMemory`. Errors: disk errors;
+  /// limit_exceeded.
   [[nodiscard]] Task<void> spill();
-  /// Up to `most` keys that were not read yet; empty at the end. No `add` after the first call.
+  /// Returns up to `most` unread keys, or none at the end. Do not call `add` afterwards.
   [[nodiscard]] Task<std::vector<std::string>> next(std::size_t most);
-  /// Removes the file.
   [[nodiscard]] Task<void> remove();
 
  private:
@@ -41,7 +40,7 @@ class KeySpool {
   std::string path_;
   std::shared_ptr<File> file_;
   std::vector<std::string> keys_;
-  std::size_t given_ = 0;  // of keys_
+  std::size_t given_ = 0;  // number of `keys_` already returned
   std::uint64_t added_ = 0;
   Bytes written_ = 0;
   Bytes read_ = 0;

@@ -1,10 +1,10 @@
-// An upload is a folder below `.godwit/staged/`, named by its id:
+// Each upload is a folder under `.godwit/staged/`, named by the upload ID:
 //
-//   upload      its key and metadata. It is open as long as this is there
-//   bytes/ID    a part as it came. Never replaced, so that nobody reads a mix of two
-//   parts/N     which of those is part N, its size and its MD5. Put after the bytes
+//   upload      the key and metadata; the upload is open while this object exists
+//   bytes/ID    a part's data; never overwritten, so no reader sees a mix of versions
+//   parts/N     the size, MD5 and data object of part N; written after the data
 //
-// Names tell nothing of the content: a store that encrypts hides bodies only.
+// The names reveal nothing about the content, because encryption hides only bodies.
 #include "transfer/staged_uploads.h"
 
 #include <algorithm>
@@ -27,7 +27,7 @@ constexpr std::string_view kStaged = ".godwit/staged/";
 constexpr std::size_t kReadsAtOnce = 32;
 constexpr Bytes kLargestNote = 64 * kKiB;
 
-/// "SECONDS-RANDOM".
+/// Returns a new ID of the form "SECONDS-RANDOM".
 std::string new_id(World& world) {
   const auto now = std::chrono::floor<std::chrono::seconds>(world.wall_now());
   return std::to_string(now.time_since_epoch().count()) + "-" + std::to_string(world.random());
@@ -39,7 +39,7 @@ WallTime time_of(std::string_view id) {
   return WallTime(std::chrono::seconds(seconds));
 }
 
-/// A client may bring any id: it must not lead to another folder.
+/// Returns the upload's folder. Validates the client-supplied ID, to prevent path traversal.
 Result<std::string> folder_of(const UploadId& upload) {
   if (upload.id.empty() || upload.id.size() > 64 ||
       upload.id.find_first_not_of("0123456789-") != std::string::npos) {
@@ -74,7 +74,7 @@ Task<std::vector<std::string>> names_below(const Context& context, Store& store,
   }
 }
 
-/// An upload that is open.
+/// An open upload.
 struct Staged {
   std::string folder;
   std::string key;
@@ -99,7 +99,7 @@ Task<Staged> open_upload(const Context& context, Store& store, const UploadId& u
 
 struct StagedPart {
   PartInfo info;
-  std::string bytes;  ///< their key
+  std::string bytes;  ///< key of the data object
 };
 
 Task<StagedPart> read_part(const Context& context, Store& store, std::string key) {
@@ -111,7 +111,7 @@ Task<StagedPart> read_part(const Context& context, Store& store, std::string key
   co_return part;
 }
 
-/// One of several that read notes until none is left.
+/// A worker that reads part records until `keys` is empty.
 asio::awaitable<void> read_parts(const Context& context, Store& store,
                                  std::vector<std::string>& keys,
                                  Result<std::vector<PartInfo>>& parts) {
@@ -127,7 +127,7 @@ asio::awaitable<void> read_parts(const Context& context, Store& store,
   }
 }
 
-/// Parts, one after the other.
+/// A body that concatenates the staged parts.
 class JoinedParts final : public Body {
  public:
   JoinedParts(const Context& context, Store& store, std::string folder,
@@ -204,7 +204,7 @@ Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& u
   GODWIT_CO_CHECK(co_await put_note(context, store_, key, note.take()));
   auto is_open = co_await open_upload(context, store_, upload);
   if (is_open) co_return info;
-  // Whoever has ended the upload meanwhile has not seen this part.
+  // The upload ended concurrently, and its cleanup may have missed this part.
   if (is_open.error().code() == Code::not_found) (void)co_await abort(context, upload);
   co_return fail(std::move(is_open).error());
 }
@@ -241,14 +241,14 @@ Task<PutResult> StagedUploads::complete(const Context& context, const UploadId& 
   BegunBody body{.rest = {.body = &joined, .size = size, .etag = whole.content_etag},
                  .is_whole = size == 0};
   auto put = co_await put_body(context, store_, upload.key, body, whole);
-  // `godwit gc` frees what stays.
+  // If the cleanup fails, `godwit gc` removes the leftovers.
   if (put) (void)co_await abort(context, upload);
   co_return put;
 }
 
 Task<void> StagedUploads::abort(const Context& context, const UploadId& upload) {
   GODWIT_CO_TRY(const std::string folder, folder_of(upload));
-  // First: a part that comes after the listing sees that it is late.
+  // Close the upload first, so that a part that misses the listing below cleans up after itself.
   const std::string note = folder + "upload";
   GODWIT_CO_CHECK(co_await remove_one(context, store_, note));
   GODWIT_CO_TRY(const std::vector<std::string> keys,

@@ -7,20 +7,20 @@
 
 namespace godwit::transfer {
 
-/// Uploads of S3 clients (PutOptions::s3_etag), for a store that has none like them: one that
-/// compresses or encrypts, and so needs a body in order, or a database.
+/// Emulates S3 multipart uploads (PutOptions::s3_etag) for stores without `s3_uploads`: databases,
+/// and stores that compress or encrypt and so need the body in order.
 ///
-/// Each part is an object of the store, below `.godwit/staged/`, and is coded like any other.
-/// `complete` puts the object from them, and removes them. Nothing is kept in memory, so an upload
-/// outlives the process.
-/// Cost: each byte is written twice, and `complete` takes as long as a put of the whole.
-/// Concurrency: engine executor; any number of calls at once.
+/// Each part is an ordinary object under `.godwit/staged/`, encoded like any other. `complete`
+/// writes the object from the parts and deletes them. All state is in the store, so uploads survive
+/// a restart. Each byte is written twice, and `complete` takes as long as a put of the whole
+/// object.
+/// Calls may run concurrently on the engine executor.
 class StagedUploads final : public Multipart {
  public:
-  /// `store` outlives this.
+  /// `store` must outlive this object.
   explicit StagedUploads(Store& store) : store_(store) {}
 
-  /// The store's own uploads where S3 clients can use them; else this.
+  /// Returns the store's native multipart interface if it has `s3_uploads`, otherwise this object.
   [[nodiscard]] Multipart& or_native() {
     return store_.capabilities().s3_uploads ? *store_.multipart() : *this;
   }
@@ -29,14 +29,14 @@ class StagedUploads final : public Multipart {
                         const PutOptions& options) override;
   Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
                           Upload part) override;
-  /// Failure: unsupported, always.
+  /// Always fails with unsupported.
   Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPlace place,
                            const CopySource& source) override;
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override;
   Task<PutResult> complete(const Context& context, const UploadId& upload,
                            std::span<const PartInfo> parts, const PutOptions& options) override;
   Task<void> abort(const Context& context, const UploadId& upload) override;
-  /// What a crash has left of an upload that had ended has the key "".
+  /// Leftovers of finished uploads, after a crash, are listed with an empty key.
   Task<std::vector<UploadId>> list(const Context& context, const std::string& prefix) override;
 
  private:

@@ -16,7 +16,7 @@
 namespace godwit::transfer {
 namespace {
 
-/// One sync: takes in the diff, makes jobs of what differs, removes extras at the end.
+/// One sync run: consumes the diff, queues a job per differing object, and finally deletes extras.
 class Sync final : public DiffSink, public Work {
  public:
   Sync(const Context& context, StorePair stores, const SyncOptions& options, Observer& observer)
@@ -54,7 +54,6 @@ class Sync final : public DiffSink, public Work {
     co_return std::move(summary_);
   }
 
-  // DiffSink.
 
   void pair(ListEntry* source, ListEntry* target) override {
     if (source == nullptr) {
@@ -91,7 +90,6 @@ class Sync final : public DiffSink, public Work {
     co_return co_await extras_.spill();
   }
 
-  // Work.
 
   Task<Bytes> run(const Job& job) override {
     if (job.target) {
@@ -158,7 +156,7 @@ class Sync final : public DiffSink, public Work {
     observer_.on_event(event);
   }
 
-  /// Data that is not durable yet was not replicated yet; nor is what a run left that was killed.
+  /// Makes the copies durable, including any unsynced copies left by a killed run.
   Task<void> flush() {
     if (options_.run == Run::dry) co_return Result<void>();
     const Context last(context_.world());

@@ -8,29 +8,27 @@
 
 namespace godwit::transfer {
 
-/// How a sync ended. Failures of single objects are counted, not thrown: see `Progress::failed`.
+/// The result of a sync. Failures of single objects are counted in `Progress::failed`.
 struct SyncSummary {
   Progress progress;
-  /// A listing broke off. What was listed before was copied; nothing was deleted.
+  /// Set if a listing failed. The objects listed so far were copied, and nothing was deleted.
   std::optional<Error> listing_error;
-  /// Deletes were due and refused (empty source, max_delete, failed copies); says why.
+  /// Set if deletes were refused (empty source, `max_delete`, failed copies), with the reason.
   std::optional<Error> delete_refused;
-  /// The run was cancelled or ran out of time. What was done stays; a second run goes on.
+  /// Set if the run was cancelled or timed out. Another run continues the work.
   std::optional<Error> interrupted;
   Duration elapsed{};
 };
 
-/// Makes the target hold what the source holds: two listings are merge-joined, what differs is
-/// copied, and, if asked, what only the target has is removed at the very end.
+/// Makes the target match the source: merge-joins the two listings, copies the objects that differ,
+/// and optionally deletes target-only objects at the end (see `Extras`).
 ///
-/// Safe to stop at any moment and to run again: objects become visible whole or not at all, and a
-/// second run finds what is done and resumes large copies from their parts. What only the target
-/// has goes by the rule of `Extras`.
-/// Failure (nothing was changed): precondition_failed when another sync of this pair runs here;
-/// invalid_argument when both are one place.
-/// Concurrency: engine executor. Memory: bounded by the options, not by objects or their sizes.
-/// Cost: one LIST per 1000 keys of each side, then GET + PUT per object that differs; a HEAD only
-/// per extra that is removed.
+/// Safe to interrupt and rerun: writes are atomic, and a rerun skips finished objects and resumes
+/// multipart copies. Memory use is bounded by the options. Costs one LIST per 1000 keys on each
+/// side, a GET and a PUT per copied object, and a HEAD per deleted object. Use only on the engine
+/// executor.
+/// Errors before any change: precondition_failed if this machine is already syncing the pair;
+/// invalid_argument if the stores overlap.
 [[nodiscard]] Task<SyncSummary> sync(const Context& context, Store& source, Store& target,
                                      const SyncOptions& options, Observer& observer);
 

@@ -17,7 +17,7 @@
 namespace godwit::transfer {
 namespace {
 
-/// One verification; with a copier, what is found bad is mended at once.
+/// One verification run. After `mend()`, also repairs each problem as it is found.
 class Verification final : public DiffSink, public Work {
  public:
   Verification(const Context& context, StorePair stores, const RepairOptions& options,
@@ -59,7 +59,6 @@ class Verification final : public DiffSink, public Work {
     co_return std::move(repair_);
   }
 
-  // DiffSink.
 
   void pair(ListEntry* source, ListEntry* target) override {
     const ListEntry& known = source != nullptr ? *source : *target;
@@ -88,7 +87,6 @@ class Verification final : public DiffSink, public Work {
     co_return co_await extras_.spill();
   }
 
-  // Work.
 
   Task<Bytes> run(const Job& job) override {
     if (job.target) {
@@ -106,7 +104,7 @@ class Verification final : public DiffSink, public Work {
         co_return read;
       }
       const bool bad = !count(job, found);
-      // A job of its own: trying again to copy is not to find it bad again.
+      // Copy in a separate job, so that a retry of the copy does not count the problem again.
       if (bad && mends_) push_copy(job.source);
       co_return read;
     }
@@ -152,7 +150,7 @@ class Verification final : public DiffSink, public Work {
     }
   }
 
-  /// Counts what a check found; true when there is nothing to mend.
+  /// Counts and reports the result of a check. Returns true if no repair is needed.
   bool count(const Job& job, const Result<PairClass>& found) {
     if (!found) {
       ++repair_.found.unreadable;
@@ -189,7 +187,7 @@ class Verification final : public DiffSink, public Work {
     jobs_.push(std::move(job));
   }
 
-  /// Of a key that both have.
+  /// Queues a copy that replaces an existing target object.
   void push_copy(ListEntry source) {
     Job job;
     job.source = std::move(source);
@@ -223,7 +221,7 @@ class Verification final : public DiffSink, public Work {
     co_return moved;
   }
 
-  /// Tells of it, and skips it.
+  /// Returns true, after reporting and counting a skip, if `excuse_for` explains the error.
   asio::awaitable<bool> is_excused(const Job& job, const Error& error) {
     const std::string excuse = co_await excuse_for(context_, stores_.source, job.source.key, error);
     if (excuse.empty()) co_return false;
@@ -232,7 +230,7 @@ class Verification final : public DiffSink, public Work {
     co_return true;
   }
 
-  /// What was mended before an interruption is kept too.
+  /// Makes the repairs durable, even after an interruption.
   Task<void> flush() {
     if (!mends_ || options_.run == Run::dry) co_return Result<void>();
     const Context last(context_.world());
