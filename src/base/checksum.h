@@ -75,7 +75,6 @@ class Sha {
 };
 
 [[nodiscard]] Md5Digest md5(ByteSpan bytes);
-/// Computes SHA-256 (FIPS 180-4).
 [[nodiscard]] Sha256Digest sha256(ByteSpan bytes);
 /// Computes HMAC-SHA256 (RFC 2104).
 [[nodiscard]] Sha256Digest hmac_sha256(ByteSpan key, ByteSpan message);

@@ -6,7 +6,7 @@
 namespace godwit {
 namespace {
 
-/// Damerau-Levenshtein with adjacent transpositions (optimal string alignment).
+/// Returns the Damerau-Levenshtein distance (optimal string alignment variant).
 std::size_t distance(std::string_view a, std::string_view b) {
   const std::size_t width = b.size() + 1;
   std::vector<std::size_t> cells((a.size() + 1) * width);

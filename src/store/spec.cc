@@ -201,7 +201,7 @@ std::string_view without_options(std::string_view url) {
 }
 
 bool needs_closing(std::string_view place) {
-  // Ignore trailing '?' characters, so that a key that ends in '?' gets a closing '?' as well.
+  // Ignore trailing '?' characters: "a?region=x?" also needs a closing '?' to keep its own.
   place = place.substr(0, place.find_last_not_of('?') + 1);
   const std::size_t last = place.rfind('?');
   return last != std::string_view::npos && names_options(place.substr(last + 1));

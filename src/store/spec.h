@@ -18,7 +18,7 @@ struct StoreSpec {
   std::string name;
   std::string prefix;  ///< key prefix without leading '/'; for file: the absolute directory
   std::map<std::string, std::string> options;
-  /// Never printed, never part of a URL.
+  /// Credentials, which are never logged or put in a URL.
   std::map<std::string, std::string> secrets;
 
   /// Returns true if the store is in a local directory, which may be missing or need an fsync.

@@ -58,7 +58,6 @@ Task<std::string> read_all(Body& body, Bytes most) {
 }
 
 Task<std::string> read_up_to(Body& body, std::string begun, Bytes most) {
-  // Most bodies are small.
   constexpr Bytes kFirst = 8 * kKiB;
   constexpr Bytes kMost = 256 * kKiB;
   while (begun.size() < most) {

@@ -30,11 +30,10 @@ class CodedUpload {
   [[nodiscard]] Task<void> finish(const Context& context);
   /// Calls `Multipart::complete`. Requires a successful `finish`.
   [[nodiscard]] Task<PutResult> complete(const Context& context, const PutOptions& options);
-  /// Calls `Multipart::abort`.
   [[nodiscard]] Task<void> abort(const Context& context);
 
   [[nodiscard]] bool finished() const { return finished_; }
-  /// See `Encoder::md5`.
+  /// Returns the plaintext MD5 after `finish`, or nullopt without compression.
   [[nodiscard]] std::optional<Md5Digest> md5() const { return encoder_.md5(); }
   /// Returns the parts that `add` has sent since the last call, for resuming in another process.
   [[nodiscard]] std::vector<SentPart> take_sent() { return std::exchange(noted_, {}); }

@@ -25,7 +25,6 @@ class Reading {
   Reading(Store& inner, const KeyRing* keys) : inner_(inner), keys_(keys) {}
 
   [[nodiscard]] Task<Seen> head(const Context& context, const std::string& key);
-  /// Implements `Store::get`.
   [[nodiscard]] Task<GetResult> get(const Context& context, const std::string& key,
                                     const GetOptions& options);
 

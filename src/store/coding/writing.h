@@ -25,7 +25,6 @@ class Writing {
   Writing(World& world, Store& inner, Reading& reading, CodingSpec spec, const KeyRing* keys)
       : world_(world), inner_(inner), reading_(reading), spec_(std::move(spec)), keys_(keys) {}
 
-  /// Implements `Store::put`.
   [[nodiscard]] Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
                                     const PutOptions& options);
 

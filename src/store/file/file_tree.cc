@@ -512,7 +512,7 @@ Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
 }
 
 /// Removes the sidecar of a replaced or deleted file, once the change is durable. Otherwise a power
-/// loss could bring the file back without its record.
+/// loss could restore the file without its record.
 void Tree::forget_record(const std::string& key, std::uint64_t inode) const {
   if (!records_.has_sidecars()) return;
   const bool sure = options_.fsync != Fsync::batch || disk_.sync_directory(parent_of(path_of(key)));

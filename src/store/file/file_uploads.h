@@ -24,7 +24,6 @@ class Uploads {
  public:
   explicit Uploads(std::shared_ptr<const Tree> tree) : tree_(std::move(tree)) {}
 
-  /// A part that is being written.
   struct OpenPart {
     std::shared_ptr<File> file;
     PartFile where;

@@ -7,7 +7,6 @@
 namespace godwit {
 namespace {
 
-/// Decides randomly which faults occur.
 class Dice {
  public:
   explicit Dice(const Faults* faults) : faults_(faults) {}

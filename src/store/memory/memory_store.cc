@@ -210,7 +210,7 @@ class MemoryStore final : public Store, public Multipart {
   Task<void> flush(const Context&) override { co_return Result<void>(); }
   Task<void> close() override { co_return Result<void>(); }
 
-  // Multipart.
+  // The `Multipart` interface.
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override {
@@ -263,7 +263,7 @@ class MemoryStore final : public Store, public Multipart {
       *bytes += found->second;
     }
     PutOptions kept = options;
-    // As in S3, the metadata comes from `create`, not from `complete`.
+    // The metadata comes from `create`, not from `complete`, as in S3.
     if (open->like_s3) kept.metadata = *open->like_s3;
     Result<PutResult> stored = commit(upload.key, bytes, compose_etag(parts).value(), kept);
     if (stored) bucket_->uploads.erase(upload.id);

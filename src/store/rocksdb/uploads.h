@@ -24,7 +24,6 @@ class Uploads {
   [[nodiscard]] Result<PartInfo> commit(const UploadId& upload, std::uint32_t number,
                                         StagedUpload& staged, const Description& description);
   [[nodiscard]] Result<std::vector<PartInfo>> parts(const UploadId& upload) const;
-  /// Implements `Multipart::complete`.
   [[nodiscard]] Result<PutResult> complete(const UploadId& upload, std::span<const PartInfo> wanted,
                                            const PutOptions& options,
                                            const Description& description);

@@ -37,7 +37,6 @@ using Settings = std::map<std::string, std::string>;
 /// Maximum size of a credentials or token file.
 inline constexpr Bytes kLargestFile = kMiB;
 
-/// Strips leading and trailing whitespace.
 [[nodiscard]] std::string_view trim(std::string_view text);
 
 }  // namespace godwit::s3

@@ -156,7 +156,7 @@ void DirectoryWatch::take(const inotify_event& event, const std::string& name, C
     }
     return;
   }
-  // A newly created file is reported later, on close. A new hard link is already complete.
+  // A newly created file is reported later, on close. A second hard link is already complete.
   const bool begun = (event.mask & IN_CREATE) != 0 && !was_linked(path);
   if (!begun) changes.paths.push_back(path);
 }

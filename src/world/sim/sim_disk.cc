@@ -59,7 +59,6 @@ Bytes bytes_in(const Inode& inode) {
 
 }  // namespace
 
-/// Implements `Disk::without_links`.
 class SimDisk::WithoutLinks final : public Disk {
  public:
   explicit WithoutLinks(SimDisk& disk) : disk_(disk) {}
