@@ -1,6 +1,7 @@
-"""Builds the Python package for `pip install .` (PEP 517), without a network.
+"""PEP 517 backend that builds the Python package for `pip install .` without network access.
 
-`GODWIT_PYTHON_MODULE`: a built `_native*.so` to take, with `_postgres*.so` beside it, instead of compiling them.
+To skip compilation, set `GODWIT_PYTHON_MODULE` to a prebuilt `_native*.so` that has `_postgres*.so`
+in the same directory.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ import zipfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-# What a build needs, and so what a source distribution has.
+# The build inputs, which are also the contents of a source distribution.
 SOURCES = (
     "CMakeLists.txt", "CMakePresets.json", "LICENSE", "README.md", "cmake", "include", "packaging",
     "pyproject.toml", "python", "scripts", "src", "web",
@@ -83,7 +84,7 @@ def _read(name: str) -> str:
 
 
 def _metadata(version: str) -> bytes:
-    # Python has a reader of TOML since 3.11 only.
+    # tomllib requires Python 3.11, so parse with a regular expression.
     project = dict(re.findall(r'^([\w-]+) = (?:\{ text = )?"(.*?)"', _read("pyproject.toml"), re.MULTILINE))
     return (
         f"Metadata-Version: 2.1\nName: {project['name']}\nVersion: {version}\n"
@@ -103,7 +104,7 @@ def _without_caches(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
 
 
 def _modules() -> list[Path]:
-    """The compiled modules."""
+    """Returns the paths of the native modules, compiling them if necessary."""
     if given := os.environ.get("GODWIT_PYTHON_MODULE"):
         return sorted(Path(given).parent.glob("_*.so"))
     missing = [tool for tool in ("cmake", "ninja", "g++") if not shutil.which(tool)]
@@ -114,7 +115,7 @@ def _modules() -> list[Path]:
         "GODWIT_TESTS": "OFF",
         "GODWIT_PYTHON": "ON",
         "Python_EXECUTABLE": sys.executable,
-        "CMAKE_MODULE_LINKER_FLAGS": "-s",  # without symbols it is a seventh as large
+        "CMAKE_MODULE_LINKER_FLAGS": "-s",  # stripping shrinks the module to a seventh
     }
     chosen = [f"-D{name}={value}" for name, value in options.items()]
     for command in (

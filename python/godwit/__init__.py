@@ -1,4 +1,4 @@
-"""Keeps objects in every region, and keeps serving them when a region is lost.
+"""Replicates objects across regions and keeps serving them when a region is lost.
 
     import godwit
 
@@ -7,8 +7,8 @@
         store.save(b"...", id="reports/r1.pdf")
         store.get("r1")["passed"]
 
-`godwit.stores` has single stores, `godwit.stores.replication` all that can be said of replication,
-`godwit.backup` backups in two regions.
+`godwit.stores` provides single stores, `godwit.stores.replication` the full replication API, and
+`godwit.backup` cross-region backups.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from .stores.replication import (
 
 __version__ = "0.1.0"
 
-# Not `open`, which would take the place of Python's own in `from godwit import *`.
+# `open` is omitted so that `from godwit import *` does not shadow the built-in.
 __all__ = [
     "GodwitError",
     "InvalidArgumentError",
@@ -58,11 +58,11 @@ def open(
     read_preference: ReadPreference | Literal["primary", "secondary", "nearest", "any"] = "primary",
     keep_versions: timedelta | None = None,
 ) -> ReplicatedStore:
-    """A replicated store: `primary` takes the writes, `targets` get all of them.
+    """Returns a replicated store in which `primary` accepts writes and `targets` receive copies.
 
-    A store is a URL, a path, or what `get_store` returns. Targets have names, which they keep for good;
-    the first store is called "primary". For `keep_versions` what is overwritten or deleted can be restored.
-    What else can be chosen is in `ReplicationConfig`.
+    Each store is a URL, a path, or a result of `get_store`. Target names are permanent, and the
+    first store is named "primary". Overwritten and deleted items can be restored for the
+    `keep_versions` period. See `ReplicationConfig` for more options.
     """
     if not isinstance(targets or {}, Mapping):
         raise InvalidArgumentError('targets have names: {"west": store}')

@@ -1,4 +1,4 @@
-"""How the package uses what the C++ module opens: once, in one process, and without blocking a loop."""
+"""Helpers for native objects: lazy opening, fork safety, Ctrl-C and asyncio integration."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ T = TypeVar("T")
 
 
 def state_dir(name: str) -> str:
-    """Where a group keeps its catalogs if nobody says where."""
+    """Returns the default directory for the catalogs of the group `name`."""
     state = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state"
     return str(Path(state, "godwit", name))
 
 
 def interruptible(call: Callable[[], T]) -> T:
-    """What `call` returns. Ctrl-C ends the wait for it, not the call."""
+    """Returns the result of `call`. Ctrl-C interrupts the wait, but the call keeps running."""
     if threading.current_thread() is not threading.main_thread():
         return call()
     answer: Future[T] = Future()
@@ -39,12 +39,12 @@ def interruptible(call: Callable[[], T]) -> T:
 
 
 def _begin(call: Callable[[], Any], done: Callable[[Any, BaseException | None], None]) -> None:
-    """Calls on a thread that nobody waits for at the end of the program."""
+    """Runs `call` on a daemon thread and passes the result or exception to `done`."""
 
     def run() -> None:
         try:
             result = call()
-        except BaseException as error:  # is raised where it is waited for
+        except BaseException as error:  # re-raised in the waiting caller
             done(None, error)
         else:
             done(result, None)
@@ -53,7 +53,7 @@ def _begin(call: Callable[[], Any], done: Callable[[Any, BaseException | None], 
 
 
 class _Inbox:
-    """Brings answers to the event loop that waits for them: many with one wake-up."""
+    """Delivers results from other threads to an event loop, batching them per wake-up."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = weakref.ref(loop)
@@ -61,20 +61,20 @@ class _Inbox:
         self._is_coming = False
 
     def put(self, answer: asyncio.Future[Any], result: Any, error: Any) -> None:
-        """On any thread."""
+        """Queues a result or error for the future `answer`. Thread-safe."""
         self._answers.append((answer, result, error))
         loop = self._loop()
         if self._is_coming or loop is None:
             return
         self._is_coming = True
-        with suppress(RuntimeError):  # the loop was closed meanwhile
+        with suppress(RuntimeError):  # the loop has been closed
             loop.call_soon_threadsafe(self._deliver)
 
     def _deliver(self) -> None:
         self._is_coming = False
         answers, self._answers = self._answers, []
         for answer, result, error in answers:
-            if answer.done():  # who was cancelled waits no longer
+            if answer.done():  # the waiter was cancelled
                 continue
             if error is None:
                 answer.set_result(result)
@@ -86,9 +86,10 @@ _inboxes: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, _Inbox] = weakref
 
 
 def answered(start: Callable[[Callable[[Any, Any], None]], None]) -> asyncio.Future[Any]:
-    """The result of a call that `start` begins, and that calls `done(result, error)` on any thread.
+    """Returns a future for the operation that `start(done)` begins.
 
-    Who is cancelled waits no longer; the call goes on.
+    The operation calls `done(result, error)` on any thread. Cancelling the future does not cancel
+    the operation.
     """
     loop = asyncio.get_running_loop()
     inbox = _inboxes.get(loop) or _inboxes.setdefault(loop, _Inbox(loop))
@@ -98,11 +99,12 @@ def answered(start: Callable[[Callable[[Any, Any], None]], None]) -> asyncio.Fut
 
 
 class Lazy(Generic[T]):
-    """Something of the C++ module that is opened at its first use, and again at the first one after
-    `close`; it is closed when the program ends, at the latest. Any thread may call.
+    """A native object that is opened on first use, and reopened on first use after `close`.
 
-    `open` is given a stack, where it puts what closes it. It may take a minute: Ctrl-C, or who cancels
-    it, ends the wait for it.
+    The object is closed at program exit at the latest. Thread-safe.
+
+    `open` registers its cleanup on the given ExitStack. Opening may take a minute; Ctrl-C or task
+    cancellation interrupts the wait.
     """
 
     def __init__(self, open: Callable[[ExitStack], T]) -> None:
@@ -111,11 +113,11 @@ class Lazy(Generic[T]):
         self._lock = threading.Lock()
         self._closing = ExitStack()
         self._process = os.getpid()
-        self._was_left = False  # while it opens, by who had it opened
-        self._is_unwanted = False  # it was closed after that
+        self._was_left = False  # the caller stopped waiting while the open was in progress
+        self._is_unwanted = False  # close() was called during such an abandoned open
 
     async def awaited(self) -> T:
-        """The same as a call, without blocking the loop."""
+        """Returns the opened object without blocking the event loop."""
         if self.opened is not None:
             return self.opened
         with self._leaving():
@@ -130,7 +132,7 @@ class Lazy(Generic[T]):
 
     @contextmanager
     def _leaving(self) -> Iterator[None]:
-        """Notes who goes away before it is open."""
+        """Records that the caller was interrupted while the open was in progress."""
         try:
             yield
         except (KeyboardInterrupt, asyncio.CancelledError):
@@ -154,8 +156,8 @@ class Lazy(Generic[T]):
 
     def close(self) -> None:
         if self._process != os.getpid():
-            return  # it is the parent's, who goes on with it
-        if self._was_left:  # it closes as soon as it is open
+            return  # forked child: the parent still uses the object
+        if self._was_left:  # _now() closes the object as soon as the open finishes
             self._is_unwanted = True
             return
         with self._lock:

@@ -1,4 +1,4 @@
-"""Which group some stores are, and where its notes lie, where a program names neither."""
+"""Derives a default group name and data directory from the group's stores."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from ._engine import state_dir
 if TYPE_CHECKING:
     from ._native import PrimarySpec
 
-_MARKER = ".godwit/group"  # what a store says of itself
-_URLS = "urls.json"  # beside the notes: where the stores were when they were opened last
+_MARKER = ".godwit/group"  # identifies the group that a store belongs to
+_URLS = "urls.json"  # in the data directory: the store URLs at the last open
 
 
 def url_of(store: PrimarySpec) -> str:
@@ -25,8 +25,11 @@ def url_of(store: PrimarySpec) -> str:
 
 
 def group_name(kind: str, named_by: Sequence[str], urls: Sequence[str], data_dir: str) -> str:
-    """It is made of the URL that one of `named_by` had when the group began. Directories tell it themselves,
-    wherever they have been moved since. `urls`: of all its stores."""
+    """Returns the default name of the group whose stores are `urls`.
+
+    The name is derived from the URL that one of `named_by` had when the group was created.
+    Directory stores record the name in their marker, so the name survives a move.
+    """
     for url in named_by:
         name = _marked(url)
         if name.startswith(f"{kind}-") and (data_dir or not _is_copy(name, urls)):
@@ -39,7 +42,7 @@ def group_name(kind: str, named_by: Sequence[str], urls: Sequence[str], data_dir
 
 
 def own_data_dir(name: str, urls: Sequence[str], closing: ExitStack) -> str:
-    """Where a group keeps its notes if nobody says where: for as long as its stores last."""
+    """Returns the default data directory, which is temporary if any store is in memory."""
     if not any(url.startswith("memory:") for url in urls):
         return state_dir(name)
     data_dir = tempfile.mkdtemp(prefix="godwit-")
@@ -48,27 +51,29 @@ def own_data_dir(name: str, urls: Sequence[str], closing: ExitStack) -> str:
 
 
 def note_urls(data_dir: str, urls: Sequence[str]) -> None:
-    """Once a group is open, for `group_name`."""
+    """Records the store URLs for `group_name`. Call this after the group has opened."""
     with suppress(OSError):
         Path(data_dir, _URLS).write_text(json.dumps(urls))
 
 
 def _name_by(kind: str, url: str) -> str:
-    """What is in memory may be kept somewhere all the same."""
+    """Derives a name from `url`. Memory URLs vary between runs, so they share one name."""
     place = "memory" if url.startswith("memory:") else hashlib.sha256(url.encode()).hexdigest()[:12]
     return f"{kind}-{place}"
 
 
 def _marked(url: str) -> str:
-    """The group that a directory belongs to; "" for none, and for what is no directory."""
+    """Returns the group named in a directory store's marker, or "" if there is no such marker."""
     with suppress(OSError, ValueError, LookupError, TypeError):
         return str(json.loads(Path(url.removeprefix("file://"), _MARKER).read_bytes())["group"])
     return ""
 
 
 def _is_copy(name: str, urls: Sequence[str]) -> bool:
-    """The directories were copied, not moved: those that the notes are of are still in their place, and are
-    a group of their own."""
+    """Returns True if the directories were copied rather than moved.
+
+    In that case the originals still exist at the recorded URLs and remain a separate group.
+    """
     try:
         noted = json.loads(Path(state_dir(name), _URLS).read_bytes())
     except (OSError, ValueError):

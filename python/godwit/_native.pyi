@@ -1,8 +1,9 @@
-"""What the C++ module `_native` gives. Internal: the package's own classes stand on it.
+"""Type stubs for the internal C++ module `_native`.
 
-All calls may be made from any thread, and release the GIL while they wait. They raise
-`godwit.errors.GodwitError` or one of its subclasses. Times are seconds. What returns `str` returns one
-JSON object, with the fields of the C++ struct (include/godwit); durations in it are milliseconds.
+All calls are thread-safe and release the GIL while waiting. Failures raise
+`godwit.errors.GodwitError` or a subclass. Times are in seconds. Methods that return a report as
+`str` return one JSON object with the fields of the C++ struct (include/godwit); durations in the
+JSON are in milliseconds.
 """
 
 import builtins
@@ -12,28 +13,28 @@ from typing import Any, Literal, Protocol, TypedDict
 from .errors import GodwitError
 
 class OwnStore(Protocol):
-    """What a store written in Python gives (see `godwit.stores`): items of bytes, by their ids."""
+    """A key-value store implemented in Python (see `godwit.stores`)."""
 
-    url: str  # names it in messages; two that are equal are one place
+    url: str  # used in messages; equal URLs denote the same store
     def put(self, key: str, body: bytes) -> None: ...
-    def get(self, key: str) -> bytes | None: ...  # None: there is none
-    def remove(self, key: str) -> None: ...  # fine when it is gone
+    def get(self, key: str) -> bytes | None: ...  # None if the key does not exist
+    def remove(self, key: str) -> None: ...  # succeeds if the key does not exist
     def keys(self) -> Sequence[str]: ...
 
 class ObjectInfo(TypedDict):
     key: str
     size: int
     etag: str
-    modified: float  # seconds since 1970
-    metadata: dict[str, str]  # of a listing: empty
+    modified: float  # Unix time
+    metadata: dict[str, str]  # empty in listings
 
 class Receipt(TypedDict):
     version: str
     etag: str
     superseded: bool
-    targets: dict[str, str]  # name: "acknowledged", "pending" or "excluded"
+    targets: dict[str, str]  # by target name: "acknowledged", "pending" or "excluded"
 
-# As in godwit/review.h and godwit/versions.h. Moments are seconds since 1970.
+# These types mirror godwit/review.h and godwit/versions.h. Timestamps are Unix time.
 
 class ReviewItem(TypedDict):
     id: str
@@ -80,7 +81,7 @@ class RestoreReport(TypedDict):
 
 class PrimarySpec(TypedDict, total=False):
     name: str
-    url: str  # "" where `store` is given
+    url: str  # "" if `store` is given
     store: OwnStore
     region: str
     secrets: dict[str, str]  # access_key, secret_key, session_token
@@ -94,7 +95,7 @@ class TargetSpec(PrimarySpec, total=False):
     workers: int
 
 class GroupSpec(TypedDict, total=False):
-    """Absent fields have the defaults of C++'s ReplicationConfig."""
+    """A group's configuration. Absent fields take the defaults of the C++ ReplicationConfig."""
 
     name: str
     data_dir: str
@@ -102,7 +103,7 @@ class GroupSpec(TypedDict, total=False):
     topology: str
     primary: PrimarySpec
     targets: list[TargetSpec]
-    replicas: list[PrimarySpec]  # of the other topologies, instead of both
+    replicas: list[PrimarySpec]  # replaces `primary` and `targets` in the other topologies
     mode: str
     min_sync_replicas: int
     write_quorum: int
@@ -118,21 +119,21 @@ class GroupSpec(TypedDict, total=False):
     health_check_interval: float
     health_check_timeout: float
     automatic_failover: bool
-    others_write: bool  # what others write to the primary counts: see Detection
+    others_write: bool  # replicate external changes to the primary; see Detection
     call_timeout: float
     late_write_window: float
 
 class Store:
-    """One store by its URL. Opening it starts no I/O."""
+    """A single store, identified by its URL. Opening the store performs no I/O."""
 
     def __init__(self, url: str, secrets: Mapping[str, str] = ...) -> None: ...
     @property
-    def url(self) -> str: ...  # printable, without secrets
+    def url(self) -> str: ...  # printable, with secrets removed
     def put(self, key: str, body: bytes, metadata: Mapping[str, str] = ...) -> None: ...
-    def get(self, key: str) -> tuple[bytes, ObjectInfo]: ...  # NotFoundError
-    def head(self, key: str) -> ObjectInfo: ...  # NotFoundError
-    # Files of any size. `progress` is called now and then with the bytes that have been moved; what it
-    # raises ends the copy, and so does Ctrl-C.
+    def get(self, key: str) -> tuple[bytes, ObjectInfo]: ...  # raises NotFoundError
+    def head(self, key: str) -> ObjectInfo: ...  # raises NotFoundError
+    # Transfer files of any size. `progress` is called periodically with the number of bytes
+    # transferred. An exception from `progress`, or Ctrl-C, aborts the transfer.
     def upload(
         self, path: str, key: str, metadata: Mapping[str, str] = ..., progress: Callable[[int], object] | None = None
     ) -> None: ...
@@ -142,12 +143,12 @@ class Store:
     def close(self) -> None: ...
 
 class ReplicatedStore:
-    """C++'s ReplicatedStore and ReplicationManager in one."""
+    """Combines the C++ classes ReplicatedStore and ReplicationManager."""
 
     def __init__(self, config: GroupSpec) -> None: ...
 
-    # Objects. `mode`, `preference`: "" is the group's. `region`, `time` (seconds since 1970), `merge`: see
-    # WriteOptions. `store`: the only one that may answer.
+    # Object operations. An empty `mode` or `preference` selects the group's setting. For `region`,
+    # `time` (Unix time) and `merge`, see WriteOptions. `store` restricts a read to one store.
     def put(
         self,
         key: str,
@@ -167,14 +168,14 @@ class ReplicatedStore:
     def list(
         self, prefix: str = "", start_after: str = "", most: int = 1000, timeout: float = 0, store: str = ""
     ) -> builtins.list[ObjectInfo]: ...
-    # Files, as of `Store`.
+    # File transfers, as in `Store`.
     def upload(
         self, path: str, key: str, metadata: Mapping[str, str] = ..., progress: Callable[[int], object] | None = None
     ) -> Receipt: ...
     def download(self, key: str, path: str, progress: Callable[[int], object] | None = None) -> None: ...
 
-    # The same without waiting. `done(result, error)` is called once, on the engine's thread: it must
-    # only hand over (`loop.call_soon_threadsafe`). One of both is None.
+    # Non-blocking variants. `done(result, error)` is called once on the engine's thread, with one
+    # argument None. `done` must only hand the result off (`loop.call_soon_threadsafe`).
     def put_async(
         self, key: str, body: bytes, done: Callable[[Any, Any], None], metadata: Mapping[str, str] = ..., mode: str = "", timeout: float = 0
     ) -> None: ...
@@ -193,12 +194,12 @@ class ReplicatedStore:
     def full_sync(self, target: str, timeout: float = 3600) -> dict[str, Any]: ...  # SyncReport
     def set_workers(self, target: str, workers: int) -> None: ...
 
-    # The primary. Gives the fields of MoveReport.
+    # Switchover and failover. Returns the fields of MoveReport.
     def move_primary(
         self, kind: Literal["switchover", "failover"], to: str = "", dry_run: bool = False
     ) -> dict[str, Any]: ...
 
-    # What a person should look at. `kind`, `store`: "" is all.
+    # The review list. An empty `kind` or `store` matches everything.
     def review(self, kind: str = "", store: str = "", start_after: str = "", most: int = 1000) -> ReviewPage: ...
     def resolve(self, id: str, action: str) -> None: ...
 
@@ -206,25 +207,25 @@ class ReplicatedStore:
     def versions(self, key: str) -> builtins.list[ObjectVersion]: ...
     def restore(self, options: RestoreOptions) -> RestoreReport: ...
 
-    # What others wrote to the primary.
+    # External changes to the primary.
     def replicate(self, key: str, urgent: bool = False) -> Job: ...
     def sync_all(self, timeout: float = 3600) -> str: ...  # SyncAllReport
     def verify(
         self, target: str, level: Literal["listing", "checksum", "content"] = "checksum", timeout: float = 3600
     ) -> tuple[str, builtins.list[tuple[str, str]]]: ...  # VerifyReport; (kind, key) of each finding
 
-    # What there is to see.
+    # Status and monitoring.
     def status(self) -> str: ...  # GroupStatus
-    def probe(self) -> dict[str, GodwitError | None]: ...  # what fails, by store; takes up to 10 seconds
+    def probe(self) -> dict[str, GodwitError | None]: ...  # error by store; takes up to 10 s
     def metrics(self) -> str: ...  # ReplicationMetrics
-    def replication_status(self) -> str: ...  # ReplicationStatus; also of a closed store
+    def replication_status(self) -> str: ...  # ReplicationStatus; also works after close()
     def events(self) -> builtins.list[str]: ...  # Event
-    def on_event(self, handler: Callable[[str], None]) -> int: ...  # on a thread of its own
+    def on_event(self, handler: Callable[[str], None]) -> int: ...  # runs on a dedicated thread
     def remove_handler(self, handler: int) -> None: ...
-    def close(self, drain_for: float = 0) -> None: ...  # fine when it is closed already
+    def close(self, drain_for: float = 0) -> None: ...  # idempotent
 
 class Job:
-    """An object on its way to all targets."""
+    """Tracks the replication of one object to all targets."""
 
     def status(self) -> str: ...  # JobStatus
-    def wait(self, timeout: float = 300) -> str: ...  # raises why it failed
+    def wait(self, timeout: float = 300) -> str: ...  # raises if the job failed

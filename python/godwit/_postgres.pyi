@@ -1,7 +1,7 @@
-"""What the C++ module `_postgres` gives. Internal: `godwit.postgres` stands on it.
+"""Type stubs for the internal C++ module `_postgres`, used by `godwit.postgres`.
 
-All calls may be made from any thread, and release the GIL while they wait. Times are seconds. Rows are
-tuples of None, bool, int, float and str; columns are (name, OID of the type).
+All calls are thread-safe and release the GIL while waiting. Times are in seconds. Rows are tuples
+of None, bool, int, float and str. Columns are (name, type OID) pairs.
 """
 
 from collections.abc import Callable, Sequence

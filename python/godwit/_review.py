@@ -1,4 +1,4 @@
-"""What a person should look at: conflicts, dead letters, and removals that are held back."""
+"""The review list: conflicts, dead letters and held deletions that need an operator's decision."""
 
 from __future__ import annotations
 
@@ -19,32 +19,32 @@ ReviewAction = Literal["retry", "restore", "drop"]
 
 
 class ReviewKind(Word):
-    """Why a person should look at an object."""
+    """The reason an object needs review, which determines the available actions."""
 
-    CONFLICT = "conflict"  # a version has lost against another one: "restore" or "drop" it
-    DEAD_LETTER = "dead_letter"  # a store does not take a write: "retry" it
-    REMOVAL = "removal"  # others have removed too much from a store: "restore" it, or "drop" it everywhere
+    CONFLICT = "conflict"  # a version lost a conflict: "restore" or "drop"
+    DEAD_LETTER = "dead_letter"  # a store keeps rejecting a write: "retry"
+    REMOVAL = "removal"  # a mass external deletion is held: "restore", or "drop" everywhere
 
 
 @dataclass(frozen=True)
 class ReviewItem:
-    """An object that a person should look at."""
+    """An object that needs an operator's decision."""
 
     id: str
     kind: ReviewKind
     key: str
-    store: str  # where it is so; of a conflict the first one that keeps the version that has lost
+    store: str  # the affected store; for a conflict, the first store with the losing version
     reason: str
-    size: int  # in bytes, of the version that it is about
-    region: str  # where that was written
+    size: int  # of the affected version, in bytes
+    region: str  # where the version was written
     written: datetime
-    since: datetime  # it is on the list
-    tries: int  # of a dead letter
-    next_try: datetime | None  # of one that is tried again by itself
+    since: datetime  # when the item entered the list
+    tries: int  # attempts so far, for a dead letter
+    next_try: datetime | None  # the next automatic retry, if any
 
 
 def review(engine: _native.ReplicatedStore, kind: str | None, store: str) -> list[ReviewItem]:
-    """All pages. Stores that do not answer are named in a warning."""
+    """Returns all pages of the review list. Logs a warning that names unreachable stores."""
     word = "" if kind is None else ReviewKind(kind).value
     items: list[ReviewItem] = []
     skipped: set[str] = set()

@@ -1,4 +1,4 @@
-"""Names buckets for the engine."""
+"""Builds S3 store URLs for the engine."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from urllib.parse import parse_qsl, quote
 
 
 def s3_url(bucket: str, region: str, prefix: str = "", endpoint: str = "") -> str:
-    """The URL of a bucket, or of the keys in it that begin with `prefix`, as `redirected` has it.
+    """Returns the URL of a bucket, or of a `prefix` in the bucket, after applying `redirected`.
 
-    Without an endpoint the engine finds one as the AWS tools do.
+    Without an endpoint, the engine resolves the endpoint as the AWS tools do.
     """
     options = {"endpoint": endpoint, "region": region}
     given = [f"{name}={quote(value, safe=':/')}" for name, value in options.items() if value]
@@ -17,9 +17,9 @@ def s3_url(bucket: str, region: str, prefix: str = "", endpoint: str = "") -> st
 
 
 def redirected(url: str) -> str:
-    """The URL of a store, where the variable `GODWIT_S3_ENDPOINT_<REGION>` goes before its endpoint.
+    """Returns `url` with the endpoint overridden by `GODWIT_S3_ENDPOINT_<REGION>`, if set.
 
-    `GODWIT_S3_ENDPOINT_US_EAST_1` sends the requests of a region elsewhere, to a test server say.
+    For example, `GODWIT_S3_ENDPOINT_US_EAST_1` can redirect that region to a test server.
     """
     place, _, query = url.partition("?")
     region = dict(parse_qsl(query)).get("region", "").upper().replace("-", "_")

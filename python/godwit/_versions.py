@@ -1,4 +1,4 @@
-"""Older versions: what was overwritten or deleted, and how it comes back."""
+"""Lists and restores older versions of overwritten or deleted objects."""
 
 from __future__ import annotations
 
@@ -19,25 +19,25 @@ _PAGE = 1000
 
 @dataclass(frozen=True)
 class ObjectVersion:
-    """One version of a key: the current one, or one that `keep_versions` keeps."""
+    """A version of a key: either the current version or a version retained by `keep_versions`."""
 
     key: str
     id: str  # the same in every region
     size: int  # in bytes
     written: datetime
-    replaced: datetime | None  # when it was overwritten or deleted; None: it is the current one
+    replaced: datetime | None  # when overwritten or deleted; None for the current version
 
 
 @dataclass(frozen=True)
 class RestoreStep:
-    """What a restore does about one key."""
+    """The action that a restore takes for one key."""
 
     key: str
-    version: ObjectVersion | None  # that becomes a new write; None: the key is deleted
+    version: ObjectVersion | None  # rewritten as a new version; None if the key is deleted
 
 
 def seconds_to_keep(keep_versions: timedelta | None) -> float:
-    """As the engine takes it."""
+    """Validates `keep_versions` and converts the period to seconds. None becomes 0."""
     if keep_versions is None:
         return 0
     if not isinstance(keep_versions, timedelta) or keep_versions < timedelta(0):
@@ -52,7 +52,10 @@ def versions(engine: _native.ReplicatedStore, key: str) -> list[ObjectVersion]:
 def selection(
     key: str | None, prefix: str | None, at: datetime | timedelta | None, version: ObjectVersion | str | None
 ) -> _native.RestoreOptions:
-    """What is to be restored, as the engine takes it. An age counts from now, for all pages."""
+    """Validates the arguments and returns the engine's restore options.
+
+    A relative `at` is converted to an absolute time here, so that all pages use the same time.
+    """
     if (key is None) == (prefix is None):
         raise InvalidArgumentError('name one key, or with prefix= how the keys begin: prefix="" is all of them')
     if at is not None and not isinstance(at, (datetime, timedelta)):
@@ -70,7 +73,7 @@ def selection(
 def restore(
     engine: _native.ReplicatedStore, selected: _native.RestoreOptions, *, remove_newer: bool, dry_run: bool
 ) -> list[RestoreStep]:
-    """All pages. A key that fails does not hold up the others: it is raised at the end."""
+    """Runs all pages of a restore. Failures are raised after every key has been attempted."""
     options = selected.copy()
     options.update({"remove_newer": remove_newer, "dry_run": dry_run, "most": _PAGE})
     steps: list[_native.RestoreStep] = []

@@ -1,4 +1,4 @@
-"""Words that stand for a choice."""
+"""String enums with helpful errors for unknown values."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from .errors import InvalidArgumentError
 
 
 def unknown(what: str, word: str, known: Iterable[str]) -> InvalidArgumentError:
-    """The error for a word that is none of those that are known."""
+    """Returns an error that lists the `known` values and suggests the closest match to `word`."""
     near = difflib.get_close_matches(word, known, 1, 0.5)
     guess = f"did you mean '{near[0]}'? " if near else ""
     return InvalidArgumentError(f"{what}: {guess}There are {', '.join(known)}")
 
 
 class Word(str, Enum):
-    """Each member is its own text: `ReplicationMode.SYNC == "sync"`."""
+    """An enum whose members equal their string values: `ReplicationMode.SYNC == "sync"`."""
 
     @classmethod
     def _missing_(cls, value: object) -> NoReturn:

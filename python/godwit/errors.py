@@ -1,15 +1,17 @@
-"""What godwit raises. Everything is a `GodwitError`; its subclasses are also the built-in exceptions
-that Python programs catch already."""
+"""The exceptions that godwit raises.
+
+All derive from `GodwitError`. The subclasses also derive from the matching built-in exceptions.
+"""
 
 from __future__ import annotations
 
 
 class GodwitError(Exception):
-    """A call failed.
+    """Base class of all godwit errors.
 
-    `code` tells what went wrong ("unavailable"), `hint` what to do about it. `retry`: the same call may
-    succeed later. `outcome` tells whether a write took effect all the same: "not_applied", "applied" or
-    "unknown".
+    `code` classifies the error, for example "unavailable". `hint` suggests a remedy. `retry` is
+    True if the same call may succeed later. `outcome` reports whether a failed write took effect:
+    "not_applied", "applied" or "unknown".
     """
 
     code: str = "internal"
@@ -19,26 +21,26 @@ class GodwitError(Exception):
 
 
 class InvalidArgumentError(GodwitError, ValueError):
-    """The call cannot succeed as it was made."""
+    """An argument is invalid, so retrying cannot succeed."""
 
     code = "invalid_argument"
 
 
 class NotFoundError(GodwitError, LookupError):
-    """The object is not there."""
+    """The object does not exist."""
 
     code = "not_found"
 
 
 class NetworkError(GodwitError, ConnectionError):
-    """A store does not answer, or asks to slow down: try again later."""
+    """A store is unreachable or is throttling requests. Retry later."""
 
     code = "unavailable"
     retry = True
 
 
 class TimedOutError(NetworkError, TimeoutError):
-    """There was no answer in time."""
+    """The operation timed out."""
 
     code = "timed_out"
 
@@ -53,7 +55,7 @@ _KINDS: dict[str, type[GodwitError]] = {
 
 
 def make(code: str, text: str, hint: str, retry: bool, outcome: str) -> GodwitError:
-    """The exception of an error of the C++ engine. `text` has the hint in it."""
+    """Builds the exception for an error from the C++ engine. `text` already includes the hint."""
     error = _KINDS.get(code, GodwitError)(text)
     error.code, error.hint, error.retry, error.outcome = code, hint, retry, outcome
     return error

@@ -8,16 +8,16 @@
 
 namespace godwit::python {
 
-/// Tells Python what calls came to, on a thread of its own: who waits for the GIL must not be the
-/// engine. One look at the GIL serves all answers that have come meanwhile.
-/// Concurrency: `add` from any thread, without the GIL.
+/// Runs completion callbacks on a dedicated thread, so that the engine never waits for the GIL. One
+/// acquisition of the GIL serves all queued callbacks.
+/// Concurrency: call `add` from any thread, without the GIL.
 class Answers {
  public:
-  using Answer = std::move_only_function<void()>;  ///< is called, and destroyed, with the GIL
+  using Answer = std::move_only_function<void()>;  ///< called and destroyed with the GIL held
 
   Answers() : thread_([this] { work(); }) {}
   Answers(Answers&&) = delete;
-  /// Tells what is left. Without the GIL.
+  /// Runs the remaining callbacks. The caller must not hold the GIL.
   ~Answers();
   void add(Answer answer);
 

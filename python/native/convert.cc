@@ -14,7 +14,7 @@ double to_seconds(WallTime time) {
   return std::chrono::duration<double>(time.time_since_epoch()).count();
 }
 
-/// Takes the fields of a dict one after the other, and refuses what is left.
+/// Consumes the fields of a dict one by one, and rejects any unknown fields that remain.
 class Fields {
  public:
   Fields(std::string name, const py::dict& from) : name_(std::move(name)) {
@@ -37,7 +37,7 @@ class Fields {
     take(field, seconds);
     into = to_duration(seconds);
   }
-  /// By a parser of its word.
+  /// Reads a string field and converts the string with `parse`.
   template <class T>
   void take_word(const char* field, T& into, Result<T> (*parse)(std::string_view)) {
     std::string word;
@@ -47,7 +47,7 @@ class Fields {
     if (!parsed) raise(Error(std::move(parsed).error()).because_of(name_ + field));
     into = *parsed;
   }
-  /// Nothing where it is not there.
+  /// Removes and returns a field. Returns a null object if the field is absent.
   [[nodiscard]] py::object pop(const char* field) {
     return left_.contains(field) ? left_.attr("pop")(field) : py::object();
   }
@@ -68,7 +68,7 @@ class Fields {
   py::dict left_;
 };
 
-/// What a primary and a target have in common.
+/// Reads the fields that a primary and a target have in common.
 template <class S>
 void take_store(Fields& from, S& into) {
   from.take("name", into.name);
@@ -80,7 +80,7 @@ void take_store(Fields& from, S& into) {
 }
 
 Merger merger_of(const py::object& merge) {
-  // Python's own counter may only be touched with the GIL, which C++'s copies do not hold.
+  // Python reference counts require the GIL, but C++ copies the merger without holding the GIL.
   const std::shared_ptr<py::object> held(new py::object(merge), [](py::object* object) {
     const py::gil_scoped_acquire gil;
     delete object;
@@ -116,10 +116,10 @@ PrimaryStore primary_of(const std::string& name, const py::dict& spec) {
 }  // namespace
 
 WallTime to_wall_time(double seconds) {
-  constexpr double kLast = 9e9;  // of a WallTime: in the year 2255
+  constexpr double kLast = 9e9;  // near the maximum WallTime, in the year 2255
   if (!(seconds >= 0)) raise(Error(Code::invalid_argument, "a time must not be before 1970"));
   const std::chrono::duration<double> since(std::min(seconds, kLast));
-  // A double may fall short of the moment that it stands for, by less than a microsecond.
+  // Round, because a double may be up to a microsecond below the time that it represents.
   return WallTime(std::chrono::round<std::chrono::microseconds>(since));
 }
 

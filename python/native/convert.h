@@ -11,27 +11,27 @@
 #include "godwit/error.h"
 #include "godwit/replicated_store.h"
 
-/// From C++ to Python and back. All of it needs the GIL.
+/// Conversions between C++ and Python. All functions require the GIL.
 namespace godwit::python {
 
 namespace py = pybind11;
 
 using UserMetadata = std::map<std::string, std::string>;
 
-/// The exception of godwit/errors.py that tells of it.
+/// Returns the exception from godwit/errors.py that corresponds to `error`.
 [[nodiscard]] py::object exception_of(const Error& error);
 [[noreturn]] void raise(const Error& error);
-/// Of an exception that Python code threw at us. It is an outage, unless it says what it is.
+/// Converts a Python exception to an Error. Exceptions of unknown kind count as an outage.
 [[nodiscard]] Error error_of(const py::error_already_set& thrown);
 
-/// What a call came to, or its exception.
+/// Returns the value of `result`, or raises its error as a Python exception.
 template <class T>
 T value_of(Result<T> result) {
   if (!result) raise(result.error());
   if constexpr (!std::is_void_v<T>) return *std::move(result);
 }
 
-/// For destructors: there is nobody to tell what `work` throws.
+/// Runs `work` and ignores exceptions. For use in destructors.
 template <class F>
 void quietly(F work) noexcept {
   try {
@@ -40,8 +40,8 @@ void quietly(F work) noexcept {
   }
 }
 
-/// While a thread of a store's own calls Python. A store that Python lets go of there cannot wait
-/// for its threads to end.
+/// Marks a scope in which one of a store's threads calls Python. If Python releases the store
+/// within this scope, the store cannot join its threads.
 class CallsPython {
  public:
   CallsPython() : before_(std::exchange(is_here_, true)) {}
@@ -55,7 +55,7 @@ class CallsPython {
 };
 
 [[nodiscard]] Duration to_duration(double seconds);
-/// Of seconds since 1970.
+/// Converts Unix time in seconds.
 [[nodiscard]] WallTime to_wall_time(double seconds);
 [[nodiscard]] py::dict to_dict(const ObjectInfo& info);
 [[nodiscard]] py::dict to_dict(const ListEntry& entry);
@@ -66,8 +66,8 @@ class CallsPython {
 [[nodiscard]] py::dict to_dict(const MoveReport& report);
 [[nodiscard]] py::dict to_dict(const SyncReport& report);
 
-// The specs of _native.pyi. Raise InvalidArgumentError for a field that is not known, or is of
-// another type.
+// Parse the specs declared in _native.pyi. An unknown field or a wrong type raises
+// InvalidArgumentError.
 [[nodiscard]] ReplicaTarget target_of(const py::dict& spec);
 [[nodiscard]] ReplicationConfig config_of(const py::dict& spec);
 [[nodiscard]] RestoreOptions restore_options_of(const py::dict& spec);

@@ -2,7 +2,7 @@
 
 #include "convert.h"
 
-// What the modules of the package have in common.
+// Helpers shared by the `_native` and `_postgres` modules.
 namespace godwit::python {
 
 py::object exception_of(const Error& error) {

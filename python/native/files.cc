@@ -27,7 +27,7 @@ std::unexpected<Error> failed(const std::string& path) {
   return std::unexpected(Error(code, "'" + path + "': " + std::generic_category().message(number)));
 }
 
-/// It gave more or less than there was when it was opened.
+/// Returns the error for a file whose size changed after it was opened.
 std::unexpected<Error> changes(const std::string& path) {
   return std::unexpected(Error(Code::invalid_argument, "'" + path + "' changes while it is read")
                              .with_hint("copy it first"));

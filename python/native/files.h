@@ -6,20 +6,20 @@
 
 #include "godwit/replicated_store.h"
 
-/// Bodies from and to files, without the GIL while they move.
+/// Streams object bodies to and from files without holding the GIL.
 namespace godwit::python {
 
-/// Tells Python now and then how far a copy is, and looks for Ctrl-C. What Python raises then comes
-/// out of `note`. Made with the GIL, used without.
+/// Periodically reports transfer progress to Python and checks for Ctrl-C. Python exceptions
+/// propagate from `note`. Construct with the GIL held, and use without the GIL.
 class ProgressReporter {
  public:
-  /// `progress`: None for nobody.
+  /// `progress` is a callable, or None.
   explicit ProgressReporter(pybind11::object progress) : progress_(std::move(progress)) {}
   ProgressReporter(ProgressReporter&&) = delete;
 
-  /// So many bytes have been moved in all.
+  /// Records the total number of bytes transferred so far. Reports are rate-limited.
   void note(Bytes bytes);
-  /// The same, at the end: this one is always reported.
+  /// Reports the final total, regardless of the rate limit.
   void end(Bytes bytes);
 
  private:
@@ -27,12 +27,12 @@ class ProgressReporter {
   std::chrono::steady_clock::time_point next_{};
 };
 
-// Each returns when it is done. Failure: those of the store, and of the file.
+// Blocking transfers. Errors come from the store or from the file.
 
 [[nodiscard]] Result<Receipt> put_file(ReplicatedStore& store, const std::string& path,
                                        const std::string& key, const WriteOptions& options,
                                        ProgressReporter& reporter);
-/// The file is replaced as a whole, or not at all.
+/// Downloads an object and atomically replaces the file.
 [[nodiscard]] Result<void> get_file(ReplicatedStore& store, const std::string& key,
                                     const std::string& path, ProgressReporter& reporter);
 

@@ -1,5 +1,5 @@
-// godwit._native: the C++ engine for the package `godwit`. python/godwit/_native.pyi is its
-// contract.
+// godwit._native: Python bindings of the C++ engine. The interface is documented in
+// python/godwit/_native.pyi.
 #include <pthread.h>
 #include <pybind11/stl.h>
 #include <unistd.h>
@@ -24,10 +24,10 @@
 namespace godwit::python {
 namespace {
 
-/// How often a call that waits looks for a Ctrl-C that has reached another thread.
+/// Interval at which a blocked call checks for a Ctrl-C that was delivered to another thread.
 constexpr PY_TIMEOUT_T kLookForSignals = 50'000;  // microseconds
 
-/// Something with threads, which a fork does not copy.
+/// Detects use after fork() of an object that owns threads, which the child does not inherit.
 class OneProcess {
  public:
   OneProcess() {
@@ -41,7 +41,7 @@ class OneProcess {
               .with_hint("open it in the process that uses it"));
   }
 
-  /// This process ends without what C++ does at the end of a program.
+  /// Makes this process skip C++ static destructors at exit.
   static void leave_out_end() {
     (void)::on_exit(
         [](int status, void* /*unused*/) {
@@ -52,17 +52,18 @@ class OneProcess {
   }
 
  private:
-  /// A forked child that ends would wait for threads of RocksDB that it does not have.
+  /// Runs in a forked child, which would otherwise hang at exit joining RocksDB's missing threads.
   static void begin_child() {
     ++forks_;
     leave_out_end();
   }
 
-  static inline int forks_ = 0;  ///< between the first process and this one
+  static inline int forks_ = 0;  ///< number of forks since the original process
   int forks_before_ = forks_;
 };
 
-/// A call that Python's end waits for: its thread could not come back after it.
+/// Counts a call in flight. Interpreter shutdown waits for these calls, because their threads could
+/// not reacquire the GIL afterwards.
 class UnderWay {
  public:
   UnderWay() {
@@ -75,11 +76,11 @@ class UnderWay {
     if (is_over_) raise(Error(Code::precondition_failed, "the program is ending"));
   }
   [[nodiscard]] static int count() { return count_; }
-  /// None begins from now on. With the GIL, as `refused`.
+  /// Rejects all further calls. Requires the GIL, as does `refused`.
   static void refuse() { is_over_ = true; }
   [[nodiscard]] static bool refused() { return is_over_; }
-  /// For a thread that was away uncounted, before it takes the GIL. Python may have ended
-  /// meanwhile: then it does not return.
+  /// Counts a previously uncounted thread before it reacquires the GIL. Never returns if the
+  /// interpreter has shut down in the meantime.
   static void come_back() {
     ++count_;
     if (!is_over_) return;
@@ -93,7 +94,7 @@ class UnderWay {
   static inline std::atomic<bool> is_over_ = false;
 };
 
-/// What `work` yields, made while other Python threads run.
+/// Runs `work` with the GIL released and returns the result.
 template <class F>
 auto without_gil(F work) {
   const UnderWay call;
@@ -104,9 +105,10 @@ auto without_gil(F work) {
   return value_of(std::move(result));
 }
 
-int long_calls = 0;  ///< that are under way; with the GIL
+int long_calls = 0;  ///< `at_length` calls in flight; guarded by the GIL
 
-/// As `without_gil`, for what may take minutes: Python's end does not wait for it.
+/// Like `without_gil`, for calls that may take minutes. Interpreter shutdown does not wait for
+/// them.
 template <class F>
 auto at_length(F work) {
   UnderWay::check();
@@ -122,7 +124,7 @@ auto at_length(F work) {
   return value_of(std::move(result));
 }
 
-/// Bodies from this size on are copied while other Python threads run.
+/// Bodies of at least this size are copied with the GIL released.
 constexpr std::size_t kLargeBody = 1 << 20;
 
 template <class F>
@@ -137,7 +139,7 @@ py::bytes to_bytes(std::string body) {
   py::bytes bytes(nullptr, body.size());
   char* into = PyBytes_AS_STRING(bytes.ptr());
   copy_body(body.size(), [&] {
-    const std::string from = std::move(body);  // to let go of a large one takes its time, too
+    const std::string from = std::move(body);  // freeing a large body is slow, too
     (void)from.copy(into, from.size());
   });
   return bytes;
@@ -206,7 +208,7 @@ class NativeStore {
   }
   void close() {
     std::shared_ptr<ObjectStore> closed = std::exchange(store_, nullptr);
-    if (!process_.is_here()) {  // its threads are not here
+    if (!process_.is_here()) {  // forked child: the threads are gone, so leak the store
       (void)new std::shared_ptr<ObjectStore>(std::move(closed));
     }
     const py::gil_scoped_release released;
@@ -214,7 +216,7 @@ class NativeStore {
   }
 
  private:
-  /// It lives until the call that has it ends, whoever closes it meanwhile.
+  /// Returns a reference that keeps the store alive during a call, even if the store is closed.
   std::shared_ptr<ObjectStore> store() {
     process_.check();
     if (!store_) raise(Error(Code::precondition_failed, "the store is closed"));
@@ -247,7 +249,7 @@ class NativeReplicatedStore {
     config.log = make_own_log(*answers_);
     store_ = at_length([&] {
       auto opened = ReplicatedStore::open(std::move(config));
-      if (!opened) answers_.reset();  // waits for Python to hear what was logged
+      if (!opened) answers_.reset();  // flushes pending log messages to Python
       return opened;
     });
     open_stores().insert(this);
@@ -256,7 +258,7 @@ class NativeReplicatedStore {
   ~NativeReplicatedStore() {
     quietly([this] {
       open_stores().erase(this);
-      if (!process_.is_here()) {  // its threads are not here
+      if (!process_.is_here()) {  // forked child: the threads are gone, so leak the store
         (void)store_.release();
         (void)answers_.release();
       }
@@ -267,13 +269,13 @@ class NativeReplicatedStore {
     });
   }
 
-  /// Python cannot be called any more once it has ended, and the threads of a store may want to.
+  /// Closes all stores at exit, because their threads must not call Python after shutdown.
   static void close_all() {
     for (NativeReplicatedStore* store : std::set(open_stores())) {
       if (store->process_.is_here()) quietly([store] { store->close(0); });
     }
     UnderWay::refuse();
-    if (long_calls > 0) OneProcess::leave_out_end();  // their threads go on
+    if (long_calls > 0) OneProcess::leave_out_end();  // their threads are still running
     constexpr auto kLook = std::chrono::milliseconds(10);
     constexpr int kMostLooks = 1000;
     const py::gil_scoped_release released;
@@ -325,7 +327,7 @@ class NativeReplicatedStore {
     std::vector<ListEntry> found;
     ProgressReporter reporter(py::none{});
     const auto take = [&](const ListEntry& entry) {
-      reporter.note(0);  // for Ctrl-C
+      reporter.note(0);  // checks for Ctrl-C
       if (found.size() < most) found.push_back(entry);
       return found.size() < most;
     };
@@ -402,7 +404,7 @@ class NativeReplicatedStore {
     return to_dict(without_gil([&] { return store.move_primary(options); }));
   }
 
-  // What a person should look at, and older versions.
+  // The review list and older versions.
 
   py::dict review(const std::string& kind, const std::string& at_store,
                   const std::string& start_after, std::size_t most) {
@@ -430,7 +432,7 @@ class NativeReplicatedStore {
     return to_dict(without_gil([&] { return store.restore(options); }));
   }
 
-  // What a ReplicationManager does.
+  // ReplicationManager operations.
 
   void set_workers(const std::string& target, std::size_t workers) {
     ReplicationManager manager(store());
@@ -458,7 +460,7 @@ class NativeReplicatedStore {
     return py::make_tuple(to_json(report), findings);
   }
 
-  // What there is to see.
+  // Status and monitoring.
 
   std::string status() {
     ReplicatedStore& store = this->store();
@@ -545,11 +547,11 @@ class NativeReplicatedStore {
               .with_hint("listing, checksum or content"));
   }
 
-  /// Waits for a call that begins with `start`; Ctrl-C ends the waiting, and the call goes on.
+  /// Waits for the operation that `start` begins. Ctrl-C interrupts the wait but not the operation.
   template <class T, class F>
   static T wait_for(F start) {
     struct Answer {
-      /// Held until it is there. Python's own kind costs least, and signals end the wait for it.
+      /// Held until the result is set. A Python lock is cheapest, and signals interrupt the wait.
       std::unique_ptr<void, void (*)(void*)> lock{PyThread_allocate_lock(), PyThread_free_lock};
       std::optional<Result<T>> result;
     };
@@ -570,14 +572,14 @@ class NativeReplicatedStore {
     return value_of(*std::move(answer->result));
   }
 
-  /// Python's counter of it is touched with the GIL only, whoever lets go of it.
+  /// Wraps `object` so that any thread can release it. The deleter acquires the GIL.
   static std::shared_ptr<py::object> hold(const py::object& object) {
     return {new py::object(object), [](py::object* held) {
               const py::gil_scoped_acquire gil;
               delete held;
             }};
   }
-  /// Nobody could catch what it raises: Python tells of it (sys.unraisablehook).
+  /// Calls `callable`. Exceptions have no caller to reach, so they go to sys.unraisablehook.
   template <class... Args>
   static void call(const py::object& callable, Args&&... args) {
     try {
@@ -590,7 +592,7 @@ class NativeReplicatedStore {
   static py::tuple to_python(Object object) {
     return py::make_tuple(to_bytes(std::move(object.body)), to_dict(object.head.info));
   }
-  /// `used`: what must live until the call has ended.
+  /// Adapts `done` to an engine callback. `used` is kept alive until the operation completes.
   template <class T>
   ReplicatedStore::Callback<T> callback_of(const py::object& done,
                                            std::shared_ptr<py::object> used = nullptr) {
@@ -607,7 +609,7 @@ class NativeReplicatedStore {
   }
 
   OneProcess process_;
-  bool is_closed_ = false;                                          ///< with the GIL
+  bool is_closed_ = false;  ///< guarded by the GIL
   std::unique_ptr<Answers> answers_ = std::make_unique<Answers>();  ///< outlives the store
   std::unique_ptr<ReplicatedStore> store_;
 };

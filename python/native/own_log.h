@@ -7,8 +7,8 @@
 
 namespace godwit::python {
 
-/// Hands the engine's warnings and errors to Python's `logging`, as those of "godwit". `answers`,
-/// on whose thread that is done, outlives it.
+/// Returns a sink that forwards the engine's warnings and errors to the Python logger "godwit".
+/// Logging runs on the thread of `answers`, which must outlive the sink.
 [[nodiscard]] std::shared_ptr<LogSink> make_own_log(Answers& answers);
 
 }  // namespace godwit::python

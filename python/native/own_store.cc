@@ -45,7 +45,7 @@ class OwnStore final : public ItemStore {
   }
 
  private:
-  /// What `work` does with Python, and what that raises as an error.
+  /// Runs `work` with the GIL held, and converts a Python exception to an Error.
   template <class T, class F>
   static Result<T> ask(F work) {
     const py::gil_scoped_acquire gil;

@@ -8,8 +8,8 @@
 
 namespace godwit::python {
 
-/// A store that is written in Python, with the members of `OwnStore` in _native.pyi. Needs the GIL;
-/// what it makes takes it by itself.
+/// Wraps a Python object that implements `OwnStore` from _native.pyi. Requires the GIL. The
+/// returned store acquires the GIL itself.
 [[nodiscard]] std::shared_ptr<ItemStore> make_own_store(const pybind11::object& store);
 
 }  // namespace godwit::python

@@ -3,11 +3,11 @@
 #include "convert.h"
 #include "godwit/postgres.h"
 
-// The C++ half of godwit.postgres; python/godwit/_postgres.pyi tells what it gives.
+// Python bindings for godwit.postgres. The interface is documented in python/godwit/_postgres.pyi.
 namespace godwit::python {
 namespace {
 
-/// Types of PostgreSQL that are one of Python's by nature; the package reads the others.
+/// OIDs of the types that map directly to Python types. The Python package parses all other types.
 enum Type : std::uint32_t {
   kBool = 16,
   kInt8 = 20,
@@ -34,7 +34,7 @@ py::object to_python(std::optional<std::string_view> text, std::uint32_t type) {
   }
 }
 
-/// (rows, columns as (name, type), how many were touched)
+/// Returns (rows, columns as (name, type OID), number of affected rows).
 py::tuple to_python(const postgres::Rows& rows) {
   py::list lines;
   py::list columns;
@@ -51,7 +51,7 @@ py::tuple to_python(const postgres::Rows& rows) {
   return py::make_tuple(lines, columns, rows.affected());
 }
 
-/// What `call` yields, while other threads run Python.
+/// Runs `call` with the GIL released and returns the result.
 template <class F>
 auto without_gil(F call) {
   const py::gil_scoped_release released;
@@ -102,7 +102,7 @@ class NativeCluster {
     return to_python(value_of(without_gil([&] { return cluster_->read(sql, {}, options); })));
   }
 
-  /// What `work` raises undoes the transaction, and comes out here.
+  /// Runs `work` in a transaction. An exception from `work` causes a rollback and is re-raised.
   std::string transaction(const py::function& work, double timeout) {
     std::exception_ptr thrown;
     const auto call = [&](postgres::Transaction& transaction) -> Result<void> {

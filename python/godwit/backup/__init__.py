@@ -2,8 +2,9 @@
 
     from godwit.backup import ReplicationManager, S3Client
 
-`S3Client` is a bucket, `BackupManager` makes and restores backups in one, and `ReplicationManager`
-brings them to a second one. What talks to a store is awaited, and never blocks the event loop.
+`S3Client` represents a bucket, `BackupManager` creates and restores backups in a bucket, and
+`ReplicationManager` replicates backups to a second bucket. Methods that access a store are
+coroutines and never block the event loop.
 """
 
 from .._review import ReviewItem, ReviewKind

@@ -1,4 +1,4 @@
-"""Makes and restores backups."""
+"""Creates and restores backups."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ _log = logging.getLogger(__name__)
 
 
 class BackupManager:
-    """Keeps files as backups in the bucket of `s3_client`, which may be replaced at any time.
+    """Stores files as backups in the bucket of `s3_client`, which may be reassigned at any time.
 
-    With a `replication_manager` each new backup is replicated by itself.
+    If `replication_manager` is given, each new backup is replicated automatically.
     """
 
     def __init__(
@@ -31,16 +31,16 @@ class BackupManager:
     async def create_backup(
         self, path: str | os.PathLike[str], metadata: Mapping[str, str] | None = None
     ) -> BackupMetadata:
-        """Uploads a file under a key of its own, which begins with the time."""
+        """Uploads a file under a new key that starts with the current time."""
         key = f"{datetime.now(timezone.utc):%Y%m%dT%H%M%S.%fZ}-{Path(path).name}"
         backup = await self.s3_client.upload(path, key, metadata)
         if self.replication_manager:
             try:
                 await self.replication_manager.replicate_backup(backup)
-            except GodwitError as error:  # the backup is made all the same
+            except GodwitError as error:  # the backup itself succeeded
                 _log.warning("%s is not on its way to the other region: %s", key, error)
         return backup
 
     async def restore(self, backup: BackupMetadata, path: str | os.PathLike[str]) -> None:
-        """Writes the content to `path`: all of it, or nothing."""
+        """Downloads the backup and atomically replaces `path`."""
         await self.s3_client.download_to(backup.key, path)

@@ -1,4 +1,4 @@
-"""What is known of a backup."""
+"""Backup metadata."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from datetime import datetime, timezone
 
 @dataclass(frozen=True)
 class BackupMetadata:
-    """A backup, by its key in the bucket.
+    """Describes a backup, identified by its key in the bucket.
 
-    The key alone is enough to replicate, restore or delete it. `BackupMetadata(...)`, as guides
-    write it, is a placeholder: it names no backup.
+    The key is sufficient to replicate, restore or delete the backup. `BackupMetadata(...)` with a
+    literal ellipsis is a placeholder that refers to no backup.
     """
 
     key: str
     size_bytes: int = 0
     checksum: str = ""  # SHA-256 of the content, in hex
     created: datetime = field(default_factory=lambda: datetime.now(timezone.utc))
-    metadata: Mapping[str, str] = field(default_factory=dict)  # travels with the backup
+    metadata: Mapping[str, str] = field(default_factory=dict)  # replicated with the backup
 
     @property
     def is_placeholder(self) -> bool:

@@ -1,4 +1,4 @@
-"""Brings the backups of one bucket to a second region."""
+"""Replicates the backups in one bucket to a second region."""
 
 from __future__ import annotations
 
@@ -29,16 +29,19 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 _log = logging.getLogger(__name__)
-_PAUSE = 0.1  # seconds between looks at a comparison
+_PAUSE = 0.1  # seconds between polls of a running comparison
 
 
 class ReplicationManager:
-    """Replicates what backup tools put into the primary's bucket, and tells how that stands.
+    """Replicates the backups that external tools write to the primary bucket, and reports status.
 
-    What is to be replicated is kept in `data_dir`, and goes on after a restart. One process at a
-    time can have a `data_dir`; by default it is below `$XDG_STATE_HOME/godwit`, by the two buckets.
-    What is awaited before `start` starts it. A lag over the threshold is logged as a warning.
-    For `keep_versions` a backup that was deleted or replaced can be brought back: see `restore`.
+    Pending work is stored in `data_dir` and resumes after a restart. Only one process at a time can
+    use a `data_dir`. The default is a directory under `$XDG_STATE_HOME/godwit`, named after the two
+    buckets.
+
+    Awaiting a method before `start` starts the manager. Lag above the threshold is logged as a
+    warning. Deleted or replaced backups can be restored for the `keep_versions` period; see
+    `restore`.
     """
 
     def __init__(
@@ -69,18 +72,21 @@ class ReplicationManager:
             "max_replication_lag": replication_lag_threshold_seconds,
             "keep_versions": _versions.seconds_to_keep(keep_versions),
             "others_write": True,
-            "conflict_resolution": "primary_wins",  # a spoilt copy must not come back
-            "automatic_failover": False,  # backup tools would go on writing to the old primary
+            "conflict_resolution": "primary_wins",  # a corrupt copy must not replace the original
+            "automatic_failover": False,  # backup tools would keep writing to the old primary
         }
         self._store = Lazy(partial(_open, self._config))
         weakref.finalize(self, self._store.close)
 
     async def start(self) -> None:
-        """Goes on with what is to be replicated; to a new secondary it copies all there is."""
+        """Starts or resumes replication. A new secondary receives all existing backups."""
         await self._ask(lambda store: None)
 
     async def stop(self, drain_seconds: float = 0) -> None:
-        """Waits so long for the secondary to have everything. The rest goes on after `start`."""
+        """Stops replication after waiting up to `drain_seconds` for the secondary to catch up.
+
+        Remaining work resumes after the next `start`.
+        """
 
         def run() -> None:
             if self._store.opened:
@@ -92,9 +98,10 @@ class ReplicationManager:
     async def replicate_backup(
         self, backup: BackupMetadata, *, urgent: bool = False
     ) -> ReplicationStatus:
-        """Has a backup replicated. It does not wait for that: await the status to do so.
+        """Schedules a backup for replication. Await the returned status to wait for completion.
 
-        Raises `NetworkError` when the primary does not answer, `NotFoundError` when it has none.
+        Raises `NetworkError` if the primary is unreachable, and `NotFoundError` if the primary does
+        not hold the backup.
         """
         if not hasattr(backup, "key"):
             raise InvalidArgumentError(
@@ -103,11 +110,11 @@ class ReplicationManager:
         return ReplicationStatus(await self._ask(lambda store: store.replicate(backup.key, urgent)))
 
     async def delete_backup(self, backup: BackupMetadata) -> None:
-        """Deletes it in both regions."""
+        """Deletes the backup in both regions."""
         await self._ask(lambda store: store.remove(backup.key, "sync"))
 
     async def versions(self, key: str) -> list[ObjectVersion]:
-        """The current version of a backup, and those that `keep_versions` keeps; the newest first."""
+        """Returns the current and retained versions of a backup, newest first."""
         return await self._ask(lambda store: _versions.versions(store, key))
 
     async def restore(
@@ -120,9 +127,10 @@ class ReplicationManager:
         remove_newer: bool = False,
         dry_run: bool = False,
     ) -> list[RestoreStep]:
-        """Puts one backup, or all whose keys begin with `prefix`, back into the buckets as they were.
+        """Restores an earlier version of one backup, or of all backups under `prefix`, in the
+        buckets.
 
-        The arguments are those of `godwit.ReplicatedStore.restore`. To a file a backup is restored by
+        See `godwit.ReplicatedStore.restore` for the arguments. To restore a backup to a file, use
         `BackupManager.restore`.
         """
         selected = _versions.selection(key, prefix, at, version)
@@ -130,23 +138,23 @@ class ReplicationManager:
         return await self._ask(run)
 
     async def review(self, kind: ReviewKind | str | None = None) -> list[ReviewItem]:
-        """What a person should look at: backups that do not arrive, and copies that were replaced."""
+        """Returns the items that need review, such as undeliverable backups and replaced copies."""
         return await self._ask(lambda store: _review.review(store, kind, ""))
 
     async def resolve(self, item: ReviewItem | str, action: ReviewAction) -> None:
-        """Takes an item, or the one of that id, off that list. `ReviewKind` says which actions it has."""
+        """Resolves a review item, given as an object or ID. `ReviewKind` lists the valid actions.
+        """
         id = item.id if isinstance(item, ReviewItem) else item
         await self._ask(lambda store: store.resolve(id, action))
 
     async def sync_all_backups(self) -> dict[str, int]:
-        """Copies all that the other region lacks, and returns when that is done.
+        """Copies every backup that is missing from the other region, and waits for completion.
 
-        Of `total` backups some were `replicated`, some `skipped`, for they were there, and some
-        `failed`.
+        Returns the counts `total`, `replicated`, `skipped` (already present) and `failed`.
         """
         first = await self._ask(_replicated)
         await self._first_comparison()
-        copied = await self._ask(_replicated) - first  # meanwhile, to a region that is new
+        copied = await self._ask(_replicated) - first  # copied by the initial sync
         report = json.loads(await self._ask(lambda store: store.sync_all()))["targets"][0]
         _check_whole(report)
         copied = min(copied, report["skipped"])
@@ -158,12 +166,12 @@ class ReplicationManager:
         }
 
     async def verify_replication(self, timeout: float = 3600) -> dict[str, Any]:
-        """Compares both regions by checksums, for `timeout` seconds at most.
+        """Compares the two regions by checksum, for at most `timeout` seconds.
 
-        It takes up to 10 seconds to see that a region does not answer.
-        Where not all could be compared `error` says why, and what nobody can know is None: the counts
-        of what is in the regions; `is_consistent`, unless they are known to differ; `missing_count`,
-        unless some are known to be missing.
+        Detecting an unreachable region takes up to 10 seconds. If the comparison is incomplete,
+        `error` gives the reason and unknown values are None: the per-region counts, `is_consistent`
+        unless the regions are known to differ, and `missing_count` unless some backups are known to
+        be missing.
         """
         found, findings = await self._ask(partial(_compare, timeout=timeout))
         keys: dict[str, list[str]] = {"missing": [], "extra": [], "different": []}
@@ -183,10 +191,10 @@ class ReplicationManager:
         }
 
     def get_replication_status(self) -> dict[str, Any]:
-        """How it stands now. Asks no region, and does not wait. Counts begin with `start`.
+        """Returns the current status without contacting a region. Counters reset at `start`.
 
-        `primary_health` is "healthy", "degraded", "unhealthy" or "unknown". `last_error` tells why
-        a region does not answer, or why backups do not arrive.
+        `primary_health` is "healthy", "degraded", "unhealthy" or "unknown". `last_error` explains
+        why a region is unreachable or why replication is failing.
         """
         store = self._store.opened
         now = json.loads(store.replication_status()) if store else {}
@@ -207,7 +215,7 @@ class ReplicationManager:
 
     @property
     def max_concurrent_replications(self) -> int:
-        """Backups that are copied at once. What is set counts at once."""
+        """The maximum number of concurrent copies. Changes take effect immediately."""
         return self._config["targets"][0]["workers"]
 
     @max_concurrent_replications.setter
@@ -217,35 +225,34 @@ class ReplicationManager:
             _set_workers(self._store.opened, self._config)
 
     async def active_client(self) -> S3Client:
-        """The bucket to put backups into: the secondary's after a failover."""
+        """Returns the client for new backups: the primary, or the secondary after a failover."""
         status = json.loads(await self._ask(lambda store: store.status()))
         failed_over = status["primary"] == self._secondary
         return self.secondary_client if failed_over else self.primary_client
 
     async def failover(self, *, dry_run: bool = False) -> dict[str, Any]:
-        """Makes the secondary the primary, though that does not answer.
+        """Promotes the secondary, even if the primary is unreachable. `dry_run` changes nothing.
 
-        `at_risk` in the answer names the backups that only the old primary is known to have. With
-        `dry_run` nothing changes.
+        `at_risk` in the result lists the backups known to exist only on the old primary.
 
-        `exact` is False: the old primary may have more that nobody else has. Those are backups that
-        nobody gave to `replicate_backup`, and that were put there since `last_sync_time`, when a
-        comparison ended that left no difference. That is None where the last one left some.
+        `exact` is always False, because the old primary may also hold backups that were written
+        after `last_sync_time` and never passed to `replicate_backup`. `last_sync_time` is the end
+        of the last comparison, or None if that comparison left differences.
         """
         synced = (await self._ask(_target)).get("last_sync_time")
         report = await self._move("failover", self._secondary, dry_run)
         return {**report, "exact": False, "last_sync_time": synced}
 
     async def failback(self) -> dict[str, Any]:
-        """Makes the first primary the primary again, once it has everything."""
+        """Switches back to the original primary after it has caught up."""
         await self._first_comparison()
         return await self._move("switchover", self._primary)
 
     async def reverse_sync_backups(self) -> dict[str, int]:
-        """Copies what only the secondary has to the primary, which then is the primary (again).
+        """Copies backups that exist only on the secondary to the primary, then fails back.
 
-        It is for what was backed up to the secondary during an outage. The answer is that of
-        `sync_all_backups`.
+        Use this method for backups written to the secondary during an outage. Returns the same
+        counts as `sync_all_backups`.
         """
         if await self.active_client() is self.primary_client:
             await self._move("switchover", self._secondary)
@@ -254,7 +261,7 @@ class ReplicationManager:
         return counts
 
     async def _first_comparison(self) -> None:
-        """A region that is new, or was primary, is compared as a whole first."""
+        """Waits for the initial full comparison of a new or demoted region."""
         while not await self._ask(_was_compared):
             await asyncio.sleep(_PAUSE)
 
@@ -271,7 +278,7 @@ class ReplicationManager:
 
 
 class ReplicationQueue:
-    """What is on its way, as a queue."""
+    """A queue-like view of pending replication."""
 
     def __init__(self, manager: ReplicationManager) -> None:
         self._manager = manager
@@ -280,7 +287,10 @@ class ReplicationQueue:
         return int(self._manager.get_replication_status()["queue_size"])
 
     async def put(self, item: tuple[BackupMetadata, Any]) -> None:
-        """Has a backup replicated before all others; a `ReplicationStatus` beside it follows it."""
+        """Replicates a backup ahead of all others.
+
+        If the second element of `item` is a `ReplicationStatus`, that status tracks the new job.
+        """
         backup, status = item
         if backup.is_placeholder:
             _log.warning("a placeholder was put into the queue: it names no backup")
@@ -307,29 +317,29 @@ def _warn(line: str) -> None:
 
 
 def _lost(event: dict[str, Any]) -> str:
-    """What the event of a lost primary means to people."""
+    """Formats a `primary_unhealthy` event as a message."""
     why = event.get("message", "")
     return f"the primary {event['target']} does not answer: {why} (failover() replaces it)"
 
 
 def _set_workers(store: ReplicatedStore, config: GroupSpec) -> None:
-    """Just so many, whoever is the target now."""
+    """Applies the configured worker count to the current target."""
     store.set_workers(_target(store)["name"], config["targets"][0]["workers"])
 
 
 def _target(store: ReplicatedStore) -> dict[str, Any]:
-    """Who gets the backups now, and how that stands."""
+    """Returns the status of the current target."""
     target: dict[str, Any] = json.loads(store.status())["targets"][0]
     return target
 
 
 def _health(store: ReplicatedStore) -> tuple[str, str | None]:
-    """The primary's health, and what is wrong with it, or else with the other region."""
+    """Returns the primary's health, and the primary's error or otherwise the target's error."""
     try:
         group = json.loads(store.status())
         events = map(json.loads, reversed(store.events()))
     except GodwitError:
-        return "unknown", None  # the store has been closed meanwhile
+        return "unknown", None  # the store was closed concurrently
     health, (target,) = group["primary_health"], group["targets"]
     error = target.get("why_failed") or target.get("last_error")
     if health == "unhealthy":
@@ -347,7 +357,7 @@ def _was_compared(store: ReplicatedStore) -> bool:
     if target["health"] == "unhealthy":
         raise NetworkError(f"'{target['name']}' does not answer: {target.get('last_error')}")
     if target["state"] == "failed":
-        store.list(most=1)  # raises where it is the primary that is not what it was
+        store.list(most=1)  # raises if the fault is in the primary
         raise GodwitError(f"'{target['name']}': {target['why_failed']}")
     return "last_comparison" in target
 
@@ -358,11 +368,12 @@ def _check_whole(report: dict[str, Any]) -> None:
 
 
 def _compare(store: ReplicatedStore, timeout: float) -> tuple[dict[str, Any], list[tuple[str, str]]]:
-    """A report and findings, as of `verify`. Where a region does not answer they are what is known."""
+    """Returns the report and findings of `verify`, or partial results if a region is unreachable.
+    """
     findings: list[tuple[str, str]] = []
     try:
         for failure in store.probe().values():
-            if isinstance(failure, NetworkError):  # a full bucket can be compared
+            if isinstance(failure, NetworkError):  # a full bucket can still be compared
                 raise failure
         text, findings = store.verify(_target(store)["name"], timeout=timeout)
         report = json.loads(text)
@@ -371,7 +382,7 @@ def _compare(store: ReplicatedStore, timeout: float) -> tuple[dict[str, Any], li
         error = report["error"]
     except NetworkError as failure:
         error = str(failure)
-        with suppress(NetworkError):  # it is the secondary that does not answer
+        with suppress(NetworkError):  # raised if the secondary is the unreachable region
             plan = store.move_primary("failover", dry_run=True)
             findings = [("missing", key) for key in plan["at_risk"]]
     target = _target(store)

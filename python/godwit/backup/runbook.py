@@ -1,4 +1,4 @@
-"""The steps of runbooks, each as one call."""
+"""Common disaster recovery steps, each as a single call."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _log = logging.getLogger(__name__)
 
 
 class Runbook:
-    """What the steps of guides stand for, on the regions of a manager.
+    """Runbook steps that operate on the regions of a `ReplicationManager`.
 
     runbook = Runbook(manager)
     await runbook.replicate_backup(backup)
@@ -26,11 +26,11 @@ class Runbook:
         self.cleanup_test_backup = manager.delete_backup
 
     async def replicate_backup(self, backup: BackupMetadata) -> None:
-        """Returns when the backup is in the other region, or raises why it is not."""
+        """Waits until the backup has reached the other region. Raises if replication fails."""
         await (await self._manager.replicate_backup(backup))
 
     async def replicate_file(self, path: str | os.PathLike[str]) -> BackupMetadata:
-        """Backs a file up to both regions."""
+        """Backs up a file to both regions."""
         backup = await BackupManager(await self._manager.active_client()).create_backup(path)
         await self.replicate_backup(backup)
         return backup
@@ -41,11 +41,11 @@ class Runbook:
         return await client.upload(secrets.token_bytes(1 << 16), key)
 
     async def verify_in_secondary(self, backup: BackupMetadata) -> bool:
-        """Waits until the backup has arrived, and reads it there."""
+        """Waits for replication, then downloads the secondary's copy and checks its size."""
         await self.replicate_backup(backup)
         copy = await self._manager.secondary_client.download(backup.key)
         return len(copy) == backup.size_bytes
 
     async def send_alert(self, text: str) -> None:
-        """Logs it as an error: have the logging of your program bring that to people."""
+        """Logs `text` as an error. Configure logging to forward the error to an operator."""
         _log.error("%s", text)

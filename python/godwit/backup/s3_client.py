@@ -1,4 +1,4 @@
-"""A bucket of backups."""
+"""A client for a bucket of backups."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ Progress = Callable[[int], object]
 
 _HEADS_AT_ONCE = 16
 _SHA256_DIGITS = 64
-_PIECE = 1 << 20  # bytes of a file
+_PIECE = 1 << 20  # bytes read from a file at a time
 
 
 def _sha256_of(file: BinaryIO) -> str:
@@ -36,11 +36,11 @@ def _sha256_of(file: BinaryIO) -> str:
 
 
 class S3Client:
-    """A bucket in a region. Making one asks nobody; the bucket must be there.
+    """A client for an existing bucket. The constructor performs no I/O.
 
-    Files may be of any size; what is uploaded or downloaded as bytes is in memory as a whole.
-    Without keys it finds them as the AWS tools do: in the environment, `~/.aws`, the instance.
-    `GODWIT_S3_ENDPOINT_<REGION>` goes before `endpoint_url` (see `godwit._s3`).
+    Files may be of any size; content passed as bytes is held entirely in memory. Without explicit
+    keys, credentials come from the environment, `~/.aws` or the instance metadata, as in the AWS
+    tools. `GODWIT_S3_ENDPOINT_<REGION>` overrides `endpoint_url` (see `godwit._s3`).
     """
 
     def __init__(
@@ -63,7 +63,7 @@ class S3Client:
         return f"<S3Client {self.bucket_name} in {self.region}>"
 
     def spec(self, name: str) -> TargetSpec:
-        """The same bucket as a store of a replicated group."""
+        """Returns the spec for using this bucket as a store in a replicated group."""
         return {"name": name, "url": self.url, "region": self.region, "secrets": self._secrets}
 
     async def upload(
@@ -73,12 +73,12 @@ class S3Client:
         metadata: Mapping[str, str] | None = None,
         progress: Progress | None = None,
     ) -> BackupMetadata:
-        """Puts a file, or bytes, and their checksum beside them.
+        """Uploads a file or bytes, and stores the SHA-256 checksum in the object's metadata.
 
-        `progress` is called on another thread with the bytes of the file that have been moved.
+        For a file, `progress` is called on another thread with the number of bytes transferred.
         """
 
-        if not isinstance(source, (str, os.PathLike, bytes)):  # open() takes the number of a file
+        if not isinstance(source, (str, os.PathLike, bytes)):  # open() would accept an int
             raise InvalidArgumentError(f"a {type(source).__name__} is neither a path nor bytes")
 
         def run() -> BackupMetadata:
@@ -98,7 +98,7 @@ class S3Client:
     async def download_to(
         self, key: str, path: str | os.PathLike[str], progress: Progress | None = None
     ) -> None:
-        """Writes the content to a file: all of it, or nothing. Raises as `download`."""
+        """Downloads an object and atomically replaces `path`. Raises the errors of `download`."""
 
         def run() -> None:
             checksum = self._store().head(key)["metadata"].get("checksum", "")
@@ -112,7 +112,7 @@ class S3Client:
         await asyncio.to_thread(run)
 
     async def download(self, key: str) -> bytes:
-        """The content. Raises `NotFoundError`, and `GodwitError` for one that was damaged."""
+        """Returns the content. Raises `NotFoundError`, or `GodwitError` on a checksum mismatch."""
 
         def run() -> bytes:
             body, info = self._store().get(key)
@@ -123,18 +123,18 @@ class S3Client:
         return await asyncio.to_thread(run)
 
     def _check(self, key: str, noted: str, found: str) -> None:
-        # Other tools may keep another kind of checksum under this name.
+        # Other tools may store a different kind of checksum under the same metadata key.
         if len(noted) == _SHA256_DIGITS and noted != found:
             raise GodwitError(f"{self.url}: '{key}' is damaged: its checksum is another one")
 
     async def delete(self, key: str) -> None:
-        """Fine when there is none."""
+        """Deletes an object. Succeeds if the object does not exist."""
         await asyncio.to_thread(lambda: self._store().remove(key))
 
     async def list_backups(self) -> list[ObjectInfo]:
-        """All backups, each with `metadata["checksum"]`: of one that another tool made, its ETag.
+        """Returns all backups. `metadata["checksum"]` falls back to the ETag if none was stored.
 
-        Costs a listing, and a HEAD for each backup that is new since the last call.
+        Costs one listing, plus one HEAD per backup that is new or changed since the last call.
         """
         return await asyncio.to_thread(self._list)
 
@@ -154,6 +154,6 @@ class S3Client:
         try:
             metadata = self._store().head(listed["key"])["metadata"]
         except NotFoundError:
-            return None  # it was deleted meanwhile
+            return None  # deleted since the listing
         listed["metadata"] = {"checksum": listed["etag"], **metadata}
         return listed

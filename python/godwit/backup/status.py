@@ -1,4 +1,4 @@
-"""How a backup is on its way."""
+"""The replication status of a single backup."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 1.0  # seconds
 
 
 class ReplicationStatus:
-    """How a backup is on its way to the other region, as of now. It can be awaited."""
+    """The live replication status of one backup. Await the object to wait for completion."""
 
     def __init__(self, job: Job) -> None:
         self._job = job
@@ -26,12 +26,12 @@ class ReplicationStatus:
         return f"<ReplicationStatus {self.status}>"
 
     def follow(self, other: ReplicationStatus) -> None:
-        """Tells from now on what `other` does."""
+        """Makes this object track the job of `other`."""
         self._job = other._job
 
     @property
     def status(self) -> str:
-        """"pending" for whoever just got it; then "in_progress", "completed" or "failed"."""
+        """The state: "pending" at first, then "in_progress", "completed" or "failed"."""
         return "pending" if self._is_new else str(self._now()["state"])
 
     @property
@@ -44,16 +44,16 @@ class ReplicationStatus:
 
     @property
     def error(self) -> str | None:
-        """Why it failed."""
+        """The reason for the failure, or None."""
         errors = (target.get("error") for target in self._now()["targets"])
         return next(filter(None, errors), None)
 
     async def wait(self, timeout: float = 300) -> ReplicationStatus:
-        """Returns when the backup has arrived, or raises why it did not.
+        """Waits until the backup has been replicated. Raises if replication fails.
 
-        After `timeout` seconds it raises `TimedOutError`, and the backup stays on its way.
+        Raises `TimedOutError` after `timeout` seconds; replication continues in the background.
         """
-        # Not by Job.wait: a thread for each that waits would use up those of the event loop.
+        # Poll, because one blocking Job.wait per waiter would exhaust the event loop's thread pool.
         end = time.monotonic() + timeout
         pause = _SHORTEST_PAUSE
         while self.status not in ("completed", "failed") and time.monotonic() < end:

@@ -1,15 +1,15 @@
-"""Values that several writers change at once, and that are the same in the end wherever they meet.
+"""Conflict-free replicated data types (CRDTs): values that converge under concurrent updates.
 
     visits = GCounter()
     visits.increment("sgp1")
-    visits.merge(other)          # of another writer, in any order, as often as you like
+    visits.merge(other)          # another writer's state; commutative and idempotent
     visits.value()
 
-Each is made of a plain dict, and gives it back by `to_dict()`: so a database keeps it, see `merge` of
-`godwit.multi_primary.MultiMasterDB`.
+Each type is constructed from a plain dict and serialized by `to_dict()`, so a database can store
+the value. See `godwit.multi_primary.MultiMasterDB.merge`.
 
-Source: Shapiro, Preguica, Baquero, Zawirski: "A comprehensive study of Convergent and Commutative Replicated
-Data Types", INRIA 2011.
+Source: Shapiro, Preguica, Baquero, Zawirski: "A comprehensive study of Convergent and Commutative
+Replicated Data Types", INRIA 2011.
 """
 
 from ._types import GCounter, GSet, LWWRegister, Max, Min, MVRegister, ORSet, PNCounter, State

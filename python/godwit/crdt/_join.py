@@ -1,4 +1,4 @@
-"""The join of two JSON values, as the engine's merger `join` makes it."""
+"""The join of two JSON values, equivalent to the engine's `join` merger."""
 
 from __future__ import annotations
 
@@ -7,8 +7,11 @@ from typing import Any
 
 
 def join(one: Any, other: Any) -> Any:
-    """The least that is no less than both. Objects are joined name by name, arrays are sets, and of two numbers
-    or texts the greater one stays."""
+    """Returns the least upper bound of two JSON values.
+
+    Objects are joined member by member, arrays are treated as sets, and the greater of two numbers
+    or strings wins.
+    """
     rank, other_rank = _rank(one), _rank(other)
     if rank != other_rank:
         return _settled(one if rank > other_rank else other)
@@ -25,7 +28,7 @@ def join(one: Any, other: Any) -> Any:
 
 
 def _settled(value: Any) -> Any:
-    """In its one form: joined with itself it stays as it is."""
+    """Returns the canonical form of `value`, which a join with itself leaves unchanged."""
     return join(value, type(value)()) if isinstance(value, (dict, list)) else value
 
 

@@ -1,4 +1,4 @@
-"""The types."""
+"""The CRDT classes."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ if TYPE_CHECKING:
 
 
 class State:
-    """What all of them are: a dict that only ever grows, and a join of two."""
+    """Base class of the CRDTs: a monotonically growing dict that is merged by `join`."""
 
     _EMPTY: ClassVar[dict[str, Any]] = {}
 
     def __init__(self, state: Mapping[str, Any] | None = None) -> None:
-        """`state`: of `to_dict`, as a database gives it back; absent: nothing has happened yet."""
+        """Loads `state`, a result of `to_dict`. Without `state`, creates an empty value."""
         if state is not None and not (isinstance(state, Mapping) and set(state) <= set(self._EMPTY)):
             raise InvalidArgumentError(f"this is no {type(self).__name__}: {state!r}")
         self._state: dict[str, Any] = join(dict(self._EMPTY), dict(state or {}))
 
     def merge(self, other: Self) -> None:
-        """Takes in all that `other` knows."""
+        """Merges the state of `other` into this value."""
         if type(other) is not type(self):
             raise InvalidArgumentError(f"a {type(self).__name__} does not merge with {other!r}")
         self._state = join(self._state, other._state)
@@ -61,13 +61,13 @@ def _number(number: float) -> float:
 
 
 class GCounter(State):
-    """Only goes up. Each writer has a name of its own, and counts in its own place."""
+    """A grow-only counter. Each writer increments its own count, under a unique `node_id`."""
 
     _EMPTY: ClassVar[dict[str, Any]] = {"p": {}}
 
     @property
     def counts(self) -> dict[str, int]:
-        """By writer."""
+        """The count of each writer."""
         counts: dict[str, int] = self._state["p"]
         return counts
 
@@ -79,7 +79,7 @@ class GCounter(State):
 
 
 class PNCounter(State):
-    """Goes up and down. Writers as of GCounter."""
+    """A counter that can be incremented and decremented. Each writer needs a unique `node_id`."""
 
     _EMPTY: ClassVar[dict[str, Any]] = {"p": {}, "n": {}}
 
@@ -99,7 +99,7 @@ class PNCounter(State):
 
 
 class Max(State):
-    """The greatest number that anybody has set."""
+    """The greatest number that any writer has set."""
 
     _EMPTY: ClassVar[dict[str, Any]] = {"max": None}
 
@@ -112,7 +112,7 @@ class Max(State):
 
 
 class Min(State):
-    """The smallest number that anybody has set."""
+    """The smallest number that any writer has set."""
 
     _EMPTY: ClassVar[dict[str, Any]] = {"negative": None}
 
@@ -125,7 +125,7 @@ class Min(State):
 
 
 class GSet(State):
-    """Elements of JSON; none ever goes."""
+    """A grow-only set of JSON values."""
 
     _EMPTY: ClassVar[dict[str, Any]] = {"elements": []}
 
@@ -140,8 +140,10 @@ class GSet(State):
 
 
 class ORSet(State):
-    """Elements of JSON that come and go. Of a removal and an addition at once the addition stays, for the
-    removal has not seen it. A removal leaves some 40 bytes behind."""
+    """An observed-remove set of JSON values.
+
+    An addition wins over a concurrent removal. Each removal leaves a tombstone of about 40 bytes.
+    """
 
     _EMPTY: ClassVar[dict[str, Any]] = {"added": {}, "removed": []}
 
@@ -149,7 +151,7 @@ class ORSet(State):
         self._state = join(self._state, {"added": {_text(element): [_tag()]}})
 
     def remove(self, element: Any) -> None:
-        """Fine if it is not there."""
+        """Removes `element`. Does nothing if the element is absent."""
         seen = self._state["added"].get(_text(element), [])
         self._state = join(self._state, {"removed": seen})
 
@@ -162,12 +164,12 @@ class ORSet(State):
 
 
 class LWWRegister(State):
-    """One value: the latest. Of one moment, that of the writer whose name comes last."""
+    """A last-writer-wins register. On equal timestamps, the greatest `node_id` wins."""
 
     _EMPTY: ClassVar[dict[str, Any]] = {"writes": {}}
 
     def set(self, value: Any, node_id: str, timestamp: float | None = None) -> None:
-        """`timestamp`: in seconds since 1970; absent: now."""
+        """Sets the value. `timestamp` is Unix time in seconds and defaults to now."""
         moment = time.time_ns() if timestamp is None else round(timestamp * 1e9)
         self._state = join(self._state, {"writes": {f"{moment:020} {node_id}": value}})
         self._keep_last()
@@ -177,7 +179,7 @@ class LWWRegister(State):
         self._keep_last()
 
     def value(self) -> Any:
-        """None: it was never set."""
+        """Returns the latest value, or None if the register was never set."""
         writes = self._state["writes"]
         return writes[max(writes)] if writes else None
 
@@ -188,12 +190,12 @@ class LWWRegister(State):
 
 
 class MVRegister(State):
-    """One value, or all those that were set at once by writers that had not seen one another."""
+    """A multi-value register, which keeps all concurrently written values."""
 
     _EMPTY: ClassVar[dict[str, Any]] = {"values": {}, "replaced": []}
 
     def set(self, value: Any) -> None:
-        """Replaces all that is here."""
+        """Replaces all values that this copy has seen."""
         replaced = [*self._state["values"], *self._state["replaced"]]
         self._state = join({"values": {_tag(): value}, "replaced": []}, {"replaced": replaced})
 
@@ -204,13 +206,13 @@ class MVRegister(State):
         self._state["values"] = {tag: value for tag, value in values.items() if tag not in gone}
 
     def value(self) -> list[Any]:
-        """One, where there is no conflict; none, where it was never set."""
+        """Returns the concurrent values: one without a conflict, none if never set."""
         gone = set(self._state["replaced"])
         return [value for tag, value in sorted(self._state["values"].items()) if tag not in gone]
 
 
 def _tag() -> str:
-    """Unlike all others."""
+    """Returns a globally unique tag."""
     return uuid.uuid4().hex
 
 

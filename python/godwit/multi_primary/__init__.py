@@ -1,4 +1,4 @@
-"""A database over several nodes that all take writes.
+"""A key-value database in which every node accepts writes.
 
     with MultiMasterDB(["/srv/sgp1", "s3://results?region=us-west-2"]) as db:
         db.write("plan", {"steps": 3})

@@ -1,4 +1,4 @@
-"""A database whose nodes all take writes."""
+"""The multi-primary database."""
 
 from __future__ import annotations
 
@@ -35,45 +35,44 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class WriteReceipt:
-    """What became of a write."""
+    """The result of a write."""
 
-    applied: bool  # False: the key has a value of the same time or later, which stays
-    nodes: tuple[str, ...]  # that have it
-    pending: tuple[str, ...]  # that get it as soon as they answer, also after a restart
+    applied: bool  # False if the key already has a value with the same or a later timestamp
+    nodes: tuple[str, ...]  # nodes that hold the write
+    pending: tuple[str, ...]  # nodes that will receive the write, even after a restart
 
 
 @dataclass(frozen=True)
 class Conflict:
-    """A value that has lost against another one, of which its writer had not seen the other. It is kept
-    until somebody restores or drops it."""
+    """A value that lost to a concurrent write. The value is kept until restored or dropped."""
 
     key: str
-    timestamp: float  # when it was written
-    node: str  # where it was written
-    size: int  # of its body in bytes
+    timestamp: float  # when the value was written, in Unix time
+    node: str  # where the value was written
+    size: int  # in bytes
     id: str
-    kept_by: str  # the first node that keeps it
+    kept_by: str  # the first node that holds the losing value
 
 
 class NodeStatus(TypedDict):
     health: str  # "healthy", "degraded", "unhealthy", "unknown"
-    has_all: bool  # all that the others have
-    pending: int  # keys that it lacks
-    lag_seconds: float  # the age of the oldest write that it lacks
-    error: str  # why it is not well; "" for none
+    has_all: bool  # the node has every write of the other nodes
+    pending: int  # number of keys still to be replicated to the node
+    lag_seconds: float  # age of the oldest write that the node is missing
+    error: str  # the last error, or ""
 
 
 class MultiMasterDB:
-    """Keeps values by their keys on several nodes. All of them take writes, and of two writes of a key the
-    later one wins on every node.
+    """A key-value database in which every node accepts writes and the latest write wins.
 
-    `nodes`: paths, URLs, what `get_store` returns, or objects of your own; a dict gives them names. A node
-    that does not answer is passed over, and gets what it has missed when it is back. `region`: the name of
-    the node that is asked first, or its region; absent: the first one's. `merges`: two values of a key, of
-    which neither writer had seen the other, become one (see `godwit.crdt`), instead of one losing.
+    `nodes` are paths, URLs, results of `get_store` or custom objects; pass a dict to name them. An
+    unreachable node is skipped and catches up when it returns. `region` is the name or region of
+    the preferred node, by default the first node. With `merges`, concurrent values of a key are
+    merged (see `godwit.crdt`) instead of one value losing.
 
-    It opens at its first call, or with `with`. What is not delivered when it is closed waits in `data_dir`,
-    and goes on when it is opened again. One process at a time serves the nodes; any thread may call.
+    The database opens on first use or in a `with` statement. Pending replication is stored in
+    `data_dir` and resumes at the next open. Only one process at a time can use the nodes.
+    Thread-safe.
     """
 
     def __init__(
@@ -97,12 +96,14 @@ class MultiMasterDB:
     def write(
         self, key: str, value: Any, timestamp: float | None = None, *, region: str = ""
     ) -> WriteReceipt:
-        """Stores a value, and returns when one node has it for good.
+        """Stores a value and returns once one node holds the value durably.
 
-        A value is bytes, or made of dicts, lists, texts, numbers, True, False and None. `timestamp`: when it
-        was written, in seconds since 1970; absent: now. Where the key has a value of that time or later,
-        that one stays, and the receipt says so. `region`: as of the class, for this write; one with a
-        timestamp goes to the node that has taken the key's last write.
+        A value is bytes, or any combination of dict, list, str, numbers, bool and None. `timestamp`
+        is the Unix time of the write and defaults to now. If the key already has a value with the
+        same or a later timestamp, that value is kept and the receipt's `applied` is False.
+
+        `region` overrides the preferred node. A write with a timestamp ignores `region` and goes to
+        the node that accepted the key's last write.
         """
         check_id(key)
         if timestamp is not None and not isinstance(timestamp, Real):
@@ -114,59 +115,70 @@ class MultiMasterDB:
         return _receipt_of(self._group().put(key, body, metadata, to if timestamp is None else "", timestamp))
 
     def read(self, key: str) -> Any:
-        """The latest value, or None where there is none. It is not older than what was written through this
-        object, as long as the node that has taken that answers."""
+        """Returns the latest value, or None if the key does not exist.
+
+        A read sees earlier writes through this object while the node that accepted them is
+        reachable.
+        """
         check_id(key)
         found = self._group().get(key)
         return unpack(found[0], found[1]["metadata"]) if found else None
 
     def merge(self, key: str, state: S, *, region: str = "") -> S:
-        """Makes the value of a key all that it was and `state`, and returns that. Nothing is lost that others
-        merge at the same time. For a database with `merges=True`."""
+        """Merges `state` into the key's value and returns the result.
+
+        Concurrent merges are never lost. Requires `merges=True`.
+        """
         check_id(key)
-        type(state)(self.read(key))  # refuses to merge with what is something else
+        type(state)(self.read(key))  # raises if the stored value has a different type
         body, metadata = pack(state)
         self._group().put(key, body, metadata, self._node_in(region), merge=True)
         return type(state)(self.read(key))
 
     def delete(self, key: str, *, region: str = "") -> WriteReceipt:
-        """Removes a key, on all nodes; it is fine if it is not there. A later write makes it anew, whatever
-        its timestamp. A value that only a node has seen that does not answer now comes back with it."""
+        """Deletes a key on all nodes. Succeeds if the key does not exist.
+
+        A later write recreates the key regardless of its timestamp. A value held only by an
+        unreachable node reappears when that node returns.
+        """
         check_id(key)
         return _receipt_of(self._group().remove(key, self._node_in(region)))
 
     def keys(self, prefix: str = "") -> list[str]:
-        """The keys that begin with `prefix`, in order, as one node has them."""
+        """Returns the sorted keys that start with `prefix`, as listed by a single node."""
         keys = self._ask(lambda group: group.keys(prefix))
         return [key for key in keys if not key.startswith(OWN_IDS)]
 
     def conflicts(self) -> list[Conflict]:
-        """What has lost, by keys. A node that does not answer is left out: see `status`."""
+        """Returns the losing values, sorted by key. Unreachable nodes are skipped; see `status`."""
         return self._ask(_conflicts)
 
     def restore(self, conflict: Conflict) -> None:
-        """Writes it anew, as the latest value of its key. The value that it replaces is kept in its turn."""
+        """Rewrites a losing value as the key's latest value. The replaced value is kept in turn."""
         self._ask(lambda group: group.restore(conflict.key, conflict.id, conflict.kept_by))
 
     def drop(self, conflict: Conflict) -> None:
-        """Forgets it for good; it is fine if it is gone already."""
+        """Permanently deletes a losing value. Succeeds if the value is already gone."""
         with suppress(NotFoundError):
             self._ask(lambda group: group.engine.resolve(conflict.id, "drop"))
 
     def status(self) -> dict[str, NodeStatus]:
-        """How each node stands."""
+        """Returns the status of each node."""
         return self._ask(lambda group: status_of(group.engine))
 
     def pause(self, node: str) -> None:
-        """It takes writes, and exchanges nothing with the others, until `resume`."""
+        """Pauses replication to and from `node` until `resume`. The node still accepts writes."""
         self._ask(lambda group: group.engine.pause(node))
 
     def resume(self, node: str) -> None:
         self._ask(lambda group: group.engine.resume(node))
 
     def close(self, drain_for: float = DRAIN_SECONDS) -> None:
-        """Waits up to `drain_for` seconds until each node that answers has everything. A later call opens
-        it again."""
+        """Closes the database after waiting up to `drain_for` seconds for reachable nodes to catch
+        up.
+
+        A later call reopens the database.
+        """
         group = self._group.opened
         try:
             if group:
@@ -186,7 +198,7 @@ class MultiMasterDB:
         return interruptible(lambda: call(group))
 
     def _node_in(self, region: str) -> str:
-        """The node of that name, or else the first in that region; "" for none."""
+        """Returns the node named `region`, or else the first node in that region. "" maps to ""."""
         if not region or region in self._nodes:
             return region
         regions = {getattr(node, "region", ""): name for name, node in reversed(self._nodes.items())}

@@ -1,4 +1,4 @@
-"""The engine, and whom to ask first."""
+"""Opens the engine and routes each call to the best node."""
 
 from __future__ import annotations
 
@@ -23,21 +23,21 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_PROBE_SECONDS = 5.0  # between looks at a node, and for one
-_PATIENCE = 15.0  # seconds: who does not answer for so long is passed over
-_SLOWEST = 1 << 20  # bytes a second
+_PROBE_SECONDS = 5.0  # interval and timeout of health checks
+_PATIENCE = 15.0  # seconds before an unresponsive node is skipped
+_SLOWEST = 1 << 20  # minimum expected transfer rate, in bytes per second
 _LONGEST_MEETING = 2.0  # seconds
 _MOST_LAST = 100_000
-# What another node would say, too. Anything else is the matter of one.
+# Errors that every node would return. Any other error is specific to one node.
 _FINAL = ("invalid_argument", "precondition_failed", "cancelled", "limit_exceeded")
 
 
 class Group:
-    """Several nodes, all of which take writes.
+    """Routes calls among nodes that all accept writes.
 
-    Each call goes to one node, and to the next one where that does not answer. It is `home`, or the node
-    that has taken the key's last write: so programs read what they have written, and a write replaces the
-    one before it instead of being in conflict with it.
+    Each call goes to one node, and to the next node on failure. The first choice is the node that
+    accepted the key's last write, or else `home`. Programs therefore read their own writes, and
+    successive writes replace each other instead of conflicting.
     """
 
     def __init__(self, engine: _native.ReplicatedStore, names: list[str], home: str) -> None:
@@ -45,11 +45,12 @@ class Group:
         self._names = names
         self._home = home
         self._lock = threading.Lock()
-        self._last: dict[str, str] = {}  # by key, the node of the last write, where that is not clear
-        self._failed: dict[str, float] = {}  # by node, when a call was not answered
-        self._behind = set(names)  # nodes that may lack something
+        self._last: dict[str, str] = {}  # by key: the node of the last write, if not obvious
+        self._failed: dict[str, float] = {}  # by node: the time of the last failed call
+        self._behind = set(names)  # nodes that may be missing writes
 
-    # `to`: the node to ask first; "": that of the key's last write, which knows whether one is late.
+    # `to` is the node to try first. "" selects the node of the key's last write, which can detect
+    # an outdated timestamp.
 
     def put(
         self,
@@ -74,14 +75,16 @@ class Group:
         return self._write(key, to, 0, call)
 
     def restore(self, key: str, id: str, node: str) -> None:
-        """Writes anew what has lost a conflict. `node` keeps it; so may others by now, and the first of
-        them takes the write."""
+        """Restores the losing version of a conflict, which is held by `node`.
+
+        Other nodes may also hold the version by now, and the first holder accepts the write.
+        """
         self.engine.resolve(id, "restore")
         self.meet()
         self._note(key, node)
 
     def get(self, key: str) -> tuple[bytes, ObjectInfo] | None:
-        """None: the key is not there."""
+        """Returns the body and object info, or None if the key does not exist."""
 
         def call(node: str, timeout: float) -> tuple[bytes, ObjectInfo] | None:
             try:
@@ -98,8 +101,10 @@ class Group:
         return self._ask(self._order(""), 0, call)[0]
 
     def meet(self) -> None:
-        """Returns when each node was asked, and has what the others have. Who hangs, or lacks much, is not
-        waited for."""
+        """Waits until every node has been checked and the healthy nodes have caught up.
+
+        Gives up after `_LONGEST_MEETING`, so a hung or lagging node does not block the caller.
+        """
         end = time.monotonic() + _LONGEST_MEETING
         while time.monotonic() < end:
             nodes = self.status().values()
@@ -109,7 +114,7 @@ class Group:
             time.sleep(0.01)
 
     def status(self) -> dict[str, Any]:
-        """What the engine sees of each node."""
+        """Returns the engine's status of each node."""
         return {target["name"]: target for target in json.loads(self.engine.status())["targets"]}
 
     def _write(self, key: str, to: str, size: int, call: Callable[[str, float], Receipt]) -> Receipt:
@@ -118,7 +123,7 @@ class Group:
         return receipt
 
     def _note(self, key: str, node: str) -> None:
-        """The node has taken a write of the key."""
+        """Records that `node` accepted a write of `key`."""
         with self._lock:
             self._last.pop(key, None)
             if node != self._home or self._behind:
@@ -127,8 +132,10 @@ class Group:
                 del self._last[next(iter(self._last))]
 
     def _order(self, first: str) -> dict[str, float]:
-        """All nodes, the best first, and for how many seconds each is waited for. `first`: which one knows
-        most of the key; "": any."""
+        """Returns all nodes in order of preference, each with its timeout in seconds.
+
+        `first` is the node most likely to hold the key's latest value, or "" for no preference.
+        """
         away = self._away() if self._behind else set()
 
         def rank(node: str) -> tuple[bool, ...]:
@@ -141,7 +148,7 @@ class Group:
         return patience
 
     def _away(self) -> set[str]:
-        """Nodes that do not answer, as the engine sees it, or a call since its last look."""
+        """Returns the nodes that are degraded or unhealthy, or that recently failed a call."""
         nodes = self.status()
         now = time.monotonic()
         away = {node for node in nodes if now - self._failed.get(node, -math.inf) < 2 * _PROBE_SECONDS}
@@ -152,7 +159,7 @@ class Group:
         return away
 
     def _ask(self, order: dict[str, float], size: int, call: Callable[[str, float], T]) -> tuple[T, str]:
-        """What `call(node, timeout)` returns for the first node that answers, and which one that is."""
+        """Returns the first successful result of `call(node, timeout)`, and the node's name."""
         failed: dict[str, GodwitError] = {}
         for node, patience in order.items():
             try:
@@ -168,7 +175,7 @@ class Group:
         raise self._none_of(failed)
 
     def _none_of(self, failed: dict[str, GodwitError]) -> GodwitError:
-        """The error of a call that no node has answered."""
+        """Returns the combined error for a call that failed on every node."""
         seen = self.status()
         reasons = [f"{node}: {seen[node].get('last_error') or error}" for node, error in failed.items()]
         first = next(iter(failed.values()))
@@ -182,7 +189,7 @@ class Group:
         )
 
 
-# How values of a key become one, of which no writer had seen the other.
+# Settings that merge concurrent values of a key.
 MERGING: GroupSpec = {"conflict_resolution": "merge", "merger": "join"}
 
 
@@ -201,10 +208,10 @@ def open_group(
 def open_engine(
     nodes: dict[str, Any], home: str, name: str, data_dir: str, closing: ExitStack, how: GroupSpec
 ) -> _native.ReplicatedStore:
-    """`how`: what the group is beside its nodes."""
+    """Opens the engine for `nodes`. `how` holds the topology and other group settings."""
     replicas: list[PrimarySpec] = []
     for each, node in nodes.items():
-        replicas.append({"name": each, "region": each})  # so that a write can name its node
+        replicas.append({"name": each, "region": each})  # lets a write select its node by region
         replicas[-1].update(node_spec(node))
     urls = [url_of(replica) for replica in replicas]
     name = name or group_name("nodes", urls, urls, data_dir)

@@ -1,4 +1,4 @@
-"""Nodes: what they are called, and how the engine uses those that are the program's own."""
+"""Names nodes, and adapts user-defined node objects to the engine."""
 
 from __future__ import annotations
 
@@ -27,8 +27,10 @@ _IDS = ".godwit/ids"
 
 
 def named(nodes: Iterable[Any] | Mapping[str, Any]) -> dict[str, Any]:
-    """The nodes by their names: those that a dict gives, or else what `_name_of` finds. A node keeps its
-    name, wherever it stands in the list."""
+    """Returns the nodes by name. Names come from the dict keys, or else from `_name_of`.
+
+    A node's name does not depend on its position in the list.
+    """
     if isinstance(nodes, (str, bytes, os.PathLike)) or not isinstance(nodes, Iterable):
         raise InvalidArgumentError(f"nodes are a list, or a dict with their names, not {nodes!r}")
     if isinstance(nodes, Mapping):
@@ -50,8 +52,10 @@ def named(nodes: Iterable[Any] | Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _name_of(node: Any) -> str:
-    """Its `name`, or the end of its path or URL. What has neither is asked what it was called when it was
-    opened last; "": nothing."""
+    """Returns the node's `name`, or else the last component of its path or URL.
+
+    For a node with neither, returns the name recorded in the node at the last open, or "".
+    """
     spec = node_spec(node)
     text = getattr(node, "name", "") or url_of(spec)
     if text.startswith("memory:"):
@@ -63,12 +67,12 @@ def _name_of(node: Any) -> str:
 def _last_name(store: OwnStore) -> str:
     try:
         return str(json.loads(store.get(".godwit/group") or b"{}").get("target", ""))
-    except Exception:  # whatever it raises while it does not answer
+    except Exception:  # an unreachable custom node may raise anything
         return ""
 
 
 def node_spec(node: Any) -> PrimarySpec:
-    """How the engine opens a node."""
+    """Returns the spec with which the engine opens `node`."""
     is_plain = hasattr(node, "put") and hasattr(node, "get") and not hasattr(node, "save")
     return {"store": PlainNode(node)} if is_plain else spec_of(node)
 
@@ -78,13 +82,13 @@ def _takes_times(node: Any) -> bool:
         inspect.signature(node.put).bind("key", "value", 0.0)
     except TypeError:
         return False
-    except ValueError:  # it is not written in Python
+    except ValueError:  # no signature: not implemented in Python
         return True
     return True
 
 
 def _content_of(found: Any) -> tuple[Any, float]:
-    """What was put, from what the node has made of it."""
+    """Unwraps the result of a node's `get` into the stored value and timestamp."""
     while not isinstance(found, Stored):
         if not hasattr(found, "value"):
             raise TypeError(f"get() of a node returns what put() was given, and not {found!r}")
@@ -94,20 +98,22 @@ def _content_of(found: Any) -> tuple[Any, float]:
 
 @dataclass(frozen=True)
 class Stored:
-    """What a node is given that knows only `put(key, value)`."""
+    """The value passed to a node whose `put(key, value)` takes no timestamp."""
 
     value: Any
     timestamp: float
 
 
 class PlainNode:
-    """Lets the engine use a node that knows only `put(key, value, timestamp)` and
-    `get(key) -> (value, timestamp)`; or `put(key, value)`, which is false where it has failed, and
-    `get(key)`, which returns the value, or an object that has it as `value`.
+    """Adapts a node that has only `put` and `get` to the engine's store interface.
 
-    Such a node cannot remove or list. So None stands for what was removed, and ".godwit/ids" lists what is
-    there, as a whole: that is for thousands of keys, not for millions. What is newer is decided by the
-    engine, and not by the node: each put has a later timestamp than the one before.
+    The node provides either `put(key, value, timestamp)` and `get(key) -> (value, timestamp)`, or
+    `put(key, value)`, which returns False on failure, and `get(key)`, which returns the value or an
+    object with a `value` attribute.
+
+    Such a node cannot delete or list, so None marks a deleted key and ".godwit/ids" holds the whole
+    key list. This scales to thousands of keys, not millions. Each put has a later timestamp than
+    the previous put, so the engine rather than the node decides which write wins.
     """
 
     def __init__(self, node: Any) -> None:
@@ -115,13 +121,13 @@ class PlainNode:
         self._takes_times = _takes_times(node)
         self.url = str(getattr(node, "url", "") or f"memory:{type(node).__name__}-{id(node):x}")
         self._lock = threading.RLock()
-        self._latest = 0.0  # of all timestamps that the node was given or has shown
-        self._ids: set[str] | None = None  # None: the node was not asked yet
+        self._latest = 0.0  # the greatest timestamp written to or read from the node
+        self._ids: set[str] | None = None  # None until loaded from the node
 
     def put(self, key: str, body: bytes) -> None:
         self._list(key, is_there=True)
         value = unpack(body, {})
-        # JSON that others have formatted is kept as it is.
+        # JSON with non-canonical formatting is stored as bytes, to preserve the body exactly.
         is_same = value is not None and pack(value)[0] == body
         self._put(key, value if is_same else body)
 
@@ -163,8 +169,11 @@ class PlainNode:
             raise ConnectionError(f"the node has not taken {key!r}")
 
     def _list(self, key: str, is_there: bool) -> None:
-        """Notes whether a key is there. Before it is put, and after it was removed: then a crash between
-        the two leaves one too many in the list, which does no harm."""
+        """Adds `key` to the key list or removes it.
+
+        Call this before a put and after a delete, so that a crash leaves only a harmless extra
+        entry.
+        """
         with self._lock:
             ids = self._known()
             if (key in ids) is is_there:

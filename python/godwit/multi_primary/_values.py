@@ -1,4 +1,4 @@
-"""Values: what programs write under a key, and how it becomes the bytes of an object."""
+"""Converts between Python values and object bodies."""
 
 from __future__ import annotations
 
@@ -12,20 +12,22 @@ _BYTES = {"godwit-type": "bytes"}
 
 
 def pack(value: Any) -> tuple[bytes, Mapping[str, str]]:
-    """The body and metadata of a value that `unpack` gives back equal. Equal texts, numbers and lists have
-    equal bodies."""
+    """Returns the body and metadata from which `unpack` recovers an equal value.
+
+    Equal strings, numbers and lists have equal bodies.
+    """
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value), _BYTES
     data = value.to_dict() if hasattr(value, "to_dict") else value
     _check(data)
     try:
         return json.dumps(data, ensure_ascii=False, separators=(",", ":")).encode(), {}
-    except ValueError as error:  # half of a character, or too many digits
+    except ValueError as error:  # a lone surrogate, or an integer with too many digits
         raise InvalidArgumentError(f"the value cannot be written as JSON: {error}") from error
 
 
 def unpack(body: bytes, metadata: Mapping[str, str]) -> Any:
-    """What `pack` was given. What others have written is read as JSON if it is some."""
+    """Reverses `pack`. An object from another writer is parsed as JSON if possible."""
     if _BYTES.items() <= metadata.items():
         return body
     try:
@@ -35,7 +37,7 @@ def unpack(body: bytes, metadata: Mapping[str, str]) -> Any:
 
 
 def _check(value: Any) -> None:
-    """Refuses what JSON would turn into something else."""
+    """Raises if `value` would not survive a JSON round trip."""
     if value is None or isinstance(value, (str, int, float)):
         return
     if isinstance(value, dict):

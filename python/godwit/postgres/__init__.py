@@ -1,11 +1,10 @@
-"""PostgreSQL servers that you run already: reads from the standbys that are never older than your own writes,
-and lag that tells the truth.
+"""Read-your-writes routing and accurate lag reporting for existing PostgreSQL servers.
 
     from godwit.postgres import Cluster
 
     db = Cluster("postgres://a,b,c/shop")
     db.write("insert into orders values (%s, %s)", (1, "tea"))
-    db.read("select * from orders")         # from a standby that has it
+    db.read("select * from orders")         # served by a standby that has the insert
 """
 
 from ._cluster import Cluster, LostWriteError, Transaction, Written

@@ -15,14 +15,16 @@ from ._sql import Parameters, read_rows, render
 
 T = TypeVar("T")
 
-# What this thread, or this task, has written last in each cluster.
+# The token of this thread's or task's last write, by cluster.
 _own_writes: contextvars.ContextVar[dict[str, str]] = contextvars.ContextVar("godwit_own_writes")
-# What a process has inherited by a fork: its threads are not there, so it can be neither used nor ended.
+# Clusters inherited across fork(). Their threads do not exist in the child, so the clusters can be
+# neither used nor destroyed.
 _inherited: list[_postgres.Cluster] = []
 
 
 class LostWriteError(GodwitError):
-    """A write that was acknowledged may have been undone by a failover: look whether it is there."""
+    """A failover may have undone an acknowledged write. Check whether the write is still present.
+    """
 
     code = "precondition_failed"
 
@@ -33,15 +35,15 @@ def _cluster_of(token: str) -> str:
 
 @dataclass(frozen=True)
 class Written:
-    """What a write came to."""
+    """The result of a write."""
 
-    token: str  # for reads by others: give it to `read`
-    count: int  # rows that were touched
-    rows: list[tuple[Any, ...]] = field(default_factory=list)  # of RETURNING
+    token: str  # pass to `read` in another thread or process to see this write
+    count: int  # number of affected rows
+    rows: list[tuple[Any, ...]] = field(default_factory=list)  # from a RETURNING clause
 
 
 class Transaction:
-    """The statements of one transaction."""
+    """Runs statements within one transaction."""
 
     def __init__(self, native: _postgres.Transaction) -> None:
         self._native = native
@@ -53,10 +55,10 @@ class Transaction:
 
 
 class Cluster:
-    """Servers that follow one another: one primary, and standbys. Who is who it finds out by itself.
+    """A PostgreSQL primary and its standbys. Roles are discovered automatically.
 
-    `servers`: connection strings or URLs, or connections of psycopg, whose servers are taken. Any thread may
-    call. It connects at its first call, and anew in a process that was forked.
+    `servers` are connection strings, URLs, or psycopg connections whose parameters are reused. The
+    cluster connects on first use and reconnects after a fork. Thread-safe.
     """
 
     def __init__(
@@ -81,7 +83,7 @@ class Cluster:
         self.close()
 
     def close(self) -> None:
-        """Ends its connections. The next call opens them again."""
+        """Closes all connections. The next call reconnects."""
         self._opened = None
 
     def _native(self) -> _postgres.Cluster:
@@ -93,23 +95,26 @@ class Cluster:
         return opened[1]
 
     def _identifier(self, native: _postgres.Cluster) -> str:
-        """PostgreSQL's own name for the cluster; "0" before a server has answered."""
+        """Returns PostgreSQL's system identifier, or "0" until a server has responded."""
         if self._known_as == "0":
             self._known_as = json.loads(native.health())["cluster"]
         return self._known_as
 
     def write(self, query: str, params: Parameters = None, *, timeout: float = 0.0) -> Written:
-        """Runs one statement on the primary and commits it.
+        """Runs one statement on the primary and commits.
 
-        What became of a write that fails says `error.outcome`. Where it is "unknown", read before you write again.
+        On failure, `error.outcome` reports whether the write took effect. If the outcome is
+        "unknown", check with a read before retrying.
         """
         rows, columns, count, token = self._native().write(render(query, params), timeout)
         _remember(token)
         return Written(token, count, read_rows(rows, columns))
 
     def transaction(self, work: Callable[[Transaction], T], *, timeout: float = 0.0) -> T:
-        """Calls `work` with a transaction on the primary, commits, and returns what `work` has returned. What it
-        raises undoes everything."""
+        """Calls `work` in a transaction on the primary, commits, and returns the result of `work`.
+
+        An exception from `work` rolls the transaction back.
+        """
         results: list[T] = []
         token = self._native().transaction(
             lambda native: results.append(work(Transaction(native))), timeout
@@ -126,10 +131,11 @@ class Cluster:
         max_lag: float | None = None,
         timeout: float = 0.0,
     ) -> list[tuple[Any, ...]]:
-        """Runs one statement that changes nothing, on the standbys in turn, and returns its rows.
+        """Runs one read-only statement on a standby, chosen round-robin, and returns the rows.
 
-        The answer has all that this thread, or this asyncio task, has written before. `token`: what another one has
-        written; "" for neither. `max_lag`: of the standby that answers, in seconds.
+        By default the read sees all earlier writes of this thread or asyncio task. Pass another
+        writer's `token` to see that write instead, or "" for no such guarantee. `max_lag` is the
+        maximum lag of the standby, in seconds.
         """
         native = self._native()
         own = _own_writes.get({})
@@ -140,24 +146,28 @@ class Cluster:
         except GodwitError as error:
             if error.code != "precondition_failed" or not token:
                 raise
-            # The thread has heard of it once; from here on it reads what is there.
+            # Report the lost write only once. Later reads no longer require the token.
             _own_writes.set({each: known for each, known in own.items() if known != token})
             raise _lost(error) from None
         return read_rows(rows, columns)
 
     def health(self) -> dict[str, Any]:
-        """How the servers are, as it was seen last: `primary`, `alarms`, and of each of `servers` its `name`, `role`,
-        `health`, `why`, `lag_ms` and `lag_bytes`."""
+        """Returns the last observed status: `primary`, `alarms` and `servers`.
+
+        Each server has `name`, `role`, `health`, `why`, `lag_ms` and `lag_bytes`.
+        """
         status: dict[str, Any] = json.loads(self._native().health())
         return status
 
     def lag(self) -> float | None:
-        """Of the standby that lags most, in seconds: how long ago the primary stood where it is now. None: nobody
-        knows, or there is none."""
+        """Returns the greatest standby lag in seconds, or None if unknown or without standbys.
+
+        Lag is the time since the primary was at the standby's current WAL position.
+        """
         return self._native().lag()
 
     def is_synchronized(self, max_lag: float = 1.0) -> bool:
-        """Whether there are standbys, and all of them answer and lag no more than that."""
+        """Returns True if standbys exist and all are reachable and within `max_lag` seconds."""
         return self._native().is_synchronized(max_lag)
 
 
@@ -172,7 +182,7 @@ def _lost(error: GodwitError) -> LostWriteError:
 
 
 def connection_string(server: Any) -> str:
-    """Of a text, or of an open connection of psycopg2 or psycopg, with its password."""
+    """Returns the connection string, including the password, of a string or psycopg connection."""
     if isinstance(server, str):
         return server
     info = getattr(server, "info", None)
@@ -184,7 +194,7 @@ def connection_string(server: Any) -> str:
 
 
 def join_settings(settings: Iterable[tuple[str, str]]) -> str:
-    """As libpq reads them."""
+    """Formats `settings` as a libpq keyword/value connection string."""
     return " ".join(
         f"{name}='" + value.replace("\\", "\\\\").replace("'", "\\'") + "'" for name, value in settings
     )

@@ -1,4 +1,4 @@
-"""The names that the replication guide gives its readers, on a `Cluster`."""
+"""Convenience wrappers around `Cluster`, with separate objects for writes and reads."""
 
 from __future__ import annotations
 
@@ -13,8 +13,11 @@ from ._sql import Parameters
 
 
 class PrimaryDatabase:
-    """Where writes go. `connection_string`: of the primary, or of all servers, whichever is primary then; or a
-    connection of psycopg2."""
+    """Sends writes to the primary.
+
+    `connection_string` names the primary, or all servers so that writes follow the current primary.
+    A psycopg2 connection is also accepted.
+    """
 
     def __init__(self, connection_string: Any, **options: Any) -> None:
         self.cluster = Cluster(connection_string, **options)
@@ -22,49 +25,52 @@ class PrimaryDatabase:
 
     @property
     def conn(self) -> Any:
-        """A connection of psycopg2, for what needs one. It is yours: nothing else here uses it."""
+        """A psycopg2 connection for the caller's own use. godwit never uses this connection."""
         if self._given is None:
             self._given = import_module("psycopg2").connect(self.cluster._servers[0])
         return self._given
 
     def write(self, query: str, params: Parameters = None) -> Written:
-        """Runs a statement and commits it. Reads of this thread through a `ReplicaPool` see it from then on."""
+        """Runs a statement and commits. This thread's later `ReplicaPool` reads see the write."""
         return self.cluster.write(query, params)
 
     def get_replication_lag(self) -> datetime.timedelta | None:
-        """Of the standby that lags most. 0 for those that have everything; None where nobody knows."""
+        """Returns the greatest standby lag: zero if all have caught up, None if unknown."""
         lag = self.cluster.lag()
         return None if lag is None else datetime.timedelta(seconds=lag)
 
 
 class ReplicaPool:
-    """Reads in turn from the standbys that answer and are fresh. `replica_hosts`: connection strings. Name the
-    primary among them too: then it answers what no standby has yet."""
+    """Distributes reads round-robin over reachable, up-to-date standbys.
+
+    `replica_hosts` are connection strings. Include the primary so that reads can fall back to the
+    primary when no standby has caught up.
+    """
 
     def __init__(self, replica_hosts: Iterable[Any], **options: Any) -> None:
         self.hosts = list(replica_hosts)
         self.cluster = Cluster(*self.hosts, **options)
 
     def read(self, query: str, params: Parameters = None, **options: Any) -> list[tuple[Any, ...]]:
-        """The rows. They have all that this thread has written before. `options`: as of `Cluster.read`."""
+        """Returns the rows, reflecting this thread's writes. See `Cluster.read` for `options`."""
         return self.cluster.read(query, params, **options)
 
     def is_replica_synchronized(self, max_lag: float = 1) -> bool:
-        """Whether all standbys answer, and lag no more than that many seconds."""
+        """Returns True if all standbys are reachable and within `max_lag` seconds."""
         return self.cluster.is_synchronized(max_lag)
 
 
 def check_replication_health(conn: Any, replica_conns: Sequence[Any]) -> dict[str, Any]:
-    """How a primary and its replicas are: connections of psycopg2, or connection strings.
+    """Returns the health of a primary and its replicas, given as psycopg2 connections or strings.
 
-    `lag_seconds` is None where nobody knows it. A replica that was promoted is not healthy, and says so.
+    `lag_seconds` is None if unknown. A promoted replica is reported as unhealthy, with the reason.
     """
     health: dict[str, Any] = {"primary": {"healthy": False}, "replicas": []}
     strings: list[str | None] = []
     for each in (conn, *replica_conns):
         try:
             strings.append(connection_string(each))
-        except Exception as error:  # of a connection that is closed
+        except Exception as error:  # the connection is closed
             strings.append(None)
             problem = {"healthy": False, "error": str(error)}
             _put(health, len(strings) - 1, problem)

@@ -1,4 +1,4 @@
-"""Python's values in SQL, and PostgreSQL's in Python. Placeholders are those of psycopg2: `%s`, `%(name)s`."""
+"""Converts values between Python and SQL. Placeholders follow psycopg2: `%s`, `%(name)s`."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from typing import Any, Union
 
 from ..errors import InvalidArgumentError
 
-Parameters = Union[Sequence[Any], Mapping[str, Any], None]  # Python 3.9 has no | between types
+Parameters = Union[Sequence[Any], Mapping[str, Any], None]  # `|` on types needs Python 3.10
 _PLACEHOLDER = re.compile(r"%(?:(?P<percent>%)|\((?P<name>[^)]*)\)s|(?P<next>s)|(?P<odd>.?))", re.DOTALL)
 
 
 def render(query: str, parameters: Parameters) -> str:
-    """The query with its parameters as literals. Without any it stays as it is, `%` too."""
+    """Substitutes the parameters as literals. Without parameters, even `%` is left unchanged."""
     if not parameters:
         return query
     by_name = parameters if isinstance(parameters, Mapping) else None
@@ -45,7 +45,7 @@ def render(query: str, parameters: Parameters) -> str:
 
 
 def literal(value: Any) -> str:
-    """One value as PostgreSQL reads it, quoted."""
+    """Returns `value` as a quoted SQL literal."""
     if value is None:
         return "NULL"
     if isinstance(value, bool):
@@ -60,12 +60,12 @@ def _quoted(text: str) -> str:
     if "\0" in text:
         raise InvalidArgumentError("PostgreSQL keeps no texts with the character 0")
     text = text.replace("'", "''")
-    # So that it does not depend on standard_conforming_strings.
+    # The E'' syntax is independent of standard_conforming_strings.
     return " E'" + text.replace("\\", "\\\\") + "'" if "\\" in text else f"'{text}'"
 
 
 def _number(value: float | Decimal) -> str:
-    # Of the plain type: a subclass may print itself as it likes.
+    # Convert to the base type first, because a subclass may override its string form.
     if isinstance(value, int):
         text = str(int(value))
     elif isinstance(value, float):
@@ -87,7 +87,7 @@ def _array(values: list[Any]) -> str:
     return "ARRAY[" + ", ".join(map(literal, values)) + "]" if values else "'{}'"
 
 
-# The first that fits; a datetime is also a date.
+# The first match wins. Order matters, because a datetime is also a date.
 _LITERALS: list[tuple[type | tuple[type, ...], Callable[[Any], str]]] = [
     ((int, float, Decimal), _number),
     (str, _quoted),
@@ -112,7 +112,7 @@ _DAYS_OF_YEAR, _DAYS_OF_MONTH = 365, 30
 
 
 def _read_interval(text: str) -> datetime.timedelta:
-    """As psycopg2 counts them: months of 30 days, years of 365."""
+    """Parses an ISO 8601 interval. As in psycopg2, a month is 30 days and a year is 365."""
     found = _PERIOD.fullmatch(text)
     years, months, days, hours, minutes, seconds = (float(part or 0) for part in found.groups()) if found else [0.0] * 6
     return datetime.timedelta(
@@ -124,7 +124,7 @@ def _read_interval(text: str) -> datetime.timedelta:
 
 
 def _in_full(moment: str) -> str:
-    """Python before 3.11 does not read `.5` nor `+00`."""
+    """Pads fractions (`.5`) and offsets (`+00`), which Python before 3.11 cannot parse."""
     moment = re.sub(r"\.(\d+)", lambda part: f".{part[1]:0<6}", moment)
     return re.sub(r"(:.*[+-]\d\d)$", r"\1:00", moment)
 
@@ -133,13 +133,13 @@ def _read_moment(kind: Any) -> Callable[[str], Any]:
     def read(text: str) -> Any:
         try:
             return kind.fromisoformat(_in_full(text))
-        except ValueError:  # infinity, and years that Python does not have
+        except ValueError:  # infinity, or a year outside Python's range
             return text
 
     return read
 
 
-# By the OID of the type. What is not here stays a text.
+# Parsers by type OID. Values of other types are returned unchanged.
 _READERS: dict[int, Callable[[str], Any]] = {
     17: lambda text: bytes.fromhex(text[2:]),
     114: json.loads,
@@ -152,7 +152,7 @@ _READERS: dict[int, Callable[[str], Any]] = {
     1700: Decimal,
     3802: json.loads,
 }
-# Arrays, by the OID of their type: that of their elements.
+# Maps each array type OID to its element type OID.
 _ARRAYS = {1000: 16, 1005: 21, 1007: 23, 1016: 20, 1009: 25, 1015: 25, 1021: 700, 1022: 701, 1231: 1700}
 _ELEMENTS: dict[int, Callable[[str], Any]] = {
     16: lambda text: text == "t",
@@ -190,7 +190,7 @@ def _reader(oid: int) -> Callable[[str], Any] | None:
 
 
 def read_rows(rows: list[tuple[Any, ...]], columns: list[tuple[str, int]]) -> list[tuple[Any, ...]]:
-    """The rows with Python's values."""
+    """Converts the values in `rows` to Python types."""
     readers = [_reader(oid) for _, oid in columns]
     if not any(readers):
         return rows

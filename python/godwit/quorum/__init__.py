@@ -1,4 +1,4 @@
-"""A database over several nodes, some of which must have each write and answer each read.
+"""A leaderless key-value database with read and write quorums.
 
     with LeaderlessDB(["/srv/sgp1", "/srv/nyc3", "/srv/fra1"], r=2, w=2) as db:
         db.write("plan", {"steps": 3})

@@ -1,4 +1,4 @@
-"""A database without a leader."""
+"""The leaderless database."""
 
 from __future__ import annotations
 
@@ -31,13 +31,15 @@ T = TypeVar("T")
 
 
 class LeaderlessDB:
-    """Keeps values by their keys on several nodes, of which `w` must have a write, and `r` must answer a read.
-    Together they are more than there are nodes: then a read sees all that was written before it, whichever
-    nodes are away.
+    """A key-value database in which each write needs `w` nodes and each read needs `r` nodes.
 
-    `nodes`, `merges`: as of `MultiMasterDB`. `allow_weak_quorum`: `r` and `w` may be fewer; then a read may miss a write.
-    It opens at its first call, or with `with`. What is not delivered when it is closed waits in `data_dir`, and
-    goes on when it is opened again. One process at a time serves the nodes; any thread may call.
+    `r + w` must exceed the number of nodes, so that a read sees every earlier write regardless of
+    which nodes are unreachable. `allow_weak_quorum` lifts this requirement, and reads may then miss
+    writes. See `MultiMasterDB` for `nodes` and `merges`.
+
+    The database opens on first use or in a `with` statement. Pending replication is stored in
+    `data_dir` and resumes at the next open. Only one process at a time can use the nodes.
+    Thread-safe.
     """
 
     def __init__(
@@ -67,19 +69,23 @@ class LeaderlessDB:
         return f"<godwit database of {len(self._nodes)} nodes, r={self.r}, w={self.w}: {', '.join(self._nodes)}>"
 
     def write(self, key: str, value: Any) -> bool:
-        """Stores a value, and returns True when `w` nodes have it for good. False: fewer have it. Then it stays
-        there, reads may show it, and the others get it as soon as they answer.
+        """Stores a value. Returns True once `w` nodes hold the value durably.
 
-        A value is bytes, or made of dicts, lists, texts, numbers, True, False and None. Failure: no node has
-        taken it; or nobody knows.
+        Returns False if fewer nodes hold the value. The write is not rolled back: reads may return
+        the value, and the other nodes receive the value when they become reachable. Raises if no
+        node accepted the write or the outcome is unknown.
+
+        A value is bytes, or any combination of dict, list, str, numbers, bool and None.
         """
         check_id(key)
         body, metadata = pack(value)
         return self._write(lambda engine: engine.put(key, body, metadata))
 
     def read(self, key: str) -> Any:
-        """The latest value, or None where there is none. Failure: NetworkError where fewer than `r` nodes
-        answer."""
+        """Returns the latest value, or None if the key does not exist.
+
+        Raises NetworkError if fewer than `r` nodes respond.
+        """
         check_id(key)
         try:
             body, info = self._ask(lambda engine: engine.get(key))
@@ -88,30 +94,37 @@ class LeaderlessDB:
         return unpack(body, info["metadata"])
 
     def merge(self, key: str, state: S) -> S:
-        """As of `MultiMasterDB`. Failure also: fewer than `w` nodes have it, and the others get it later."""
+        """Merges `state` into the key's value, like `MultiMasterDB.merge`.
+
+        Also raises if fewer than `w` nodes hold the result; the other nodes receive the result
+        later.
+        """
         check_id(key)
-        type(state)(self.read(key))  # refuses to merge with what is something else
+        type(state)(self.read(key))  # raises if the stored value has a different type
         body, metadata = pack(state)
         self._ask(lambda engine: engine.put(key, body, metadata, merge=True))
         return type(state)(self.read(key))
 
     def delete(self, key: str) -> bool:
-        """Removes a key, as `write`; it is fine if it is not there."""
+        """Deletes a key, with the same result as `write`. A missing key is not an error."""
         check_id(key)
         return self._write(lambda engine: engine.remove(key))
 
     def keys(self, prefix: str = "") -> list[str]:
-        """The keys that begin with `prefix`, in order, as one node has them: it may lack the latest."""
+        """Returns the sorted keys that start with `prefix`, from one node that may be stale."""
         keys = self._ask(lambda engine: all_keys(engine.list, prefix))
         return [key for key in keys if not key.startswith(OWN_IDS)]
 
     def status(self) -> dict[str, NodeStatus]:
-        """How each node stands."""
+        """Returns the status of each node."""
         return self._ask(status_of)
 
     def close(self, drain_for: float = DRAIN_SECONDS) -> None:
-        """Waits up to `drain_for` seconds until each node that answers has everything. A later call opens it
-        again."""
+        """Closes the database after waiting up to `drain_for` seconds for reachable nodes to catch
+        up.
+
+        A later call reopens the database.
+        """
         engine = self._engine.opened
         try:
             if engine:

@@ -1,10 +1,10 @@
-"""Stores of items, each in one place.
+"""Single, unreplicated item stores.
 
     store = get_store("s3", bucket="results", region="us-east-1")
     store.save({"run_id": "r1", "passed": True})
     store.get("r1")["passed"]
 
-`godwit.stores.replication` keeps several of them the same.
+`godwit.stores.replication` replicates between such stores.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ..errors import GodwitError, InvalidArgumentError, NetworkError, NotFoundEr
 from ._items import Item
 from ._store import MemoryStore, Store
 
-# By the names that other libraries have for them.
+# Aliases for the exception names that other libraries use.
 StoreError = StoreReadError = StoreWriteError = GodwitError
 StoreNotFoundError = NotFoundError
 StoreConnectionError = NetworkError
@@ -91,11 +91,11 @@ def register_store(name: str, factory: Callable[..., Any]) -> None:
 
 
 def get_store(backend: str, **options: Any) -> Any:
-    """A store of one kind: "s3", "filesystem", "rocksdb", "memory", or one that was registered.
+    """Returns a store of type "s3", "filesystem", "rocksdb", "memory", or a registered type.
 
-    It asks nobody, and needs no keys, before it is used. Keys of S3 that are not given are found as
-    the AWS tools do it: in the environment, in `~/.aws`, in the instance. The variable
-    `GODWIT_S3_ENDPOINT_<REGION>` sends a region's requests elsewhere.
+    The store performs no I/O and needs no credentials until first use. Without explicit keys, S3
+    credentials come from the environment, `~/.aws` or the instance metadata, as in the AWS tools.
+    `GODWIT_S3_ENDPOINT_<REGION>` overrides the endpoint of a region.
     """
     if not isinstance(backend, str):
         raise InvalidArgumentError(f"a kind of store is a text, such as 's3', not {type(backend).__name__}")

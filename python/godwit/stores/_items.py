@@ -1,4 +1,4 @@
-"""Items: what programs save, and how it becomes the bytes of an object."""
+"""The item API shared by all stores, and the conversion between items and object bodies."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
     from .._native import ObjectInfo
 
-OWN_IDS = ".godwit/"  # what godwit itself keeps in a store
+OWN_IDS = ".godwit/"  # key prefix reserved for godwit's own objects
 _PAGE = 1000
-_NAMES = ("id", "run_id")  # the first that an item has is its id
-_BYTES = {"godwit-type": "bytes"}  # metadata of bytes that could be taken for an item
+_NAMES = ("id", "run_id")  # id fields, in order of precedence
+_BYTES = {"godwit-type": "bytes"}  # marks raw bytes that could be mistaken for an item
 
 
 class Item(dict[str, Any]):
-    """What was saved, as a dict; its members are attributes too."""
+    """A saved item: a dict whose entries are also accessible as attributes."""
 
     def __getattr__(self, name: str) -> Any:
         if name in self:
@@ -38,17 +38,17 @@ class Item(dict[str, Any]):
 
 
 def _id_in(data: Mapping[str, Any]) -> str:
-    """By `id`, and else by `run_id`: one run may have many items."""
+    """Returns the item's id. `id` takes precedence, because one run may have many items."""
     return next((str(data[name]) for name in _NAMES if data.get(name) not in (None, "")), "")
 
 
 def names_in(data: Mapping[str, Any]) -> set[str]:
-    """All that others may take for its id."""
+    """Returns every value that another store might use as the item's id."""
     return {str(data[name]) for name in _NAMES if data.get(name) not in (None, "")}
 
 
 def pack(item: Any, id: str = "") -> tuple[str, bytes, Mapping[str, str]]:
-    """The item's id, its body, and metadata. Equal items have equal bodies."""
+    """Returns the item's id, body and metadata. Equal items have equal bodies."""
     check_id(id or "none")
     if isinstance(item, (bytes, bytearray, memoryview)):
         if not id:
@@ -87,7 +87,7 @@ def _members(item: Any) -> dict[str, Any]:
 
 
 def unpack(id: str, body: bytes, metadata: Mapping[str, str]) -> Item | bytes:
-    """What `pack` was given. Of others' objects the JSON of an item with this id is one, too."""
+    """Reverses `pack`. Another writer's JSON object is an item if the object has a matching id."""
     if not body.startswith(b"{") or _BYTES.items() <= metadata.items():
         return body
     try:
@@ -98,7 +98,7 @@ def unpack(id: str, body: bytes, metadata: Mapping[str, str]) -> Item | bytes:
 
 
 class Keeper(Protocol):
-    """What the stores of the C++ module have in common."""
+    """The interface shared by the native Store and ReplicatedStore."""
 
     def put(self, key: str, body: bytes, metadata: Mapping[str, str] = ...) -> object: ...
     def get(self, key: str) -> tuple[bytes, ObjectInfo]: ...
@@ -116,23 +116,24 @@ T = TypeVar("T")
 
 
 class Items(Generic[K]):
-    """Keeps items by their ids. Calls return when they are done; any thread may make them."""
+    """Stores items by id. All calls are blocking and thread-safe."""
 
     def __init__(self, open: Callable[[ExitStack], K]) -> None:
         self._keeper = Lazy(open)
         weakref.finalize(self, self._keeper.close)
 
     def save(self, item: Any, id: str = "") -> str:
-        """Stores an item in place of the one with the same id, and returns the id.
+        """Stores an item, replacing any item with the same id, and returns the id.
 
-        An item has `run_id` or `id`, and is a dict or has to_dict(). Bytes need `id`.
+        An item is a dict or an object with to_dict(), and has a `run_id` or `id` field. Bytes
+        require the `id` argument.
         """
         id, body, metadata = pack(item, id)
         self._call(lambda keeper: keeper.put(id, body, metadata))
         return id
 
     def get(self, id: str) -> Any:
-        """The `Item`, or the bytes, that were saved. Raises NotFoundError."""
+        """Returns the saved `Item` or bytes. Raises NotFoundError if the id does not exist."""
         check_id(id)
         body, info = self._call(lambda keeper: keeper.get(id))
         return unpack(id, body, info["metadata"])
@@ -140,8 +141,11 @@ class Items(Generic[K]):
     def save_file(
         self, path: str | os.PathLike[str], id: str, progress: Callable[[int], object] | None = None
     ) -> str:
-        """Stores the bytes of a file of any size. `progress` is called now and then with the number of
-        those that have been moved; what it raises ends the copy, and nothing is stored."""
+        """Stores the contents of a file of any size, and returns the id.
+
+        `progress` is called periodically with the number of bytes transferred. An exception from
+        `progress` aborts the upload, and nothing is stored.
+        """
         check_id(id)
         with open(path, "rb") as file:
             metadata = _BYTES if file.read(1) == b"{" else {}
@@ -151,7 +155,7 @@ class Items(Generic[K]):
     def get_file(
         self, id: str, path: str | os.PathLike[str], progress: Callable[[int], object] | None = None
     ) -> None:
-        """Writes what was saved to a file, which is replaced as a whole or not at all."""
+        """Downloads an item and atomically replaces the file at `path`."""
         check_id(id)
         self._call(lambda keeper: keeper.download(id, os.fspath(path), progress))
 
@@ -164,18 +168,18 @@ class Items(Generic[K]):
         return True
 
     def delete(self, id: str) -> bool:
-        """Whether it was there."""
+        """Deletes an item. Returns True if the item existed."""
         existed = self.exists(id)
         self._call(lambda keeper: keeper.remove(id))
         return existed
 
     def list_ids(self, prefix: str = "") -> list[str]:
-        """The ids that begin with `prefix`, in order."""
+        """Returns the sorted ids that start with `prefix`."""
         keys = self._call(lambda keeper: all_keys(keeper.list, prefix))
         return [key for key in keys if not key.startswith(OWN_IDS)]
 
     def close(self) -> None:
-        """Lets go of connections and files. A later call opens them again."""
+        """Releases connections and files. A later call reopens the store."""
         self._keeper.close()
 
     def __reduce__(self) -> NoReturn:
@@ -189,7 +193,7 @@ class Items(Generic[K]):
         self.close()
 
     def _call(self, call: Callable[[K], T]) -> T:
-        """What `call` does with single items."""
+        """Runs an item operation. Subclasses override this method to change Ctrl-C handling."""
         return self._ask(call)
 
     def _ask(self, call: Callable[[K], T]) -> T:

@@ -1,4 +1,4 @@
-"""Single stores: by their URL, or written in Python."""
+"""Single stores, either identified by a URL or implemented in Python."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _WRAPPED = "godwit_bytes"
 
 
 class Store(Items[_native.Store]):
-    """Items in one place, which a URL names. Making one asks nobody."""
+    """An item store identified by a URL. The constructor performs no I/O."""
 
     def __init__(self, url: str, region: str = "", secrets: Mapping[str, str] | None = None) -> None:
         self.url = url
@@ -33,20 +33,23 @@ class Store(Items[_native.Store]):
         return f"<godwit store {self.url}>"
 
     def spec(self) -> PrimarySpec:
-        """How the engine opens it by itself, which needs a database that nobody else has open."""
+        """Returns the spec with which the engine opens this store.
+
+        Closes the store first, because an embedded database can be opened only once.
+        """
         self.close()
         return {"url": self.url, "secrets": self._secrets}
 
 
 class MemoryStore(Store):
-    """Gone with the process: for tests."""
+    """An in-memory store for tests. The contents are lost when the process exits."""
 
     def spec(self) -> PrimarySpec:
         return {"store": _InMemory(self.url, self._keeper())}
 
 
 class _InMemory:
-    """Lets the engine use the very memory that a MemoryStore shows: its own would be another."""
+    """Shares a MemoryStore's contents with the engine. Opening the URL would create a new store."""
 
     def __init__(self, url: str, store: _native.Store) -> None:
         self.url = url
@@ -65,10 +68,10 @@ class _InMemory:
 
 
 class PythonStore:
-    """Lets the engine use any object that has save, get, delete, exists and list_ids.
+    """Adapts any object with save, get, delete, exists and list_ids to the engine.
 
-    It is given items. What has no single id, or is none, such as godwit's own notes under ".godwit/",
-    comes to it as an item whose member "godwit_bytes" holds it.
+    The object receives only items. A body that is not an item with an unambiguous id, such as
+    godwit's own objects under ".godwit/", is wrapped in an item, in the field "godwit_bytes".
     """
 
     def __init__(self, store: Any) -> None:
@@ -83,7 +86,7 @@ class PythonStore:
 
     def put(self, key: str, body: bytes) -> None:
         item = unpack(key, body, {})
-        # Whichever of both names the store goes by, it must be this one.
+        # The store may index by `id` or by `run_id`, so both must equal the key.
         if isinstance(item, bytes) or names_in(item) != {key} or pack(item)[1] != body:
             item = Item(run_id=key, **{_WRAPPED: base64.b64encode(body).decode()})
         self._store.save(item)
@@ -92,7 +95,7 @@ class PythonStore:
         item = self._unless_absent(self._store.get, key)
         if item is None:
             return None
-        # A program's own item may have this `run_id`, and another `id` beside it.
+        # A user's item may have the key as its `run_id` and a different `id`.
         is_named = isinstance(item, Mapping) and key in names_in(item)
         body = pack(item, "" if is_named else key)[1]
         found = unpack(key, body, {})
@@ -104,7 +107,7 @@ class PythonStore:
         self._unless_absent(self._store.delete, key)
 
     def _unless_absent(self, call: Callable[[str], Any], key: str) -> Any:
-        """Whatever stores throw for an item that is not there is no failure."""
+        """Returns `call(key)`, or None if the call raises and the item does not exist."""
         try:
             return call(key)
         except Exception:
@@ -117,7 +120,7 @@ class PythonStore:
 
 
 def settled(store: Any) -> Any:
-    """A path as it is meant now, wherever the program goes."""
+    """Makes a path absolute, so that a later chdir has no effect. Other values pass through."""
     if store == "":
         raise InvalidArgumentError("a store's path or URL is empty: is the variable set that names it?")
     path = os.fspath(store) if isinstance(store, (str, os.PathLike)) else ""
@@ -126,7 +129,7 @@ def settled(store: Any) -> Any:
 
 
 def spec_of(store: Any) -> PrimarySpec:
-    """How the engine opens what a program calls a store."""
+    """Returns the engine's spec for a URL, a path, a `Store` or a custom store object."""
     if isinstance(store, (str, os.PathLike)):
         text = os.fspath(store)
         return {"url": redirected(text) if ":" in text.split("/")[0] else os.path.abspath(text)}

@@ -1,4 +1,4 @@
-"""Keeps the items of one store in others too, in other regions for example.
+"""Replicates the items of one store to other stores, for example in other regions.
 
     config = ReplicationConfig(
         mode=ReplicationMode.SEMI_SYNC,

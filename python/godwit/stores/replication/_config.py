@@ -1,4 +1,4 @@
-"""How a replicated store works."""
+"""Configuration of a replicated store."""
 
 from __future__ import annotations
 
@@ -15,42 +15,44 @@ from ._target import ReplicaTarget
 
 
 class ReplicationMode(Word):
-    """When a write is acknowledged."""
+    """Determines when a write is acknowledged."""
 
-    SYNC = "sync"  # when every target has it
-    ASYNC = "async"  # when the primary has it; the targets get it later, also after a crash
-    SEMI_SYNC = "semi_sync"  # when `min_sync_replicas` targets have it
+    SYNC = "sync"  # once every target holds the write
+    ASYNC = "async"  # once the primary holds the write; replication survives a crash
+    SEMI_SYNC = "semi_sync"  # once `min_sync_replicas` targets hold the write
 
 
 class OnInsufficientAcks(Word):
-    """What becomes of a save that too few targets have in time. The item is saved either way, and will
-    arrive."""
+    """The behavior when too few targets acknowledge a save in time.
+
+    In both cases the item is saved and will be replicated.
+    """
 
     FAIL = "fail"  # the save raises TimedOutError
-    DEGRADE = "degrade"  # the save returns, and waits for no target that is known to be away
+    DEGRADE = "degrade"  # the save succeeds, and skips targets known to be unreachable
 
 
 class ReadPreference(Word):
-    """From where a read is answered. A target that lacks the item's newest write is skipped."""
+    """Selects the store that serves a read. Targets without the item's latest write are skipped."""
 
     PRIMARY = "primary"
-    SECONDARY = "secondary"  # targets in turn; the primary when none can
+    SECONDARY = "secondary"  # targets round-robin, falling back to the primary
     NEAREST = "nearest"
-    ANY = "any"  # whoever answers first
+    ANY = "any"  # the first store to respond
 
 
 class ConflictResolution(Word):
-    """What becomes of two writes of one item of which neither writer had seen the other."""
+    """Determines how concurrent writes of one item are resolved."""
 
     LAST_WRITE_WINS = "last_write_wins"
     FIRST_WRITE_WINS = "first_write_wins"
     PRIMARY_WINS = "primary_wins"
-    MERGE = "merge"  # by `ReplicationConfig.merge`
-    MANUAL = "manual"  # the newer one is read; the other waits for a person: `ReplicatedStore.review`
+    MERGE = "merge"  # uses `ReplicationConfig.merge`
+    MANUAL = "manual"  # reads return the newer write; the other goes to `ReplicatedStore.review`
 
 
 class TargetsInUse(list[ReplicaTarget]):
-    """The targets of a store, which would not hear of a change of its config."""
+    """A target list that rejects changes, because the store would not see them."""
 
     def _refuse(self, *arguments: Any) -> NoReturn:
         raise InvalidArgumentError(
@@ -63,7 +65,7 @@ class TargetsInUse(list[ReplicaTarget]):
 
 @dataclass
 class ReplicationConfig:
-    """How writes go to the targets, and reads come from them."""
+    """The targets of a replicated store, and its write and read policies."""
 
     mode: ReplicationMode = ReplicationMode.ASYNC
     targets: list[ReplicaTarget] = field(default_factory=list)
@@ -72,17 +74,21 @@ class ReplicationConfig:
     min_sync_replicas: int = 1
     enable_health_checks: bool = True
     health_check_interval_seconds: float = 30.0
-    max_replication_lag_ms: float = 5000.0  # a target that lags more is not read
+    max_replication_lag_ms: float = 5000.0  # a target with more lag serves no reads
     enable_failover: bool = True
     enable_metrics: bool = True
-    # For ConflictResolution.MERGE: "json", "counter", "set", "max", "min", or a function that makes one
-    # body of two. Regions merge in different orders: whatever the order, the result must be the same.
+    # For ConflictResolution.MERGE: "json", "counter", "set", "max", "min", or a function that
+    # merges two bodies. Regions merge in different orders, so the result must not depend on the
+    # order.
     merge: str | Callable[[bytes, bytes], bytes] = "json"
     on_insufficient_acks: OnInsufficientAcks = OnInsufficientAcks.FAIL
-    keep_versions: timedelta | None = None  # for so long what is overwritten or deleted can be restored
+    keep_versions: timedelta | None = None  # retention of overwritten and deleted items
 
     def validate(self) -> None:
-        """Raises an error that names the field. Asks no store. `[...]` stands for one target to come."""
+        """Raises InvalidArgumentError, naming the field, if the config is invalid.
+
+        Performs no I/O. A literal `...` in `targets` counts as a placeholder for one target.
+        """
         if not isinstance(self.targets, (list, tuple)):
             raise InvalidArgumentError(f"targets must be a list, not {type(self.targets).__name__}")
         known = [target for target in self.targets if isinstance(target, ReplicaTarget)]

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 DRAIN_SECONDS = 10.0
 CALL_SECONDS = 60.0  # longer than a failover takes
-_SELDOM = 24 * 3600.0  # for who wants no health checks; a target that fails is asked all the same
+_SELDOM = 24 * 3600.0  # check interval if checks are disabled; failing targets are still probed
 
 
 def open_group(
@@ -38,7 +38,7 @@ def open_group(
 ) -> _native.ReplicatedStore:
     spec = group_spec(primary, config)
     urls = [url_of(store) for store in (spec["primary"], *spec["targets"])]
-    spec["name"] = name or group_name("items", urls[:1], urls, data_dir)  # targets come and go
+    spec["name"] = name or group_name("items", urls[:1], urls, data_dir)  # the targets may change
     spec["data_dir"] = data_dir or own_data_dir(spec["name"], urls, closing)
     engine = _native.ReplicatedStore(spec)
     note_urls(spec["data_dir"], urls)

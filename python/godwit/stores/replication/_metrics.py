@@ -1,4 +1,4 @@
-"""Counts of what was replicated."""
+"""Replication counters."""
 
 from __future__ import annotations
 
@@ -27,9 +27,10 @@ def _field(name: str) -> Any:
 
 
 class ReplicationMetrics:
-    """Writes, each counted once for each target, however often it was tried.
+    """Replication counters. A write counts once per target, regardless of retries.
 
-    Those of an open `ReplicatedStore` are the engine's, as of now. Others count what is recorded.
+    The metrics of an open `ReplicatedStore` are read live from the engine. Otherwise the counters
+    reflect calls of the `record_*` methods.
     """
 
     writes_to_primary: int = _field("writes_to_primary")
@@ -78,11 +79,11 @@ class ReplicationMetrics:
             self._lag_ms[name] = lag_ms
 
     def get_replica_success_rate(self, name: str) -> float:
-        """The percentage of its writes that arrived; 100 while none has ended."""
+        """Returns the percentage of writes that reached the target, or 100 if none has finished."""
         return float(self.to_dict()["replica_success_rates"].get(name, 100.0))
 
     def get_average_replication_time(self) -> float:
-        """Milliseconds from a write to its arrival at a target; 0 while none has arrived."""
+        """Returns the mean time from a write to its arrival at a target in milliseconds, or 0."""
         return float(self.to_dict()["average_replication_time_ms"])
 
     def to_dict(self) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""What happens to a replicated store."""
+"""Events and health of a replicated store."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class ReplicationEventType(Word):
     TAKEN_OVER = "taken_over"
 
 
-# The engine's words, where they differ.
+# Maps the engine's event names to the Python names, where the two differ.
 _WORDS = {
     "target_healthy": "replica_healthy",
     "target_degraded": "replica_degraded",
@@ -56,10 +56,10 @@ _WORDS = {
 
 @dataclass(frozen=True)
 class ReplicationEvent:
-    """`details` may have `key`, `message`, and `failed` of a sync."""
+    """An event. `details` may contain `key`, `message` and, for a sync, `failed`."""
 
     event_type: ReplicationEventType
-    replica_name: str = ""  # or the primary's; "" where it is about none
+    replica_name: str = ""  # the affected target or primary, or ""
     timestamp: datetime = field(default_factory=lambda: datetime.now(timezone.utc))
     details: dict[str, Any] = field(default_factory=dict)
 
@@ -85,7 +85,7 @@ class ReplicationEvent:
 
 Handler = Callable[[ReplicationEvent], object]
 
-# What a program that follows no events should hear of all the same.
+# Events that are also logged as warnings, for programs that register no handler.
 _WARNINGS = (
     ReplicationEventType.PRIMARY_UNHEALTHY,
     ReplicationEventType.FAILOVER_TRIGGERED,
@@ -94,7 +94,7 @@ _WARNINGS = (
 
 
 def tell(handlers: list[Handler], text: str) -> None:
-    """What one handler throws does not keep others from hearing of the event."""
+    """Passes an event to every handler. Exceptions from handlers are logged and ignored."""
     event = ReplicationEvent.of_engine(text)
     if event.event_type in _WARNINGS:
         message = event.details.get("message", "")
@@ -107,10 +107,10 @@ def tell(handlers: list[Handler], text: str) -> None:
 
 
 class Announcer:
-    """Calls handlers on a daemon thread: one that never returns keeps no program from ending."""
+    """Calls event handlers on a daemon thread, so that a hung handler cannot block program exit."""
 
-    _MOST_WAITING = 10_000  # beyond, the oldest events are dropped
-    _PATIENCE = 2.0  # seconds for a handler that is being called when the store closes
+    _MOST_WAITING = 10_000  # beyond this limit, the oldest events are dropped
+    _PATIENCE = 2.0  # seconds that close() waits for a running handler
 
     def __init__(self, handlers: list[Handler]) -> None:
         self._handlers = handlers
@@ -121,12 +121,12 @@ class Announcer:
         self._thread.start()
 
     def add(self, text: str) -> None:
-        """Does not wait for handlers."""
+        """Queues an event without waiting for the handlers."""
         self._waiting.append(text)
         self._changed.set()
 
     def close(self) -> None:
-        """Drops what waits, and gives up on a handler that does not return in time."""
+        """Discards queued events and waits a limited time for a running handler."""
         self._is_closed = True
         self._changed.set()
         if self._thread is not threading.current_thread():
@@ -141,7 +141,7 @@ class Announcer:
 
 
 class ReplicationMonitor:
-    """Tells what happens to a `ReplicatedStore`, and how its targets stand."""
+    """Reports the events of a `ReplicatedStore` and the health of its targets."""
 
     def __init__(
         self, config: ReplicationConfig, engine: Lazy[ReplicatedStore], handlers: list[Handler]
@@ -152,20 +152,25 @@ class ReplicationMonitor:
 
     @property
     def events(self) -> list[ReplicationEvent]:
-        """The last 1000 writes that arrived, and the last 1000 other events, since it was opened."""
+        """The last 1000 successful replications and the last 1000 other events since opening."""
         engine = self._engine.opened
         return [ReplicationEvent.of_engine(text) for text in engine.events()] if engine else []
 
     def on_event(self, handler: Handler) -> Handler:
-        """Calls `handler` for each event from now on, on a thread for handlers. A decorator, too."""
+        """Registers `handler` for future events, called on a dedicated thread. Works as a
+        decorator.
+        """
         self._handlers.append(handler)
         return handler
 
     add_handler = on_event
 
     def get_health_summary(self) -> dict[str, Any]:
-        """How the stores stand now. After a failover the `primary` is another one, and the first store
-        is among the targets."""
+        """Returns the current health of all stores.
+
+        After a failover, `primary` names the new primary and the original primary is listed as a
+        target.
+        """
         engine = self._engine.opened
         group = json.loads(engine.status()) if engine else {"primary": "primary", "primary_health": "unknown"}
         stands = [

@@ -1,4 +1,4 @@
-"""A store that keeps its items in several places."""
+"""The replicated item store."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _LONGEST_LOOK = 2.0  # seconds
 
 
 def _see_all(engine: _native.ReplicatedStore) -> None:
-    """Returns when each store was asked in its new part. One that hangs is not waited for."""
+    """Waits up to `_LONGEST_LOOK` until every store has been health-checked in its new role."""
     end = time.monotonic() + _LONGEST_LOOK
     while time.monotonic() < end:
         group = json.loads(engine.status())
@@ -48,16 +48,16 @@ class SyncResult(TypedDict):
     items_synced: int
     items_failed: int
     duration_ms: float
-    error: str  # "" for none
+    error: str  # "" if there was no error
 
 
 class ReplicatedStore(Items[_native.ReplicatedStore]):
-    """A primary, which takes the writes, and the targets of `config`, which get all of them.
+    """A primary that accepts writes and replicates them to the targets in `config`.
 
-    It opens at its first call, or with `start`, `with` or `async with`. What is not delivered when it
-    is closed waits in `data_dir`, and goes on when it is opened again. One process at a time can have
-    a `data_dir`; by default it is below `$XDG_STATE_HOME/godwit`, by the primary's URL. Where a store
-    is in memory, it is a temporary one.
+    The store opens on first use, or by `start`, `with` or `async with`. Pending replication is
+    stored in `data_dir` and resumes at the next open. Only one process at a time can use a
+    `data_dir`. The default is a directory under `$XDG_STATE_HOME/godwit`, derived from the
+    primary's URL, or a temporary directory if any store is in memory.
     """
 
     def __init__(
@@ -76,7 +76,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
                 "godwit.open(store, {name: target}) takes the targets as a dict"
             )
         config.validate()
-        group_spec(primary, config)  # mistakes show here, and not at the first call
+        group_spec(primary, config)  # report config errors now rather than on first use
         config.targets = TargetsInUse(config.targets)
         handlers: list[Handler] = []
         place = settled(data_dir) if data_dir else ""
@@ -87,40 +87,43 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
             target.attach(self._keeper, config.max_replication_lag_ms)
 
     async def save_async(self, item: Any, id: str = "") -> str:
-        """As `save`."""
+        """Like `save`, without blocking the event loop."""
         id, body, metadata = pack(item, id)
         engine = await self._keeper.awaited()
         await answered(lambda done: engine.put_async(id, body, done, metadata))
         return id
 
     async def get_async(self, id: str) -> Any:
-        """As `get`."""
+        """Like `get`, without blocking the event loop."""
         check_id(id)
         engine = await self._keeper.awaited()
         body, info = await answered(lambda done: engine.get_async(id, done))
         return unpack(id, body, info["metadata"])
 
     def _call(self, call: Callable[[_native.ReplicatedStore], _T]) -> _T:
-        return call(self._keeper())  # which looks for Ctrl-C by itself
+        return call(self._keeper())  # the native call handles Ctrl-C itself
 
     def __repr__(self) -> str:
         return f"<godwit store of {1 + len(self.config.targets)} places: {self.primary}>"
 
     def add_target(self, target: ReplicaTarget) -> None:
-        """One more, from now on: it gets all that there is. Name it in the config of the next start."""
+        """Adds a target, which receives all existing items. Include it in the config from now on.
+        """
         self._ask(lambda engine: engine.add_target(target_spec(target)))
-        list.append(self.config.targets, target)  # which `config.targets.append` refuses
+        list.append(self.config.targets, target)  # `config.targets.append` would raise
         target.attach(self._keeper, self.config.max_replication_lag_ms)
 
     def remove_target(self, name: str) -> None:
-        """It gets nothing more, and keeps what it has. After a failover the first store, "primary", is a
-        target too."""
+        """Stops replicating to a target. The target keeps its data.
+
+        After a failover, the original primary is a target named "primary".
+        """
         self._ask(lambda engine: engine.remove_target(name))
         left = [target for target in self.config.targets if target.name != name]
         list.__setitem__(self.config.targets, slice(None), left)
 
     def full_sync(self, target_name: str | None = None) -> dict[str, SyncResult]:
-        """Compares targets with the primary, all or one, and delivers what they lack."""
+        """Compares one target, or all targets, with the primary and copies the missing items."""
         names = [target["name"] for target in json.loads(self._ask(lambda engine: engine.status()))["targets"]]
         return {name: self._sync(name) for name in ([target_name] if target_name else names)}
 
@@ -137,8 +140,11 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
     def move_primary(
         self, kind: Literal["switchover", "failover"] = "switchover", to: str = "", dry_run: bool = False
     ) -> dict[str, Any]:
-        """Makes a target the primary: the best one, or `to`. A switchover waits until it has everything.
-        A failover is for a primary that is lost, and reports the writes that nobody else has."""
+        """Promotes the target `to`, or by default the best target, and returns a report.
+
+        A switchover waits until the target has caught up. A failover replaces a lost primary and
+        reports the writes that only the old primary holds.
+        """
 
         def run(engine: _native.ReplicatedStore) -> dict[str, Any]:
             report = engine.move_primary(kind, to, dry_run)
@@ -149,17 +155,19 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         return self._ask(run)
 
     def review(self, kind: ReviewKind | str | None = None, store: str = "") -> list[ReviewItem]:
-        """What a person should look at: all of it, or of one kind, or at one store."""
+        """Returns the items that need review, optionally filtered by kind or store."""
         return self._ask(lambda engine: _review.review(engine, kind, store))
 
     def resolve(self, item: ReviewItem | str, action: ReviewAction) -> None:
-        """Takes an item, or the one of that id, off that list. `ReviewKind` says which actions it has.
-        What a restored version replaces is kept as a conflict in its turn."""
+        """Resolves a review item, given as an object or ID. `ReviewKind` lists the valid actions.
+
+        The version that "restore" replaces is kept as a conflict in turn.
+        """
         id = item.id if isinstance(item, ReviewItem) else item
         self._ask(lambda engine: engine.resolve(id, action))
 
     def versions(self, id: str) -> list[ObjectVersion]:
-        """The current version of an item, and those that `keep_versions` keeps; the newest first."""
+        """Returns the current and retained versions of an item, newest first."""
         check_id(id)
         return self._ask(lambda engine: _versions.versions(engine, id))
 
@@ -173,11 +181,12 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         remove_newer: bool = False,
         dry_run: bool = False,
     ) -> list[RestoreStep]:
-        """Makes one item, or all whose ids begin with `prefix`, what they were, and returns what that took.
+        """Restores one item, or all items under `prefix`, to an earlier state. Returns the steps.
 
-        `at` is a moment, or how long ago; of one item you may name a `version` instead. Each step is a new
-        write: what it replaces is kept in its turn. `remove_newer` also deletes the items that were not
-        there then. With `dry_run` nothing changes. A step that fails is raised when all have been tried.
+        `at` is a point in time or an age. For a single item, `version` can be given instead. Each
+        step is a new write, so the replaced version is retained in turn. `remove_newer` also
+        deletes items that did not exist at that time. `dry_run` changes nothing. Failures are
+        raised after all steps have been attempted.
         """
         selected = _versions.selection(id, prefix, at, version)
         return self._ask(partial(_versions.restore, selected=selected, remove_newer=remove_newer, dry_run=dry_run))
@@ -199,7 +208,7 @@ class ReplicatedStore(Items[_native.ReplicatedStore]):
         await asyncio.to_thread(self.close)
 
     def close(self, drain_for: float = DRAIN_SECONDS) -> None:
-        """Waits up to `drain_for` seconds until each target that answers has everything."""
+        """Closes the store, waiting up to `drain_for` seconds for reachable targets to catch up."""
         engine = self._keeper.opened
         try:
             if engine:

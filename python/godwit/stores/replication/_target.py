@@ -1,4 +1,4 @@
-"""The stores that get all that is written to the primary."""
+"""Replication targets."""
 
 from __future__ import annotations
 
@@ -15,26 +15,26 @@ if TYPE_CHECKING:
 
 
 class ReplicaHealth(Word):
-    """What was seen of a target."""
+    """The observed health of a target."""
 
     HEALTHY = "healthy"
-    DEGRADED = "degraded"  # it lags more than `max_replication_lag_ms`, or has just failed
-    UNHEALTHY = "unhealthy"  # it does not answer
+    DEGRADED = "degraded"  # lags more than `max_replication_lag_ms`, or failed recently
+    UNHEALTHY = "unhealthy"  # unreachable
     UNKNOWN = "unknown"
 
 
 class ReplicaState(Word):
-    """What is done with a target."""
+    """The replication state of a target."""
 
     ACTIVE = "active"
-    PAUSED = "paused"  # what it misses waits
-    SYNCING = "syncing"  # it gets what it has missed
+    PAUSED = "paused"  # writes are queued until the target is resumed
+    SYNCING = "syncing"  # catching up
     FAILED = "failed"
     REMOVED = "removed"
 
 
 def _seen(name: str) -> Any:
-    """A field of a target that the engine knows better."""
+    """Returns a property that reads the field `name` from the engine when available."""
 
     def tell(target: ReplicaTarget) -> Any:
         return target._look()[name]
@@ -46,20 +46,20 @@ def _seen(name: str) -> Any:
 
 
 class ReplicaTarget:
-    """A store that gets all that is written to the primary.
+    """A store that receives every write to the primary.
 
-    `store` is what `get_store` returns, a URL, a path, or any object with save, get, delete, exists
-    and list_ids. Of targets that may take over from a lost primary the lowest `priority` does; read
-    replicas never do.
+    `store` is a result of `get_store`, a URL, a path, or any object with save, get, delete, exists
+    and list_ids. In a failover, the eligible target with the lowest `priority` is preferred. Read
+    replicas are never promoted.
 
-    How it stands is what the engine sees, while a ReplicatedStore with this target is open. A health
-    or state that the program sets is shown until the engine sees a change.
+    While a ReplicatedStore with this target is open, the status fields come from the engine. A
+    `health` or `state` assigned by the program is reported until the engine observes a change.
     """
 
     health: ReplicaHealth = _seen("health")
     state: ReplicaState = _seen("state")
-    replication_lag_ms: float = _seen("replication_lag_ms")  # the age of the oldest write that it lacks
-    last_sync_time: datetime | None = _seen("last_sync_time")  # when it was last compared as a whole
+    replication_lag_ms: float = _seen("replication_lag_ms")  # age of the oldest missing write
+    last_sync_time: datetime | None = _seen("last_sync_time")  # time of the last full comparison
 
     def __init__(
         self,
@@ -87,7 +87,7 @@ class ReplicaTarget:
             "replication_lag_ms": 0.0,
             "last_sync_time": None,
         }
-        self._seen_then: dict[str, Any] | None = None  # by the engine, when something was set
+        self._seen_then: dict[str, Any] | None = None  # the engine's view at the last assignment
         self._engine: Lazy[ReplicatedStore] | None = None
         self._most_lag_ms = 0.0
 
@@ -108,13 +108,13 @@ class ReplicaTarget:
         self.state = ReplicaState.SYNCING
 
     def pause(self) -> None:
-        """Nothing is sent there any more. What it misses waits, also over restarts."""
+        """Stops replicating to this target. Pending writes are kept, even across restarts."""
         self.state = ReplicaState.PAUSED
         if self._engine and self._engine.opened:
             self._engine.opened.pause(self.name)
 
     def resume(self) -> None:
-        """It gets what it has missed. Does nothing where it is not paused."""
+        """Resumes replication and catches up. Does nothing unless the target is paused."""
         if self.state is not ReplicaState.PAUSED:
             return
         if self._engine and self._engine.opened:
@@ -122,7 +122,7 @@ class ReplicaTarget:
         self._set["state"] = ReplicaState.ACTIVE
 
     def attach(self, engine: Lazy[ReplicatedStore], most_lag_ms: float) -> None:
-        """From now on `engine` knows how this target stands, whenever it is open."""
+        """Makes the status fields read from `engine` whenever the engine is open."""
         self._engine, self._most_lag_ms = engine, most_lag_ms
 
     def _mark(self, name: str, value: Any) -> None:
@@ -134,17 +134,17 @@ class ReplicaTarget:
             return self._set
         if then and (seen["health"], seen["state"]) == (then["health"], then["state"]):
             return {**seen, "health": self._set["health"], "state": self._set["state"]}
-        self._seen_then = None  # there was news
+        self._seen_then = None  # the engine has observed a change
         return seen
 
     def _ask(self) -> dict[str, Any] | None:
-        """What the engine sees. Nothing where it is not open."""
+        """Returns the engine's status of this target, or None if the engine is not open."""
         engine = self._engine.opened if self._engine else None
         if engine is None:
             return None
         group = json.loads(engine.status())
         seen: dict[str, Any] = {"health": "unknown", "state": "removed", "lag_ms": 0.0}
-        if group["primary"] == self.name:  # since a failover
+        if group["primary"] == self.name:  # this target was promoted
             seen = {"health": group["primary_health"], "state": "active", "lag_ms": 0.0}
         for target in group["targets"]:
             if target["name"] == self.name:

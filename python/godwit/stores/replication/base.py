@@ -1,4 +1,4 @@
-"""All names of `godwit.stores.replication`."""
+"""The public names of `godwit.stores.replication`."""
 
 from ..._review import ReviewItem, ReviewKind
 from ..._versions import ObjectVersion, RestoreStep
