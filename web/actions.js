@@ -1,12 +1,12 @@
-// What buttons and forms do, by the name in their data-action, data-submit or data-change.
+// Dispatches UI events to the action named in data-action, data-submit or data-change.
 
 import {Away} from './api.js';
 import {showError} from './dialog.js';
 
-/** Name -> async function of the element's data. */
+/** Maps an action name to an async function that takes the element's data attributes. */
 export const actions = new Map();
 
-/** `after` is called when an action has ended. */
+/** Installs the event listeners. `after` is called whenever an action finishes. */
 export function listen(after) {
   const heed = (event, attribute) => {
     const element = event.target.closest(`[${attribute}]`);
@@ -19,7 +19,7 @@ export function listen(after) {
   document.addEventListener('change', (event) => heed(event, 'data-change'));
 }
 
-/** Once at a time. Not disabled meanwhile: that would take the focus away. */
+/** Runs an action unless it is already running. The element stays enabled to keep its focus. */
 async function run(element, action, after) {
   if (!action || element.getAttribute('aria-busy') === 'true') return;
   element.setAttribute('aria-busy', 'true');
@@ -33,14 +33,14 @@ async function run(element, action, after) {
   }
 }
 
-/** Why this page offers no actions; '' where it does. */
+/** Returns the reason that actions are unavailable, or '' if they are available. */
 export function whyNot(state) {
   if (state.away) return 'Nothing can be done while the daemon does not answer.';
   if (state.role !== 'operate') return 'This token may only look; actions take the operate token.';
   return '';
 }
 
-/** What is to be said of an error, and what to do next. */
+/** Returns a message that describes an error and the next step. */
 export function explain(error) {
   if (error instanceof Away) {
     return `The daemon is gone: ${error.message}. Whether this took effect is not known; ` +

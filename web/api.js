@@ -1,11 +1,11 @@
-// Calls of the daemon's API.
+// Client for the daemon's HTTP API.
 
 const kTokenName = 'godwit.token';
 const kPatience = 10_000;
-/** The daemon says every 15 s that a stream still lives. */
+/** Idle timeout of a stream, in ms. The daemon sends a keep-alive every 15 s. */
 const kSilence = 40_000;
 
-/** The daemon answered that it will not, or cannot. */
+/** The daemon responded with an error. */
 export class Refused extends Error {
   constructor(status, error) {
     super(error.message);
@@ -15,10 +15,10 @@ export class Refused extends Error {
   }
 }
 
-/** Nobody answered. */
+/** The daemon is unreachable. */
 export class Away extends Error {}
 
-// Of this tab only, and gone with it.
+// The token is kept in sessionStorage, so it is private to this tab and discarded with the tab.
 export const token = {
   get: () => sessionStorage.getItem(kTokenName) ?? '',
   set: (text) => sessionStorage.setItem(kTokenName, text),
@@ -42,7 +42,7 @@ async function refusal(response) {
   return new Refused(response.status, body.error ?? {message: `status ${response.status}`});
 }
 
-/** What the daemon answers; null where that is nothing. Failure: Refused, Away. */
+/** Calls the API and returns the response body, or null if empty. Throws Refused or Away. */
 export async function call(method, path, body, patience = kPatience) {
   const response = await send(path, {
     method,
@@ -63,7 +63,7 @@ export function get(path) {
   return call('GET', path);
 }
 
-/** One that may wait for stores, as long as it takes. */
+/** POSTs without a timeout, for operations that may wait for stores. */
 export function order(path, body = {}) {
   return call('POST', path, body, 0);
 }
@@ -77,8 +77,8 @@ export function targetPath(group, target, rest = '') {
 }
 
 /**
- * Calls `take` with each event of a stream, until `signal` is aborted. A fetch, since an EventSource
- * sends no token. Failure: Refused; Away, when the stream ends or falls silent.
+ * Calls `take` for each server-sent event until `signal` is aborted. Uses fetch, because an
+ * EventSource cannot send the token. Throws Refused, or Away if the stream ends or goes idle.
  */
 export async function follow(path, take, signal) {
   const silence = new AbortController();
@@ -106,7 +106,7 @@ export async function follow(path, take, signal) {
   }
 }
 
-/** Of one server-sent event; comments have none. */
+/** Returns the data of one server-sent event, or '' for a comment. */
 export function dataOf(block) {
   return block.split('\n').filter((line) => line.startsWith('data:'))
       .map((line) => line.slice(5).trimStart()).join('\n');

@@ -1,7 +1,7 @@
-// The dashboard of `godwit run`. It asks the API that everybody has, and draws the answers.
+// The dashboard of `godwit run`. It uses only the public HTTP API.
 //
-// live.js knows how things stand; each panel makes elements of that, which dom.js fits into the
-// page; buttons name an action (actions.js), which calls the API.
+// live.js holds the state. Each panel renders the state to elements, which dom.js patches into the
+// page. Buttons name an action (actions.js), which calls the API.
 
 import {actions, listen} from './actions.js';
 import {token} from './api.js';
@@ -47,7 +47,9 @@ function showSession() {
          ? h('button', {type: 'button', 'data-action': 'logout'}, 'Forget the token') : null);
 }
 
-/** Of grid and lines: they follow light and dark as the style sheet does. */
+/**
+ * Returns the grid and line colours from the style sheet, so charts follow the light or dark theme.
+ */
 function colours() {
   const style = getComputedStyle(document.documentElement);
   return ['--grid', '--series-0', '--series-1', '--series-2', '--series-3']

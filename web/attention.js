@@ -1,18 +1,18 @@
-// What needs attention, first of all, in the daemon's own words; and the list of groups.
+// The "needs attention" panel, which shows the daemon's messages, and the list of groups.
 
 import {actions} from './actions.js';
 import {byId, fill, h} from './dom.js';
 import {clock, plural} from './format.js';
 import {redraw} from './live.js';
 
-/** The kinds of attention that "To review" is about, and what they are called there. */
+/** Maps each attention kind to its kind in the "To review" panel. */
 const kToReview = {dead_letters: 'dead_letter', conflicts: 'conflict', removals_held: 'removal'};
 
 export function showAttention(state) {
   const found = [...state.groups ?? [], ...state.clusters].flatMap((group) =>
     (group.attention ?? []).map((each) => ({group: group.name, ...each})));
   const title = titleOf(state, found.length);
-  // Announced only when it has changed, and without figures that change all the time.
+  // Screen readers announce the title, so update it only on a change and omit volatile numbers.
   if (byId('attention-title').textContent !== title) byId('attention-title').textContent = title;
   byId('attention-title').className = state.away || found.length ? 'bad' : 'good';
   document.title = `${found.length ? `(${found.length}) ` : ''}godwit`;

@@ -1,14 +1,14 @@
-// Lag, queue and throughput over time, drawn by dygraphs; and the same in words.
+// Charts of lag, queue length and throughput, drawn by dygraphs, with text equivalents.
 
 import {byId, fill, h} from './dom.js';
 import {clock, count, duration, plural, rate} from './format.js';
 
 /* global Dygraph */
 
-// Its legend sets styles in a way that the page's policy forbids, and ours is text.
+// The built-in legend sets styles that the Content Security Policy forbids. We use a text legend.
 Dygraph.PLUGINS = Dygraph.PLUGINS.filter((plugin) => plugin !== Dygraph.Plugins.Legend);
 
-// `least`: how far the axis goes when there is nearly nothing; `width`: of its texts.
+// `least` is the minimum range of the y axis, and `width` is the width of its labels.
 const kCharts = [
   {field: 'lag_ms', title: 'Lag', show: duration, axis: duration, width: 44, least: 1000},
   {field: 'tasks', title: 'Queue', show: (value) => plural(value, 'write', 'writes'),
@@ -18,7 +18,7 @@ const kCharts = [
   {field: 'writes_per_second', title: 'Writes', show: perSecond, axis: perSecond, width: 44,
    least: 10},
 ];
-// Told apart by more than their colours.
+// Dash patterns distinguish the series without relying on colour.
 const kPatterns = [null, [7, 3], [2, 2], [9, 3, 2, 3]];
 const kColours = 4;
 
@@ -38,7 +38,7 @@ export function showCharts(group, history, colours) {
   for (const chart of kCharts) draw(group, chart, names, history, colours);
 }
 
-/** Where the charts begin: a daemon that has just begun shows no empty quarter of an hour. */
+/** Returns the start of the time axis, which is shortened while there is little history. */
 function since(history) {
   const until = history.at.at(-1) ?? 0;
   const first = Math.min(history.at[0] ?? 0, until - kShortest);
@@ -103,7 +103,7 @@ function optionsOf(chart, names, history, colours) {
     dateWindow: [since(history), until],
     valueRange: [0, 1.1 * most],
     strokeWidth: 2,
-    // One moment is no line yet.
+    // A single sample draws no line, so draw points until there are more.
     drawPoints: history.at.length < 3,
     pointSize: 2,
     labelsKMG2: chart.field === 'bytes_per_second',

@@ -1,4 +1,4 @@
-// One modal dialog, the browser's own: it keeps the focus in, and gives it back.
+// The page's modal dialog. The native <dialog> element traps and restores the focus.
 
 import {byId, fill, h} from './dom.js';
 import {explain} from './actions.js';
@@ -6,8 +6,9 @@ import {explain} from './actions.js';
 let closed = () => {};
 
 /**
- * Shows it and yields the `value` of the button that was pressed; '' for Escape. `choices`:
- * {value, label, kind}. It stays open, for what comes of it, until `close` or another `ask`.
+ * Shows the dialog and resolves to the `value` of the pressed button, or '' for Escape. Each choice
+ * is {value, label, kind}. The dialog stays open, to show the result, until `close` or the next
+ * `ask`.
  */
 export function ask({title, body, choices}) {
   const dialog = byId('dialog');
@@ -20,7 +21,7 @@ export function ask({title, body, choices}) {
   return new Promise((resolve) => { closed = resolve; });
 }
 
-/** Asks whether to do one thing. Where that is wanted it stays open, as after `ask`. */
+/** Asks for confirmation. If confirmed, returns true and leaves the dialog open, like `ask`. */
 export async function confirm({title, body, label, kind}) {
   const choices = [{value: 'do', label, kind}, {value: '', label: 'Change nothing'}];
   if (await ask({title, body, choices}) === 'do') return true;
@@ -28,7 +29,7 @@ export async function confirm({title, body, label, kind}) {
   return false;
 }
 
-/** What happens now, in place of the buttons. */
+/** Replaces the dialog's content with a progress message. */
 export function busy(text) {
   fill(byId('dialog'), h('h2', {id: 'dialog-title', tabindex: '-1'}, text),
        h('p', {role: 'status'}, 'Please wait …'));
@@ -48,7 +49,7 @@ export function showError(error) {
   return tell('That did not work', h('p', {role: 'alert', class: 'bad'}, explain(error)));
 }
 
-/** To be called once. */
+/** Installs the dialog's event listeners. Call once. */
 export function listenToDialog() {
   const dialog = byId('dialog');
   dialog.addEventListener('click', (event) => {

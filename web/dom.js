@@ -1,6 +1,6 @@
-// Elements from data. Texts are only ever set as texts, so that no key and no message is markup.
+// DOM helpers. Strings are always inserted as text, so keys and messages cannot inject markup.
 
-/** An element; attributes that are null or false are left out, `true` stands without a value. */
+/** Creates an element. Null and false attributes are omitted, and `true` sets an empty value. */
 export function h(tag, attributes, ...children) {
   const element = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes ?? {})) {
@@ -17,9 +17,9 @@ function clean(children) {
 }
 
 /**
- * Makes the children of `parent` like `wanted`. What is there already is changed in place, so that
- * focus, selection and what was typed stay. Children with a data-key keep it wherever they move;
- * those below data-opaque belong to others.
+ * Patches the children of `parent` to match `wanted`. Existing nodes are updated in place, which
+ * preserves focus, selection and typed input. Children are matched by data-key if they have one.
+ * The contents of data-opaque elements are managed elsewhere and left alone.
  */
 export function fill(parent, ...wanted) {
   const nodes = clean(wanted)
@@ -57,7 +57,7 @@ function sync(have, wanted) {
     return;
   }
   for (const {name} of [...have.attributes]) {
-    // An action under way is nothing that panels know of (actions.js).
+    // Keep aria-busy: actions.js sets it during an action, and panels do not know about it.
     if (!wanted.hasAttribute(name) && name !== 'aria-busy') have.removeAttribute(name);
   }
   for (const {name, value} of [...wanted.attributes]) {
@@ -70,7 +70,7 @@ export function byId(id) {
   return document.getElementById(id);
 }
 
-/** Tells it to those who do not see what changed, and shows it for a while. */
+/** Shows a temporary message and announces it to screen readers. */
 export function say(text) {
   const said = byId('said');
   said.textContent = text;

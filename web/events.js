@@ -1,4 +1,4 @@
-// What happened to a group, the newest first, as it happens.
+// The live event list of a group, newest first.
 
 import {h} from './dom.js';
 import {clock, words} from './format.js';

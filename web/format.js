@@ -1,4 +1,4 @@
-// Figures as people read them. Pure; the same words as the command line has.
+// Pure functions that format values for display, using the same wording as the CLI.
 
 export function duration(ms) {
   if (!(ms > 0)) return '0';
@@ -30,13 +30,13 @@ export function rate(count) {
   return `${bytes(count)}/s`;
 }
 
-/** In MB/s, as goals are set. */
+/** Formats a rate in decimal units (kB/s, MB/s), the units in which goals are configured. */
 export function decimalRate(count) {
   const [size, unit] = count >= 1e6 ? [1e6, 'MB'] : [1e3, 'kB'];
   return `${Number((count / size).toPrecision(3))} ${unit}/s`;
 }
 
-/** 1234567 as "1,234,567"; few decimals where it is small. */
+/** Formats 1234567 as "1,234,567". Values below 10 keep one decimal. */
 export function count(value) {
   const digits = value < 10 ? 1 : 0;
   return value.toLocaleString('en-US', {maximumFractionDigits: digits});
@@ -46,7 +46,7 @@ export function plural(number, one, many) {
   return `${count(number)} ${number === 1 ? one : many}`;
 }
 
-/** A moment in the reader's own time zone; with the day where it is not today. */
+/** Formats a time in the local time zone, with the date unless it is today. */
 export function clock(ms, now = Date.now()) {
   const at = new Date(ms);
   const pad = (number) => String(number).padStart(2, '0');
@@ -55,7 +55,7 @@ export function clock(ms, now = Date.now()) {
   return `${at.getFullYear()}-${pad(at.getMonth() + 1)}-${pad(at.getDate())} ${time}`;
 }
 
-/** "write_replicated" as "write replicated". */
+/** Converts "write_replicated" to "write replicated". */
 export function words(name) {
   return String(name ?? '').replaceAll('_', ' ');
 }

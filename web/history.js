@@ -1,4 +1,4 @@
-// The figures of the last hour, as the daemon tells them piece by piece. Pure.
+// Pure functions that accumulate the last hour of samples from the daemon's incremental responses.
 
 const kMost = 720;
 export const kFields = ['lag_ms', 'tasks', 'bytes_per_second', 'writes_per_second'];
@@ -7,7 +7,7 @@ export function none() {
   return {last: 0, at: [], targets: new Map()};
 }
 
-/** `history` with the moments that `told` has beyond it; null where a target was none. */
+/** Returns `history` extended by the new samples in `told`. Null marks a target's absence. */
 export function merge(history, told) {
   const old = told.last < history.last ? none() : history;
   const more = told.at_ms.length;

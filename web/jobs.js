@@ -1,4 +1,4 @@
-// Syncs, verifies and repairs: those that run and those that ended; and how one begins.
+// The jobs panel: lists running and finished sync, verify and repair jobs, and starts new jobs.
 
 import {groupPath, order} from './api.js';
 import {actions, whyNot} from './actions.js';
@@ -12,7 +12,7 @@ const kCounts = ['total', 'same', 'missing', 'different', 'extra', 'metadata_onl
 
 export function jobsPanel(group, state) {
   const jobs = state.jobs.filter((job) => job.group === group.name).slice(0, kMostShown);
-  // Each daemon compares the stores that it serves itself; without a primary, two of them.
+  // A daemon compares only its own stores. A group without a primary needs two local stores.
   const own = group.targets.filter((target) => !target.remote);
   const canCompare = own.length >= (group.primary ? 1 : 2);
   const no = canCompare ? whyNot(state) : 'This daemon serves no store to compare: there is nothing to begin here.';
@@ -44,14 +44,14 @@ function row(job) {
              h('p', {class: 'quiet'}, detail(job))));
 }
 
-/** Moves to and fro where nobody knows how much there is to do. */
+/** Returns a progress bar, which is indeterminate if the total is unknown. */
 function bar(job) {
   const label = {'aria-label': `${job.kind} of ${job.target || 'all targets'}`};
   return h('progress', job.percent === undefined ? label
     : {...label, max: '100', value: String(job.percent)});
 }
 
-/** "1,200 of about 2,400 done"; nothing of what is not known. */
+/** Formats progress as "1,200 of about 2,400 done", omitting unknown values. */
 function howFar(job) {
   if (job.state !== 'running' || job.done === undefined) return [];
   if (job.total === undefined) return [`${count(job.done)} done`];
@@ -75,7 +75,7 @@ function detail(job) {
   return [...parts, ...howFar(job), ...counts(job.report)].join('; ');
 }
 
-/** Of the report, what is more than nothing; `found` of a repair holds those of its verify. */
+/** Formats the report's non-zero counts. In a repair report, `found` holds the verify counts. */
 function counts(report) {
   const all = {...report?.found, ...report};
   return kCounts.filter((name) => all[name] > 0).map((name) => `${count(all[name])} ${words(name)}`);

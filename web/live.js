@@ -1,5 +1,5 @@
-// What the page knows of the daemon, and how it stays so: asks again and again, follows events,
-// and when the daemon goes says so at once and tries until it is back.
+// Holds the page's state and keeps it current by polling and by following the event stream.
+// If the daemon becomes unreachable, reports that immediately and retries until it is back.
 
 import {Away, Refused, follow, get, groupPath} from './api.js';
 import {none, merge} from './history.js';
@@ -8,44 +8,46 @@ import {askToken} from './login.js';
 const kInterval = 2000;
 const kFirstPause = 500;
 const kLongestPause = 5000;
-/** Of writes that arrive, and of all others: so those never push these out. */
+/** Applies separately to successful writes and to other events, so writes never evict the rest. */
 const kMostEvents = 200;
-/** While no count changes, what is to review is asked for rarely: it takes a listing of each store. */
+/**
+ * Refresh interval of the review list while its counts are unchanged. A refresh lists every store.
+ */
 const kReviewInterval = 60_000;
-/** Of each kind. */
+/** Maximum number of review items of each kind. */
 export const kMostToReview = 100;
-/** In the order in which they are shown: a write that a region lacks comes first. */
+/** In display order. Writes that are missing from a region come first. */
 const kReviewKinds = ['dead_letter', 'removal', 'conflict'];
 
 export const state = {
-  groups: null,   // as /api/v1/groups has them; null: never heard of any
-  chosen: '',     // the group that is shown
+  groups: null,   // from /api/v1/groups; null until the first response
+  chosen: '',     // name of the displayed group
   role: 'read',
-  clusters: [],   // of PostgreSQL, as /api/v1/postgres has them
+  clusters: [],   // from /api/v1/postgres
   jobs: [],
-  away: null,     // {since, why} while nobody answers
-  trouble: '',    // what the daemon could not tell
+  away: null,     // {since, why} while the daemon is unreachable
+  trouble: '',    // the last error that the daemon returned
   detail: fresh(),
 };
 
 function fresh() {
   return {
     history: none(), kpis: null, metrics: null, events: null, arrivals: [],
-    review: null,    // {items, skipped, error?}; null: not known yet
-    reviewed: null,  // {at, counts, isOver} of the last look for it
-    versions: null,  // {key, found} of the key that was looked up
+    review: null,    // {items, skipped, error?}; null until loaded
+    reviewed: null,  // {at, counts, isOver} of the last review request
+    versions: null,  // {key, found} of the last version lookup
   };
 }
 
 let render = () => {};
 let wake = () => {};
 
-/** Asks anew at once. */
+/** Triggers an immediate poll. */
 export function hurry() {
   wake();
 }
 
-/** Shows what is known, at once. */
+/** Renders the current state immediately. */
 export function redraw() {
   render();
 }
@@ -54,7 +56,7 @@ export function chosenGroup() {
   return state.groups?.find((group) => group.name === state.chosen);
 }
 
-/** Shows another group; one that does not exist is the first. */
+/** Selects the group to display. An unknown name selects the first group. */
 export function choose(name) {
   const known = state.groups?.some((group) => group.name === name);
   const wanted = known ? name : state.groups?.[0]?.name ?? '';
@@ -64,7 +66,7 @@ export function choose(name) {
   hurry();
 }
 
-/** A pause that `hurry` or the signal ends early. */
+/** Sleeps for `ms`, or until `hurry` is called or the signal is aborted. */
 function pause(ms, signal) {
   return new Promise((resolve, reject) => {
     const end = (settle) => {
@@ -93,7 +95,7 @@ async function refreshGroup(group, detail) {
   detail.events ??= events.slice(-kMostEvents);
 }
 
-/** Changes when there is more to review, or less. */
+/** Returns a string that changes whenever the number of review items changes. */
 function reviewCounts(group, detail) {
   return String([group.conflicts, group.removals_held, detail.metrics?.conflicts_detected,
                  group.targets.map((target) => target.dead_letters)]);
@@ -105,16 +107,16 @@ function isReviewDue(group, detail) {
   return isOver && (counts !== reviewCounts(group, detail) || Date.now() - at > kReviewInterval);
 }
 
-/** Asks what a person should look at, and shows it. Never fails. */
+/** Fetches and renders the review list. Never throws. */
 export async function findReview() {
   const {detail} = state;
   const group = chosenGroup();
   if (!group?.open) return;
   const look = detail.reviewed = {at: Date.now(), counts: reviewCounts(group, detail), isOver: false};
-  // Each kind by itself, so that many of one hide none of another.
+  // Fetch each kind separately, so that many items of one kind cannot hide the other kinds.
   const pages = await Promise.allSettled(kReviewKinds.map((kind) =>
     get(groupPath(group.name, `/review?kind=${kind}&limit=${kMostToReview}`))));
-  if (detail.reviewed !== look) return;  // a later look knows better
+  if (detail.reviewed !== look) return;  // superseded by a later request
   look.isOver = true;
   const before = (kind) => detail.review?.items.filter((item) => item.kind === kind) ?? [];
   detail.review = {
@@ -135,11 +137,11 @@ async function refresh() {
     choose(state.chosen || location.hash.slice(1));
     const group = chosenGroup();
     if (group?.open) await refreshGroup(group, state.detail);
-    // Not waited for: a store may take long to answer.
+    // Not awaited, because a store may respond slowly.
     if (group?.open && isReviewDue(group, state.detail)) findReview();
     state.trouble = '';
   } catch (error) {
-    // Not ready yet, too many calls: it says so, and is asked again.
+    // The daemon is not ready or is overloaded. Show its message and retry at the next poll.
     if (!(error instanceof Refused) || error.status === 401) throw error;
     state.trouble = error.message;
   }
@@ -163,7 +165,7 @@ function take(event) {
   if (!isArrival) hurry();
 }
 
-/** Events, each write too only where it is wanted: there may be thousands a second. */
+/** Follows the event stream. Per-write events are opt-in, as there may be thousands per second. */
 async function followEvents(signal) {
   const box = document.getElementById('writes');
   for (;;) {
@@ -181,10 +183,10 @@ async function followEvents(signal) {
   }
 }
 
-/** From hearing of the daemon until it is gone: it ends by throwing only. */
+/** Runs from the first response until the daemon is lost. Exits only by throwing. */
 async function session(signal) {
   state.role = (await get('/api/v1/role')).role;
-  // It may have begun anew: its history and its numbers of events too.
+  // The daemon may have restarted, which resets its history and event numbers.
   state.detail = fresh();
   await refresh();
   state.away = null;
@@ -192,7 +194,7 @@ async function session(signal) {
   await Promise.all([followEvents(signal), poll(signal)]);
 }
 
-/** Forever. */
+/** Keeps the state current and calls `show` to render it. Never returns. */
 export async function live(show) {
   render = show;
   document.addEventListener('visibilitychange', hurry);

@@ -1,4 +1,4 @@
-// Asks for the token that the daemon wants.
+// Prompts for the API token.
 
 import {token} from './api.js';
 import {actions} from './actions.js';
@@ -6,7 +6,7 @@ import {byId, fill, h} from './dom.js';
 
 let answered = () => {};
 
-/** Until there is a token to try. `refused`: why the one before did not do. */
+/** Resolves once the user has entered a token. `refused` explains why the last request failed. */
 export function askToken(refused) {
   const wrong = token.get() !== '';
   token.forget();

@@ -1,4 +1,4 @@
-// Switchover, failover and failback: the plan first, always; then, when it is confirmed, the move.
+// Switchover, failover and failback. Each shows a plan first and runs only after confirmation.
 
 import {groupPath, order} from './api.js';
 import {actions, explain, whyNot} from './actions.js';
@@ -52,7 +52,7 @@ actions.set('move', async ({kind, group}) => {
   });
   if (!isWanted) return;
   busy(`${doing} to ${plan.to} …`);
-  // What was shown, not what is best by now.
+  // Promote the target that the plan showed, even if another target is better by now.
   const certain = kind === 'failback' ? {} : {to: plan.to};
   try {
     const report = await order(path, {...certain, dry_run: false});
@@ -82,7 +82,10 @@ function planOf(kind, plan, differ) {
   ];
 }
 
-/** Objects at the new primary that its last comparison has found to differ: no catalog knows of them. */
+/**
+ * Returns the number of objects that differed in the last comparison of the store `name`. The
+ * catalogs do not track these differences.
+ */
 function differingAt(group, name) {
   return group?.targets.find((each) => each.name === name)?.last_comparison?.differ ?? 0;
 }
@@ -91,7 +94,7 @@ function reportOf(report, differ) {
   return [h('p', null, `Epoch ${report.epoch}.`), facts(report, 'lacked', 'were given by others', differ)];
 }
 
-/** What is lost, or may be, by name. */
+/** Lists the keys that are or may be lost. */
 function facts(report, lacks, given, differ) {
   const risk = report.at_risk;
   return [

@@ -1,4 +1,4 @@
-// PostgreSQL clusters: who leads, how far each standby is, and who is passed on.
+// The PostgreSQL panel: each cluster's primary, standby lag and proxied connections.
 
 import {h} from './dom.js';
 import {bytes, count, duration} from './format.js';
@@ -14,7 +14,7 @@ export function postgresPanel(clusters) {
 
 function serverCard(server) {
   const lag = server.lag_ms === null ? 'unknown' : duration(server.lag_ms);
-  // What one that is away has been says nothing of what it is.
+  // The last known role of an unreachable server may be out of date.
   const role = server.health === 'unhealthy' ? 'unknown' : server.role;
   return h('li', {'data-key': server.name, class: role === 'primary' ? 'card primary-card' : 'card'},
            h('h4', null, h('span', {class: 'who'}, server.name), h('span', {class: 'chips'},

@@ -1,4 +1,4 @@
-// What a person should look at: dead letters, removals that are held back, losers of conflicts.
+// The review panel: dead letters, held deletions and the losing versions of conflicts.
 
 import {Refused, groupPath, order} from './api.js';
 import {actions, whyNot} from './actions.js';
@@ -10,7 +10,7 @@ import {chip} from './targets.js';
 
 const code = (key) => h('code', null, key);
 
-/** By kind: what can be done about an item. One with a `question` asks first. */
+/** The actions for each kind of item. An action with a `question` asks for confirmation. */
 const kActions = {
   dead_letter: {
     retry: {label: 'Retry', done: ({key, store}) => `${store} has taken ${key}.`},
@@ -52,7 +52,7 @@ const kActions = {
   },
 };
 
-/** `kind`: the only one that is shown; '' for all. */
+/** Renders the review list, filtered to `kind` unless `kind` is ''. */
 export function reviewPanel(state, kind) {
   const {review} = state.detail;
   if (review === null) return h('p', {class: 'quiet'}, 'Asking the stores …');
@@ -80,7 +80,7 @@ function notes(review, items, kind, no) {
 }
 
 function row(item, may) {
-  // Several stores keep the loser of a conflict: it matters more where it was written.
+  // Several stores keep a losing version, so show the region that wrote it instead of a store.
   const [word, where] = item.kind === 'conflict' && item.region ? ['from', item.region] : ['at', item.store];
   const button = ([action, {label, question}]) => h('button', {
     type: 'button', 'data-action': 'resolve', 'data-id': item.id, 'data-how': action,
@@ -95,7 +95,7 @@ function row(item, may) {
            may && h('p', {class: 'buttons'}, Object.entries(kActions[item.kind]).map(button)));
 }
 
-/** "12 KiB, written 14:03:07 in fra1"; nothing of what is not known. */
+/** Formats a version as "12 KiB, written 14:03:07 in fra1", omitting unknown values. */
 function versionOf({size, written, region}) {
   const when = Date.parse(written) > 0 && `written ${clock(Date.parse(written))}`;
   return [size > 0 && bytes(size), when && (region ? `${when} in ${region}` : when)]
@@ -115,7 +115,7 @@ function resolve(group, id, action) {
   return order(groupPath(group, '/review/resolve'), {id, action});
 }
 
-/** Shows the list as it is after `work`, whatever comes of that. */
+/** Runs `work`, then refreshes the list even if `work` failed. */
 async function change(work) {
   try {
     await work();
@@ -123,7 +123,7 @@ async function change(work) {
     await findReview();
   }
   close();
-  // The button that was pressed goes away with its row.
+  // The pressed button disappears with its row, so move the focus to the title.
   byId('review-title').focus();
 }
 
@@ -148,7 +148,8 @@ actions.set('retry-all', async () => {
       try {
         await resolve(group, id, 'retry');
       } catch (error) {
-        // The list says why. One that is not found has arrived by itself meanwhile.
+        // The refreshed list shows the reason. A 404 means that the write was delivered in the
+        // meantime.
         if (!(error instanceof Refused)) throw error;
         if (error.status !== 404) ++failed;
       }

@@ -1,4 +1,4 @@
-// The regions of a group: its primary, its targets, and its figures against their limits.
+// The stores of a group: the primary, the targets, and the group's metrics against their limits.
 
 import {order, targetPath} from './api.js';
 import {actions, whyNot} from './actions.js';
@@ -64,14 +64,14 @@ function targetCard(group, target, may) {
            actionsOf(group, target, may));
 }
 
-/** Each daemon acts on the stores that it serves itself. */
+/** Returns the action buttons of a target. A daemon can act only on its own stores. */
 function actionsOf(group, target, may) {
   if (target.remote) return h('p', {class: 'quiet'}, `To pause it, ask the daemon of ${target.name}.`);
   const isThere = ['active', 'syncing', 'paused'].includes(target.state);
   return may && isThere ? h('p', {class: 'buttons'}, pauseButton(group, target)) : null;
 }
 
-/** What its last comparison has found, until it is mended. */
+/** Returns a badge for the unrepaired differences from the last comparison, or null. */
 function found(comparison) {
   if (comparison?.differ > 0) return chip('bad', `${count(comparison.differ)} differ`);
   return comparison?.extra > 0 ? chip('warn', `${count(comparison.extra)} extra`) : null;
@@ -88,7 +88,7 @@ function sentence(text) {
   return text ? `${text[0].toUpperCase()}${text.slice(1)}.` : '';
 }
 
-/** Names and values; rows that are false are left out. */
+/** Renders name-value pairs as a definition list, skipping falsy rows. */
 export function pairs(rows) {
   return h('dl', null, rows.filter(Boolean).map(([name, value]) =>
     h('div', {'data-key': name}, h('dt', null, name), h('dd', null, String(value)))));

@@ -1,5 +1,5 @@
-// Older versions: those of one key, and many keys as they were at a time. For many the plan comes
-// first, always.
+// The versions panel: lists the versions of one key, and restores many keys to a point in time.
+// A restore of many keys always shows a plan first.
 
 import {get, groupPath, order} from './api.js';
 import {actions, whyNot} from './actions.js';
@@ -10,7 +10,7 @@ import {redraw, state as current} from './live.js';
 import {chip} from './targets.js';
 
 const kMostNamed = 20;
-/** A plan ends with the call that brings it to so many steps; the restore itself goes on. */
+/** Planning stops after the page that reaches this many steps. The restore itself is unlimited. */
 const kMostPlanned = 1000;
 
 export function versionsPanel(state) {
@@ -64,7 +64,7 @@ function row(version, may) {
            }, 'Restore …'));
 }
 
-/** "12 KiB, written 14:03:07" */
+/** Formats a version as "12 KiB, written 14:03:07". */
 function summary({size, written}) {
   return `${bytes(size)}, written ${clock(Date.parse(written))}`;
 }
@@ -100,7 +100,9 @@ actions.set('restore-version', async ({id}) => {
   say(`${key} is restored.`);
 });
 
-/** Calls `take` with the steps of each call, until it says false. Yields whether that were all. */
+/**
+ * Calls `take` with each page of steps until `take` returns false. Returns true if no pages remain.
+ */
 async function walk(path, wanted, take) {
   for (let after = ''; ;) {
     const {steps, next} = await order(path, {...wanted, start_after: after});
@@ -142,7 +144,7 @@ function planOf(plan, isAll) {
   ];
 }
 
-/** The first ones of `total` steps, each with its `text`. */
+/** Lists the first few of `total` steps, each described by `text`. */
 function named(steps, total, text) {
   return h('ul', {class: 'keys'},
            steps.slice(0, kMostNamed).map((step) => h('li', null, h('code', null, step.key), `: ${text(step)}`)),
