@@ -1,6 +1,6 @@
-// catalog.py --trace RUNS SEED | catalog_trace
-// Carries out the calls of the model's nodes, a JSON line each, on the catalog in C++, and compares
-// what each node holds at the end. Exits 1 at the first difference.
+// Usage: catalog.py --trace RUNS SEED | catalog_trace
+// Replays the model's calls, one per JSON line, on the C++ catalog and compares the final state of
+// each node. Exits with status 1 at the first difference.
 #include <iostream>
 #include <map>
 #include <memory>
@@ -21,7 +21,7 @@ T must(Result<T> result) {
   if constexpr (!std::is_void_v<T>) return *std::move(result);
 }
 
-/// "n3" is replica 4.
+/// Maps a node name to a replica ID: "n3" becomes 4.
 ReplicaId id_of(const std::string& name) { return std::stoull(name.substr(1)) + 1; }
 
 Dot dot_of(const std::string& text) {
@@ -37,7 +37,7 @@ Clock clock_of(const Json& numbers) {
   return clock;
 }
 
-/// A value of the model is [time, body].
+/// Returns the time of a model value, which is [time, body].
 HybridTime time_of(const Json& value) { return {value.at(0).get<std::uint64_t>()}; }
 
 Record record_of(const Json& versions, const Json& context) {
@@ -49,7 +49,7 @@ Record record_of(const Json& versions, const Json& context) {
   return record;
 }
 
-/// A node of the model: a catalog, and a disk of which a crash keeps what was synced.
+/// A node of the model: a catalog on a simulated disk that loses unsynced data in a crash.
 class Node {
  public:
   explicit Node(const std::string& name) : id_(id_of(name)) { open(); }
@@ -123,7 +123,7 @@ class Node {
     }
   }
 
-  /// A page of the peer's feed, up to the first key with which the own store is busy.
+  /// Applies one page of the peer's feed, stopping at the first key with an open local intent.
   void pull(Node& peer, std::size_t most) {
     peer.sync();
     const auto before = tables_->self().read_from.find(peer.id_);
@@ -150,7 +150,8 @@ class Node {
 
   ReplicaId id_;
   std::unique_ptr<kv::SimEngine> engine_ =
-      std::make_unique<kv::SimEngine>([] { return std::uint64_t{0}; });  // a crash keeps the least
+      // a crash loses all unsynced data
+      std::make_unique<kv::SimEngine>([] { return std::uint64_t{0}; });
   std::unique_ptr<kv::Database> database_;
   std::optional<CatalogTables> tables_;
 };

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# run.sh CATALOG_TRACE [RUNS [SEED]]: the models check themselves, and the catalog in C++ does what
-# its model does.
+# Usage: run.sh CATALOG_TRACE [RUNS [SEED]]
+# Runs the models' self-checks, then checks that the C++ catalog matches its model.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 runs=${2:-1000}

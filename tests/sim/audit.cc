@@ -13,7 +13,7 @@ using transfer::VerifySummary;
 
 enum class Truth : std::uint8_t { same, missing, extra, different, metadata_only };
 
-/// One audit, judged.
+/// Checks one audit against the oracles.
 class Judge {
  public:
   Judge(const Audit& audit, const Sides& sides, const Known& known)
@@ -55,7 +55,7 @@ class Judge {
     return target != nullptr && target->doubtful;
   }
 
-  /// Whether an audit at this level can see it.
+  /// Returns true if an audit at this level can detect the difference.
   [[nodiscard]] bool shows(const std::string& key, Truth truth) const {
     switch (truth) {
       case Truth::same: return false;
@@ -70,7 +70,7 @@ class Judge {
     return audit_.level == VerifyLevel::checksum || known_.tokens;
   }
 
-  /// Whether all was looked at, by what it says itself.
+  /// Returns true if the audit reports that it examined every key.
   [[nodiscard]] bool complete() const {
     if (!audit_.summary) return false;
     const VerifySummary& found = audit_.summary->found;

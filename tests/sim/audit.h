@@ -12,62 +12,63 @@
 #include "transfer/gc.h"
 #include "transfer/verify.h"
 
-/// What `verify`, `repair` and `gc` promise, judged by what is really there.
+/// Oracles that check `verify`, `repair` and `gc` against the actual contents of the stores.
 namespace godwit::sim {
 
-/// Whether an event puts its key into a class.
+/// Returns true if the event classifies its key, for example as missing or different.
 [[nodiscard]] bool is_class(transfer::EventKind kind);
 
-/// One verify or repair, and all that it told and did.
+/// One verify or repair run, with everything that the run reported and wrote.
 struct Audit {
   transfer::VerifyLevel level = transfer::VerifyLevel::listing;
   bool mends = false;
   transfer::Extra extra = transfer::Extra::keep;
-  /// Nothing went wrong, nobody changed anything.
+  /// No faults were injected and no objects changed during the run.
   bool quiet = false;
-  /// Bodies may arrive changed, so that what is the same may look different.
+  /// Bodies may be corrupted in transit, so equal objects may appear different.
   bool flips = false;
-  std::multimap<std::string, transfer::EventKind> named;  ///< classes, by key
-  std::multiset<std::string> written;                     ///< keys that were put at the target
-  std::optional<transfer::RepairSummary> summary;         ///< nothing when it failed
+  std::multimap<std::string, transfer::EventKind> named;  ///< reported classes, by key
+  std::multiset<std::string> written;  ///< keys written to the target
+  std::optional<transfer::RepairSummary> summary;  ///< empty if the run failed
 };
 
-/// The two sides before the audit, and the target after it.
+/// The contents of both stores before the audit, and of the target afterwards.
 struct Sides {
   const Contents& source;
   const Contents& target;
   const Contents& after;
 };
 
-/// What the oracles know of a key besides.
+/// Additional facts about keys that the oracles need.
 struct Known {
-  std::function<bool(const std::string&)> unchanged;  ///< at the source, since the audit began
-  std::function<bool(const std::string&)> rotten;     ///< changed without any trace but its bytes
-  bool tokens = false;                                ///< listings of both sides tell the content
+  std::function<bool(const std::string&)> unchanged;  ///< unchanged at the source during the audit
+  std::function<bool(const std::string&)> rotten;  ///< corrupted, detectable only by content
+  bool tokens = false;  ///< both listings include content tokens
 };
 
-/// The promises that were broken:
-/// 1. Each pair is in just one class, each that is not the same is named, and counts add up.
-/// 2. What differs at the level that was asked is named; unless it is said that a listing broke.
-/// 3. What is named differs, in that way, or could not be read; in a quiet world it was read.
-/// 4. A verify writes nothing; a repair only what it named, in a quiet world each just once.
-/// 5. After a repair that says that all is done, what it could see is as at the source, and what
-///    was the same is as it was. Extras are there unless they were to go.
+/// Checks an audit and returns the violations of these guarantees:
+/// 1. Each key is in exactly one class, each unequal key is reported, and the counts add up.
+/// 2. Each difference visible at the requested level is reported, unless a listing error is.
+/// 3. Each reported key differs as reported, or was unreadable. A quiet run reads every key.
+/// 4. A verify writes nothing. A repair writes only reported keys, and in a quiet run only once.
+/// 5. After a successful repair, every detectable difference is fixed and equal objects are
+///    unchanged. Extra objects remain unless their deletion was requested.
 [[nodiscard]] std::vector<std::string> judge(const Audit& audit, const Sides& sides,
                                              const Known& known);
 
-/// Uploads and temporary files before and after a gc.
+/// The incomplete uploads and temporary files before and after a gc.
 struct Sweep {
   transfer::Run run = transfer::Run::real;
-  WallTime surely_old{};    ///< what was begun then, or earlier, is old
-  WallTime surely_young{};  ///< what was begun later is not
+  WallTime surely_old{};  ///< uploads started by this time are old enough to collect
+  WallTime surely_young{};  ///< uploads started after this time are too recent
   std::vector<UploadId> before;
   std::vector<UploadId> after;
-  std::optional<transfer::GcSummary> summary;  ///< nothing when it failed, or died
+  std::optional<transfer::GcSummary> summary;  ///< empty if the gc failed or crashed
 };
 
-/// The promises that were broken: what is younger is there still; what is older is gone if that is
-/// what was said, and there in a dry run. `ended`: ids of uploads that others ended meanwhile.
+/// Checks a gc and returns the violations. Recent uploads must remain. Old uploads must be gone if
+/// the gc reported so, and must remain after a dry run. `ended` identifies uploads that another
+/// process ended in the meantime.
 [[nodiscard]] std::vector<std::string> judge(const Sweep& sweep,
                                              const std::function<bool(const UploadId&)>& ended);
 

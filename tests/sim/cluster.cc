@@ -10,7 +10,7 @@ namespace godwit::sim {
 
 using namespace std::chrono_literals;
 
-/// Each way takes a while; requests and answers get lost.
+/// A node's connection to etcd, with latency and lost messages.
 class Cluster::WayToEtcd final : public Coordinator {
  public:
   WayToEtcd(Cluster& cluster, const Node& node) : cluster_(cluster), node_(node) {}
@@ -195,7 +195,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
 asio::awaitable<void> Cluster::stop(Node& node) {
   co_await node.group->hand_over(context_);
   co_await node.server->drain(context_);
-  // A socket delivers what was sent before it was closed.
+  // A socket still delivers data that was sent before the close.
   (void)co_await context_.sleep(50ms);
   network_.refuse(node.name, true);
   co_await end(node);
@@ -206,7 +206,7 @@ asio::awaitable<void> Cluster::kill(Node& node, Crash how) {
   node.reaches_etcd = false;
   network_.refuse(node.name, how == Crash::process);
   for (const std::string& name : kStores) away_[name] = away_[name] || &node_of(name) == &node;
-  // Who is dead writes nothing.
+  // A crashed process writes nothing, so undo any marker changes made during shutdown.
   const std::string path = "/data-" + node.name + "/markers-g";
   const auto markers = read_file(world_.disk(), path, kMiB);
   co_await end(node);

@@ -15,8 +15,8 @@
 
 namespace godwit::sim {
 
-/// A group with a primary: the stores "a", "b" and "c", one node for all or one for each, and etcd.
-/// Await `close` before destroying it.
+/// A simulated primary-replica group: the stores "a", "b" and "c", served by one node or by one
+/// node each, and etcd. Await `close` before destroying the cluster.
 class Cluster {
  public:
   static inline const std::vector<std::string> kStores = {"a", "b", "c"};
@@ -24,21 +24,21 @@ class Cluster {
 
   struct Options {
     bool nodes = true;
-    bool etcd = true;  ///< of those
+    bool etcd = true;  ///< the nodes coordinate through etcd
     Mode mode = Mode::semi_sync;
-    double late = 0;  ///< share of writes to stores that get no answer, and land later
+    double late = 0;  ///< fraction of store writes that get no response and apply later
     Duration keep_versions{};
     Detection detection = {};
   };
 
-  /// A machine, and the process that runs there.
+  /// A machine and its godwit process.
   struct Node {
     std::string name;
     kv::SimEngine engine;
-    bool is_up = false;  ///< clients get its answers
+    bool is_up = false;  ///< the node serves clients
     bool reaches_etcd = true;
-    std::size_t calls = 0;    ///< of clients, under way: the process ends after them
-    CancelSource ended = {};  ///< ends these
+    std::size_t calls = 0;  ///< client calls in flight, awaited before the process ends
+    CancelSource ended = {};  ///< cancels those calls
     std::unique_ptr<Coordinator> coordinator = {};
     std::unique_ptr<peers::Links> links = {};
     std::unique_ptr<topology::PrimaryReplica> group = {};
@@ -51,28 +51,28 @@ class Cluster {
   [[nodiscard]] asio::awaitable<void> open();
   [[nodiscard]] asio::awaitable<void> close();
   [[nodiscard]] asio::awaitable<void> start(Node& node);
-  /// As planned: it hands over first.
+  /// Stops a node gracefully, handing over the primary role first.
   [[nodiscard]] asio::awaitable<void> stop(Node& node);
-  /// Without power its machine is silent; else that refuses connections.
+  /// Crashes a node. After a power loss the machine is silent; otherwise it refuses connections.
   [[nodiscard]] asio::awaitable<void> kill(Node& node, Crash how);
-  /// etcd begins anew without its data.
+  /// Restarts etcd with no data.
   [[nodiscard]] asio::awaitable<void> empty_etcd();
   void set_away(const std::string& store, bool is_away) { away_[store] = is_away; }
-  /// The share of requests and answers that get lost, between nodes and on the way to etcd.
+  /// Sets the fraction of lost requests and responses, between nodes and to etcd.
   void lose(double share);
 
   [[nodiscard]] Options& options() { return options_; }
   [[nodiscard]] Network& network() { return network_; }
   [[nodiscard]] std::vector<Node>& nodes() { return nodes_; }
   [[nodiscard]] Node& node_of(const std::string& store);
-  /// Behind the back of its node.
+  /// Returns a store for direct access that bypasses its node.
   [[nodiscard]] Store& store(const std::string& name) { return *stores_.at(name); }
   [[nodiscard]] std::vector<Store*> stores();
-  /// Of the latest epoch that a node knows.
+  /// Returns the primary of the latest epoch that any node knows.
   [[nodiscard]] std::string primary() const;
-  /// Nodes that would take a write at this moment, each as the primary.
+  /// Returns the number of nodes that would currently accept a write as the primary.
   [[nodiscard]] std::size_t serving();
-  /// What the nodes have said of moves of the primary, and when.
+  /// Returns the messages that nodes reported about primary changes, by time.
   [[nodiscard]] const std::multimap<MonoTime, std::string>& moves() const { return moves_; }
 
  private:
@@ -87,18 +87,18 @@ class Cluster {
   StoreRegistry registry_;
   TaskGroup landings_;
   double lost_ = 0;
-  std::vector<std::unique_ptr<LocalCoordinator>> etcd_;  ///< the last one answers
+  std::vector<std::unique_ptr<LocalCoordinator>> etcd_;  ///< only the last instance is live
   std::map<std::string, std::unique_ptr<Store>> stores_;
   std::map<std::string, bool> away_;
   std::vector<Node> nodes_;
   std::multimap<MonoTime, std::string> moves_;
 };
 
-/// True in that share of all cases.
+/// Returns true with probability `share`.
 [[nodiscard]] inline bool happens(World& world, double share) {
   return static_cast<double>(world.random() >> 11U) * 0x1p-53 < share;
 }
-/// Any time below `longest`.
+/// Returns a random duration shorter than `longest`.
 [[nodiscard]] inline Duration up_to(World& world, Duration longest) {
   return Duration(world.random() % static_cast<std::uint64_t>(longest.count()));
 }

@@ -18,14 +18,14 @@ namespace {
 using namespace std::chrono_literals;
 using Node = Cluster::Node;
 
-/// A call, as its client saw it.
+/// A read or write as observed by its client.
 struct Call {
-  std::string body;  ///< "": a removal, or no object
+  std::string body;  ///< "" for a delete or a missing object
   MonoTime begun{};
   MonoTime ended{};
   godwit::Outcome outcome = godwit::Outcome::unknown;
-  bool has_copy = false;      ///< a target has acknowledged it
-  std::string expected = {};  ///< the body that it was to replace; "": any
+  bool has_copy = false;  ///< a target acknowledged the write
+  std::string expected = {};  ///< the body that a conditional write expects; "" if unconditional
 };
 
 struct KeyHistory {
@@ -97,7 +97,7 @@ class FailoverRun {
 
   // Faults.
 
-  /// Most hit the primary. Returns when it is over.
+  /// Injects a fault, usually at the primary, and returns when the fault has ended.
   asio::awaitable<void> inflict(std::string kind) {
     const std::string store = happens(world_, 0.75) ? cluster_.primary() : any_of(Cluster::kStores);
     Node& node = cluster_.node_of(store);
@@ -153,7 +153,7 @@ class FailoverRun {
     }
   }
 
-  /// Absent: there is no object, or no answer.
+  /// Returns nullopt if the object does not exist or the read fails.
   asio::awaitable<std::optional<Object>> read(const Context& context, Node& node,
                                               const std::string& key) {
     constexpr std::array kPreferences{ReadPreference::primary, ReadPreference::secondary,
@@ -171,7 +171,7 @@ class FailoverRun {
     co_return Object{.body = call.body, .head = {.version = got->version}};
   }
 
-  /// `seen`: it expects that.
+  /// If `seen` is set, the write is conditional on that version.
   asio::awaitable<void> write(const Context& context, Node& node, const std::string& key,
                               const std::optional<Object>& seen) {
     Call call{.begun = world_.mono_now()};
@@ -207,7 +207,7 @@ class FailoverRun {
     }
   }
 
-  /// They use keys of their own, and those of the clients. Now and then the group looks.
+  /// Makes external changes to dedicated keys and to the clients' keys, with occasional scans.
   asio::awaitable<void> others() {
     Store& store = cluster_.store(cluster_.primary());
     Node& node = cluster_.node_of(cluster_.primary());
@@ -216,7 +216,7 @@ class FailoverRun {
       const bool is_own = happens(world_, 0.7);
       const std::string key = (is_own ? "o" : "k") + std::to_string(world_.random() % 4);
       const std::string text = happens(world_, 0.3) ? "" : key + "-" + std::to_string(++last_);
-      // Nobody knows when the group finds it.
+      // The time at which the group detects the change is unknown, so the write has no end time.
       if (!is_own) history_[key].writes.push_back({.body = text, .begun = world_.mono_now()});
       if (is_own) of_others_[key] = text;
       MemoryBody body(text);
@@ -256,7 +256,7 @@ class FailoverRun {
     }
   }
 
-  /// Until all nodes say that all is well.
+  /// Waits until all nodes report a healthy group.
   asio::awaitable<void> settle() {
     const auto is_well = [this](const Node& node) {
       const GroupStatus status = node.group->status();
@@ -322,7 +322,7 @@ class FailoverRun {
     for (const std::string& what : left) violate(what);
   }
 
-  /// Whether a failover soon after a write has said that it may be missing for a while.
+  /// Returns true if a failover shortly after the write reported the write as at risk.
   [[nodiscard]] bool is_named(const std::string& key, const Call& write) const {
     const auto names = [&key](const auto& move) {
       return move.second.contains("'" + key + "'") || move.second.contains("what no target had");
@@ -366,8 +366,8 @@ class FailoverRun {
   Cluster cluster_;
   OlderVersions versions_;
   std::map<std::string, KeyHistory> history_;
-  std::map<std::string, std::string> of_others_;  ///< by key: their last body; "": removed
-  std::string story_;                             ///< of the faults
+  std::map<std::string, std::string> of_others_;  ///< last external body by key; "" if deleted
+  std::string story_;  ///< log of the injected faults
   std::uint64_t last_ = 0;
   MonoTime begun_{};
   MonoTime last_write_{};

@@ -5,44 +5,44 @@
 
 namespace godwit::sim {
 
-/// One kind of run of a group with a primary; a seed makes it a certain one.
+/// A scenario for a primary-replica group. A scenario and a seed determine one run.
 struct FailoverScenario {
   std::string name;
   std::string about;
-  bool nodes = true;  ///< each store is served by a node of its own
+  bool nodes = true;  ///< each store has its own node
   bool etcd = true;
   Mode mode = Mode::semi_sync;
   std::uint64_t keys = 8;
-  std::uint64_t faults = 5;  ///< one after the other
-  /// Names, of which chance takes one each time: switchover, stop, kill, power_loss, cut_off,
-  /// cut_from_nodes, cut_from_etcd, etcd_away, etcd_emptied, store_away, forced_failover.
+  std::uint64_t faults = 5;  ///< number of faults, injected in sequence
+  /// Each fault is drawn at random from this list. Valid names: switchover, stop, kill, power_loss,
+  /// cut_off, cut_from_nodes, cut_from_etcd, etcd_away, etcd_emptied, store_away, forced_failover.
   std::vector<std::string> kinds;
-  double late = 0;  ///< share of writes to stores that get no answer, and land later
-  double lost = 0;  ///< share of messages between machines that get lost
-  /// An operator replaces primaries that live: only oracles 1 to 3 hold.
+  double late = 0;  ///< fraction of store writes that get no response and apply later
+  double lost = 0;  ///< fraction of messages between machines that are lost
+  /// An operator force-replaces live primaries, so only oracles 1 to 3 apply.
   bool two_primaries = false;
-  /// If not 0: oracle 7.
+  /// Enables oracle 7 if non-zero.
   Duration longest_pause{};
-  bool nothing_fails = false;  ///< oracle 8
-  Duration keep_versions{};    ///< if not 0: oracle 9
-  /// Others write and remove at the primary, which must not move: oracle 10.
+  bool nothing_fails = false;  ///< enables oracle 8
+  Duration keep_versions{};  ///< enables oracle 9 if non-zero
+  /// External writers change the primary store, which must not move. Enables oracle 10.
   bool others = false;
 };
 
-/// Clients read and write at all nodes while faults happen; then the faults end.
+/// Runs clients that read and write at all nodes while faults are injected, then ends the faults.
 ///
 /// Oracles:
-/// 1. In the end the group takes writes, and all stores show the same objects.
-/// 2. The last acknowledged put of a key is there, or in the conflict archive.
-/// 3. A write that was refused has no effect.
-/// 4. No two nodes serve as primary at once.
-/// 5. No read, of whatever preference, shows what an acknowledged write had replaced before it
-///    began. Excepted: a write that no target had acknowledged, if a failover names it.
-/// 6. Of several writes that expect the same version, one succeeds.
-/// 7. Writes are never held up for longer than the scenario says.
-/// 8. No write fails at a node that goes on running.
-/// 9. No version that was replaced is lost, and none outlives its time: see older_versions.h.
-/// 10. Of a key that only others write, all stores end with what they did last.
+/// 1. At the end, the group accepts writes and all stores hold the same objects.
+/// 2. The last acknowledged put of each key is current or in the conflict archive.
+/// 3. A rejected write has no effect.
+/// 4. No two nodes serve as primary at the same time.
+/// 5. No read, with any preference, returns a value that an acknowledged write replaced before the
+///    read began. The exception is a write that no target acknowledged and a failover reported.
+/// 6. Of several conditional writes that expect the same version, only one succeeds.
+/// 7. Writes never stall for longer than `longest_pause`.
+/// 8. No write fails at a node that keeps running.
+/// 9. Replaced versions are retained, and expire on time: see older_versions.h.
+/// 10. For a key that only external writers change, all stores end with the last change.
 [[nodiscard]] Outcome simulate(const FailoverScenario& scenario, std::uint64_t seed);
 [[nodiscard]] Result<FailoverScenario> parse_failover_scenario(const std::string& toml,
                                                                const std::string& file);

@@ -26,7 +26,7 @@ std::string body_of(const ObjectState& version) {
     std::snprintf(text.data(), text.size(), "%08llx.%06llx\n",
                   static_cast<unsigned long long>(version.number),
                   static_cast<unsigned long long>(piece));
-    // The digits that differ come first, so that short bodies differ too.
+    // Put the least significant digits first, so that short bodies differ too.
     std::reverse(text.begin(), text.begin() + 8);
     body += text.data();
   }
@@ -141,7 +141,7 @@ void Parts::next_run() {
 
 void Parts::upload_begins(const std::string& id, const std::string& key, std::uint64_t version) {
   Upload upload{.key = key, .version = version, .done_in_run = {}};
-  // What another upload of this version had already is sent again, all of it.
+  // Parts that another upload of this version already sent count as resent.
   for (auto& [other, sent] : uploads_) {
     if (sent.key != key || sent.version != version) continue;
     upload.done_in_run.insert(sent.done_in_run.begin(), sent.done_in_run.end());

@@ -10,59 +10,59 @@
 
 namespace godwit::sim {
 
-/// One state that an object had at the source (or that others have put at the target).
+/// One version of an object, written to the source or externally to the target.
 struct ObjectState {
   std::uint64_t number = 0;
   Bytes size = 0;
   WallTime modified{};
 };
 
-/// What a store holds under one key, read back.
+/// An object as read back from a store.
 struct Found {
   std::string bytes;
   Metadata metadata;
   WallTime modified{};
-  bool doubtful = false;  ///< the store says that a power loss may have spoiled it
-  /// Empty versions are all alike: a sync does not compare metadata.
+  bool doubtful = false;  ///< the store reports possible damage from a power loss
+  /// All empty objects compare equal, because a sync does not compare metadata.
   bool operator==(const Found& other) const {
     return bytes == other.bytes && (bytes.empty() || metadata == other.metadata);
   }
 };
 using Contents = std::map<std::string, Found>;
 
-/// The bytes of a version: no two versions of 8 bytes or more are alike.
+/// Returns the body of a version. Bodies of 8 bytes or more are unique.
 [[nodiscard]] std::string body_of(const ObjectState& version);
-/// Metadata that tell which version they belong to, twice.
+/// Returns metadata that identifies the version in two separate fields.
 [[nodiscard]] Metadata metadata_of(const ObjectState& version);
 
-/// Whether a store keeps the time of what it is given.
+/// Whether a store preserves the modification time of a copied object.
 enum class Times : std::uint8_t { kept, ignored };
 
-/// All that ever happened to objects, in order, so that the oracles can say what may be where.
+/// The ordered history of all objects, from which the oracles derive the allowed states.
 class History {
  public:
-  /// A new version of `key`, which was never there before.
+  /// Creates a new, unique version of `key`.
   ObjectState make_version(const std::string& key, Bytes size, WallTime modified);
-  /// The source holds it from now on / holds nothing there from now on.
+  /// Record that the source now holds `version`, or no longer holds the key.
   void source_has(const std::string& key, const ObjectState& version);
   void source_lost(const std::string& key);
 
-  /// Moments to look back from.
+  /// Returns the current logical time, for use as `since`.
   [[nodiscard]] std::uint64_t now() const { return moment_; }
   [[nodiscard]] bool source_had_all_along(const std::string& key, std::uint64_t since) const;
   [[nodiscard]] bool source_is_unchanged(const std::string& key, std::uint64_t since) const;
   [[nodiscard]] bool changed_since(std::uint64_t since) const { return last_change_ > since; }
   [[nodiscard]] const std::map<std::string, ObjectState>& source() const { return source_; }
 
-  /// After a power loss in a store that never syncs: an empty object that lost its metadata cannot
-  /// be told from a whole one, since a comparison looks at contents. Nor can times be told where a
-  /// source keeps none.
+  /// Relaxes the checks after a power loss in a store that never syncs. Comparisons check contents,
+  /// so they cannot detect an empty object that lost its metadata, nor a wrong time if the source
+  /// keeps no times.
   void forgive() { forgiving_ = true; }
-  /// What is wrong with an object that was found: it is no version that there ever was.
-  /// With `Times::kept` its time must be that of the version too.
+  /// Returns a violation if `found` matches no version of `key`. With `Times::kept`, the
+  /// modification time must match too.
   [[nodiscard]] std::optional<std::string> judge(const std::string& key, const Found& found,
                                                  Times times = Times::ignored) const;
-  /// The version that the metadata of something found claim.
+  /// Returns the version number recorded in `metadata`, if any.
   [[nodiscard]] static std::optional<std::uint64_t> claimed_version(const Metadata& metadata);
 
  private:
@@ -71,29 +71,29 @@ class History {
   std::uint64_t last_version_ = 0;
   bool forgiving_ = false;
   std::map<std::string, ObjectState> source_;
-  // Moments at which it happened last.
+  // By key: the logical time of the last such event.
   std::map<std::string, std::uint64_t> changed_;
   std::map<std::string, std::uint64_t> appeared_;
   std::map<std::string, std::uint64_t> lost_;
   std::map<std::string, std::map<std::uint64_t, ObjectState>> versions_;
 };
 
-/// What the target has answered to one process after another, to hold it to its word.
+/// Tracks the writes that the target acknowledged, across processes, to check their durability.
 class Acknowledged {
  public:
   void put_done(const std::string& key, std::optional<std::uint64_t> version);
   void remove_begins(const std::string& key);
-  /// Others changed the target: nothing is known of what came before.
+  /// Discards the record of a key after an external change to the target.
   void forget(const std::string& key);
 
-  /// Objects that were acknowledged and are not there, or are older than was acknowledged.
+  /// Returns the acknowledged objects that are missing from `target` or older than acknowledged.
   [[nodiscard]] std::vector<std::string> missing_in(const Contents& target) const;
 
  private:
-  std::map<std::string, std::uint64_t> put_;  // version, 0 where it is not known
+  std::map<std::string, std::uint64_t> put_;  // version by key; 0 if unknown
 };
 
-/// Parts that were sent, to find those that are sent twice without need.
+/// Tracks uploaded parts, to detect parts that are resent unnecessarily.
 class Parts {
  public:
   void next_run();
@@ -101,10 +101,10 @@ class Parts {
   void part_begins(const std::string& id);
   void part_failed(const std::string& id);
   void part_done(const std::string& id, std::uint32_t number);
-  /// Completed or aborted: what was sent counts no more.
+  /// Records that an upload was completed or aborted, so its parts no longer count.
   void upload_ends(const std::string& id);
-  /// Objects of which more was sent again than was under way at once when earlier syncs ended:
-  /// a part may have arrived whose note was not written any more.
+  /// Returns the objects that resent more parts than earlier syncs had in flight concurrently.
+  /// Parts in flight may be resent, because a part can arrive without being checkpointed.
   [[nodiscard]] std::vector<std::string> sent_too_often() const;
 
  private:

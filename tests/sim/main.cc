@@ -1,4 +1,4 @@
-// Simulation runs from seeds. See tests/sim/README.md.
+// Runs simulation scenarios from seeds. See tests/sim/README.md.
 #include <algorithm>
 #include <charconv>
 #include <filesystem>
@@ -97,7 +97,7 @@ Result<Runnable> load(const std::string& file) {
   if (!stream) return godwit::fail(godwit::Code::not_found, file + " cannot be read");
   std::ostringstream text;
   text << stream.rdbuf();
-  // Its table says what kind it is.
+  // The TOML table name determines the kind of scenario.
   if (text.str().find("[primaries]") != std::string::npos) {
     return runnable(godwit::sim::parse_primaries_scenario(text.str(), file));
   }
@@ -119,7 +119,7 @@ void add(Outcome& total, const Outcome& outcome) {
   for (const auto& [path, times] : outcome.coverage_marks) total.coverage_marks[path] += times;
 }
 
-/// How many runs broke a promise.
+/// Runs a scenario for each seed and returns the number of failed runs.
 std::uint64_t run_scenario(const Runnable& scenario, const std::string& file,
                            const Arguments& arguments, CoverageMarks& marks) {
   Outcome total;
@@ -128,7 +128,7 @@ std::uint64_t run_scenario(const Runnable& scenario, const std::string& file,
     const Outcome outcome = scenario.run(seed);
     add(total, outcome);
     std::vector<std::string> broken = outcome.violations;
-    // One of the seeds is enough to see that chance comes from nowhere else.
+    // Repeat one seed to check that the simulation is deterministic.
     if (seed == arguments.first && scenario.run(seed).trace != outcome.trace) {
       broken.emplace_back("a second run goes another way");
     }
@@ -144,12 +144,12 @@ std::uint64_t run_scenario(const Runnable& scenario, const std::string& file,
             << total.copies << " copies, " << total.failures << " failures met, " << total.crashes
             << " crashes, " << total.moves << " moves, " << total.audits << " audits, "
             << total.doubts << " doubts, " << total.resumed << " resumed, " << bad << " broken\n";
-  // A simulation in which nothing happened has shown nothing.
+  // A scenario that copied nothing has tested nothing, so count it as a failure.
   const bool idle = runs > 1 && total.copies == 0;
   return bad + (idle ? 1 : 0);
 }
 
-/// How many paths of the file nobody has taken.
+/// Returns the number of coverage marks listed in `file` that no run hit.
 std::uint64_t count_untaken(const CoverageMarks& marks, const std::string& file) {
   std::ifstream stream(file);
   std::uint64_t missing = stream ? 0 : 1;

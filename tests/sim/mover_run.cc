@@ -30,7 +30,7 @@ using namespace std::chrono_literals;
 using namespace transfer;
 
 constexpr std::uint64_t kMostViolations = 5;
-/// How often another process acts in the midst of a call: one in so many.
+/// Another process changes the source during one in this many disk calls.
 constexpr std::uint64_t kCallsPerHiddenChange = 60;
 
 struct RunningProcess : Process {
@@ -56,7 +56,7 @@ class Ear final : public Observer {
 
 enum class Weather : std::uint8_t { quiet, rough };
 
-/// One of the two stores: where it is and what goes wrong there.
+/// The source or the target store, with its fault settings.
 struct Side {
   std::string name;
   Kind kind = Kind::memory;
@@ -129,7 +129,7 @@ class MoverRun {
     return with_retries(with_chaos(std::move(store), &side.calls));
   }
 
-  /// One call of the process, to the disk or a store.
+  /// Counts one disk or store call of the process, and crashes the process when due.
   void step() {
     if (!process_.step()) return;
     process_.lost_power = process_.dies_by == Crash::power;
@@ -144,10 +144,10 @@ class MoverRun {
     if (hidden && !process_.dead && below(kCallsPerHiddenChange) == 0) writer_.change_file();
   }
 
-  // What goes wrong.
+  // Faults.
 
   double roll(double most) {
-    // Some troubles are as bad as they can be, to outlast every retry.
+    // Sometimes use the maximum rate, so that faults outlast all retries.
     if (most == 0 || below(4) == 0) return most;
     return most * static_cast<double>(below(1000)) / 1000.0;
   }
@@ -165,7 +165,7 @@ class MoverRun {
   void roll_disk(const std::string& path, const DiskFaults& most) {
     DiskFaults& faults = world_.disk().faults(path);
     faults = most;
-    // What a file system is; no fault that passes, but Tree takes another way.
+    // A file system property rather than a transient fault. It makes Tree take another code path.
     faults.no_unnamed = below(2) == 0;
     for (const auto share :
          {&DiskFaults::read_error, &DiskFaults::write_error, &DiskFaults::sync_error,
@@ -219,7 +219,7 @@ class MoverRun {
   asio::awaitable<void> play() {
     boot();
     for (std::uint64_t i = 0; i < scenario_.workload.keys; ++i) co_await writer_.change();
-    // So many changes at once have times ahead of the clock.
+    // This burst of changes has timestamps ahead of the clock, so let the clock catch up.
     (void)co_await world_.sleep_until(world_.mono_now() + 1s, {});
     for (std::uint64_t i = 0; i < scenario_.workload.syncs && outcome_.violations.empty(); ++i) {
       co_await plant_extras();
@@ -232,7 +232,7 @@ class MoverRun {
     if (outcome_.violations.empty()) co_await end_faults();
   }
 
-  /// Things that only the target has, for a run with `delete` to find.
+  /// Creates objects that exist only on the target, for a sync with `delete` to find.
   asio::awaitable<void> plant_extras() {
     heal_faults();
     for (const char* key : {"a-extra", "k/5-extra", "z-extra"}) {
@@ -267,7 +267,7 @@ class MoverRun {
     const auto to = open(target_);
     SyncOptions options;
     options.extra = extra;
-    // In the end an empty source is what its writers left.
+    // In the final sync, an empty source is legitimate: the writer deleted everything.
     if (healed_) options.empty_source = EmptySource::accept;
     options.transfer.listers = 1 + below(4);
     options.transfer.attempts = scenario_.call.attempts;
@@ -295,12 +295,12 @@ class MoverRun {
     world_.disk().restart();
     process_.stop = nullptr;
     if (!process_.lost_power) co_return;
-    // To start a machine takes its time.
+    // A reboot takes time.
     (void)co_await world_.sleep_until(world_.mono_now() + 20s, {});
     boot();
   }
 
-  /// The machine starts, as all processes on it can see.
+  /// Simulates a boot by publishing a new boot ID.
   void boot() {
     const SimDisk::Undisturbed system(world_.disk());
     const std::string directory = "/proc/sys/kernel/random";
@@ -401,7 +401,7 @@ class MoverRun {
     co_return summary;
   }
 
-  /// A verify or a repair, in a process of its own.
+  /// Runs a verify or a repair in a separate process.
   asio::awaitable<void> one_audit(Audit audit, Weather weather) {
     if (weather == Weather::quiet) heal_faults();
     const Contents source = co_await snapshot(source_);
@@ -447,7 +447,7 @@ class MoverRun {
     for (const std::string& what : judge(audit, sides, known)) violation(name + what);
   }
 
-  // Uploads that nobody finishes.
+  // Abandoned uploads.
 
   asio::awaitable<std::vector<UploadId>> uploads() {
     co_return (co_await others_.uploads(*bare_target_)).value_or(std::vector<UploadId>());
@@ -465,7 +465,7 @@ class MoverRun {
     co_return co_await gc(context, *store, all, age, sweep.run, ear);
   }
 
-  /// A gc, in a process of its own or beside a sync.
+  /// Runs a gc, either in a separate process or concurrently with a sync.
   asio::awaitable<void> one_sweep(Weather weather) {
     const bool quiet = weather == Weather::quiet;
     if (quiet) heal_faults();
@@ -540,7 +540,7 @@ class MoverRun {
       }
     }
     if (lost) return;
-    // What was visible and not acknowledged yet may go with the power.
+    // A power loss may destroy objects that were visible but not yet acknowledged.
     const bool only_acknowledged = process_.lost_power && target_.kind == Kind::file;
     for (const auto& [key, found] : before) {
       if (only_acknowledged || after.contains(key)) continue;
@@ -600,7 +600,7 @@ class MoverRun {
     heal_faults();
     healed_ = true;
     process_ = RunningProcess{};
-    // Changes between two calls take no time, so the last ones are ahead of the clock.
+    // Changes between disk calls take no simulated time, so their timestamps may be in the future.
     (void)co_await world_.sleep_until(world_.mono_now() + 1h, {});
     parts_.next_run();
     if (scenario_.audits.damage > 0) {
@@ -630,8 +630,8 @@ class MoverRun {
     co_await check_temporary_files();
   }
 
-  /// A put that failed or was given up has left nothing; only a process that died may, or others.
-  /// What it left is found, all of it.
+  /// Checks that only crashes and external writers leave temporary files, never failed or cancelled
+  /// puts, and that all such files are found.
   asio::awaitable<void> check_temporary_files() {
     if (target_.kind != Kind::file) co_return;
     const SimDisk::Undisturbed looking(world_.disk());
@@ -678,7 +678,7 @@ class MoverRun {
   Acknowledged acknowledged_;
   Parts parts_;
   RunningProcess process_;
-  std::multiset<std::string> written_;  // by the process
+  std::multiset<std::string> written_;  // keys written by the current process
   Others others_;
   std::uint64_t boots_ = 0;
   bool healed_ = false;

@@ -9,40 +9,38 @@
 
 namespace godwit::sim {
 
-/// What one simulation run showed.
+/// The result of one simulation run.
 struct Outcome {
-  std::vector<std::string> violations;  ///< broken promises; empty is good
-  std::uint64_t trace = 0;              ///< equal for equal seeds
-  Duration simulated{};                 ///< time that has passed in it
+  std::vector<std::string> violations;  ///< empty if all oracles passed
+  std::uint64_t trace = 0;  ///< hash of the run; equal for equal seeds
+  Duration simulated{};  ///< elapsed simulated time
   std::uint64_t copies = 0;
-  std::uint64_t failures = 0;  ///< of objects, listings and syncs: proof that faults struck
+  std::uint64_t failures = 0;  ///< failed objects, listings and syncs; shows that faults fired
   std::uint64_t crashes = 0;
-  std::uint64_t moves = 0;    ///< of the primary of a group
-  std::uint64_t doubts = 0;   ///< objects that the target called doubtful after a power loss
-  std::uint64_t audits = 0;   ///< verifies, repairs and gcs
-  std::uint64_t resumed = 0;  ///< copies that went on from a checkpoint
-  std::map<std::string, std::uint64_t> coverage_marks;  ///< how often each rare path was taken
+  std::uint64_t moves = 0;  ///< changes of the primary
+  std::uint64_t doubts = 0;  ///< objects that the target reported as doubtful after a power loss
+  std::uint64_t audits = 0;  ///< verify, repair and gc runs
+  std::uint64_t resumed = 0;  ///< copies resumed from a checkpoint
+  std::map<std::string, std::uint64_t> coverage_marks;  ///< hit count of each rare code path
 };
 
-/// Syncs a source that somebody keeps changing to a target, again and again, through what the
-/// scenario lets go wrong: faults, cancellations, crashes with a restart on the same disk. Then
-/// the faults end, and it syncs once more.
+/// Repeatedly syncs a changing source to a target under the scenario's faults, cancellations and
+/// crashes (with a restart on the same disk). Then ends the faults and syncs once more.
 ///
-/// Oracles, after each sync and each crash:
-/// 1. Each object of the target is one version that the source had, with that version's metadata
-///    and, in a directory, its time. So no temporary file, no torn and no mixed object is ever
-///    visible.
-/// 2. What the source had all the time is not deleted at the target.
-/// 3. What the target acknowledged is there, that version or a later one; where the store syncs at
-///    each put, also after a power loss. Where it syncs at the end of a sync, what a power loss
-///    spoiled is called doubtful, and nothing else is.
-/// 4. A sync that says that all is done has made the target equal to the source in every object
-///    that did not change meanwhile. Its counts add up.
-/// 5. A sync that goes on where a killed one was sends again what was under way and no more.
-/// 6. Between two syncs others spoil the target, and `verify`, `repair` and `gc` run: see audit.h.
-/// In the end: one sync makes the target the source, `verify` says so, and a second one finds
-/// nothing to do. Where no process died, no temporary file is left; a gc leaves nothing that is no
-/// object.
+/// Oracles, checked after each sync and each crash:
+/// 1. Each target object is a version that the source had, with that version's metadata and, in a
+///    directory, its time. No temporary, torn or mixed object is ever visible.
+/// 2. An object that the source held throughout is not deleted from the target.
+/// 3. The target holds each acknowledged version or a later one. If the store fsyncs each put, this
+///    also holds after a power loss. If it fsyncs at the end of a sync, exactly the objects damaged
+///    by a power loss are reported as doubtful.
+/// 4. After a successful sync, the target equals the source in every object that did not change
+///    during the sync, and the counts add up.
+/// 5. A sync that resumes a killed sync resends only the parts that were in flight.
+/// 6. Between syncs the target is damaged, and `verify`, `repair` and `gc` run: see audit.h.
+///
+/// At the end, one sync makes the target equal to the source, `verify` confirms this, and a second
+/// sync has nothing to do. Temporary files remain only after a crash, and a gc removes them all.
 [[nodiscard]] Outcome simulate(const Scenario& scenario, std::uint64_t seed);
 
 }  // namespace godwit::sim

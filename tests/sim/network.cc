@@ -7,7 +7,7 @@
 namespace godwit::sim {
 namespace {
 
-/// A node that is cut off is given up after so long.
+/// Timeout of a request to a partitioned node.
 constexpr Duration kSilence = std::chrono::seconds(5);
 constexpr std::uint64_t kLongestWay = 40'000'000;  ///< nanoseconds
 
@@ -15,7 +15,7 @@ std::unexpected<Error> broken() {
   return fail(Error(Code::unavailable, "the connection broke").with(Retry::later));
 }
 
-/// A request and its answer, which may outlive the one who asks.
+/// A request and its response, which may outlive the caller.
 struct Asked {
   http::RequestHead head;
   std::string body;
@@ -59,7 +59,7 @@ class AskedExchange final : public http::Exchange {
   }
   [[nodiscard]] bool answered() const override { return is_answered_; }
   [[nodiscard]] const CancelToken& stopping() const override { return call_.stopping; }
-  // A simulated node waits for the whole answer.
+  // A simulated client always waits for the whole response.
   [[nodiscard]] const CancelToken& unwanted() const override { return unwanted_; }
   void answer_by(MonoTime /*deadline*/) override {}
   void refuse_body() override {}
@@ -157,7 +157,7 @@ http::Transport& Network::of(const std::string& host) {
   return *way;
 }
 
-/// For a sign of the other side.
+/// Waits for a peer that stays silent, until the timeout or the deadline.
 asio::awaitable<void> Network::wait(const Context& context) {
   const MonoTime until = std::min(context.deadline(), world_.mono_now() + kSilence);
   (void)co_await world_.sleep_until(until, context.cancel());
@@ -170,7 +170,7 @@ Task<void> Network::travel(const Context& context, const std::string& from, cons
   }
   const bool is_lost = static_cast<double>(world_.random() >> 11U) * 0x1p-53 < lost_;
   if (!is_lost && !is_cut(from) && !is_cut(to)) co_return Result<void>();
-  // It is refused, or nobody says anything.
+  // The connection either fails immediately or times out.
   if (refusing_[from] || world_.random() % 2 == 0) co_return broken();
   co_await wait(context);
   co_return broken();

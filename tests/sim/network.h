@@ -9,7 +9,7 @@
 
 namespace godwit::sim {
 
-/// HTTP between simulated nodes. Each way takes a while; requests and answers get lost.
+/// A simulated HTTP network between nodes, with latency and lost messages.
 /// Concurrency: engine executor.
 class Network {
  public:
@@ -17,17 +17,17 @@ class Network {
   Network(Network&&) = delete;
   ~Network();
 
-  /// `host` answers from now on, and reaches the others.
+  /// Attaches `host` to the network, with `handler` serving its requests.
   void connect(const std::string& host, http::Handler handler);
-  /// It reaches nobody, and is reached by nobody; or it is again. What is under way is lost.
+  /// Partitions `host` from all other hosts, or heals the partition. Messages in flight are lost.
   void cut(const std::string& host, bool is_cut);
-  /// Its machine refuses connections, as when nobody listens; or it does not.
+  /// Sets whether `host` refuses connections, as if no process were listening.
   void refuse(const std::string& host, bool refuses) { refusing_[host] = refuses; }
-  /// Returns when `host` has answered what it was asked. None of its own calls may be under way.
+  /// Detaches `host` after its pending requests finish. The host must have no outgoing calls.
   [[nodiscard]] asio::awaitable<void> disconnect(const std::string& host);
-  /// How `host` reaches the others. Lives as long as this.
+  /// Returns the transport for requests from `host`. Valid for the lifetime of the network.
   [[nodiscard]] http::Transport& of(const std::string& host);
-  /// The share of requests, and of answers, that get lost from now on.
+  /// Sets the fraction of requests, and of responses, that are lost.
   void lose(double share) { lost_ = share; }
 
  private:

@@ -8,7 +8,7 @@ namespace {
 
 constexpr const char* kVersionsPrefix = ".godwit/versions/";
 constexpr const char* kConflictsPrefix = ".godwit/conflicts/";
-/// From the sweep of one store until all have followed.
+/// Time allowed for one store's expiry sweep to reach all other stores.
 constexpr Duration kFollowing = std::chrono::seconds(30);
 
 }  // namespace
@@ -26,7 +26,7 @@ asio::awaitable<OlderVersions::Keys> OlderVersions::read_below(Store& store, std
     if (page.value().empty()) co_return keys;
     for (const ListEntry& entry : *page) {
       auto got = co_await store.get(context_, entry.key, whole);
-      if (!got) continue;  // it has expired meanwhile
+      if (!got) continue;  // expired since the listing
       auto body = co_await read_all(*got->body, kMiB);
       keys.emplace(std::move(body).value(), entry.key);
     }

@@ -9,22 +9,22 @@
 
 namespace godwit::sim {
 
-/// The oracle of `keep_versions`. Ask it when all stores have everything. Its answers are broken
-/// promises, in words.
+/// The oracle for `keep_versions`. Run the checks after all stores have converged. Each check
+/// returns descriptions of the violations.
 class OlderVersions {
  public:
   using Broken = std::vector<std::string>;
 
-  /// `keep`: 0 for a group that keeps none. Then nothing is promised.
+  /// `keep` is the retention period. Zero disables the checks.
   OlderVersions(World& world, Duration keep) : context_(world), keep_(keep) {}
 
-  /// A put that was acknowledged. Its body is unlike all others.
+  /// Records an acknowledged put. The body must be unique.
   void note(std::string key, std::string body, MonoTime begun);
 
-  /// Each put that is younger than `keep` is the current object, or an older version in every
-  /// store, or in the conflict archive of one.
+  /// Checks that each put younger than `keep` is the current object, an older version in every
+  /// store, or in some store's conflict archive.
   [[nodiscard]] asio::awaitable<Broken> check_kept(std::vector<Store*> stores);
-  /// Waits until the time of all older versions is over. Then none is left.
+  /// Waits until all older versions have expired, then checks that none remains.
   [[nodiscard]] asio::awaitable<Broken> check_expiry(std::vector<Store*> stores);
 
  private:
@@ -33,7 +33,7 @@ class OlderVersions {
     std::string body;
     MonoTime begun{};
   };
-  /// Of each body that a store has below a prefix: its key.
+  /// Maps each object body under a prefix to its key.
   using Keys = std::multimap<std::string, std::string>;
 
   [[nodiscard]] asio::awaitable<Keys> read_below(Store& store, std::string prefix);

@@ -115,7 +115,7 @@ Task<void> Others::begin_upload(Store& store) {
   co_return world_.disk().sync_all("/");
 }
 
-/// About to be put in its place, with the time of its source.
+/// Leaves a temporary file as it would be just before its rename, with its source's time.
 Result<void> Others::leave_temporary_file() {
   std::array<char, 32> name{};
   std::snprintf(name.data(), name.size(), "%016llx",

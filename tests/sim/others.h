@@ -12,32 +12,30 @@
 
 namespace godwit::sim {
 
-/// Those who spoil the target between two syncs, and leave uploads and temporary files there. They
-/// know what they did, so that the oracles can tell it from what a sync did.
+/// Simulates external writers that damage the target between syncs and leave uploads and temporary
+/// files behind. Records the changes, so that the oracles can distinguish them from a sync's.
 ///
-/// The store that a call is given is the target itself, with no layer around it. What they do goes
-/// wrong at no call, and is on the platter at once.
+/// Pass the bare target store, without layers. The changes never fail and are immediately durable.
 class Others {
  public:
   Others(SimWorld& world, Kind target) : world_(world), kind_(target), context_(world) {}
 
-  /// Changes or removes some of the objects that are `there`; yields their keys.
+  /// Changes or deletes some of the objects in `there`, and returns their keys.
   [[nodiscard]] Task<std::set<std::string>> damage(Store& store, const Contents& there);
-  /// How they left the objects of these keys, as a look at the target tells.
+  /// Records the state of the damaged `keys`, given the target's contents in `now`.
   void remember(const std::set<std::string>& keys, const Contents& now);
-  /// All that they spoiled was mended.
+  /// Clears the record after all damage has been repaired.
   void forget();
-  /// Whether an object is as they left it.
+  /// Returns true if the object is still in its damaged state.
   [[nodiscard]] bool have_damaged(const std::string& key, const Found& found) const;
-  /// The same, and nothing but its bytes tells.
+  /// Like `have_damaged`, but only for damage that is detectable solely by content.
   [[nodiscard]] bool have_hidden(const std::string& key, const Found& found) const;
 
-  /// Begins an upload that nobody finishes and, in a directory, leaves a temporary file that was
-  /// about to be an object.
+  /// Starts an upload that is never finished. In a directory, also leaves a temporary file.
   [[nodiscard]] Task<void> begin_upload(Store& store);
   [[nodiscard]] bool have_begun_any() const { return !begun_.empty(); }
   [[nodiscard]] bool have_begun(const UploadId& upload) const { return begun_.contains(upload.id); }
-  /// All uploads of the target. When theirs were begun, they know best.
+  /// Lists the target's uploads, using the recorded start times for uploads from `begin_upload`.
   [[nodiscard]] Task<std::vector<UploadId>> uploads(Store& store);
 
  private:
@@ -51,9 +49,9 @@ class Others {
   SimWorld& world_;
   Kind kind_;
   Context context_;
-  Contents damaged_;                       // as they left it
-  std::set<std::string> rotten_;           // so that only the bytes tell
-  std::map<std::string, WallTime> begun_;  // uploads and temporary files, by id
+  Contents damaged_;  // the objects as damaged
+  std::set<std::string> rotten_;  // damage detectable only by content
+  std::map<std::string, WallTime> begun_;  // start times of uploads and temporary files, by id
 };
 
 }  // namespace godwit::sim

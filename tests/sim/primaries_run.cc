@@ -28,34 +28,34 @@ using catalog::Clock;
 using catalog::Dot;
 
 constexpr Duration kWindow = std::chrono::minutes(1);
-/// A call that takes longer is given up.
+/// Timeout of a client call.
 constexpr Duration kPatience = std::chrono::seconds(90);
 
-/// Larger objects go in parts of this size.
+/// Part size, and the threshold for multipart uploads.
 constexpr Bytes kPart = 32;
 constexpr Bytes kLarge = 20 * kPart;
-/// Of each part. All of an object take less than a follower grants a key.
+/// Transfer time of one part. A whole object stays within a follower's timeout per key.
 constexpr Duration kWay = std::chrono::seconds(10);
-/// Within which a small write is everywhere when all is well.
+/// Time within which a small write must reach all regions in the absence of faults.
 constexpr Duration kSoon = std::chrono::seconds(30);
 
-/// A write, as it was seen on its way to a store, or as its client saw it.
+/// A write, as observed at a store or by its client.
 struct Write {
   std::string key;
-  Clock context;  ///< what it replaces
+  Clock context;  ///< covers the versions that the write replaces
   bool is_removal = false;
   bool is_acknowledged = false;
-  std::string md5 = {};  ///< of its bytes; "": not known
+  std::string md5 = {};  ///< of the body; "" if unknown
 };
 
-/// A machine, and the processes that run there one after the other.
+/// A machine and the successive processes that run on it.
 struct Node {
   Node(std::string called, std::string at, SimWorld& world)
       : name(std::move(called)),
         directory(std::move(at)),
         engine([&world] { return world.random(); }) {}
 
-  /// What it knows of its stores, beside the catalogs.
+  /// Returns the path of the node's record of its store markers, kept outside the catalogs.
   [[nodiscard]] std::string markers() const { return directory + "/markers-g"; }
 
   std::string name;
@@ -72,7 +72,7 @@ struct Node {
 struct Region {
   std::string name;
   Node* node = nullptr;
-  std::unique_ptr<std::uint64_t> disk;  ///< the number of the one that it is on
+  std::unique_ptr<std::uint64_t> disk;  ///< ID of the disk that currently holds the store
   std::unique_ptr<Store> store = {};    ///< outlives all processes
   bool is_away = false;
 
@@ -123,14 +123,14 @@ class PrimariesRun {
     return registry_.open(world_, {.scheme = "memory", .name = name}).value();
   }
 
-  /// Where machines move, tokens of objects are as those of files.
+  /// Opens a region's store. If machines move, object tokens depend on the disk, as for files.
   std::unique_ptr<Store> open_disk(const Region& region) {
     auto store = open_region(region.name);
     if (scenario_.moves == 0) return store;
     return std::make_unique<test::MovedStore>(std::move(store), *region.disk);
   }
 
-  /// What a process sees of a region.
+  /// Opens a region's store as a process sees it, with faults.
   std::unique_ptr<Store> reach(Region& region) {
     Border border{
         .away = &region.is_away,
@@ -141,7 +141,7 @@ class PrimariesRun {
         .land = [this](asio::awaitable<void> landing) { landings_.spawn(std::move(landing)); },
         .way_of_part = kWay,
         .region = region.store.get()};
-    // What is put is noted, also where chaos loses the answer.
+    // The border is inside the chaos layer, so a put is recorded even if its response is lost.
     return with_chaos(with_border(open_disk(region), std::move(border)), &faults_);
   }
 
@@ -160,7 +160,7 @@ class PrimariesRun {
     }
   }
 
-  /// Whether a power loss now would leave the intent to put this version there.
+  /// Returns true if the intent for this version would survive a power loss now.
   static bool is_noted(const Region& region, const std::string& key, const Dot& dot) {
     kv::SimEngine left = region.node->engine;
     left.crash(Crash::power);
@@ -171,7 +171,7 @@ class PrimariesRun {
     return intent != state->intents().end() && intent->second.shows == dot;
   }
 
-  /// The process may die between any two calls.
+  /// Counts one call. The process may crash between any two calls.
   void step(Node& node) {
     if (!node.process.step()) return;
     ++outcome_.crashes;
@@ -200,7 +200,7 @@ class PrimariesRun {
     for (const auto& node : nodes_) node->process = {};
   }
 
-  /// A small write while a large object is on its way.
+  /// Checks that a small write overtakes a large object in flight.
   asio::awaitable<void> overtake() {
     const std::string small = "k0";
     const std::string large = "k1";
@@ -216,7 +216,7 @@ class PrimariesRun {
     co_await settle();
   }
 
-  /// What others have done is found when it is read.
+  /// Reads every key in every region, because reads detect external changes.
   asio::awaitable<void> read_everything() {
     for (const Region& region : regions_) {
       for (std::uint64_t i = 0; i < scenario_.keys; ++i) {
@@ -248,7 +248,7 @@ class PrimariesRun {
     co_await clients.join();
     const bool all_live =
         std::ranges::none_of(nodes_, [](auto& each) { return each->process.dead; });
-    // After any of them: what is written later hides what came back.
+    // Choose any process, including the last, because later writes would hide resurrected data.
     const std::uint64_t left = scenario_.processes + 1 - ++ended_;
     const bool is_due = is_saved_ && !ruined_ && all_live && world_.random() % left == 0;
     const bool is_ruined = is_due && strikes(scenario_.ruins);
@@ -266,7 +266,7 @@ class PrimariesRun {
     if (is_lost) co_await lose_disk(regions_[world_.random() % regions_.size()]);
   }
 
-  /// All files of a machine are copied to another disk.
+  /// Simulates copying all of a machine's files to another disk.
   void move(const Node& node) {
     Disk& disk = world_.disk();
     const std::string markers = read_file(disk, node.markers(), kMiB).value_or("");
@@ -277,7 +277,7 @@ class PrimariesRun {
     for (const Region& region : regions_) *region.disk += region.node == &node ? 1 : 0;
   }
 
-  /// What it had acknowledged, others have too: several must.
+  /// Destroys a node's disk. Acknowledged writes survive, because they required several replicas.
   asio::awaitable<void> lose_disk(const Region& region) {
     ruined_ = true;
     region.node->engine = kv::SimEngine([this] { return world_.random(); });
@@ -285,7 +285,7 @@ class PrimariesRun {
     co_await remove_all(context_, *region.store);
   }
 
-  /// What there is now, to be brought back later.
+  /// Saves a snapshot for a later rollback.
   asio::awaitable<void> save() {
     is_saved_ = true;
     for (const auto& node : nodes_) {
@@ -305,7 +305,7 @@ class PrimariesRun {
     Node& node = *region.node;
     switch (world_.random() % (scenario_.nodes ? 6 : 5)) {
       case 0: co_await remove_all(context_, *region.store); break;
-      case 1:  // some tools keep no metadata
+      case 1:  // restore the store; some backup tools drop metadata
         co_await remove_all(context_, *region.store);
         co_await copy_all(context_, *old, *region.store,
                           strikes(0.5) ? Copied::all : Copied::bytes);
@@ -314,13 +314,13 @@ class PrimariesRun {
         node.engine = kv::SimEngine([this] { return world_.random(); });
         (void)world_.disk().remove_file(node.markers());
         break;
-      case 5:  // the machine, with all that it has
+      case 5:  // restore the whole machine
         co_await remove_all(context_, *region.store);
         co_await copy_all(context_, *old, *region.store, Copied::all);
         node.engine = *node.saved;
         (void)replace_file(world_.disk(), node.markers(), as_bytes(node.saved_markers));
         break;
-      case 3:  // as when another store was marked first, and the process ended
+      case 3:  // as if the process had exited after marking another store first
         node.engine = *node.saved;
         (void)world_.disk().remove_file(node.markers());
         break;
@@ -372,7 +372,7 @@ class PrimariesRun {
     serve(node);
   }
 
-  /// Lets the other nodes follow it.
+  /// Starts the node's peer server, so that other nodes can follow its feed.
   void serve(Node& node) {
     const peers::PeerServerOptions options{.known = node.links->known_nodes()};
     node.server = std::make_unique<peers::PeerServer>(world_, options, peers::Served{*node.group});
@@ -385,7 +385,7 @@ class PrimariesRun {
     co_await network_.disconnect(node.name);
     const auto markers = read_file(world_.disk(), node.markers(), kMiB);
     (void)co_await node.group->close();
-    // Who is dead writes nothing.
+    // A crashed process writes nothing, so undo any marker changes made during shutdown.
     if (node.process.dead && markers) {
       (void)replace_file(world_.disk(), node.markers(), as_bytes(*markers));
     }
@@ -416,7 +416,7 @@ class PrimariesRun {
     }
   }
 
-  /// Somebody removes all that a store has, object by object, and its marker first.
+  /// Externally deletes all objects of a store one by one, starting with its marker.
   asio::awaitable<void> empty(const Region& region) {
     if (std::exchange(is_emptying_, true)) co_return;
     ruined_ = true;
@@ -436,7 +436,7 @@ class PrimariesRun {
     is_emptying_ = false;
   }
 
-  /// What is nowhere else is lost; all else must come back.
+  /// Records a deleted version as lost if no other copy exists. All other versions must return.
   asio::awaitable<void> note_loss(Store& emptied, const ObjectInfo& gone) {
     for (const auto& [dot, write] : writes_) {
       const std::string archived = replica::archive_key(dot, write.key);
@@ -460,7 +460,7 @@ class PrimariesRun {
     co_return stamp && stamp->dot == write.first;
   }
 
-  /// Of a group whose stores answer together.
+  /// Makes one client call in a leaderless group.
   asio::awaitable<void> call(const Region& region, const std::string& key) {
     Register& calls = registers_[key];
     if (strikes(scenario_.reads)) {
@@ -488,7 +488,7 @@ class PrimariesRun {
     ++(written ? outcome_.copies : outcome_.failures);
   }
 
-  /// A put that is to take effect only where nobody has written since the read before it.
+  /// Reads a key, then writes it on condition that the key is unchanged.
   asio::awaitable<void> exchange(const Region& region, const std::string& key, Register& calls) {
     const Context patient = context_.with_timeout(kPatience);
     const ReadOptions reading{.region = region.name};
@@ -533,9 +533,9 @@ class PrimariesRun {
     if (!calls.may_show(body, begun)) violate(key + ": a read shows what was replaced: " + body);
   }
 
-  /// Behind the back of the replica.
+  /// Changes an object directly in the store, bypassing the replica.
   asio::awaitable<void> interfere(Store& store, const std::string& key) {
-    // Nobody else may have had what is gone then.
+    // This store may hold the only copy of the version that is about to be overwritten.
     const auto there = co_await look(context_, store, key);
     const auto stamp =
         there && *there ? replica::stamp_of((*there)->metadata, {"g", key}) : std::nullopt;
@@ -557,7 +557,7 @@ class PrimariesRun {
     (void)co_await store.put(context_, key, upload, options);
   }
 
-  /// An object of this moment, to be put back when it is an old one.
+  /// Saves the current object, to be written back later as a stale version.
   asio::awaitable<void> remember(Store& store, std::string key) {
     const GetOptions whole;
     auto got = co_await store.get(context_, key, whole);
@@ -600,12 +600,12 @@ class PrimariesRun {
     note(key, written, "");
     const bool may_be = !written && written.error().outcome() == godwit::Outcome::unknown;
     if (!may_be) co_return;
-    // If it lands it removes what it had seen.
+    // If the in-doubt delete takes effect, it removes the versions in this context.
     const auto record = co_await region.replica().record_of(key, replica::Pending::left_out);
     if (record) doubted_.emplace(key, record->context);
   }
 
-  /// `md5_hex`: of what was put; "": it was a removal.
+  /// Records the result of a write. `md5_hex` is the body's digest, or "" for a delete.
   void note(const std::string& key, const Result<replica::Written>& written,
             const std::string& md5_hex) {
     if (!written) {
@@ -616,7 +616,7 @@ class PrimariesRun {
     writes_[written->stamp.dot] = {key, written->stamp.context, md5_hex.empty(), true, md5_hex};
   }
 
-  /// What it shows may be old; that it answers without breaking is tried here.
+  /// Checks only that a read works. The result may legitimately be stale.
   asio::awaitable<void> read(const Region& region, const std::string& key) {
     const ReadOptions options{.from = region.name};
     const Context patient = context_.with_timeout(kPatience);
@@ -624,10 +624,10 @@ class PrimariesRun {
     if (!head && head.error().code() != Code::not_found) ++outcome_.failures;
   }
 
-  /// Until all replicas say that they have everything.
+  /// Waits until all replicas report that they have caught up.
   asio::awaitable<void> settle() {
     const MonoTime begun = world_.mono_now();
-    // Each large version that has lost a conflict takes two minutes.
+    // Each large version that lost a conflict takes two minutes to transfer.
     const Duration most = scenario_.large > 0 ? 60 * kWindow : 10 * kWindow;
     while (world_.mono_now() < begun + most) {
       (void)co_await context_.sleep(std::chrono::seconds(1));
@@ -660,7 +660,7 @@ class PrimariesRun {
     std::string shown;
     for (const Region& region : regions_) {
       const auto record = co_await region.replica().record_of(key, replica::Pending::left_out);
-      // Not by the replica, which would put right what it finds.
+      // Read the store directly, because a read through the replica would repair any mismatch.
       const std::string there = co_await digest_at(context_, region.replica().store(), key);
       if (!first) {
         first = *record;
@@ -669,7 +669,7 @@ class PrimariesRun {
       if (record->versions != first->versions) violate(key + ": replicas know other versions");
       if (there != shown) violate(key + ": stores show other objects");
     }
-    // What others have put gets its dot where it is found, and tells it in copies only.
+    // An external write gets its dot when detected, and only its copies carry the dot.
     for (const catalog::Version& each : first->versions) {
       if (scenario_.others > 0) writes_.try_emplace(each.dot, Write{.key = key});
     }
@@ -691,14 +691,14 @@ class PrimariesRun {
     const catalog::Version* shown = chosen(scenario_.conflicts, record.versions);
     for (const catalog::Version& each : record.versions) {
       if (!writes_.contains(each.dot)) violate(key + ": nobody has put what is there");
-      // The only copy of a loser may have been in a store that was emptied.
+      // The only copy of a losing version may have been in a store that was emptied.
       const bool is_safe = &each == shown || kept.contains(each.dot) || ruined_;
       if (!is_safe) violate(key + ": what has lost a conflict is not in the archive");
     }
     for (const auto& [dot, write] : writes_) {
       if (write.key != key) continue;
       const auto replaces = [&](const auto& other) {
-        // Nothing but a removal is one: what only a lost write has replaced must come back.
+        // Losing a write is not a delete: a version replaced only by a lost write must return.
         const bool is_lost = lost_.contains(other.first) && !holds(record, other.first);
         return other.second.key == key && other.first != dot && other.second.context.covers(dot) &&
                !is_lost;
@@ -739,7 +739,7 @@ class PrimariesRun {
   TaskGroup landings_;
   OlderVersions versions_;
   std::vector<std::unique_ptr<Node>> nodes_;
-  std::uint64_t ended_ = 0;  ///< processes
+  std::uint64_t ended_ = 0;  ///< number of finished processes
   bool is_saved_ = false;
   bool ruined_ = false;
   bool is_emptying_ = false;
@@ -749,11 +749,11 @@ class PrimariesRun {
   double late_ = 0;
   std::uint64_t last_ = 0;
   std::map<Dot, Write> writes_;
-  std::multimap<std::string, Clock> doubted_;  ///< what removals have seen that may have landed
-  std::set<Dot> overwritten_;                  ///< by others
-  std::set<Dot> lost_;                         ///< with the only store that had them
+  std::multimap<std::string, Clock> doubted_;  ///< contexts of in-doubt deletes, by key
+  std::set<Dot> overwritten_;  ///< versions overwritten externally
+  std::set<Dot> lost_;  ///< versions lost with the only store that held them
   std::map<std::string, Register> registers_;  ///< by key
-  std::set<std::string> exchanged_;            ///< bodies that a write has replaced as expected
+  std::set<std::string> exchanged_;  ///< bodies replaced by a conditional write
   std::map<std::pair<Store*, std::string>, GetResult> earlier_;
   Outcome outcome_;
 };

@@ -21,7 +21,7 @@ asio::awaitable<void> land_put(Context context, Store* region, Duration after, s
 asio::awaitable<void> land_copy(Context context, Store* region, Duration after, std::string key,
                                 CopySource source, PutOptions options) {
   (void)co_await context.sleep(after);
-  source.store = region;  // the one of the process may be gone
+  source.store = region;  // the process's store object may no longer exist
   (void)co_await region->copy(context, key, source, options);
 }
 
@@ -137,7 +137,7 @@ class Guarded final : public ForwardingStore {
     if (*border_.away) return fail(Code::unavailable, "the region is gone");
     return {};
   }
-  /// A late put that will be refused is none.
+  /// Returns true if the put's precondition holds. A put that would be rejected is never delayed.
   asio::awaitable<bool> condition_holds(const Context& context, const std::string& key,
                                         const PutOptions& options) const {
     const auto there = co_await border_.region->head(context, key);

@@ -11,30 +11,30 @@
 
 namespace godwit::sim {
 
-/// What stands between a process and a region.
+/// Hooks and faults between a process and a region's store.
 struct Border {
   const bool* away = nullptr;
-  /// Something is asked of it, or sent to it.
+  /// Called on every request to the store.
   std::function<void()> on_call = [] {};
-  /// An object was put, or will be when a late write lands.
+  /// Called when an object is written, or when a late write is scheduled.
   std::function<void(const std::string& key, const Metadata& metadata)> on_put = [](auto&&...) {};
-  /// How late this write lands, if its answer is lost; drawn.
+  /// Draws the delay of a write whose response is lost. Returns nullopt for a normal write.
   std::function<std::optional<Duration>()> lateness;
   std::function<void(asio::awaitable<void> landing)> land;
-  Duration way_of_part{};  ///< that a part of an object takes until it is handed out
-  /// Outlives the process.
+  Duration way_of_part{};  ///< time to download one part of an object
+  /// The underlying store, which outlives the process.
   Store* region = nullptr;
 };
 
-/// A store that can be out of reach, sees what is asked of it, and may be late.
+/// Wraps a store to simulate outages and late writes, and to observe requests.
 [[nodiscard]] std::unique_ptr<Store> with_border(std::unique_ptr<Store> inner, Border border);
 
-// Behind the back of the processes.
+// Direct store access that bypasses the simulated processes.
 
 [[nodiscard]] asio::awaitable<void> remove_all(Context context, Store& region);
 enum class Copied : std::uint8_t { all, bytes };
 [[nodiscard]] asio::awaitable<void> copy_all(Context context, Store& from, Store& to, Copied what);
-/// MD5 of the bytes, whatever parts they came in; else why there are none.
+/// Returns the MD5 of the whole object regardless of its parts, or the reason it is unreadable.
 [[nodiscard]] asio::awaitable<std::string> digest_at(Context context, Store& store,
                                                      std::string key);
 

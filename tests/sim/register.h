@@ -8,20 +8,21 @@
 
 namespace godwit::sim {
 
-/// All writes of one key, to tell whether a read shows what was certainly replaced before it began.
+/// The write history of one key. Detects reads of a value that was certainly replaced before the
+/// read began.
 ///
-/// Source: Lamport: "On Interprocess Communication", 1986: a regular register.
+/// Source: the regular register of Lamport, "On Interprocess Communication", 1986.
 class Register {
  public:
-  /// A write begins; `body`: unlike all others, "" for a removal. Yields its name.
+  /// Records the start of a write and returns its ID. `body` must be unique, or "" for a delete.
   std::size_t begin(std::string body, MonoTime now) {
     writes_.push_back({.body = std::move(body), .begun = now});
     return writes_.size() - 1;
   }
-  /// It was acknowledged.
+  /// Records that the write was acknowledged.
   void end(std::size_t write, MonoTime now) { writes_[write].ended = now; }
 
-  /// Whether a read that has begun at `time` may show `body`; "": no object.
+  /// Returns true if a read that began at `time` may return `body`. "" means no object.
   [[nodiscard]] bool may_show(const std::string& body, MonoTime time) const {
     return std::ranges::any_of(writes_, [&](const Write& shown) {
       const auto replaces = [&](const Write& other) {
@@ -38,7 +39,7 @@ class Register {
     MonoTime ended = MonoTime::max();
   };
   std::vector<Write> writes_ = {
-      {.body = "", .begun = {}, .ended = {}}};  ///< nothing is there first
+      {.body = "", .begun = {}, .ended = {}}};  ///< the key is initially absent
 };
 
 }  // namespace godwit::sim

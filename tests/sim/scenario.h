@@ -12,11 +12,11 @@ namespace godwit::sim {
 enum class Kind : std::uint8_t { memory, file };
 enum class Often : std::uint8_t { never, sometimes, always };
 
-/// Who changes the source while it is copied.
+/// How the source changes during a sync.
 enum class Writer : std::uint8_t {
   nobody,
-  beside,        ///< a neighbour, now and then
-  between_calls  ///< another process, in the midst of anything: between two calls of the disk
+  beside,  ///< a concurrent task makes occasional changes
+  between_calls  ///< another process makes changes between any two disk calls
 };
 
 struct Workload {
@@ -24,14 +24,14 @@ struct Workload {
   Kind target = Kind::memory;
   std::uint64_t keys = 40;
   Bytes largest = 40'000;
-  std::uint64_t syncs = 4;  ///< before the faults end
+  std::uint64_t syncs = 4;  ///< number of syncs before the faults end
   Writer writer = Writer::beside;
-  double removals = 0.25;  ///< share of changes that remove an object
-  double edits = 0;        ///< share of changes of a file that are made in place
-  double in_parts = 0;     ///< share of objects in memory that were uploaded in parts
+  double removals = 0.25;  ///< fraction of changes that delete an object
+  double edits = 0;  ///< fraction of file changes made in place
+  double in_parts = 0;  ///< fraction of in-memory objects uploaded in parts
 };
 
-/// How the sync under test is called.
+/// Options of the sync under test.
 struct Call {
   std::string fsync = "always";
   Often removes_extras = Often::sometimes;
@@ -41,33 +41,33 @@ struct Call {
   bool keeps_state = true;
 };
 
-/// The most that goes wrong at one place; each sync draws shares up to these.
+/// Maximum fault rates for one component. Each sync draws its rates up to these limits.
 struct Trouble {
   Faults calls;
   DiskFaults disk;
 };
 
 struct CrashPlan {
-  double share = 0;  ///< of syncs
+  double share = 0;  ///< fraction of syncs that crash
   std::optional<Crash> kind;
   sim_storage::Losses losses = sim_storage::Losses::any_subset;
 };
 
-/// What is done to the target between two syncs, and with it: shares of syncs after which it is.
+/// Operations on the target between syncs. Each rate is the fraction of syncs that it follows.
 struct Audits {
-  double damage = 0;  ///< of syncs: others spoil, change and remove objects of the target
+  double damage = 0;  ///< external writers corrupt, change and delete target objects
   double verify = 0;
   double repair = 0;
-  double gc = 0;             ///< beside uploads of others; half of them beside a sync
-  Duration longest_pause{};  ///< between two syncs, so that uploads get old
+  double gc = 0;  ///< with foreign uploads present; half of the runs overlap a sync
+  Duration longest_pause{};  ///< maximum pause between syncs, which lets uploads age
 };
 
-/// What holds beyond the promises that hold always.
+/// Optional oracles, in addition to those that always apply.
 struct Expectations {
-  bool resume = false;  ///< a second sync sends again no more than what was under way
+  bool resume = false;  ///< a resumed sync resends only the parts that were in flight
 };
 
-/// One kind of run to simulate; a seed makes it a certain one.
+/// A scenario for the sync simulation. A scenario and a seed determine one run.
 struct Scenario {
   std::string name;
   std::string about;
@@ -77,13 +77,13 @@ struct Scenario {
   Trouble target;
   Trouble state;
   CrashPlan crash;
-  double cancel_share = 0;  ///< of syncs
+  double cancel_share = 0;  ///< fraction of syncs that are cancelled
   Audits audits;
   Expectations expect;
 };
 
-/// Reads a scenario in TOML; absent keys are as above.
-/// Failure: invalid_argument with the line, and the nearest match of a key that is not known.
+/// Parses a TOML scenario. Absent keys take the defaults above.
+/// Fails with invalid_argument, giving the line and, for an unknown key, the closest match.
 [[nodiscard]] Result<Scenario> parse_scenario(const std::string& text, const std::string& file);
 
 }  // namespace godwit::sim

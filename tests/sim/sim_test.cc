@@ -1,4 +1,4 @@
-// The simulation itself: what it reads, and that its oracles see.
+// Tests of the simulator itself: scenario parsing, and that the oracles detect violations.
 #include <gtest/gtest.h>
 
 #include "sim/audit.h"

@@ -11,10 +11,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Times closer than what a comparison takes for equal would be a change that nobody can see.
+/// Minimum gap between versions. Comparisons treat closer timestamps as equal and miss the change.
 constexpr Duration kBetweenVersions = 2ms;
 
-/// What cannot fail is a bug of the simulation when it does.
+/// Throws on failure. The writer is not subject to faults, so a failure is a simulator bug.
 void must(const Result<void>& result) {
   if (!result) throw std::logic_error("the source's writer: " + result.error().to_string());
 }
@@ -155,7 +155,7 @@ Result<void> SourceWriter::fill(File& file, const ObjectState& version) {
   return file.sync();
 }
 
-/// The source is not what may be lost.
+/// Fsyncs the key's parent directories, so that a power loss never affects the source.
 Result<void> SourceWriter::sync_names(const std::string& key) {
   std::string path = root_ + "/" + key;
   while (path.size() > 1) {

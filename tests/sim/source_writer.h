@@ -10,16 +10,16 @@
 
 namespace godwit::sim {
 
-/// Whoever changes the source: no part of the process under test, and never disturbed.
+/// Changes the source store. Runs outside the process under test and is not subject to faults.
 class SourceWriter {
  public:
-  /// `memory`: the source where it is no directory; else null, and `root` is the directory.
+  /// `memory` is the source store, or null if the source is the directory `root`.
   SourceWriter(SimWorld& world, const Workload& workload, Store* memory, std::string root,
                History& history);
 
-  /// One change of one object.
+  /// Makes one random change to one object.
   [[nodiscard]] asio::awaitable<void> change();
-  /// The same, of a directory, within a call of the disk.
+  /// Like `change`, but synchronous, for changing a directory from within a disk call.
   void change_file();
 
  private:

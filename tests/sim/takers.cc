@@ -54,7 +54,7 @@ Taker duration(Duration& into) {
 
 namespace {
 
-/// Gives each key of a table to who takes it.
+/// Passes each value in `table` to the Taker for its key.
 Result<void> take(const toml::table& table, const Takers& takers, const std::string& file) {
   for (const auto& [key, node] : table) {
     const std::string name(key.str());
@@ -67,7 +67,7 @@ Result<void> take(const toml::table& table, const Takers& takers, const std::str
                       .with_hint(suggest(name, known)));
     }
     const Result<void> taken = taker->second(node);
-    // A table below has told its place already.
+    // An error from a nested table already includes its location.
     if (!taken && node.is_table()) return taken;
     if (!taken) {
       return fail(Error(taken.error()).because_of(place + "'" + name + "'"));

@@ -11,8 +11,8 @@
 #include "base/suggest.h"
 #include "sim/scenario.h"
 
-/// How scenario files are read: each key has somebody who takes its value, and a key that nobody
-/// takes is an error with the nearest match.
+/// Helpers for parsing scenario files. Each key has a Taker, a callback that stores the key's
+/// value. An unknown key is an error that suggests the closest match.
 namespace godwit::sim {
 
 using Taker = std::function<Result<void>(const toml::node&)>;
@@ -45,15 +45,15 @@ Taker choice(Into& into, std::vector<std::pair<std::string, T>> choices) {
   };
 }
 
-/// A table below the key.
+/// Returns a Taker for a nested table.
 [[nodiscard]] Taker table(Takers takers, const std::string& file);
 [[nodiscard]] Taker calls(Faults& faults, const std::string& file);
 [[nodiscard]] Taker crash(CrashPlan& into, const std::string& file);
 
-/// Reads all of a file's text. Failure: invalid_argument with the line.
+/// Parses a whole TOML file. Fails with invalid_argument, giving the line.
 [[nodiscard]] Result<void> take_all(const std::string& toml, const Takers& takers,
                                     const std::string& file);
-/// "flaky" for "x/flaky.toml".
+/// Returns "flaky" for "x/flaky.toml".
 [[nodiscard]] std::string scenario_name(const std::string& file);
 
 }  // namespace godwit::sim

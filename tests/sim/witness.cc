@@ -11,7 +11,7 @@ std::unexpected<Error> process_ended() {
   return fail(Error(Code::unavailable, "the process has ended").with(Retry::never));
 }
 
-/// A body that ends with its process.
+/// A response body whose reads fail once the process has crashed.
 class MortalBody final : public Body {
  public:
   MortalBody(const Testimony& testimony, std::unique_ptr<Body> inner)
@@ -28,7 +28,7 @@ class MortalBody final : public Body {
   std::unique_ptr<Body> inner_;
 };
 
-/// The body that is being sent: the peer hears no more of it once the process is dead.
+/// A request body that stops sending once the process has crashed.
 class SentBody final : public Body {
  public:
   SentBody(const Testimony& testimony, Body* inner) : testimony_(testimony), inner_(inner) {}

@@ -8,19 +8,19 @@
 
 namespace godwit::sim {
 
-/// What a witness tells, and asks.
+/// The callbacks and recorders of `with_witness`.
 struct Testimony {
-  /// Called at each call: the process may end in it.
+  /// Called on every store call. May crash the process.
   std::function<void()> step;
-  /// True from the end of the process on: no call has an effect, nobody hears an answer.
+  /// Returns true after the process has crashed. Calls then have no effect and no response.
   std::function<bool()> dead;
   Acknowledged* acknowledged = nullptr;
   Parts* parts = nullptr;
-  /// Called with the key of each put that took effect, heard or not.
+  /// Called with the key of each put that took effect, even if the response was lost.
   std::function<void(const std::string&)> wrote;
 };
 
-/// Stands right before a store: takes down what it answers, and lets a process die at any call.
+/// Wraps a store directly, to record its responses and let the process crash at any call.
 [[nodiscard]] std::unique_ptr<Store> with_witness(std::unique_ptr<Store> inner,
                                                   Testimony testimony);
 
