@@ -21,7 +21,7 @@ using UserMetadata = std::map<std::string, std::string>;
 /// Returns the exception from godwit/errors.py that corresponds to `error`.
 [[nodiscard]] py::object exception_of(const Error& error);
 [[noreturn]] void raise(const Error& error);
-/// Converts a Python exception to an Error. Exceptions of unknown kind count as an outage.
+/// Converts a Python exception to an Error with the code `unavailable`.
 [[nodiscard]] Error error_of(const py::error_already_set& thrown);
 
 /// Returns the value of `result`, or raises its error as a Python exception.

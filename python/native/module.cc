@@ -609,7 +609,7 @@ class NativeReplicatedStore {
   }
 
   OneProcess process_;
-  bool is_closed_ = false;  ///< guarded by the GIL
+  bool is_closed_ = false;                                          ///< guarded by the GIL
   std::unique_ptr<Answers> answers_ = std::make_unique<Answers>();  ///< outlives the store
   std::unique_ptr<ReplicatedStore> store_;
 };

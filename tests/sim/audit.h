@@ -28,8 +28,8 @@ struct Audit {
   /// Bodies may be corrupted in transit, so equal objects may appear different.
   bool flips = false;
   std::multimap<std::string, transfer::EventKind> named;  ///< reported classes, by key
-  std::multiset<std::string> written;  ///< keys written to the target
-  std::optional<transfer::RepairSummary> summary;  ///< empty if the run failed
+  std::multiset<std::string> written;                     ///< keys written to the target
+  std::optional<transfer::RepairSummary> summary;         ///< empty if the run failed
 };
 
 /// The contents of both stores before the audit, and of the target afterwards.
@@ -42,8 +42,8 @@ struct Sides {
 /// Additional facts about keys that the oracles need.
 struct Known {
   std::function<bool(const std::string&)> unchanged;  ///< unchanged at the source during the audit
-  std::function<bool(const std::string&)> rotten;  ///< corrupted, detectable only by content
-  bool tokens = false;  ///< both listings include content tokens
+  std::function<bool(const std::string&)> rotten;     ///< corrupted, detectable only by content
+  bool tokens = false;                                ///< both listings include content tokens
 };
 
 /// Checks an audit and returns the violations of these guarantees:
@@ -59,7 +59,7 @@ struct Known {
 /// The incomplete uploads and temporary files before and after a gc.
 struct Sweep {
   transfer::Run run = transfer::Run::real;
-  WallTime surely_old{};  ///< uploads started by this time are old enough to collect
+  WallTime surely_old{};    ///< uploads started by this time are old enough to collect
   WallTime surely_young{};  ///< uploads started after this time are too recent
   std::vector<UploadId> before;
   std::vector<UploadId> after;

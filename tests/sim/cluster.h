@@ -37,7 +37,7 @@ class Cluster {
     kv::SimEngine engine;
     bool is_up = false;  ///< the node serves clients
     bool reaches_etcd = true;
-    std::size_t calls = 0;  ///< client calls in flight, awaited before the process ends
+    std::size_t calls = 0;    ///< client calls in flight, awaited before the process ends
     CancelSource ended = {};  ///< cancels those calls
     std::unique_ptr<Coordinator> coordinator = {};
     std::unique_ptr<peers::Links> links = {};

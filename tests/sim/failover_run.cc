@@ -24,7 +24,7 @@ struct Call {
   MonoTime begun{};
   MonoTime ended{};
   godwit::Outcome outcome = godwit::Outcome::unknown;
-  bool has_copy = false;  ///< a target acknowledged the write
+  bool has_copy = false;      ///< a target acknowledged the write
   std::string expected = {};  ///< the body that a conditional write expects; "" if unconditional
 };
 
@@ -367,7 +367,7 @@ class FailoverRun {
   OlderVersions versions_;
   std::map<std::string, KeyHistory> history_;
   std::map<std::string, std::string> of_others_;  ///< last external body by key; "" if deleted
-  std::string story_;  ///< log of the injected faults
+  std::string story_;                             ///< log of the injected faults
   std::uint64_t last_ = 0;
   MonoTime begun_{};
   MonoTime last_write_{};

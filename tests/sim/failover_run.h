@@ -24,7 +24,7 @@ struct FailoverScenario {
   /// Enables oracle 7 if non-zero.
   Duration longest_pause{};
   bool nothing_fails = false;  ///< enables oracle 8
-  Duration keep_versions{};  ///< enables oracle 9 if non-zero
+  Duration keep_versions{};    ///< enables oracle 9 if non-zero
   /// External writers change the primary store, which must not move. Enables oracle 10.
   bool others = false;
 };

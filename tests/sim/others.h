@@ -49,8 +49,8 @@ class Others {
   SimWorld& world_;
   Kind kind_;
   Context context_;
-  Contents damaged_;  // the objects as damaged
-  std::set<std::string> rotten_;  // damage detectable only by content
+  Contents damaged_;                       // the objects as damaged
+  std::set<std::string> rotten_;           // damage detectable only by content
   std::map<std::string, WallTime> begun_;  // start times of uploads and temporary files, by id
 };
 

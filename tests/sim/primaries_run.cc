@@ -750,10 +750,10 @@ class PrimariesRun {
   std::uint64_t last_ = 0;
   std::map<Dot, Write> writes_;
   std::multimap<std::string, Clock> doubted_;  ///< contexts of in-doubt deletes, by key
-  std::set<Dot> overwritten_;  ///< versions overwritten externally
-  std::set<Dot> lost_;  ///< versions lost with the only store that held them
+  std::set<Dot> overwritten_;                  ///< versions overwritten externally
+  std::set<Dot> lost_;                         ///< versions lost with the only store that held them
   std::map<std::string, Register> registers_;  ///< by key
-  std::set<std::string> exchanged_;  ///< bodies replaced by a conditional write
+  std::set<std::string> exchanged_;            ///< bodies replaced by a conditional write
   std::map<std::pair<Store*, std::string>, GetResult> earlier_;
   Outcome outcome_;
 };

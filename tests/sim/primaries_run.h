@@ -11,30 +11,30 @@ struct PrimariesScenario {
   std::string about;
   ConflictPolicy conflicts = ConflictPolicy::last_write_wins;
   bool leaderless = false;  ///< reads and writes need a majority
-  bool nodes = false;  ///< each region has its own node
+  bool nodes = false;       ///< each region has its own node
   std::uint64_t regions = 3;
   std::uint64_t keys = 4;
   std::uint64_t clients = 3;
-  std::uint64_t calls = 25;  ///< per client and process
+  std::uint64_t calls = 25;     ///< per client and process
   std::uint64_t processes = 3;  ///< run in sequence on the same disk
-  double removals = 0.3;  ///< fraction of calls
+  double removals = 0.3;        ///< fraction of calls
   double reads = 0.2;
   double conditions = 0;  ///< fraction of writes conditional on a prior read; single node only
-  double others = 0;  ///< fraction of calls accompanied by an external put or delete
-  double outages = 0;  ///< fraction of calls followed by a temporary outage of a region
-  double late = 0;  ///< fraction of writes that get no response and may apply later
+  double others = 0;      ///< fraction of calls accompanied by an external put or delete
+  double outages = 0;     ///< fraction of calls followed by a temporary outage of a region
+  double late = 0;        ///< fraction of writes that get no response and may apply later
   Duration longest = std::chrono::seconds(40);  ///< maximum delay of a late write
   double lost = 0;  ///< fraction of messages between nodes that are lost
   /// Fraction of puts that write a large object, which has many parts and takes minutes.
   double large = 0;
-  double clocks = 0;  ///< fraction of processes preceded by a clock jump
-  double crashes = 0;  ///< fraction of processes that crash
+  double clocks = 0;     ///< fraction of processes preceded by a clock jump
+  double crashes = 0;    ///< fraction of processes that crash
   double new_disks = 0;  ///< fraction of processes followed by a disk loss; once per run
   /// Fraction of processes after which a store or all catalogs are lost, or rolled back to their
   /// state after the first process.
   double ruins = 0;
-  double emptied = 0;  ///< fraction of calls after which a store is emptied externally
-  double moves = 0;  ///< fraction of processes after which a machine moves to a new disk
+  double emptied = 0;        ///< fraction of calls after which a store is emptied externally
+  double moves = 0;          ///< fraction of processes after which a machine moves to a new disk
   Duration keep_versions{};  ///< enables oracle 6 if non-zero
   Faults calls_fail;
 };

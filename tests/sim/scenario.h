@@ -15,7 +15,7 @@ enum class Often : std::uint8_t { never, sometimes, always };
 /// How the source changes during a sync.
 enum class Writer : std::uint8_t {
   nobody,
-  beside,  ///< a concurrent task makes occasional changes
+  beside,        ///< a concurrent task makes occasional changes
   between_calls  ///< another process makes changes between any two disk calls
 };
 
@@ -27,8 +27,8 @@ struct Workload {
   std::uint64_t syncs = 4;  ///< number of syncs before the faults end
   Writer writer = Writer::beside;
   double removals = 0.25;  ///< fraction of changes that delete an object
-  double edits = 0;  ///< fraction of file changes made in place
-  double in_parts = 0;  ///< fraction of in-memory objects uploaded in parts
+  double edits = 0;        ///< fraction of file changes made in place
+  double in_parts = 0;     ///< fraction of in-memory objects uploaded in parts
 };
 
 /// Options of the sync under test.
@@ -58,7 +58,7 @@ struct Audits {
   double damage = 0;  ///< external writers corrupt, change and delete target objects
   double verify = 0;
   double repair = 0;
-  double gc = 0;  ///< with foreign uploads present; half of the runs overlap a sync
+  double gc = 0;             ///< with foreign uploads present; half of the runs overlap a sync
   Duration longest_pause{};  ///< maximum pause between syncs, which lets uploads age
 };
 
