@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Measures godwit beside its peers, in one run, on this machine: bench.py PATH/TO/godwit [CASE...].
+"""Benchmarks godwit against comparable tools on this machine: bench.py PATH/TO/godwit [CASE...].
 
-Each case runs godwit and the peer in turn, ROUNDS times, and prints medians: wall time, client CPU
-(user + system of the process, by wait4), peak memory, and the ratios. Cases on S3 need two
-services in GODWIT_TEST_S3_A and _B (tests/support/with_rgw.sh starts them). Nothing is asserted.
+Each case alternates godwit and the other tool for ROUNDS rounds, and prints the medians of wall
+time, client CPU (user + system, from wait4) and peak memory, with their ratios. The S3 cases need
+two services in GODWIT_TEST_S3_A and _B, which tests/support/with_rgw.sh starts. Nothing is
+asserted.
 """
 import contextlib
 import glob
@@ -31,7 +32,7 @@ os.environ["RCLONE_CONFIG"] = f"{LAB}/rclone.conf"
 
 
 def peak_memory(pid, field="VmHWM"):
-    """MiB, by the kernel's high-water mark of the process as it is now; or another field of its status."""
+    """Returns the process's peak resident memory so far, or another status field, in MiB."""
     try:
         with open(f"/proc/{pid}/status") as status:
             for line in status:
@@ -43,12 +44,12 @@ def peak_memory(pid, field="VmHWM"):
 
 
 def measure(command):
-    """(wall s, CPU s, peak MiB) of one process."""
+    """Runs a command and returns (wall seconds, CPU seconds, peak MiB)."""
     start = time.monotonic()
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL)
     peak = 0
     while True:
-        # Not ru_maxrss: a child inherits that of the process that forked it.
+        # ru_maxrss is unsuitable, because a child inherits the value of its parent.
         peak = max(peak, peak_memory(process.pid))
         pid, status, usage = os.wait4(process.pid, os.WNOHANG)
         if pid:
@@ -91,8 +92,11 @@ def make_files(name, count, size):
 
 
 def files_case(name, count, size):
-    """Directory to directory. Each run fills a directory of its own, and many files are removed
-    only at the end: ext4 is slow for minutes wherever many inodes have just been freed."""
+    """Measures directory-to-directory copies.
+
+    Each run uses a new directory, and large sets of files are deleted only at the end, because ext4
+    is slow for minutes after many inodes have been freed.
+    """
     make_files(name, count, size)
     source = f"{LAB}/{name}"
     tools = {
@@ -129,7 +133,8 @@ class S3Case:
         subprocess.run([GODWIT, "-q", "rm", "-r", "--yes", self.url(1, bucket)], check=True)
 
     def forget_group(self, *buckets):
-        """Takes the markers of a group from its bucket in each region, so that the next one begins anew."""
+        """Deletes a group's markers from its bucket in each region, so the next group starts fresh.
+        """
         for client, bucket in zip(self.clients, buckets):
             found = client.list_objects_v2(Bucket=bucket, Prefix=".godwit/")
             for each in found.get("Contents", []):
@@ -140,7 +145,7 @@ class S3Case:
         for client in self.clients:
             client.create_bucket(Bucket=bucket)
         make_files(bucket, count, size)
-        # By rclone, so that large objects have the parts of another client.
+        # Upload with rclone, so that large objects have another client's part sizes.
         subprocess.run(["rclone", "copy", f"{LAB}/{bucket}", f"a:{bucket}", "--transfers", "16"],
                        check=True)
         shutil.rmtree(f"{LAB}/{bucket}")
@@ -167,7 +172,7 @@ def s3_case(name, count, size, flags):
 
 
 class FastServers:
-    """Two of our own servers, which cost less than any client; the second may be far away."""
+    """Two fast_s3 servers, which use less CPU than any client. `wan` delays the second server."""
 
     def __init__(self, wan=None):
         self.processes = []
@@ -183,7 +188,8 @@ class FastServers:
                              f"endpoint = http://127.0.0.1:{port}\nlist_version = 2\n")
 
     def start(self, program, *arguments):
-        """The port of a program that prints it, and ends with its standard input."""
+        """Starts a server and returns the port that it prints. The server exits when stdin closes.
+        """
         command = [os.path.join(os.path.dirname(GODWIT), program), *arguments]
         process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.processes.append(process)
@@ -209,7 +215,7 @@ def diff_case(count, peer):
 
 
 def tiny_case(count):
-    """1 KiB objects, S3 to S3, each round into a bucket of its own."""
+    """Measures S3-to-S3 copies of 1 KiB objects, with a new bucket for each round."""
     servers = FastServers()
     make_files("tiny", count, 1024)
     subprocess.run([GODWIT, "-q", "sync", f"{LAB}/tiny", servers.url(0, "tiny")], check=True)
@@ -229,7 +235,7 @@ def tiny_case(count):
 
 
 def wan_case(count, peer):
-    """64 KiB objects to a server behind 100 ms and 100 Mbit/s; one round, for it takes long."""
+    """Measures 64 KiB objects over a 100 ms, 100 Mbit/s link. Slow, so runs only one round."""
     servers = FastServers(["--rtt-ms", "100", "--rate-mbit", "100"])
     make_files("wan", count, 65536)
     subprocess.run([GODWIT, "-q", "sync", f"{LAB}/wan", servers.url(0, "wan")], check=True)
@@ -245,7 +251,7 @@ def wan_case(count, peer):
 
 
 def make_logs(name, count, size):
-    """Lines as services write them, which shrink to a fifth or so."""
+    """Creates files of typical service logs, which compress to about a fifth."""
     os.makedirs(f"{LAB}/{name}")
     random = Random(1)
     lines = [f"2026-11-30T{i // 3600 % 24:02}:{i // 60 % 60:02}:{i % 60:02}Z INFO request={random.getrandbits(64):016x} "
@@ -261,7 +267,7 @@ def make_logs(name, count, size):
 
 
 def coding_case(name, count, size):
-    """Directory to directory, sealed and compressed by the client on the way; fsync by nobody."""
+    """Measures directory copies with client-side encryption and compression, without fsync."""
     make_logs("logs", count, size)
     source, key = f"{LAB}/logs", f"{LAB}/keys"
     with open(os.open(key, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o600), "w") as file:
@@ -296,7 +302,7 @@ def group_bench(*arguments):
 
 @contextlib.contextmanager
 def relayed(endpoint, rtt_ms, rate_mbit):
-    """The endpoint, so far away."""
+    """Yields the URL of a relay to `endpoint` with the given latency and bandwidth."""
     relay = subprocess.Popen(
         [os.path.join(os.path.dirname(GODWIT), "tests/support/relay"), "--to",
          endpoint.removeprefix("http://"), "--rtt-ms", str(rtt_ms), "--rate-mbit", str(rate_mbit)],
@@ -307,7 +313,7 @@ def relayed(endpoint, rtt_ms, rate_mbit):
 
 
 def group_case():
-    """What a group adds to a durable put, on each kind of primary."""
+    """Measures the overhead of a group on a durable put, for each kind of primary store."""
     for kind in ("file", "rocksdb"):
         print(f"{kind}: 4,000 x 4 KiB, 16 writers, primary and target on one disk")
         group_bench("put", *(f"{kind}://{LAB}/{kind}-{side}" for side in ("p", "t")))
@@ -325,7 +331,7 @@ def group_case():
 
 
 def lag_case():
-    """From the acknowledgement of a write to its arrival 100 ms and 100 Mbit/s away."""
+    """Measures the time from acknowledgement to arrival over a 100 ms, 100 Mbit/s link."""
     case = S3Case()
     for bucket in ("lag", "lag-small", "lag-large"):
         case.clients[1].create_bucket(Bucket=bucket)
@@ -348,7 +354,7 @@ def trouble_bench(*arguments):
 
 
 def outage_case():
-    """What a target that is gone costs its primary, and what its return moves."""
+    """Measures the effect of a target outage on the primary, and the size of the catch-up."""
     minutes = float(os.environ.get("GODWIT_BENCH_MINUTES", "10"))
     case = S3Case()
     case.clients[1].create_bucket(Bucket="outage")
@@ -358,21 +364,24 @@ def outage_case():
 
 
 def poison_case():
-    """Throughput with 1 % of objects that the target refuses for good, and with none."""
+    """Compares throughput with and without 1 % of objects that the target always rejects."""
     objects = int(os.environ.get("GODWIT_BENCH_OBJECTS", "20000"))
     trouble_bench("poison", tempfile.mkdtemp(dir=LAB), objects, ROUNDS)
 
 
 def failover_case():
-    """From the loss of a primary on RGW to the first write again, with safe defaults."""
+    """Measures the time from losing an RGW primary to the next write, with default settings."""
     case = S3Case()
     case.clients[0].create_bucket(Bucket="failover")
     trouble_bench("failover", case.url(0, "failover"), tempfile.mkdtemp(dir=LAB), ROUNDS)
 
 
 class Service:
-    """`godwit run` with groups "g0", "g1", ..., each of which is a list of URLs: its primary and its
-    targets, "g0_1" and so on. `more`: lines of each group."""
+    """A `godwit run` daemon with the groups "g0", "g1", and so on.
+
+    Each group is a list of URLs: the primary, then the targets ("g0_1", ...). `more` holds extra
+    config lines for each group.
+    """
     def __init__(self, groups, more=""):
         self.home = tempfile.mkdtemp(dir=LAB)
         with socket.socket() as probe:
@@ -407,9 +416,9 @@ class Service:
             return json.loads(answer.read() or "null")
 
     def wait_until(self, what):
-        """Returns when it holds for the first target of group g0."""
+        """Waits until the predicate `what` holds for the first target of group g0."""
         while not what(self.ask("/api/v1/groups/g0")["targets"][0]):
-            # Often enough to be exact, and not so often that the asking is what is measured.
+            # Poll often enough for precision, but not so often that polling affects the result.
             time.sleep(0.1)
 
     def get(self, path):
@@ -430,8 +439,11 @@ class Service:
 
 
 def read_pages(pid, stop):
-    """Reads what a process has in memory, now and again. A host of virtual machines takes pages away that
-    rest, and counts it as the process's time when it brings them back: not what is to be measured."""
+    """Repeatedly touches a process's resident pages.
+
+    A hypervisor reclaims idle pages and charges the time to restore them to the process, which
+    would distort the measurement.
+    """
     present = 1 << 63
     with open(f"/proc/{pid}/mem", "rb", 0) as memory, open(f"/proc/{pid}/pagemap", "rb", 0) as pages:
         while not stop.wait(0.3):
@@ -452,7 +464,7 @@ def share_of_cpu(service, seconds):
 
 
 def service_case():
-    """What the daemon takes when nothing happens, and how long a scrape of 10,000 series does."""
+    """Measures the idle daemon's resource use, and the time to scrape 10,000 series."""
     idle, seconds = Service.of_directories(groups=10, targets=1), 60
     time.sleep(15)
     alone = share_of_cpu(idle, seconds)
@@ -479,7 +491,7 @@ def service_case():
 
 
 def reads_case():
-    """GETs of 4 KiB through the daemon, 64 at once: what each takes of its CPU, and of requests at the store."""
+    """Measures the daemon's CPU and store requests per 4 KiB GET, with 64 concurrent GETs."""
     servers = FastServers()
 
     def requests():
@@ -503,13 +515,13 @@ def reads_case():
 
 
 def cpu_of_regions():
-    """CPU-s that all processes of the two RGW regions have taken."""
+    """Returns the total CPU seconds used by the processes of both RGW regions."""
     ticks = 0
     for path in glob.glob("/proc/[0-9]*/stat"):
         try:
             with open(path) as file:
                 name, rest = file.read().split("(", 1)[1].rsplit(")", 1)
-        except OSError:  # it has just ended
+        except OSError:  # the process has exited
             continue
         if name in ("radosgw", "ceph-osd", "ceph-mon"):
             ticks += sum(map(int, rest.split()[11:13]))
@@ -517,8 +529,10 @@ def cpu_of_regions():
 
 
 def continuous_case(name, count, size):
-    """A new target is filled by the daemon, beside one sync of the same objects. What the regions, on
-    the same cores, take of them meanwhile. And what the KPIs of the genesis guide say of it."""
+    """Compares the daemon's initial sync of a new target with `godwit sync` of the same objects.
+
+    Also reports the group's KPIs and the CPU use of the RGW regions, which share the same cores.
+    """
     case, wide = S3Case(), f"{count} x {name}"
     buckets = [f"continuous-{count}-{each}" for each in ("from", "sync", "daemon")]
     for client in case.clients:
@@ -566,7 +580,7 @@ def seconds_until(what, pause):
 
 
 def has(region, bucket, prefix, count=1):
-    """Whether it has so many objects there. A new zone does not know its users and buckets at once."""
+    """Returns True if `count` objects exist. A new zone returns errors until its metadata syncs."""
     try:
         pages = region.get_paginator("list_objects_v2").paginate(Bucket=bucket, Prefix=prefix)
         return sum(page["KeyCount"] for page in pages) >= count
@@ -575,7 +589,7 @@ def has(region, bucket, prefix, count=1):
 
 
 def arrivals(way, regions, bucket):
-    """Writes to one region as any client does; prints how much later all of it is in the other."""
+    """Writes to one region with a plain S3 client and prints the lag until arrival in the other."""
     here, there = regions
     lags = []
     for number in range(200):
@@ -593,8 +607,10 @@ def arrivals(way, regions, bucket):
 
 
 def multisite_case():
-    """What any client writes to a region shall be in another: by godwit, which the first one tells of it,
-    then by Ceph's own replication, for which both become new zones: nothing is left of what they had."""
+    """Compares godwit, driven by bucket notifications, with Ceph multisite replication.
+
+    The Ceph run recreates both regions as new zones, which destroys their data.
+    """
     import boto3
     from botocore.config import Config
     case, bucket = S3Case(), "multisite"
@@ -618,7 +634,7 @@ def multisite_case():
 
 
 def put_many(port, numbers, body=b"0123456789abcdef", name="%08d"):
-    """Small puts over one connection, one after the other."""
+    """Sends small puts sequentially over one connection."""
     with socket.create_connection(("127.0.0.1", port)) as server:
         for number in numbers:
             head = (f"PUT /api/v1/groups/g0/objects/{name % number} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\n"
@@ -632,9 +648,10 @@ def put_many(port, numbers, body=b"0123456789abcdef", name="%08d"):
 
 
 def backlog_case(count):
-    """So many writes wait for a target that is paused: what that takes, a restart, and what comes
-    when the pause ends. The primary is a database in the daemon too, with as little memory as it
-    can do with."""
+    """Measures a backlog of `count` writes for a paused target: its cost, a restart, the catch-up.
+
+    The primary is a RocksDB store inside the daemon, configured with minimal memory.
+    """
     writers = 8
     daemon = Service([[f"rocksdb://{LAB}/primary?memory=8MiB", f"file://{LAB}/paused"]])
     daemon.ask("/api/v1/groups/g0/targets/g0_1/pause", "POST")
@@ -664,8 +681,10 @@ def backlog_case(count):
 
 
 def kill_case(size):
-    """kill -9 at 95 % of one large object, from S3 into a directory; then what the next run moves.
-    Needs as much memory as the object: GODWIT_RGW_BYTES bounds the service's."""
+    """Kills an S3-to-directory copy of a large object at 95 %, and measures the resumed transfer.
+
+    Needs as much memory as the object's size. GODWIT_RGW_BYTES limits the capacity of RGW.
+    """
     part, bucket, case = 16 * MIB, "killed", S3Case()
     case.clients[0].create_bucket(Bucket=bucket)
     make_files("big", 1, size)
@@ -693,7 +712,7 @@ def kill_case(size):
 
 
 def arrived_parts(target):
-    """Lines of the file store's list of parts."""
+    """Returns the number of parts that the file store has recorded for incomplete uploads."""
     lines = 0
     for name in glob.glob(f"{target}/.godwit/uploads/*/parts"):
         with open(name) as file:

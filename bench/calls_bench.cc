@@ -1,7 +1,8 @@
-// What calls of the C++ library cost, for bench/python.py to hold Python's against:
-// `calls_bench DIR FILE` prints the time of a blocking `head` in the quickest round, and the CPU
-// time of one of 5,000 `get` with a callback at once, in microseconds; then the rates at which FILE
-// is put and read back, in MB/s.
+// Measures C++ library calls as the baseline for bench/python.py.
+//
+// `calls_bench DIR FILE` prints, in microseconds, the time of a blocking `head` in the fastest
+// round and the CPU time per asynchronous `get` with 5,000 in flight. It then prints the upload and
+// download rates for FILE in MB/s.
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -19,12 +20,12 @@ using godwit::test::must;
 using godwit::test::seconds_since;
 using Clock = std::chrono::steady_clock;
 
-constexpr int kCalls = 500;  // of a round
+constexpr int kCalls = 500;  // per round
 constexpr int kCallRounds = 100;
 constexpr int kAtOnce = 5'000;
 constexpr int kRounds = 5;
 
-/// CPU seconds of one.
+/// Returns the CPU seconds per asynchronous get.
 double cpu_of_callbacks(godwit::ReplicatedStore& store) {
   const double begin = godwit::test::cpu_seconds();
   for (int round = 0; round < kRounds; ++round) {

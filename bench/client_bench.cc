@@ -1,5 +1,5 @@
-// CPU of the client alone, per small request and per relayed GiB, against a loopback server on
-// another thread. `client_bench [REQUESTS [MIB]]`; prints one line per case.
+// Measures the HTTP client's CPU time per small request and per relayed GiB, against a loopback
+// server on another thread. Usage: `client_bench [REQUESTS [MIB]]`. Prints one line per case.
 #include <sys/resource.h>
 
 #include <cstdio>
@@ -18,7 +18,7 @@ constexpr std::size_t kSmall = 4 * kKiB;
 constexpr std::size_t kAtOnce = 16;
 constexpr std::size_t kPiece = 256 * kKiB;
 
-/// GET /N answers N bytes; PUT takes what comes.
+/// Responds to GET /N with N bytes, and accepts any PUT.
 void serve(test::Peer& peer, int) {
   const std::string zeros(kPiece, '0');
   for (;;) {
@@ -116,7 +116,7 @@ asio::awaitable<void> relay(Setting& at, std::size_t mebibytes) {
   must(answer && answer->status == 200);
 }
 
-/// Of this thread, user and system, in seconds.
+/// Returns this thread's user and system CPU time in seconds.
 std::pair<double, double> cpu() {
   rusage usage{};
   ::getrusage(RUSAGE_THREAD, &usage);

@@ -1,9 +1,9 @@
-// A small, fast S3 server for benchmarks: so that what is measured is the client.
+// A minimal S3 server that is fast enough for benchmarks to measure only the client.
 //
-// fast_s3 [PORT]: one thread, epoll, objects in memory, no signatures checked. It knows GET, HEAD
-// and PUT of objects and ListObjectsV2. A bucket called "synthetic-COUNT" lists COUNT keys that
-// exist only while they are printed; "GET /?requests" tells how many requests there were before.
-// Prints its port; ends with its standard input.
+// Usage: fast_s3 [PORT]. The server is single-threaded, uses epoll, keeps objects in memory and
+// checks no signatures. It supports object GET, HEAD and PUT, and ListObjectsV2. A bucket named
+// "synthetic-COUNT" lists COUNT generated keys. "GET /?requests" returns the number of earlier
+// requests. The server prints its port and exits when its standard input closes.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -34,7 +34,7 @@ constexpr const char* kStamp = "2026-11-21T00:00:00.000Z";
 struct Object {
   std::string bytes;
   std::string etag;
-  std::string metadata;  // lines of a head
+  std::string metadata;  // HTTP header lines
 };
 using Bucket = std::map<std::string, Object>;
 
@@ -59,7 +59,7 @@ std::string parameter(std::string_view query, std::string_view name) {
   return {};
 }
 
-/// The lines of a put that its object keeps.
+/// Returns the header lines of a PUT that are stored with the object.
 std::string metadata_of(std::string_view head) {
   std::string kept;
   while (!head.empty()) {
@@ -145,8 +145,8 @@ class Server {
     out += xml;
   }
 
-  /// Keys are "k" and twelve digits: flat, for clients that think in directories. Yields the last
-  /// key when there are more.
+  /// Appends generated keys to `rows`, and returns the last key if more remain. Keys are "k" plus
+  /// twelve digits, without slashes, because some clients list each directory separately.
   static std::string list_synthetic(const std::string& bucket, const std::string& after,
                                     std::size_t count, std::string& rows) {
     const auto total = std::strtoull(bucket.c_str() + 10, nullptr, 10);
@@ -189,7 +189,7 @@ class Server {
   std::size_t requests_ = 0;
 };
 
-/// One client: bytes that came, bytes that are to go.
+/// A client connection with its input and output buffers.
 struct Peer {
   int fd = -1;
   std::string in;
@@ -221,7 +221,7 @@ Request parse(std::string_view head_text) {
   return request;
 }
 
-/// Answers every whole request that has come in.
+/// Responds to every complete request in the input buffer.
 void serve(Server& server, Peer& peer) {
   std::size_t done = 0;
   for (;;) {
@@ -239,7 +239,7 @@ void serve(Server& server, Peer& peer) {
   peer.in.erase(0, done);
 }
 
-/// False when the peer has gone.
+/// Performs pending I/O. Returns false if the peer has disconnected.
 bool pump(Server& server, Peer& peer) {
   std::array<char, 65536> buffer{};
   for (;;) {

@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
-"""Measures the S3 endpoint beside nginx, SeaweedFS and Ceph RGW, in one run, and prints Markdown:
-tests/support/with_rgw.sh bench/gateway.py PATH/TO/godwit [CASE...]. The cases are proxy, server and memory.
+"""Benchmarks the S3 endpoint against nginx, SeaweedFS and Ceph RGW, and prints Markdown.
 
-It needs bench/s3_load and bench/group_bench of the same build, nginx (apt install nginx-light), and `weed` in PATH
-(micromamba create -p DIR -c conda-forge seaweedfs). A goal whose peer is missing is "not measured".
+    tests/support/with_rgw.sh bench/gateway.py PATH/TO/godwit [proxy|server|memory]...
 
-The contenders take turns, GODWIT_BENCH_ROUNDS (7) times for GODWIT_BENCH_SECONDS (0.5), so that what else the machine
-does hits all alike. Rates and times are medians of the rounds. CPU and requests at the store are sums of all rounds
-for each request, so that work which comes now and then counts. A wrong answer ends the run; a missed goal does not.
+Requires bench/s3_load and bench/group_bench from the same build, nginx (apt install nginx-light),
+and `weed` in PATH (micromamba create -p DIR -c conda-forge seaweedfs). A goal is reported as "not
+measured" if the server to compare with is missing.
+
+The servers take turns for GODWIT_BENCH_ROUNDS (7) rounds of GODWIT_BENCH_SECONDS (0.5), so that
+background load affects all equally. Rates and latencies are medians of the rounds. CPU and store
+requests per request are computed from the totals of all rounds, to include occasional work. An
+incorrect response aborts the run; a missed goal does not.
 """
 import collections
 import contextlib
@@ -43,9 +46,9 @@ LAB = tempfile.mkdtemp(prefix="godwit-bench.", dir=os.environ.get("GODWIT_BENCH_
 MIB, GIB = 1 << 20, 1 << 30
 SMALL, LARGE = 4096, 64 * MIB
 CLIENTS, KEYS, IDLE = 16, 1000, 1000
-NOISE = random.Random(1).randbytes(4 * MIB)  # bodies are cut from it, so that no server can compress them
+NOISE = random.Random(1).randbytes(4 * MIB)  # random source of bodies, which no server can compress
 TICK = 1 / os.sysconf("SC_CLK_TCK")
-REST = 0.1  # after a turn, and counted with it: a server goes on working behind its last answer
+REST = 0.1  # seconds after a turn that still count, because servers keep working after responding
 
 NGINX = """
 daemon off;
@@ -121,7 +124,7 @@ def field_of(pid, file, name):
 
 
 class Cpu:
-    """What all threads of some processes have run, in user space and in the kernel."""
+    """A snapshot of the user and kernel CPU time of all threads of some processes."""
 
     def __init__(self, pids):
         self.pids, self.threads, self.ticks = pids, {}, 0
@@ -133,7 +136,11 @@ class Cpu:
                 self.ticks += sum(map(int, file.read().rsplit(")", 1)[1].split()[11:13]))
 
     def seconds_since(self):
-        """schedstat counts nanoseconds, but forgets threads that end; stat keeps those, but is off by up to 2 ticks."""
+        """Returns the CPU seconds used since the snapshot.
+
+        schedstat has nanosecond precision but omits exited threads. stat includes them but is off
+        by up to 2 ticks.
+        """
         now = Cpu(self.pids)
         exact = sum(ran - self.threads.get(path, 0) for path, ran in now.threads.items()) / 1e9
         return max(exact, (now.ticks - self.ticks - 2 * len(self.pids)) * TICK)
@@ -148,7 +155,7 @@ def rgw_pids():
 
 
 def rgw_counters():
-    """RGW's own: `put_b` and `get_b` count bytes."""
+    """Returns RGW's performance counters. `put_b` and `get_b` count bytes."""
     with socket.socket(socket.AF_UNIX) as admin:
         admin.connect(f"{os.environ['GODWIT_RGW_DIR']}/a/run/client.rgw.a.asok")
         admin.sendall(b'{"prefix": "perf dump", "logger": "rgw"}\0')
@@ -157,7 +164,7 @@ def rgw_counters():
 
 
 def open_rgw_log():
-    """At its end. It has a line for each request."""
+    """Opens RGW's log, which has one line per request, positioned at the end."""
     log = open(f"{os.environ['GODWIT_RGW_DIR']}/a/log/client.rgw.a.log", errors="replace")
     log.seek(0, os.SEEK_END)
     return log
@@ -167,7 +174,7 @@ def open_rgw_log():
 
 @functools.cache
 def sha256_of(offset, size):
-    """Of the body that s3_load sends."""
+    """Returns the SHA-256 of the body that s3_load sends."""
     digest = hashlib.sha256()
     while size > 0:
         piece = memoryview(NOISE)[offset:offset + size]
@@ -177,7 +184,10 @@ def sha256_of(offset, size):
 
 
 def signed_heads(port, method, paths, size=0):
-    """Signature version 4 with the body's SHA-256, as SDKs send over http. botocore would sign 30 times as long."""
+    """Yields request heads signed with SigV4 and the body's SHA-256, as SDKs do over plain HTTP.
+
+    botocore would take 30 times as long.
+    """
     now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     scope, key = f"{now[:8]}/us-east-1/s3/aws4_request", f"AWS4{SECRET}".encode()
     for word in scope.split("/"):
@@ -199,17 +209,17 @@ class WrongAnswer(Exception):
 
 
 class Server:
-    """A contender: where its bucket answers, and the processes whose CPU counts."""
+    """A server under test: its port, its bucket, and the processes whose CPU time is counted."""
 
     def __init__(self, name, port, bucket, pids):
         self.name, self.port, self.bucket, self.pids = name, port, bucket, pids
-        self.rgw_bucket = bucket  # where its objects are, if they are in RGW
+        self.rgw_bucket = bucket  # the RGW bucket that holds the objects, if any
 
     def connect(self):
         return socket.create_connection(("127.0.0.1", self.port), 60)
 
     def ask_on(self, connection, method, path=""):
-        """The status and the length of the answer to one request without a body."""
+        """Sends one request without a body, and returns the response's status and length."""
         connection.sendall(next(signed_heads(self.port, method, [f"/{self.bucket}{path}"])))
         with http.client.HTTPResponse(connection, method=method) as answer:
             answer.begin()
@@ -220,7 +230,7 @@ class Server:
             return self.ask_on(connection, method, path)[0]
 
     def prepare(self, work, keys, seconds=600):
-        """Signs now; what it returns sends the load."""
+        """Signs the requests now, and returns a function that sends them."""
         sent, received = (work.size, 0) if work.method == "PUT" else (0, work.size)
         heads = b"".join(signed_heads(self.port, work.method, (f"/{self.bucket}/{key}" for key in keys), sent))
         command = [f"{PROGRAMS}/s3_load", *map(str, (self.port, work.clients, seconds, f"{LAB}/noise", sent, received))]
@@ -234,7 +244,8 @@ class Server:
 
     def prepare_turn(self, work, count):
         if work.size == LARGE:
-            # RGW keeps all in memory, and frees what was overwritten late.
+            # Reuse one key, because RGW holds all data in memory and is slow to free overwritten
+            # objects.
             keys = ["large"] * count if work.method == "GET" else ["large-put"]
         elif work.method == "GET":
             keys = (f"small/{number % KEYS}" for number in range(count))
@@ -248,7 +259,7 @@ class Server:
 
 
 class Library:
-    """A contender that puts into a group of its own process, by 16 writers."""
+    """A contender that writes to an in-process group with 16 writers."""
     name = "the library"
 
     def __init__(self, process, rgw_bucket):
@@ -271,13 +282,13 @@ def new_rgw_bucket():
 
 @contextlib.contextmanager
 def godwit(urls, mode="async"):
-    """A daemon with one group: the first URL is its primary, the others are its targets."""
+    """Runs a daemon with one group. The first URL is the primary and the rest are targets."""
     home, (api, port) = tempfile.mkdtemp(dir=LAB), free_ports(2)
     config = f'[node]\ndata_dir = "{home}/data"\n[api]\nlisten = "127.0.0.1:{api}"\n'
     config += "".join(f'[stores.s{i}]\nurl = "{url.format(home=home)}"\n' for i, url in enumerate(urls))
     targets = ", ".join(f'{{ store = "s{i}", sync_timeout_seconds = 240 }}' for i in range(1, len(urls)))
     config += (f'[groups.g]\nprimary = "s0"\ntargets = [{targets}]\nmode = "{mode}"\n'
-               # An RGW that shares its cores with all else may be late for seconds, which is no reason to fail over.
+               # RGW shares the cores and may stall for seconds, which must not trigger a failover.
                'failover_check_timeout = "20s"\nfailover_detection_window = "30s"\n'
                f'[s3]\nlisten = "127.0.0.1:{port}"\n[s3.buckets.bench]\ngroup = "g"\n'
                f'[s3.keys.{KEY}]\nsecret_key = "{SECRET}"\n')
@@ -313,7 +324,7 @@ def nginx(program, rgw):
 
 @contextlib.contextmanager
 def seaweedfs(program):
-    """Master, volume server, filer and S3 in one process, with their defaults."""
+    """Runs SeaweedFS (master, volume server, filer and S3) in one process with default settings."""
     home = tempfile.mkdtemp(dir=LAB)
     with open(f"{home}/s3.json", "w") as file:
         json.dump({"identities": [{"name": "bench", "credentials": [{"accessKey": KEY, "secretKey": SECRET}],
@@ -328,11 +339,11 @@ def seaweedfs(program):
         with running(command, home) as process:
             server = Server("SeaweedFS", ports[0], "bench", [process.pid])
             wait_for("SeaweedFS makes a bucket", lambda: server.ask("PUT") == 200)
-            # It answers some PUTs with 500 while it makes its first volumes.
+            # SeaweedFS fails some PUTs with status 500 while creating its first volumes.
             wait_for("SeaweedFS takes writes", lambda: takes_writes(server))
             yield server
     finally:
-        # It leaves these behind, and no option moves them.
+        # SeaweedFS leaves these sockets behind, and their location is not configurable.
         for port in ports:
             for left in glob.glob(f"/tmp/seaweedfs-*-grpc-{port}.sock"):
                 os.remove(left)
@@ -352,7 +363,7 @@ def peer(program):
     return found
 
 
-# Figures.
+# Measurements.
 
 def measure(contender, load):
     with open_rgw_log() as log:
@@ -361,13 +372,13 @@ def measure(contender, load):
         time.sleep(REST)
         cpu = before.seconds_since()
         asked = [line for line in log if " beast: " in line and f" /{contender.rgw_bucket}" in line]
-    # A group reads and renews its markers by the clock, whatever clients ask. Their rate is printed apart.
+    # A group reads and renews its markers on a timer, regardless of load. Report those separately.
     probes = sum("/.godwit/" in line for line in asked)
     return Turn(*map(float, figures), cpu, len(asked) - probes, probes)
 
 
 class Figures:
-    """Of one contender at one work."""
+    """The results of one contender on one workload."""
 
     def __init__(self, turns):
         self.turns, self.count = turns, sum(turn.count for turn in turns)
@@ -384,7 +395,7 @@ class Figures:
 
 
 def compare(work, contenders):
-    """Figures by name. Round 0 warms up, and is not counted. Each round begins with another contender."""
+    """Returns the results by contender. Round 0 is a warm-up, and the order rotates each round."""
     turns = {each.name: [] for each in contenders}
     for number in range(ROUNDS + 1):
         first = number % len(contenders)
@@ -425,7 +436,7 @@ def judge_proxy(work, found):
         goal(f"{what}: beside nginx")
     elif work.method == "GET":
         goal(f"{what}: CPU", f"{own.cpu / other.cpu:.2f} × nginx's", "≤ 1.5", own.cpu <= 1.5 * other.cpu)
-        # With many clients the time is that of the queue before RGW.
+        # With many clients, queueing at RGW dominates the latency.
         if work.clients == 1:
             more = [1e3 * (ours.p50 - theirs.p50) for ours, theirs in zip(own.turns, other.turns)]
             within = sum(each <= 0.2 for each in more)
@@ -488,7 +499,7 @@ def server_case():
 
 
 def huge_put(regions, daemon):
-    """A row of its table. Bytes at RGW and in files would show a body that is sent twice, or kept on a disk first."""
+    """Returns a table row for one large PUT. The byte counts reveal a resent or spooled body."""
     pid, load = daemon.pids[0], daemon.prepare(Work("PUT", GIB, 1), ["huge"])
     resident, written, before = field_of(pid, "status", "VmRSS"), field_of(pid, "io", "wchar"), rgw_counters()
     turn = measure(daemon, load)
@@ -514,7 +525,7 @@ def idle_connections(daemon):
             if daemon.ask_on(connections[-1], "GET", "/small/0") != (200, SMALL):
                 sys.exit("a wrong answer to a GET")
         more = (field_of(daemon.pids[0], "status", "VmRSS") - before) / 1024
-        # A daemon that has closed them would have saved their memory.
+        # Check that the connections are still open, because closing them would also save memory.
         if any(daemon.ask_on(each, "GET", "/small/0") != (200, SMALL) for each in connections):
             sys.exit("an idle connection was not kept")
     goal(f"{IDLE:,} idle connections, each after a GET", f"{more:.1f} MiB more", "≤ 32", more <= 32)

@@ -1,15 +1,16 @@
-// What a group adds to a store: `group_bench put PRIMARY TARGET DIR [PUTS]` and
-// `group_bench lag PRIMARY TARGET DIR [RATE [KIB [large]]]`. PRIMARY and TARGET are URLs
-// of empty places, DIR an empty directory.
+// Measures the overhead of a group over a bare store. PRIMARY and TARGET are URLs of empty stores,
+// and DIR is an empty directory.
 //
-// put: PUTS (4,000) durable puts of 4 KiB to PRIMARY alone, then through a group whose TARGET is
-// paused, then while that gets them at the same time, then to PRIMARY alone once more; the same
-// number of writers each time. lag: RATE (150) puts of KIB (64) a second, and a tenth as many
-// removals; from the acknowledgement of each to its arrival at TARGET. large: an object of 512 MiB
-// is on its way there meanwhile.
+// `group_bench put PRIMARY TARGET DIR [PUTS]` makes PUTS (4,000) durable puts of 4 KiB, four times
+// with the same number of writers: directly to PRIMARY, through a group with TARGET paused, through
+// the group with TARGET active, and directly again.
 //
-// `group_bench turns PRIMARY DIR` is for gateway.py: a group without targets. For each number on
-// the standard input it makes so many puts of 4 KiB, and prints a line as s3_load does.
+// `group_bench lag PRIMARY TARGET DIR [RATE [KIB [large]]]` makes RATE (150) puts of KIB (64) per
+// second and a tenth as many deletes, and measures the time from acknowledgement to arrival at
+// TARGET. With `large`, a 512 MiB object is replicated concurrently.
+//
+// `group_bench turns PRIMARY DIR` runs a group without targets for gateway.py. For each number N on
+// standard input, it makes N puts of 4 KiB and prints a line in the format of s3_load.
 #include <array>
 #include <atomic>
 #include <condition_variable>
@@ -45,7 +46,7 @@ using test::seconds_since;
 constexpr int kWriters = 16;
 constexpr std::size_t kSmall = 4096;
 
-int all_puts = 4000;  // of one run; set before it begins
+int all_puts = 4000;  // per run; set at startup
 
 std::string key_of(int number) {
   std::array<char, 32> text{};
@@ -77,7 +78,7 @@ Measured print(const char* what, Clock::time_point begin, double cpu, const Late
   return now;
 }
 
-// The store alone.
+// The bare store.
 
 struct Bare {
   World& world;
@@ -101,7 +102,7 @@ asio::awaitable<void> put_bare(Bare& bare) {
   }
 }
 
-/// Compared with `before`, if that is given.
+/// Measures puts to the bare store, and compares the result with `before` if given.
 asio::awaitable<void> put_all_bare(World& world, std::string url, std::string prefix,
                                    const Measured* before, Measured& measured) {
   auto client = http::make_client(world, {});
@@ -144,12 +145,12 @@ void wait_until_caught_up(ReplicatedStore& store) {
   }
 }
 
-/// Writers that put one object after the other, each from the callback of the one before.
+/// Concurrent writers, each of which starts its next put from the previous put's callback.
 class Chains {
  public:
   Chains(ReplicatedStore& store, std::string prefix) : store_(store), prefix_(std::move(prefix)) {}
 
-  /// Returns when all is put.
+  /// Blocks until all puts have completed.
   void run() {
     for (int i = 0; i < kWriters; ++i) put_next();
     for (int i = 0; i < kWriters; ++i) ended_.acquire();
@@ -176,7 +177,7 @@ class Chains {
   const std::string prefix_;
   const std::string bytes_ = std::string(kSmall, 'g');
   std::atomic<int> next_ = 0;
-  Latencies latencies_;  // of the engine's thread
+  Latencies latencies_;  // accessed on the engine's thread
   std::counting_semaphore<> ended_{0};
 };
 
@@ -197,7 +198,7 @@ Measured put_bare_into(const std::string& place, const std::string& prefix,
   return bare;
 }
 
-/// A store goes on working for a while after the last put.
+/// Waits for the store's background work to finish after the last put.
 void rest() { std::this_thread::sleep_for(std::chrono::seconds(2)); }
 
 void measure_puts(const std::array<std::string, 3>& places) {
@@ -214,7 +215,7 @@ void measure_puts(const std::array<std::string, 3>& places) {
   wait_until_caught_up(*store);
   must(store->close(std::chrono::seconds(0)));
   rest();
-  // A store may have become slower by all that it holds now.
+  // Measure the bare store again, because the added objects may have slowed it down.
   (void)put_bare_into(places[0], "again/", &bare);
 }
 
@@ -237,7 +238,7 @@ void put_in_turns(const std::string& primary, const std::string& directory) {
   must(store->close(std::chrono::seconds(0)));
 }
 
-/// When writes were acknowledged, and how long each took from then.
+/// Records when writes were acknowledged, and the time from then until their arrival.
 class Arrivals {
  public:
   void acknowledged(const std::string& key) {
@@ -300,7 +301,7 @@ void measure_lag(const std::array<std::string, 3>& places, double rate, Bytes si
   if (how == "large" && store->head("large", {.from = "target"})) {
     std::printf("the large object has arrived too soon: choose a slower way to the target\n");
   }
-  std::this_thread::sleep_for(std::chrono::seconds(1));  // until the last calls are answered
+  std::this_thread::sleep_for(std::chrono::seconds(1));  // let the last calls complete
   wait_until_caught_up(*store);
   store->remove_handler(handler);
   puts.print(("puts of " + std::to_string(size / kKiB) + " KiB").c_str());

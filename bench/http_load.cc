@@ -1,7 +1,7 @@
-// A load of HTTP: so many GETs at once, over as many connections, each of the next key.
+// An HTTP load generator with one GET in flight per connection.
 //
-// http_load PORT CONNECTIONS SECONDS PATH KEYS: asks for PATH0 to PATH(KEYS - 1). Prints how many
-// answers there were, and the median and the 99th percentile of their times in microseconds.
+// `http_load PORT CONNECTIONS SECONDS PATH KEYS` cycles through PATH0 to PATH(KEYS - 1). It prints
+// the number of responses, and the median and 99th percentile latency in microseconds.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -50,7 +50,7 @@ class Load {
     connection.asked = Clock::now();
     if (::send(connection.fd, request.data(), request.size(), MSG_NOSIGNAL) < 0) fail("send");
   }
-  /// Reads what has come; true when the answer is whole.
+  /// Reads the available bytes. Returns true once the response is complete.
   bool read(Connection& connection) {
     std::array<char, 65536> buffer{};
     const ssize_t count = ::read(connection.fd, buffer.data(), buffer.size());

@@ -1,5 +1,5 @@
-// What RocksDB does as we set it up, on the disk of DIRECTORY:
-// `kv_bench DIRECTORY [MILLIONS_OF_ROWS]`; prints one line per case.
+// Measures RocksDB with godwit's settings on the disk that holds DIRECTORY.
+// Usage: `kv_bench DIRECTORY [MILLIONS_OF_ROWS]`. Prints one line per case.
 #include <cstdio>
 #include <cstdlib>
 #include <random>
@@ -22,7 +22,7 @@ constexpr int kGets = 200'000;
 constexpr Bytes kChunk = 256 * kKiB;
 constexpr int kChunks = 4'096;
 
-/// Keys spread evenly, so that a row is wherever in the tables.
+/// Returns a hashed key, so that rows are spread evenly over the tables.
 std::string key_of(std::uint64_t number) {
   char text[32];
   std::snprintf(text, sizeof text, "row/%016llx",
@@ -30,7 +30,7 @@ std::string key_of(std::uint64_t number) {
   return text;
 }
 
-/// About half of it compresses.
+/// Returns a value of which about half is compressible.
 std::string value_of(std::mt19937_64& random, std::size_t size) {
   std::string value(size, 'v');
   for (std::size_t i = 0; i + 8 <= size / 2; i += 8) {
@@ -93,7 +93,7 @@ std::string chunk_key(int i) {
   return text;
 }
 
-/// Bodies in chunks, each of four synced: rewritten `rounds` times, the old ones erased.
+/// Writes bodies in chunks, syncing every fourth. Rewrites them `rounds` times, erasing old chunks.
 void write_chunks(Database& database, int rounds) {
   std::mt19937_64 random(3);
   std::string bytes(kChunk, '\0');

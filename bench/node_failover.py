@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""From the loss of a primary's daemon to the first write that another one acknowledges: three daemons and etcd.
+"""Measures the time from losing the primary's daemon to the next acknowledged write.
 
-node_failover.py PATH/TO/godwit [COUNT]
+Uses three daemons and etcd. Usage: node_failover.py PATH/TO/godwit [COUNT]
 """
 import os
 import random

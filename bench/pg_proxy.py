@@ -1,7 +1,12 @@
 #!/usr/bin/env python3
-"""Measures the proxy of PostgreSQL beside HAProxy and PgBouncer, in one run: `pgbench -S` with 8 clients,
-and the memory of 5,000 idle sessions. pg_proxy.py PATH/TO/pg_proxy_bench [SECONDS [ROUNDS]].
-`scripts/bench pg-proxy` builds and runs it; `apt install haproxy pgbouncer` for the others."""
+"""Benchmarks the PostgreSQL proxy against HAProxy and PgBouncer.
+
+Measures `pgbench -S` with 8 clients, and the memory of 5,000 idle sessions.
+
+    pg_proxy.py PATH/TO/pg_proxy_bench [SECONDS [ROUNDS]]
+
+`scripts/bench pg-proxy` builds and runs the benchmark. Requires `apt install haproxy pgbouncer`.
+"""
 import contextlib
 import os
 import re
@@ -48,7 +53,7 @@ log_disconnections = 0
 
 
 class Proxy:
-    """One of those that are measured, with its process."""
+    """A proxy under test, and its process."""
 
     def __init__(self, name, command, settings=""):
         self.name, self.command, self.settings = name, command, settings
@@ -81,7 +86,7 @@ class Proxy:
 
 
 def pgbench(port, seconds, *more):
-    """Transactions a second."""
+    """Runs pgbench and returns transactions per second."""
     done = subprocess.run([f"{PROGRAMS}/pgbench", "-n", "-S", "-c", str(CLIENTS), "-j", "2", "-T", str(seconds),
                            *more, "-h", "127.0.0.1", "-p", str(port), "-U", "postgres", "postgres"],
                           capture_output=True, text=True, check=False)
@@ -91,7 +96,7 @@ def pgbench(port, seconds, *more):
 
 
 def measure_rates(server, proxies, seconds, rounds):
-    """In turn, so that what else the machine does hits all alike."""
+    """Measures the proxies in turns, so that background load affects all equally."""
     rates = {"no proxy": []} | {proxy.name: [] for proxy in proxies}
     cpu = {}
     for _ in range(rounds):
@@ -111,7 +116,7 @@ def measure_rates(server, proxies, seconds, rounds):
 
 
 class SilentServer:
-    """Takes sessions and says nothing, so that thousands need no PostgreSQL."""
+    """Accepts connections and never responds, so that thousands of sessions need no PostgreSQL."""
 
     def __init__(self):
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=1000)
@@ -143,7 +148,8 @@ def measure_memory(lab, make_proxies, server):
     print(f"{IDLE} idle sessions:")
     for make in make_proxies:
         proxy = make()
-        # PgBouncer logs in itself, so it needs a real server; its idle clients need no session there.
+        # PgBouncer logs in itself and needs a real server, but its idle clients use no server
+        # session.
         is_pooler = proxy.name == "pgbouncer"
         silent = SilentServer()
         clients = []
@@ -176,7 +182,7 @@ def main():
     with Servers("a", segment_mb=16) as servers, contextlib.ExitStack() as running:
         server = servers["a"]
         os.chmod(servers.lab, 0o777)
-        # The proxy never comes from loopback.
+        # The proxy never connects from a loopback address.
         with open(f"{server.directory}/pg_hba.conf", "a") as file:
             file.write("host all all samehost trust\n")
         server.configure()

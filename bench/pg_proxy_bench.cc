@@ -1,5 +1,5 @@
-// The proxy of PostgreSQL with a leader that never changes; pg_proxy.py measures (scripts/bench
-// pg-proxy): pg_proxy_bench OWN_PORT LEADER_PORT, until it is interrupted.
+// Runs the PostgreSQL proxy with a fixed leader until interrupted, for pg_proxy.py (scripts/bench
+// pg-proxy). Usage: pg_proxy_bench OWN_PORT LEADER_PORT.
 #include <charconv>
 #include <cstdio>
 #include <string>

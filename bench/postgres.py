@@ -1,6 +1,10 @@
 #!/usr/bin/env python3
-"""Measures reads of PostgreSQL's standbys through godwit, beside libpq, HAProxy and pgpool-II, in one run:
-postgres.py PATH/TO/postgres_bench [COUNT]. `scripts/bench postgres` builds and runs it."""
+"""Benchmarks PostgreSQL standby reads through godwit against libpq, HAProxy and pgpool-II.
+
+    postgres.py PATH/TO/postgres_bench [COUNT]
+
+`scripts/bench postgres` builds and runs the benchmark.
+"""
 import contextlib
 import os
 import shutil
@@ -51,7 +55,7 @@ backend_weight2 = 1
 
 @contextlib.contextmanager
 def proxy(servers, name, settings, command):
-    """Its URL; none where it is not installed."""
+    """Runs a proxy and yields its URL, or None if the proxy is not installed."""
     if not shutil.which(name):
         print(f"{name} is not installed, and left out")
         yield None

@@ -1,4 +1,4 @@
-// Reads of PostgreSQL, through godwit and without it; bench/postgres.py starts the servers.
+// Measures PostgreSQL reads with and without godwit. bench/postgres.py starts the servers.
 #include <libpq-fe.h>
 
 #include <algorithm>
@@ -32,7 +32,7 @@ void print(const char* what, std::vector<double> times) {
               times.back());
 }
 
-/// libpq alone, as most programs use it.
+/// A plain libpq connection, as most programs use.
 class Bare {
  public:
   explicit Bare(const std::string& server) : connection_(PQconnectdb(server.c_str())) {
@@ -59,14 +59,14 @@ class Bare {
 };
 
 constexpr const char* kInsert = "insert into t values ($1, 'x')";
-// Not pg_is_in_recovery(): for pgpool-II that might write, and goes to the primary.
+// Avoid pg_is_in_recovery(): pgpool-II assumes that it may write, and routes it to the primary.
 constexpr const char* kLook = "select current_setting('port') from t where i = $1";
 
-/// Three that write beside what is measured.
+/// Three background writers that run during a measurement.
 class Others {
  public:
   explicit Others(const std::string& primary) {
-    // Not the keys of others before.
+    // Use a random key range, to avoid the keys of earlier runs.
     const long base = static_cast<long>(std::random_device()()) * 1'000'000'000L;
     for (const long first : {base, base + 100'000'000L, base + 200'000'000L}) {
       threads_.emplace_back([this, primary, first] {
@@ -86,7 +86,8 @@ class Others {
   std::vector<std::thread> threads_;
 };
 
-/// `write` and then at once `look`, which yields the port of who has the row; "": nobody has.
+/// Measures `write` followed immediately by `look`, which returns the port of the server that
+/// returned the row, or "" if the row was not found.
 void read_back(const std::string& name, const std::string& primary, long first, long count,
                const std::function<void(const std::string&)>& write,
                const std::function<std::string(const std::string&)>& look) {
@@ -115,8 +116,8 @@ T need(godwit::Result<T> result) {
   std::exit(1);
 }
 
-/// read-back COUNT PRIMARY ALL NAME=URL...: writes go to the primary, reads to godwit, then to each
-/// URL.
+/// `read-back COUNT PRIMARY ALL NAME=URL...`: writes to the primary and reads back through godwit,
+/// then through each URL.
 void compare_read_back(long count, const std::vector<std::string>& words) {
   const Others others(words[0]);
   const auto cluster = need(Cluster::open({.servers = {words[1]}}));
@@ -140,8 +141,8 @@ void compare_read_back(long count, const std::vector<std::string>& words) {
   }
 }
 
-/// reads COUNT STANDBY ALL: what a read costs. The ways take turns, so that all have the same
-/// weather.
+/// `reads COUNT STANDBY ALL`: measures the cost of a read. The methods take turns, so that
+/// background load affects all equally.
 void compare_reads(long count, const std::string& standby, const std::string& all) {
   Bare bare(standby);
   const auto cluster = need(Cluster::open({.servers = {all}}));
@@ -167,8 +168,8 @@ void compare_reads(long count, const std::string& standby, const std::string& al
   }
 }
 
-/// behind PRIMARY ALL STANDBY: how long a standby that has fallen behind the bound goes on
-/// answering.
+/// `behind PRIMARY ALL STANDBY`: measures how long a standby keeps serving reads after exceeding
+/// the lag limit.
 void measure_behind(const std::string& primary, const std::string& all,
                     const std::string& standby) {
   constexpr auto kBound = std::chrono::seconds(1);

@@ -1,9 +1,11 @@
-// Several primaries, on this machine's disk:
-// `primaries_bench catalog DIR KEYS`    one catalog: filled, opened again, looked up
-// `primaries_bench commits DIR`         256 writers, each durable before the store would be told
-// `primaries_bench put DIR`             4 KiB to a RocksDB store alone, and through a group
-// `primaries_bench repair DIR KEYS`     three replicas that have KEYS, then 10,000 more at one of
-// them DIR must be empty. KEYS: 1,000,000 if it is left out.
+// Benchmarks of the catalog and of multi-primary groups on the local disk:
+//
+//   primaries_bench catalog DIR KEYS   fills one catalog, reopens it and looks up keys
+//   primaries_bench commits DIR        256 writers that each record durable intents
+//   primaries_bench put DIR            4 KiB puts to a RocksDB store, bare and through a group
+//   primaries_bench repair DIR KEYS    three replicas with KEYS keys, then 10,000 more at one
+//
+// DIR must be empty. KEYS defaults to 1,000,000.
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -41,7 +43,7 @@ std::string key_of(std::uint64_t number) {
   return text.data();
 }
 
-/// With a token as a bucket tells one.
+/// Returns a stored object with an ETag like those of S3.
 catalog::StoredObject shown_of(std::uint64_t number) {
   std::array<char, 40> etag{};
   const unsigned long long mixed = (number + 1) * 0x9E3779B97F4A7C15U;
@@ -49,7 +51,7 @@ catalog::StoredObject shown_of(std::uint64_t number) {
   return {.size = kBody, .etag = etag.data()};
 }
 
-/// Measures from here to `print`.
+/// Measures the interval from construction to `print`.
 class Stretch {
  public:
   void print(const char* what, double count) const {
@@ -65,11 +67,11 @@ class Stretch {
   double cpu_ = cpu_seconds();
 };
 
-// A catalog alone.
+// A single catalog.
 
 using Database = std::unique_ptr<kv::Database>;
 
-/// `step` for each number, in batches of many.
+/// Calls `step` for each number below `count`, committing in batches.
 template <class F>
 void for_all(kv::Database& database, CatalogTables& state, std::uint64_t count, F step) {
   for (std::uint64_t done = 0; done < count; done += kBatch) {
@@ -81,7 +83,7 @@ void for_all(kv::Database& database, CatalogTables& state, std::uint64_t count, 
   }
 }
 
-/// Writes of the replica itself, as its store has taken them.
+/// Records `count` completed local writes.
 void write_all(kv::Database& database, std::uint64_t count) {
   CatalogTables state = must(CatalogTables::load(database, 1));
   for_all(database, state, count, [&](Changes& changes, std::uint64_t number) {
@@ -115,7 +117,7 @@ void measure_catalog(const std::string& directory, std::uint64_t count) {
   std::printf("%-34s %10.1f MiB\n", "resident at most", test::peak_resident_mib());
 }
 
-/// What many writers do at once, with one key after the other.
+/// A workload that many writers run concurrently, each writing one key at a time.
 class Work {
  public:
   virtual ~Work() = default;
@@ -228,7 +230,7 @@ class GroupPuts final : public Work {
   std::string prefix_;
 };
 
-/// And all stores have been met.
+/// Waits until all stores have been contacted and the replicas are in sync.
 asio::awaitable<void> until_equal(World& world, const MultiPrimary& group) {
   const Context context(world);
   while (true) {
@@ -263,7 +265,7 @@ asio::awaitable<void> measure_puts(World& world, std::string directory) {
   must(co_await group->close());
 }
 
-/// Makes a replica know all that another one does, without their stores.
+/// Copies a peer's feed into a catalog, without touching any store.
 void follow(kv::Database& database, const CatalogTables& peer) {
   CatalogTables state = must(CatalogTables::load(database, 1));
   catalog::Page page;
@@ -283,7 +285,7 @@ void follow(kv::Database& database, const CatalogTables& peer) {
   }
 }
 
-/// As when a replica has read a feed in which there was no news.
+/// Advances a catalog to the end of a peer's feed, as if the feed held no new changes.
 void note_equal(kv::Database& database, const CatalogTables& peer) {
   CatalogTables state = must(CatalogTables::load(database, 1));
   Changes changes(database);

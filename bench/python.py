@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""python.py CALLS_BENCH DIR: what the Python package adds to the C++ library. DIR: an empty directory."""
+"""Measures the overhead of the Python package over the C++ library.
+
+Usage: python.py CALLS_BENCH DIR, where DIR is an empty directory.
+"""
 import asyncio
 import os
 import resource
@@ -13,7 +16,7 @@ from pathlib import Path
 from godwit import _native
 from godwit._engine import answered
 
-CALLS = 500  # of a round
+CALLS = 500  # per round
 CALL_ROUNDS = 100
 AT_ONCE = 5_000
 GIB = 1 << 30
@@ -41,7 +44,7 @@ def tell(what, value, unit, limit, met):
 
 
 async def awaitables(store):
-    """CPU seconds of each of many awaitables at once, and for as many bare wake-ups of the loop."""
+    """Returns the CPU seconds per bare event loop wake-up and per concurrent awaitable."""
     loop = asyncio.get_running_loop()
 
     async def bare():
@@ -76,18 +79,18 @@ def main():
     (home / "cc").mkdir()
     said = subprocess.run([calls_bench, home / "cc", body], capture_output=True, text=True, check=True)
     cc_call, cc_callback, cc_put, cc_get = map(float, said.stdout.split())
-    shutil.rmtree(home / "cc")  # in memory it would be in the way
+    shutil.rmtree(home / "cc")  # frees memory if DIR is a tmpfs
     store = open_store(home)
 
-    # Of the quickest round: the others had to wait for what else the machine did.
+    # Use the fastest round, because background load delayed the other rounds.
     rounds = [timed(lambda: [store.head("k") for _ in range(CALLS)]) for _ in range(CALL_ROUNDS)]
     call = min(rounds) / CALLS * 1e6
     tell(f"a blocking head, more than in C++ ({cc_call:.1f} us)", call - cc_call, "us", "5 us", call - cc_call <= 5)
-    # Before the large body, whose memory would be used again.
+    # Measure before the large transfer, whose freed memory would be reused and hide any growth.
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     bare, ours = asyncio.run(awaitables(store))
     grown = (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) / 1024
-    added = (ours - cc_callback / 1e6) / bare  # CPU; the rest is the engine's work
+    added = (ours - cc_callback / 1e6) / bare  # CPU time, excluding the engine's own work
     tell(f"an awaitable, more than in C++, of a bare wake-up ({bare * 1e6:.1f} us)", added, "x", "1.2 x", added <= 1.2)
     tell(f"memory of {AT_ONCE} awaitables at once", grown, "MiB", "64 MiB", grown <= 64)
     put = GIB / 1e6 / timed(lambda: store.upload(str(body), "large"))

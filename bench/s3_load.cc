@@ -1,10 +1,12 @@
-// A load of S3 requests that were signed before, over connections that are kept.
+// An S3 load generator that sends pre-signed requests over persistent connections.
 //
-// s3_load PORT CONNECTIONS SECONDS BODIES SENT RECEIVED: the standard input has the heads of the
-// requests, each with its empty line. They are sent in order, until none is left or SECONDS are
-// over. Request N has a body of SENT bytes, which begins at N * SENT of the file BODIES, repeated
-// without end. An answer other than 200 with RECEIVED bytes ends the program with status 1.
-// Prints: answers, seconds, the median and the 99th percentile in seconds, bytes of bodies sent.
+// Usage: s3_load PORT CONNECTIONS SECONDS BODIES SENT RECEIVED
+//
+// Standard input holds the request heads, each ending in an empty line. They are sent in order
+// until none remains or SECONDS have passed. The body of request N is SENT bytes from offset N *
+// SENT of the file BODIES, wrapping around. Any response other than 200 with RECEIVED bytes causes
+// exit status 1. Prints the number of responses, the elapsed seconds, the median and 99th
+// percentile latency in seconds, and the body bytes sent.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -50,11 +52,11 @@ std::string read_file(const char* path) {
 struct Connection {
   int fd = -1;
   Clock::time_point asked;
-  std::string_view head;    ///< what is not sent yet of the request's head
-  std::size_t body_at = 0;  ///< the next byte of its body, in the repeated file
+  std::string_view head;    ///< the unsent part of the request head
+  std::size_t body_at = 0;  ///< offset of the next body byte, before wrapping
   std::size_t body_end = 0;
-  std::string answer;        ///< its head, and what came with that
-  std::size_t expected = 0;  ///< bytes of the whole answer; 0 until its head has come
+  std::string answer;        ///< the response head and any bytes read with it
+  std::size_t expected = 0;  ///< total response size; 0 until the head is complete
   std::size_t received = 0;
 };
 
@@ -80,7 +82,7 @@ class Load {
     }
     const int on = 1;
     ::setsockopt(connection.fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    // By edges, so that a socket with room wakes nobody.
+    // Edge-triggered, so that a writable socket does not cause constant wake-ups.
     epoll_event event{};
     event.events = EPOLLIN | EPOLLOUT | EPOLLET;
     event.data.ptr = &connection;
@@ -119,7 +121,7 @@ class Load {
     send(connection);
   }
 
-  /// As much as the socket takes.
+  /// Sends as much of the request as the socket accepts.
   void send(Connection& connection) {
     while (!connection.head.empty() || connection.body_at < connection.body_end) {
       const std::string_view body = std::string_view(work_.bodies)
@@ -141,11 +143,11 @@ class Load {
     }
   }
 
-  /// Reads what has come; true when the answer is whole.
+  /// Reads the available bytes. Returns true once the response is complete.
   bool receive(Connection& connection) {
     while (connection.expected == 0 || connection.received < connection.expected) {
       const bool has_head = connection.expected != 0;
-      // The kernel drops a body without copying it: only its length is checked.
+      // MSG_TRUNC discards the body without copying. Only its length is checked.
       const ssize_t count =
           ::recv(connection.fd, room_.data(), has_head ? room_.size() : kLargestHead,
                  MSG_DONTWAIT | (has_head ? MSG_TRUNC : 0));
@@ -162,7 +164,7 @@ class Load {
     return true;
   }
 
-  /// Of an answer that begins so, with its head; 0 while the head is not whole.
+  /// Returns the total size of the response, including its head, or 0 if the head is incomplete.
   [[nodiscard]] std::size_t size_of(const std::string& answer) const {
     const std::size_t end = answer.find(kEndOfHead);
     if (end == std::string::npos) return 0;
@@ -183,7 +185,7 @@ class Load {
   }
 
   Work work_;
-  std::string_view heads_;  ///< of the requests that are left
+  std::string_view heads_;  ///< the remaining request heads
   int poll_ = ::epoll_create1(0);
   std::vector<char> room_ = std::vector<char>(std::size_t{1} << 20U);
   std::size_t asked_ = 0;

@@ -1,5 +1,5 @@
-// What a row of a listing costs the client's CPU and allocator: one page of 1000 keys, as AWS and
-// Ceph write them. `s3_xml_bench` (preset release).
+// Measures the CPU time and allocations per row of parsing an S3 listing page of 1000 keys, in the
+// formats of AWS and Ceph. Run `s3_xml_bench` from the release preset.
 #include <benchmark/benchmark.h>
 
 #include <cstdio>
@@ -16,7 +16,7 @@ std::size_t allocations = 0;
 
 }  // namespace
 
-// Counts, and leaves the rest to the operator for aligned memory, which is not replaced.
+// Counts allocations, then delegates to the aligned operator new, which is not replaced.
 constexpr std::align_val_t kAlignment{alignof(std::max_align_t)};
 
 void* operator new(std::size_t size) {

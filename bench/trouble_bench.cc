@@ -1,13 +1,17 @@
-// What trouble costs a group. PRIMARY and TARGET are URLs of empty places, DIR an empty directory.
+// Measures a group under failures. PRIMARY and TARGET are URLs of empty stores, and DIR is an empty
+// directory.
 //
-// `trouble_bench outage PRIMARY TARGET DIR [MINUTES [RATE]]`: TARGET (an S3 service on this
-// machine, by way of a relay) is gone for MINUTES (10) under RATE (100) puts of 16 KiB a second,
-// one in ten of which overwrites another: what the primary's puts took before and during it, when
-// the catch-up began after its return, and how much it moved. `trouble_bench poison DIR [OBJECTS
-// [ROUNDS]]`: OBJECTS (20,000) of 4 KiB from a database to a directory, which refuses 1 % of them
-// for good, beside as many of which it refuses none; medians. `trouble_bench failover PRIMARY DIR
-// [ROUNDS]`: PRIMARY (as TARGET above, an existing bucket; each round has a folder of its own) is
-// killed, or hangs; to the first write that is acknowledged again.
+// `trouble_bench outage PRIMARY TARGET DIR [MINUTES [RATE]]`: TARGET, a local S3 service behind a
+// relay, is down for MINUTES (10) under RATE (100) puts of 16 KiB per second, a tenth of which are
+// overwrites. Reports put latency before and during the outage, the delay until the catch-up
+// starts, and the amount transferred.
+//
+// `trouble_bench poison DIR [OBJECTS [ROUNDS]]`: replicates OBJECTS (20,000) of 4 KiB from a
+// database to a directory that permanently rejects either 1 % or none of them. Reports medians.
+//
+// `trouble_bench failover PRIMARY DIR [ROUNDS]`: PRIMARY, an existing bucket of a local S3 service
+// with one prefix per round, is killed or hangs. Reports the time until the next acknowledged
+// write.
 #include <netinet/in.h>
 
 #include <algorithm>
@@ -37,10 +41,10 @@ using test::seconds_since;
 constexpr int kWriters = 16;
 constexpr auto kLook = 10ms;
 
-/// The way to an S3 service on this machine, which may be closed, or lose all that is sent.
+/// A relay to a local S3 service that can refuse connections or drop all traffic.
 class Way {
  public:
-  /// Of "s3://BUCKET?endpoint=http://127.0.0.1:PORT...".
+  /// `url` has the form "s3://BUCKET?endpoint=http://127.0.0.1:PORT...".
   explicit Way(const std::string& url) {
     const std::string local = "127.0.0.1:";
     const std::size_t at = url.find(local);
@@ -62,14 +66,14 @@ class Way {
     options_.listen_port = relay_->port();
     loop_ = std::thread([this] { relay_->run(); });
   }
-  /// From now on connections are refused, and those that were there are gone.
+  /// Closes existing connections and refuses new connections.
   void close() {
     if (!relay_) return;
     relay_->stop();
     loop_.join();
     relay_.reset();
   }
-  /// From now on nobody answers.
+  /// Silently drops all traffic from now on.
   void silence() { relay_->partition(); }
 
  private:
@@ -91,7 +95,7 @@ void wait_until(F holds) {
   while (!holds()) std::this_thread::sleep_for(kLook);
 }
 
-/// Durable puts, so many at once.
+/// Issues durable puts with bounded concurrency.
 class Window {
  public:
   explicit Window(ReplicatedStore& store) : store_(store) {}
@@ -112,7 +116,7 @@ class Window {
     for (int i = 0; i < kWriters; ++i) free_.acquire();
     free_.release(kWriters);
   }
-  /// Of all puts since it was asked last.
+  /// Returns the latencies of the puts since the previous call.
   [[nodiscard]] Latencies take() {
     const std::lock_guard lock(mutex_);
     return std::exchange(latencies_, {});
@@ -125,12 +129,12 @@ class Window {
   Latencies latencies_;
 };
 
-// A target that is gone for a while.
+// Target outage.
 
 constexpr std::size_t kObject = 16 * kKiB;
 
-/// So many puts a second for a while. One in ten overwrites the one before. Returns how many keys
-/// were written.
+/// Makes `rate` puts per second for `time`. Every tenth put overwrites the previous key. Returns
+/// the number of distinct keys written.
 int load(Window& window, const std::string& prefix, double rate,
          std::chrono::duration<double> time) {
   const std::string bytes(kObject, 'o');
@@ -205,9 +209,9 @@ void measure_outage(const std::vector<std::string>& words) {
   must(store->close(0s));
 }
 
-// Objects that a target refuses for good.
+// Objects that a target permanently rejects.
 
-/// Objects a second, from the first put until the target has, or refuses, all of them.
+/// Returns objects per second, from the first put until the target has stored or rejected all.
 double replicate(const std::string& place, int objects, int refused_in_100) {
   std::filesystem::create_directories(place);
   ReplicationConfig config;
@@ -218,7 +222,7 @@ double replicate(const std::string& place, int objects, int refused_in_100) {
   const auto store = must(ReplicatedStore::open(config));
   wait_until([&] { return target_of(*store).caught_up; });
   const std::string bytes(4096, 'p');
-  // No directory has a name of 300 bytes; a database has.
+  // A 300-byte name is too long for a file system, but valid in a database.
   const std::string refused(300, 'n');
   std::string taken(300, 'n');
   taken[150] = '/';
@@ -248,7 +252,7 @@ void measure_poison(const std::vector<std::string>& words) {
   std::vector<double> poisoned;
   for (int i = 0; i < rounds; ++i) {
     const std::string place = words.at(0) + "/" + std::to_string(i);
-    // Who is first changes: a disk is not the same after the other.
+    // Alternate the order, because the first run affects the disk's performance in the second.
     for (const int share : {i % 2, 1 - i % 2}) {
       (share == 0 ? clean : poisoned)
           .push_back(replicate(place + "-" + std::to_string(share), objects, share));
@@ -258,9 +262,9 @@ void measure_poison(const std::vector<std::string>& words) {
               median(clean), median(poisoned), median(poisoned) / median(clean));
 }
 
-// A primary that is lost.
+// Loss of the primary.
 
-/// Seconds from the loss to the first write that is acknowledged again.
+/// Returns the seconds from the loss of the primary to the next acknowledged write.
 double fail_over(const std::string& url, const std::string& place, bool refuses) {
   Way way(url);
   ReplicationConfig config;
