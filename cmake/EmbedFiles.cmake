@@ -1,13 +1,13 @@
 # cmake -DNAMES=a.js;b.css -DPATHS=/x/a.js;/y/b.css -DGZIP=gzip -DOUT=DIR -P EmbedFiles.cmake
-# makes DIR/assets.cc, which defines godwit::service::assets(): each file as it is and compressed,
-# and an ETag of its bytes. The assembler takes the bytes in, which is faster than to compile arrays.
+# Generates DIR/assets.cc, which defines godwit::service::assets(): the plain and gzipped bytes of
+# each file, and an ETag. The assembler includes the bytes, which is faster than compiling arrays.
 set(blocks "")
 set(symbols "")
 set(rows "")
 set(at 0)
 foreach(name path IN ZIP_LISTS NAMES PATHS)
   set(packed ${OUT}/${name}.gz)
-  # -n: the same bytes from the same file, whenever it was made.
+  # -n omits the name and timestamp, which makes the output reproducible.
   execute_process(COMMAND ${GZIP} -9nc ${path} OUTPUT_FILE ${packed} COMMAND_ERROR_IS_FATAL ANY)
   file(SHA256 ${path} hash)
   string(SUBSTRING ${hash} 0 16 hash)

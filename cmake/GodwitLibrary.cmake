@@ -1,5 +1,6 @@
-# godwit::godwit, what programs link: all layers but the service and the command line in one archive, with
-# include/godwit, and the package that find_package(godwit) finds.
+# Defines godwit::godwit, the library that applications link: one archive of all layers except
+# postgres, patroni, service and cli. Also installs include/godwit and the find_package(godwit)
+# files.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 set(objects)
@@ -20,7 +21,7 @@ target_link_libraries(godwit_library INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgC
                                                PkgConfig::LIBPQ PkgConfig::HIREDIS
                                                Threads::Threads)
 
-# godwit::postgres, for programs that use PostgreSQL servers and not only stores.
+# godwit::postgres, the client library for PostgreSQL clusters.
 add_library(godwit_postgres_library STATIC $<TARGET_OBJECTS:godwit_postgres>)
 add_library(godwit::postgres ALIAS godwit_postgres_library)
 set_target_properties(godwit_postgres_library PROPERTIES

@@ -1,6 +1,5 @@
-// RocksDB knows Snappy, of which conda-forge has no static library. godwit's databases are
-// compressed with LZ4 (src/kv/rocks_options.cc), so a release has this in its place, and nobody
-// calls it.
+// Stubs for Snappy, which RocksDB references but conda-forge does not provide as a static library.
+// godwit's databases use LZ4 (src/kv/rocks_options.cc), so the stubs are never called.
 #include <snappy.h>
 
 #include <cstdlib>

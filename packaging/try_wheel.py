@@ -1,4 +1,4 @@
-"""What a user does first with a wheel: one item in two places."""
+"""Smoke test for an installed wheel: replicates one item between two directories."""
 
 import datetime
 import sys

@@ -1,6 +1,6 @@
-// A part of clang-tidy that keeps it to our own code. Without it every check walks over all that a
-// file includes (Asio, the standard library, GoogleTest), only to have what it finds there thrown
-// away: that is nine tenths of the time. Built and loaded by scripts/tidy.
+// A clang-tidy plugin that restricts all checks to godwit's own code. Otherwise each check
+// traverses every included header (Asio, the standard library, GoogleTest) and discards the
+// findings, which takes 90 % of the time. Built and loaded by scripts/tidy.
 #include <clang-tidy/ClangTidyCheck.h>
 #include <clang-tidy/ClangTidyModule.h>
 #include <clang-tidy/ClangTidyModuleRegistry.h>
@@ -13,8 +13,8 @@ namespace {
 
 using clang::ast_matchers::MatchFinder;
 
-/// Finds nothing. The whole of a file is what is matched first: what is left out of it then, no
-/// other check visits.
+/// A check that reports nothing. The translation unit is matched first, so narrowing the traversal
+/// scope here affects all other checks.
 class OwnCode final : public clang::tidy::ClangTidyCheck {
  public:
   using ClangTidyCheck::ClangTidyCheck;

@@ -1,4 +1,4 @@
-# In the order of the layers: each may use those above it in this list only.
+# Layers from the bottom up. Each layer may depend only on the layers listed before it.
 configure_file(base/version.h.in ${CMAKE_BINARY_DIR}/generated/base/version.h @ONLY)
 add_subdirectory(base)
 add_subdirectory(world)

@@ -1,10 +1,10 @@
-# Alert rules for godwit; `promtool check rules` and `promtool test rules` hold them to
-# tests/e2e/prometheus/alerts_test.yml. Severities: page (somebody must act now), ticket (this week).
+# Alert rules for godwit, tested by `promtool test rules` with tests/e2e/prometheus/alerts_test.yml.
+# Severities: page (act now), ticket (act this week).
 groups:
   - name: godwit
     rules:
       - alert: GodwitGone
-        # One alert for each daemon that is down, and one where Prometheus knows of none.
+        # Fires for each daemon that is down, and once if Prometheus knows of no daemon.
         expr: >-
           up{job="godwit"} == 0 or godwit_ready == 0
           or (absent(godwit_build_info) unless on() up{job="godwit"} == 0)
@@ -61,7 +61,7 @@ groups:
             Its writes wait, and are delivered when it is back. A former primary may have
             writes that nobody else has.
       - alert: GodwitTargetFailed
-        # Of one that does not answer GodwitTargetUnhealthy tells.
+        # GodwitTargetUnhealthy covers unreachable targets.
         expr: >-
           godwit_target_state{state="failed"} == 1
           and ignoring(state) godwit_target_health{state="healthy"} == 1

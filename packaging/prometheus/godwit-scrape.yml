@@ -1,4 +1,5 @@
-# For scrape_configs of prometheus.yml. With tokens, a read token: authorization: {credentials_file: ...}.
+# Add this entry to scrape_configs in prometheus.yml. If the API requires tokens, also set
+# `authorization: {credentials_file: ...}` to a file with the read token.
 - job_name: godwit
   static_configs:
     - targets: ["127.0.0.1:7070"]

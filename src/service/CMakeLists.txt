@@ -1,5 +1,5 @@
 find_package(tomlplusplus REQUIRED)
-# The dashboard's files and its chart library become part of the program.
+# Embed the dashboard's files and its chart library in the binary.
 find_file(DYGRAPHS_JS javascript/dygraphs/dygraph.min.js PATHS /usr/share)
 find_file(DYGRAPHS_CSS javascript/dygraphs/dygraph.min.css PATHS /usr/share)
 find_program(GZIP gzip)
