@@ -1,10 +1,10 @@
-# Programs of users: each sees include/godwit alone, and is a test of its own.
+# Example programs. Each uses only the public headers in include/godwit, and also runs as a test.
 foreach(example first_store quick_start failover lost_region conflicts older_versions callbacks backups)
   add_executable(example_${example} ${example}.cc)
   target_link_libraries(example_${example} PRIVATE godwit::godwit)
   add_test(NAME example_${example} COMMAND example_${example} ${CMAKE_CURRENT_BINARY_DIR}/lab_${example})
   set_tests_properties(example_${example} PROPERTIES TIMEOUT 120)
 endforeach()
-# It needs servers: tests/e2e/postgres runs it.
+# This example needs PostgreSQL servers, so tests/e2e/postgres runs it.
 add_executable(example_read_your_writes read_your_writes.cc)
 target_link_libraries(example_read_your_writes PRIVATE godwit::postgres)

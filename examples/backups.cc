@@ -1,6 +1,6 @@
-// Backups that another tool writes to the primary's directory are brought to the targets, compared,
-// repaired, and measured. `.value()` throws where a call fails, which ends this program; see
-// quick_start.cc for handling errors.
+// Replicates backups that another tool writes to the primary's directory, then verifies and repairs
+// the copies and prints metrics. `.value()` throws on failure, which ends this program; see
+// quick_start.cc for error handling.
 #include <cstdio>
 #include <exception>
 #include <filesystem>
@@ -24,13 +24,13 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
   return config;
 }
 
-/// What a backup tool does, which knows nothing of us.
+/// Simulates a backup tool that is unaware of godwit.
 void make_backup(const std::string& path) { std::ofstream(path) << "all of the database"; }
 
-/// One backup, at once and in front of all that waits.
+/// Replicates one backup immediately, ahead of all queued work.
 void bring(godwit::ReplicationManager& manager, const std::string& backup) {
   const auto job = manager.replicate(backup, godwit::Priority::urgent).value();
-  std::printf("%s\n", godwit::to_json(job.status().value()).c_str());  // perhaps "pending"
+  std::printf("%s\n", godwit::to_json(job.status().value()).c_str());  // may be "pending"
   const auto done = job.wait(std::chrono::minutes(1)).value();
   std::printf("%s: %llu bytes\n", done.key.c_str(), static_cast<unsigned long long>(done.size));
 }
@@ -57,7 +57,7 @@ bool check_and_repair(godwit::ReplicationManager& manager) {
 
 void measure(godwit::ReplicationManager& manager) {
   const auto status = manager.status().value();
-  // More copies at once for a long queue.
+  // Raise the concurrency if the queue is long.
   if (status.queue_size > 100) (void)manager.set_workers("nyc3", 10).value();
 
   const auto kpis = manager.kpis({.queue = 10, .bytes_per_second = 10e6}).value();

@@ -1,4 +1,4 @@
-// A hundred writes at once, from one thread, and a body that is written and read piece by piece.
+// Issues 100 concurrent writes from one thread, then streams a large object in and out.
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
@@ -28,13 +28,13 @@ int write_at_once(godwit::ReplicatedStore& store) {
   std::latch done(kWrites);
   std::atomic<int> failed = 0;
   for (int i = 0; i < kWrites; ++i) {
-    // Called once, on the engine's thread: be quick there, and call nothing that waits.
+    // Runs once on the engine's thread, so it must be quick and must not block.
     const auto callback = [&](const godwit::Result<godwit::Receipt>& receipt) {
       if (!receipt) ++failed;
       done.count_down();
     };
     const auto begun = store.put_async("key-" + std::to_string(i), "body", {}, callback);
-    if (!begun) callback(std::unexpected(begun.error()));  // too many at once, or closed
+    if (!begun) callback(std::unexpected(begun.error()));  // overloaded or closed
   }
   done.wait();
   return failed;
@@ -46,7 +46,7 @@ void write_in_pieces(godwit::ReplicatedStore& store) {
     const std::size_t count = std::min(into.size(), left);
     std::ranges::fill(into.first(count), std::byte{'x'});
     left -= count;
-    return count;  // 0 at the end
+    return count;  // 0 signals the end
   };
   (void)store.put("large", source).value();
 }
@@ -54,7 +54,7 @@ void write_in_pieces(godwit::ReplicatedStore& store) {
 godwit::Bytes read_in_pieces(godwit::ReplicatedStore& store) {
   godwit::Bytes total = 0;
   const auto sink = [&](std::span<const std::byte> piece) -> godwit::Result<void> {
-    total += piece.size();  // on this thread, at its pace
+    total += piece.size();  // runs on the calling thread
     return {};
   };
   (void)store.get("large", sink).value();

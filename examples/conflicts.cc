@@ -1,5 +1,5 @@
-// Two regions write the same key while they do not see each other. First the later write wins, and
-// the other one is brought back; then a callback makes one body of both.
+// Two disconnected regions write the same key. In the first run the later write wins, and the
+// losing version is restored. In the second run a callback merges both bodies.
 #include <algorithm>
 #include <cstdio>
 #include <exception>
@@ -21,8 +21,8 @@ std::set<std::string> lines_of(const std::string& text) {
   return lines;
 }
 
-/// The lines of both, each once, in order. Regions merge in any order and more than once, so a
-/// merger must not care: it is commutative, associative and idempotent, up to the byte.
+/// Returns the sorted union of the lines of both bodies. Regions merge repeatedly and in any order,
+/// so a merger must be commutative, associative and idempotent, byte for byte.
 godwit::Result<std::string> merge_lines(const godwit::MergeInput& input) {
   std::set<std::string> lines = lines_of(input.ours.body);
   lines.merge(lines_of(input.theirs.body));
@@ -42,7 +42,7 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
   return config;
 }
 
-/// Looks for a law that the merger breaks on bodies such as the application writes.
+/// Returns true if the merger satisfies the merge laws on some typical bodies.
 bool keeps_the_laws() {
   const std::vector<godwit::MergeSide> samples{{.body = "a\nb\n", .version = {.epoch = 1}},
                                                {.body = "b\nc\n", .version = {.epoch = 2}},
@@ -50,7 +50,7 @@ bool keeps_the_laws() {
   return !godwit::check_merger(merge_lines, samples, "text/plain");
 }
 
-/// Returns when each region has the write of the other.
+/// Writes a conflicting value in each region, and waits until the regions have exchanged them.
 void write_in_both(godwit::ReplicatedStore& store) {
   std::counting_semaphore<> seen(0);
   const auto handler = store.on_event([&](const godwit::Event& event) {

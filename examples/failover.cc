@@ -1,5 +1,5 @@
-// The primary is moved, first as planned, then because it is lost. `.value()` throws where a call
-// fails, which ends this program; see quick_start.cc for handling errors.
+// Moves the primary by a planned switchover, then by a failover. `.value()` throws on failure,
+// which ends this program; see quick_start.cc for error handling.
 #include <cstdio>
 #include <exception>
 #include <filesystem>
@@ -17,19 +17,19 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
   config.targets = {{.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"},
                     {.name = "ams3", .url = "file://" + lab + "/ams3", .region = "ams3"}};
   config.mode = godwit::Mode::sync;
-  // A write to a lost primary may still land there for so long.
+  // How long an in-flight write may still take effect at a lost primary.
   config.late_write_window = std::chrono::seconds(1);
   return config;
 }
 
 void planned(godwit::ReplicatedStore& store) {
-  // Waits until nyc3 has everything, holds writes back for a moment, and changes the roles.
+  // Waits for nyc3 to catch up, briefly blocks writes, and swaps the roles.
   const auto report = store.move_primary({.to = "nyc3"}).value();
   std::printf("%s -> %s, epoch %u\n", report.from.c_str(), report.to.c_str(), report.epoch);
 }
 
 void unplanned(godwit::ReplicatedStore& store) {
-  // What would happen? Nothing changes.
+  // A dry run reports the plan without changing anything.
   const auto plan =
       store.move_primary({.kind = godwit::MoveKind::failover, .dry_run = true}).value();
   std::printf("%s would take over, %zu writes at risk\n", plan.to.c_str(), plan.at_risk.size());

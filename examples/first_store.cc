@@ -1,4 +1,4 @@
-// Opens one replicated store over two directories, writes an object, and reads it.
+// Opens a replicated store over two directories, writes an object, and reads it back.
 #include <cstdio>
 #include <string>
 
@@ -9,10 +9,10 @@ int main(int argc, char** argv) {
 
   godwit::ReplicationConfig config;
   config.name = "backups";
-  config.data_dir = home + "/data";  // the catalogs: what each target still lacks
+  config.data_dir = home + "/data";  // the catalogs, which track pending replication
   config.primary = {.name = "sgp1", .url = "file://" + home + "/sgp1", .region = "sgp1"};
   config.targets = {{.name = "nyc3", .url = "file://" + home + "/nyc3", .region = "nyc3"}};
-  config.mode = godwit::Mode::sync;  // a put returns when both have the object
+  config.mode = godwit::Mode::sync;  // a put returns once both stores have the object
 
   const auto store = godwit::ReplicatedStore::open(config);
   if (!store) {
@@ -30,4 +30,4 @@ int main(int argc, char** argv) {
   }
   std::printf("%s says: %s\n", object->head.from.c_str(), object->body.c_str());
   return object->body == "hello from sgp1" ? 0 : 1;
-}  // what is not delivered yet stays in data_dir, and goes on at the next opening
+}  // pending replication is kept in data_dir and resumes at the next open

@@ -1,6 +1,5 @@
-// A region is lost in the midst of the writes, another takes its place by itself, and the lost one
-// is given what it missed when it is back. `.value()` throws where a call fails, which ends
-// this program.
+// Loses the primary's region between writes. Another region takes over automatically, and the lost
+// region catches up when it returns. `.value()` throws on failure, which ends this program.
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -33,7 +32,7 @@ class Lab {
     config.targets = {
         {.name = "yalu", .url = url_of("yalu"), .region = "yalu"},
         {.name = "anchorage", .url = url_of("anchorage"), .region = "anchorage", .priority = 2}};
-    config.late_write_window = 2s;  // how long a write to the lost region may still land there
+    config.late_write_window = 2s;  // how long a write may still reach the lost region
     store_ = godwit::ReplicatedStore::open(std::move(config)).value();
     store_->on_event([](const godwit::Event& event) { print(event); }).value();
   }
@@ -86,12 +85,12 @@ class Lab {
   void put(int number, const std::string& body) { (void)store_->put(key_of(number), body).value(); }
   [[nodiscard]] bool caught_up() const {
     const godwit::GroupStatus status = store_->status().value();
-    // One that is back may have everything before it has answered often enough to be healthy.
+    // A returning target may catch up before it has passed enough health checks.
     return std::ranges::all_of(status.targets, [](const godwit::TargetStatus& target) {
       return target.caught_up && target.health == godwit::Health::healthy;
     });
   }
-  /// For at most two minutes.
+  /// Waits up to two minutes for `holds` to return true.
   static void wait(const std::function<bool()>& holds) {
     for (int i = 0; i < 2400 && !holds(); ++i) std::this_thread::sleep_for(50ms);
     if (!holds()) throw std::runtime_error("it takes too long");

@@ -1,5 +1,5 @@
-// An object is overwritten by mistake, and then a whole folder; both are brought back. `.value()`
-// throws where a call fails, which ends this program; see quick_start.cc for handling errors.
+// Restores an object, and then a whole folder, after accidental changes. `.value()` throws on
+// failure, which ends this program; see quick_start.cc for error handling.
 #include <chrono>
 #include <cstdio>
 #include <exception>
@@ -22,11 +22,11 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
 }
 
 void undo_last_write(godwit::ReplicatedStore& store) {
-  const auto versions = store.versions("plan").value();  // the newest first
+  const auto versions = store.versions("plan").value();  // newest first
   (void)store.restore({.key = "plan", .version = versions.at(1).id}).value();
 }
 
-/// Yields whether every key is as it was.
+/// Returns true if every key was restored.
 bool restore_folder(godwit::ReplicatedStore& store, godwit::WallTime before) {
   bool is_whole = true;
   godwit::RestoreOptions options{.key = "2026/", .is_prefix = true, .at = before};
@@ -50,7 +50,7 @@ int run(const std::string& lab) {
   (void)store->put("2026/may", "in May").value();
   (void)store->put("2026/june", "in June").value();
   const godwit::WallTime before = std::chrono::system_clock::now();
-  std::this_thread::sleep_for(std::chrono::milliseconds(2));  // versions count milliseconds
+  std::this_thread::sleep_for(std::chrono::milliseconds(2));  // version times are in milliseconds
   (void)store->put("2026/may", "oops").value();
   (void)store->remove("2026/june").value();
   const bool is_whole = restore_folder(*store, before);

@@ -1,4 +1,4 @@
-// One replicated store over an embedded database and two directories, on this machine alone.
+// A replicated store on one machine, over an embedded database and two directories.
 #include <cstdio>
 #include <filesystem>
 #include <string>
@@ -12,20 +12,20 @@ namespace {
 godwit::ReplicationConfig make_config(const std::string& lab) {
   godwit::ReplicationConfig config;
   config.name = "backups";
-  config.data_dir = lab + "/data";  // the catalogs, and who is primary
-  config.region = "sgp1";           // where this program runs
+  config.data_dir = lab + "/data";  // the catalogs and the group state
+  config.region = "sgp1";           // the region of this program
   config.primary = {.name = "sgp1", .url = "rocksdb://" + lab + "/sgp1", .region = "sgp1"};
   config.targets = {{.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"},
                     {.name = "ams3", .url = "file://" + lab + "/ams3", .region = "ams3"}};
   config.mode = godwit::Mode::semi_sync;
-  config.min_sync_replicas = 1;  // a write waits for one of the two
+  config.min_sync_replicas = 1;  // a write waits for one of the two targets
   return config;
 }
 
 int use(godwit::ReplicatedStore& store) {
   const auto receipt = store.put("2026/11/21.log", "a flight without a stop");
   if (!receipt) {
-    // What went wrong, whether to try again, and whether it took effect all the same.
+    // The error gives the cause, whether to retry, and whether the write took effect anyway.
     const godwit::Error& error = receipt.error();
     std::fprintf(stderr, "%s; %s\n", error.to_string().c_str(),
                  error.outcome() == godwit::Outcome::applied ? "stored" : "not stored");
@@ -36,14 +36,14 @@ int use(godwit::ReplicatedStore& store) {
     std::printf("%s %s\n", target.target.c_str(), has_it ? "has it" : "will get it");
   }
 
-  // From any store that answers; never older than what was acknowledged.
+  // Reads from the nearest reachable store, and never misses an acknowledged write.
   const auto object = store.get("2026/11/21.log", {.preference = godwit::ReadPreference::nearest});
   if (!object) return 1;
   std::printf("%s says: %s\n", object->head.from.c_str(), object->body.c_str());
 
   const auto print = [](const godwit::ListEntry& entry) {
     std::printf("%s, %llu bytes\n", entry.key.c_str(), static_cast<unsigned long long>(entry.size));
-    return true;  // go on
+    return true;  // continue listing
   };
   return store.list({.prefix = "2026/"}, print) ? 0 : 1;
 }
@@ -61,7 +61,7 @@ int main(int argc, char** argv) {
   }
   const int failed = use(**store);
 
-  // Up to ten seconds for what is on its way. The rest goes on after the next opening.
+  // Waits up to ten seconds for pending replication. The rest resumes at the next open.
   const auto left = (*store)->close(10s);
   if (!left) return 1;
   std::printf("%s\n", left->drained ? "all is everywhere" : "to be continued");

@@ -1,4 +1,4 @@
-// Writes to the primary of some PostgreSQL servers, and reads it back from a standby.
+// Writes a row to a PostgreSQL primary and reads it back from a standby.
 #include <cstdio>
 #include <string>
 
