@@ -1,4 +1,4 @@
-"""Builds the Python package for `pip install .` (PEP 517), without a network.
+"""PEP 517 backend that builds the Python package for `pip install .` without network access.
 
 Set `GODWIT_PYTHON_MODULE` to a built `_native*.so` to skip compilation. The wheel then contains that
 module and the `_postgres*.so` from the same folder.
