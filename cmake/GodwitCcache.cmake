@@ -14,3 +14,6 @@ add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
 # With CCACHE_PCH_EXTSUM, ccache hashes this copy of the header's source instead.
 configure_file(${CMAKE_SOURCE_DIR}/src/base/pch.h
                ${CMAKE_BINARY_DIR}/src/base/CMakeFiles/godwit_base.dir/cmake_pch.hxx.pch.sum COPYONLY)
+# By default CMake also passes the header's absolute path, which Clang does not need and which ccache
+# would hash.
+set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)

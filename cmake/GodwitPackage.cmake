@@ -1,7 +1,7 @@
 # `cmake --install` and the Debian package (cpack -G DEB).
 include(GNUInstallDirs)
 if(GODWIT_CONDA)
-  # A release has what it needs beside it: scripts/release.
+  # A portable release bundles its shared libraries (scripts/release).
   set_target_properties(godwit PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/godwit")
   install(TARGETS godwit RUNTIME_DEPENDENCY_SET needed RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
   install(RUNTIME_DEPENDENCY_SET needed DIRECTORIES ${GODWIT_CONDA}/shared/lib
@@ -13,7 +13,7 @@ endif()
 # `cmake --install` also installs the library, so building the program must build the library too.
 # The library consists of objects that the program needs anyway.
 add_dependencies(godwit godwit_library godwit_postgres_library)
-# The manual and the completions are what the program says of itself.
+# The program generates its own manual pages and shell completions.
 set(GENERATED ${CMAKE_BINARY_DIR}/generated)
 add_custom_command(TARGET godwit POST_BUILD
   COMMAND godwit reference man --into ${GENERATED}/man
@@ -25,7 +25,7 @@ install(FILES ${GENERATED}/godwit DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-comp
 install(FILES ${GENERATED}/_godwit DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions)
 install(FILES ${GENERATED}/godwit.fish
         DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
-# The unit names the place of the binary; that is known when it is installed.
+# The systemd unit contains the binary's path, which is known only at install time.
 install(CODE "
   set(CMAKE_INSTALL_FULL_BINDIR \"\${CMAKE_INSTALL_PREFIX}/${CMAKE_INSTALL_BINDIR}\")
   configure_file(${CMAKE_SOURCE_DIR}/packaging/godwit.service.in ${GENERATED}/godwit.service @ONLY)")
@@ -36,12 +36,12 @@ install(DIRECTORY ${CMAKE_SOURCE_DIR}/packaging/prometheus ${CMAKE_SOURCE_DIR}/p
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE ${CMAKE_SOURCE_DIR}/README.md
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
-# For who is alone with the machine at 3 a.m.: the runbook, and what it leads to.
+# Install the runbook and the pages that it links to, for operators without network access.
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md"
         PATTERN decisions EXCLUDE PATTERN internals EXCLUDE PATTERN images EXCLUDE)
 
 set(CPACK_GENERATOR DEB)
-# Of the program; who compiles against the library installs that by `cmake --install`.
+# The Debian package contains only the program. `cmake --install` also installs the library.
 set(CPACK_INSTALL_CMAKE_PROJECTS "${CMAKE_BINARY_DIR};${PROJECT_NAME};Unspecified;/")
 set(CPACK_PACKAGE_NAME godwit)
 set(CPACK_PACKAGE_VENDOR "The godwit authors")
