@@ -118,7 +118,7 @@ def files_case(name, count, size):
 class S3Case:
     def __init__(self):
         if not A:
-            sys.exit("S3 cases: run this by tests/support/with_rgw.sh")
+            sys.exit("S3 cases: run this script through tests/support/with_rgw.sh")
         import boto3
         self.clients = [boto3.client("s3", endpoint_url=e, region_name="us-east-1") for e in (A, B)]
         with open(os.environ["RCLONE_CONFIG"], "w") as config:
@@ -279,7 +279,7 @@ def coding_case(name, count, size):
                      f"[small]\ntype = compress\nremote = {LAB}/rclone-small\nmode = gzip\n"
                      f"[both]\ntype = compress\nremote = sealed:both\nmode = gzip\n")
     sealing, zstd, gzip = f"encryption_key_file={key}", "compression=zstd", "compression=gzip"
-    cases = {"sealed": ({"godwit": sealing}, "sealed:"),
+    cases = {"encrypted": ({"godwit": sealing}, "sealed:"),
              "compressed": ({"godwit": zstd, "godwit, gzip": gzip}, "small:"),
              "both": ({"godwit": f"{zstd}&{sealing}", "godwit, gzip": f"{gzip}&{sealing}"}, "both:")}
     for what, (options, remote) in cases.items():
@@ -325,7 +325,7 @@ def group_case():
         group_bench("put", case.url(0, "group"), case.url(1, "group"))
         case.clients[0].create_bucket(Bucket="group-far")
         case.clients[1].create_bucket(Bucket="group-far")
-        print("RGW: the same, the primary 20 ms away")
+        print("RGW: the same, with 20 ms of latency to the primary")
         with relayed(A, 20, 1000) as near:
             group_bench("put", f"s3://group-far?endpoint={near}", case.url(1, "group-far"))
 
@@ -339,10 +339,10 @@ def lag_case():
     def lag(bucket, far, *load):
         group_bench("lag", f"file://{LAB}/{bucket}", f"s3://{bucket}?endpoint={far}", *load)
 
-    print("150 puts of 64 KiB a second (79 Mbit/s), 15 removals, to RGW, 100 ms and 100 Mbit/s away")
+    print("150 puts of 64 KiB a second (79 Mbit/s), 15 removals, to RGW, over a 100 ms, 100 Mbit/s link")
     with relayed(B, 100, 100) as far:
         lag("lag", far, "150", "64")
-    print("20 puts of 4 KiB a second over 150 Mbit/s; then the same beside a large object")
+    print("20 puts of 4 KiB a second over 150 Mbit/s; then the same during the transfer of a large object")
     with relayed(B, 0, 150) as far:
         lag("lag-small", far, "20", "4")
         lag("lag-large", far, "20", "4", "large")
@@ -358,7 +358,7 @@ def outage_case():
     minutes = float(os.environ.get("GODWIT_BENCH_MINUTES", "10"))
     case = S3Case()
     case.clients[1].create_bucket(Bucket="outage")
-    print(f"100 puts of 16 KiB a second to a directory; RGW, its target, is gone for {minutes:g} min")
+    print(f"100 puts of 16 KiB a second to a directory; the RGW target is unreachable for {minutes:g} min")
     trouble_bench("outage", f"file://{LAB}/outage", case.url(1, "outage"),
                   tempfile.mkdtemp(dir=LAB), minutes)
 
@@ -474,8 +474,8 @@ def service_case():
     warm = share_of_cpu(idle, seconds)
     stop.set()
     reader.join()
-    print(f"10 groups, idle: {peak_memory(idle.process.pid):.1f} MiB at most "
-          f"({peak_memory(idle.process.pid, 'RssAnon'):.1f} of them no pages of a file), "
+    print(f"10 groups, idle: {peak_memory(idle.process.pid):.1f} MiB peak "
+          f"({peak_memory(idle.process.pid, 'RssAnon'):.1f} MiB anonymous), "
           f"{alone:.2f} % of one CPU over {seconds} s; {warm:.2f} % while another process keeps its pages in memory")
     idle.close()
     many = Service.of_directories(groups=14, targets=14)
@@ -485,8 +485,8 @@ def service_case():
         start = time.monotonic()
         many.get("/metrics")
         times.append(time.monotonic() - start)
-    print(f"a scrape of {series} series: {1000 * statistics.median(times):.1f} ms at the median of "
-          f"{len(times)}, {1000 * max(times):.1f} at most")
+    print(f"a scrape of {series} series: {1000 * statistics.median(times):.1f} ms median of "
+          f"{len(times)}, {1000 * max(times):.1f} ms max")
     many.close()
 
 
@@ -561,11 +561,11 @@ def continuous_case(name, count, size):
         daemon.close()
     for way, all_runs in runs.items():
         wall, cpu, peak, taken = median(all_runs)
-        print(f"{wide}, by the {way:7} {wall:6.2f} s {cpu:6.2f} CPU-s {peak:5.0f} MiB "
-              f"{count / wall:7.0f} objects/s {count * size / MIB / wall:6.1f} MiB/s; the regions took "
+        print(f"{wide}, {way:7} {wall:6.2f} s {cpu:6.2f} CPU-s {peak:5.0f} MiB "
+              f"{count / wall:7.0f} objects/s {count * size / MIB / wall:6.1f} MiB/s; the regions used "
               f"{taken:.1f} CPU-s, {100 * taken / wall / os.cpu_count():.0f} % of the machine", flush=True)
     ratios = [sync[0] / daemon[0] for sync, daemon in zip(runs["sync"], runs["daemon"])]
-    print(f"{wide}, the daemon's speed by that of the sync before it: {statistics.median(ratios):.2f} at the "
+    print(f"{wide}, daemon speed relative to the preceding sync: {statistics.median(ratios):.2f}, the "
           f"median of {', '.join(f'{ratio:.2f}' for ratio in ratios)}", flush=True)
     print(f"{wide}, KPIs of the last run: {json.dumps(kpis)}", flush=True)
 
@@ -574,7 +574,7 @@ def seconds_until(what, pause):
     start = time.monotonic()
     while not what():
         if time.monotonic() - start > 300:
-            sys.exit("it did not arrive within five minutes")
+            sys.exit("the objects did not arrive within five minutes")
         time.sleep(pause)
     return time.monotonic() - start
 
@@ -596,13 +596,13 @@ def arrivals(way, regions, bucket):
         here.put_object(Bucket=bucket, Key=f"single/{number:03}", Body=bytes(4096))
         lags.append(1000 * seconds_until(lambda: has(there, bucket, f"single/{number:03}"), 0.002))
     lags.sort()
-    print(f"{way:14} 200 x 4 KiB, one at a time: {statistics.median(lags):.0f} ms at the median, "
+    print(f"{way:14} 200 x 4 KiB, one at a time: {statistics.median(lags):.0f} ms median, "
           f"{lags[-2]:.0f} at p99", flush=True)
     for name, count, size in (("2000x4KiB", 2000, 4096), ("200x1MiB", 200, MIB), ("4x256MiB", 4, 256 * MIB)):
         make_files(name, count, size)
         written = measure([GODWIT, "-q", "sync", f"{LAB}/{name}", f"s3://{bucket}/{name}/?endpoint={A}"])[0]
         late = seconds_until(lambda: has(there, bucket, f"{name}/", count), 0.05)
-        print(f"{way:14} {name}, written in {written:.1f} s: all there {late:.1f} s later", flush=True)
+        print(f"{way:14} {name}, written in {written:.1f} s: all replicated {late:.1f} s later", flush=True)
         shutil.rmtree(f"{LAB}/{name}")
 
 
@@ -664,19 +664,19 @@ def backlog_case(count):
         process.join()
     took = time.monotonic() - start
     waiting = daemon.ask("/api/v1/groups/g0")["targets"][0]["tasks"]
-    print(f"{waiting} writes wait for a target: {count / took:.0f} puts/s, "
-          f"{peak_memory(daemon.process.pid):.1f} MiB at most", flush=True)
+    print(f"{waiting} writes queued for a target: {count / took:.0f} puts/s, "
+          f"{peak_memory(daemon.process.pid):.1f} MiB peak", flush=True)
     daemon.close()
     start = time.monotonic()
     daemon.start()
     daemon.wait_until(lambda target: target["tasks"] > 0)
     print(f"... after a restart: ready in {time.monotonic() - start:.2f} s, "
-          f"{peak_memory(daemon.process.pid):.1f} MiB at most", flush=True)
+          f"{peak_memory(daemon.process.pid):.1f} MiB peak", flush=True)
     daemon.ask("/api/v1/groups/g0/targets/g0_1/resume", "POST")
     start = time.monotonic()
     daemon.wait_until(lambda target: target["tasks"] == 0)
     print(f"... resumed: {waiting / (time.monotonic() - start):.0f} objects/s, "
-          f"{peak_memory(daemon.process.pid):.1f} MiB at most", flush=True)
+          f"{peak_memory(daemon.process.pid):.1f} MiB peak", flush=True)
     daemon.close()
 
 
@@ -704,7 +704,7 @@ def kill_case(size):
     etags = [json.loads(subprocess.run([GODWIT, "--json", "head", place], stdout=subprocess.PIPE,
                                        check=True).stdout)["etag"]
              for place in (case.url(0, bucket).replace("?", "/000000?"), f"{target}/000000")]
-    print(f"{size / MIB:.0f} MiB, killed with {arrived} of {size // part} parts there: the next run "
+    print(f"{size / MIB:.0f} MiB, killed with {arrived} of {size // part} parts copied: the next run "
           f"moved {moved / MIB:.0f} MiB in {time.monotonic() - start:.1f} s, "
           f"{(moved - (size - arrived * part)) / part:.2f} parts more than were missing; "
           f"ETags {'equal' if etags[0] == etags[1] else 'DIFFER'}: {etags[0]}")

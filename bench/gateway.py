@@ -98,7 +98,7 @@ def running(command, home, **more):
         yield process
     except BaseException:
         with open(f"{home}/log") as log:
-            print(f"{command[0]} said:\n{log.read()[-1500:]}", file=sys.stderr)
+            print(f"{command[0]} logged:\n{log.read()[-1500:]}", file=sys.stderr)
         raise
     finally:
         process.terminate()
@@ -115,7 +115,7 @@ def wait_for(what, holds):
             if holds():
                 return
         time.sleep(0.1)
-    sys.exit(f"waited in vain until {what}")
+    sys.exit(f"timed out waiting until {what}")
 
 
 def field_of(pid, file, name):
@@ -275,7 +275,7 @@ class Library:
 def new_rgw_bucket():
     rgw = Server("RGW", int(RGW.rsplit(":", 1)[1]), f"bench-{uuid.uuid4().hex[:12]}", rgw_pids())
     if rgw.ask("PUT") != 200:
-        sys.exit("RGW makes no bucket")
+        sys.exit("cannot create a bucket in RGW")
     rgw.url = f"s3://{rgw.bucket}?endpoint={RGW}"
     return rgw
 
@@ -298,7 +298,7 @@ def godwit(urls, mode="async"):
     with running([GODWIT, "run", "-c", f"{home}/godwit.toml"], home) as process:
         server = Server("godwit", port, "bench", [process.pid])
         server.rgw_bucket = urllib.parse.urlsplit(urls[0]).netloc
-        wait_for("godwit takes writes", lambda: server.ask("PUT", "/first") == 200)
+        wait_for("godwit accepts writes", lambda: server.ask("PUT", "/first") == 200)
         yield server
     shutil.rmtree(home)
 
@@ -318,7 +318,7 @@ def nginx(program, rgw):
         file.write(NGINX.format(home=home, port=port, rgw=rgw.port))
     with running([program, "-e", "stderr", "-p", home, "-c", f"{home}/nginx.conf"], home) as process:
         server = Server("nginx", port, rgw.bucket, [process.pid])
-        wait_for("nginx answers", lambda: server.ask("HEAD") == 200)
+        wait_for("nginx responds", lambda: server.ask("HEAD") == 200)
         yield server
 
 
@@ -338,9 +338,9 @@ def seaweedfs(program):
     try:
         with running(command, home) as process:
             server = Server("SeaweedFS", ports[0], "bench", [process.pid])
-            wait_for("SeaweedFS makes a bucket", lambda: server.ask("PUT") == 200)
+            wait_for("SeaweedFS creates a bucket", lambda: server.ask("PUT") == 200)
             # SeaweedFS fails some PUTs with status 500 while creating its first volumes.
-            wait_for("SeaweedFS takes writes", lambda: takes_writes(server))
+            wait_for("SeaweedFS accepts writes", lambda: takes_writes(server))
             yield server
     finally:
         # SeaweedFS leaves these sockets behind, and their location is not configurable.
@@ -359,7 +359,7 @@ def takes_writes(server):
 def peer(program):
     found = shutil.which(program, path=os.environ["PATH"] + ":/usr/sbin")
     if not found:
-        print(f"`{program}` is not installed, and left out.\n")
+        print(f"`{program}` is not installed; skipping.\n")
     return found
 
 
@@ -417,8 +417,8 @@ def table(head, rows):
     print(flush=True)
 
 
-def goal(what, measured=None, reach="", is_met=False):
-    verdict = "not measured" if measured is None else f"{reach}: {'reached' if is_met else '**missed**'}"
+def goal(what, measured=None, target="", is_met=False):
+    verdict = "not measured" if measured is None else f"{target}: {'met' if is_met else '**missed**'}"
     goals.append([what, measured or "", verdict])
 
 
@@ -433,7 +433,7 @@ def judge_requests(what, own, needed):
 def judge_proxy(work, found):
     what, own, other = words_for(work), found["godwit"], found.get("nginx")
     if work.method == "GET" and not other:
-        goal(f"{what}: beside nginx")
+        goal(f"{what}: compared with nginx")
     elif work.method == "GET":
         goal(f"{what}: CPU", f"{own.cpu / other.cpu:.2f} × nginx's", "≤ 1.5", own.cpu <= 1.5 * other.cpu)
         # With many clients, queueing at RGW dominates the latency.
@@ -449,8 +449,8 @@ def judge_proxy(work, found):
 
 
 def proxy_case():
-    print("## Before one RGW\n\nThe groups of godwit and of the library have a bucket of RGW as their primary, and no "
-          "target. CPU is that of the proxy alone; in the rows of RGW, that of radosgw, OSD and monitor.\n")
+    print("## As a proxy for one RGW\n\nThe groups of godwit and of the library have a bucket of RGW as their primary, and no "
+          "target. CPU covers only the proxy; in the RGW rows, it covers radosgw, OSD and monitor.\n")
     rgw, behind, rows = new_rgw_bucket(), new_rgw_bucket(), []
     with contextlib.ExitStack() as stack:
         proxies = [stack.enter_context(nginx(program, rgw))] if (program := peer("nginx")) else []
@@ -467,12 +467,12 @@ def proxy_case():
             judge_proxy(work, found)
         for server, key in itertools.product((rgw, gateway), ("/large", "/large-put")):
             server.ask("DELETE", key)
-    table(["work", "through", "requests/s", "p50 ms", "p99 ms", "CPU µs each (rounds)", "requests at RGW"], rows)
+    table(["workload", "through", "requests/s", "p50 ms", "p99 ms", "CPU µs each (rounds)", "requests at RGW"], rows)
 
 
 def server_case():
-    print(f"## As the server\n\nEach PUT has a new key; GETs go over {KEYS:,} objects, which all have in memory.\n")
-    table(["server", "what it is", "a PUT that was answered"], [
+    print(f"## As the server\n\nEach PUT has a new key; GETs read {KEYS:,} objects, which every server holds in memory.\n")
+    table(["server", "setup", "an acknowledged PUT"], [
         ["godwit", "one daemon; a group of one `rocksdb:` store and no target",
          "is on the disk: store and catalog fsync"],
         ["SeaweedFS", "`weed server -filer -s3`: one process, one copy", "is in the page cache: no fsync, its default"],
@@ -489,13 +489,13 @@ def server_case():
             rows += [[words_for(work), name, *each.cells()] for name, each in found.items()]
             own = found.pop("godwit")
             if not program:
-                goal(f"{what}: beside SeaweedFS")
+                goal(f"{what}: compared with SeaweedFS")
             name = min(found, key=lambda name: found[name].cpu)
             share = own.cpu / found[name].cpu
             goal(f"{what}: CPU", f"{share:.3f} × {name}'s", "≤ 0.2", share <= 0.2)
             name = max(found, key=lambda name: found[name].rate)
             goal(f"{what}: rate", f"{own.rate / found[name].rate:.2f} × {name}'s", "> 1", own.rate > found[name].rate)
-    table(["work", "server", "requests/s", "p50 ms", "p99 ms", "CPU µs each (rounds)"], rows)
+    table(["workload", "server", "requests/s", "p50 ms", "p99 ms", "CPU µs each (rounds)"], rows)
 
 
 def huge_put(regions, daemon):
@@ -523,23 +523,23 @@ def idle_connections(daemon):
         for _ in range(IDLE):
             connections.append(stack.enter_context(daemon.connect()))
             if daemon.ask_on(connections[-1], "GET", "/small/0") != (200, SMALL):
-                sys.exit("a wrong answer to a GET")
+                sys.exit("unexpected response to a GET")
         more = (field_of(daemon.pids[0], "status", "VmRSS") - before) / 1024
         # Check that the connections are still open, because closing them would also save memory.
         if any(daemon.ask_on(each, "GET", "/small/0") != (200, SMALL) for each in connections):
-            sys.exit("an idle connection was not kept")
+            sys.exit("an idle connection was closed")
     goal(f"{IDLE:,} idle connections, each after a GET", f"{more:.1f} MiB more", "≤ 32", more <= 32)
 
 
 def memory_case():
-    print("## One PUT of 1 GiB to three regions, `sync`\n\nThe first is the primary. Each row is of a new daemon.\n")
+    print("## One PUT of 1 GiB to three regions, `sync`\n\nThe first region is the primary. Each row uses a new daemon.\n")
     rows = []
     for regions, third in (("RGW and two directories", "file://{home}/c"),
                            ("RGW, directory, RocksDB", "rocksdb://{home}/c"),
                            ("RGW, directory, RocksDB with `memory=24MiB`", "rocksdb://{home}/c?memory=24MiB")):
         with godwit([new_rgw_bucket().url, "file://{home}/b", third], "sync") as daemon:
             rows.append(huge_put(regions, daemon))
-    table(["regions", "s", "CPU-s", "MiB before", "MiB at most", "GiB from the client", "to RGW", "from RGW",
+    table(["regions", "s", "CPU-s", "MiB before", "peak MiB", "GiB from the client", "to RGW", "from RGW",
            "to files"], rows)
     with godwit([new_rgw_bucket().url, "file://{home}/b", "rocksdb://{home}/c"], "sync") as daemon:
         idle_connections(daemon)
@@ -572,7 +572,7 @@ def main():
     for case in sys.argv[2:] or CASES:
         CASES[case]()
     print("## Goals\n")
-    table(["", "measured", "reach"], goals)
+    table(["", "measured", "target"], goals)
 
 
 if __name__ == "__main__":

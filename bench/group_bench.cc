@@ -123,7 +123,7 @@ asio::awaitable<void> put_all_bare(World& world, std::string url, std::string pr
     for (int i = 0; i < kWriters; ++i) group.spawn(put_bare(bare));
     co_await group.join();
   }
-  measured = print("the store alone", begin, cpu, bare.latencies, before);
+  measured = print("store only", begin, cpu, bare.latencies, before);
   must(co_await store->close());
   must(co_await client->close());
 }
@@ -207,11 +207,11 @@ void measure_puts(const std::array<std::string, 3>& places) {
   wait_until_caught_up(*store);
   must(store->pause("target"));
   rest();
-  put_through(*store, "a group, its target paused", "paused/", bare);
+  put_through(*store, "group, target paused", "paused/", bare);
   must(store->resume("target"));
   wait_until_caught_up(*store);
   rest();
-  put_through(*store, "a group, its target live", "live/", bare);
+  put_through(*store, "group, target live", "live/", bare);
   wait_until_caught_up(*store);
   must(store->close(std::chrono::seconds(0)));
   rest();
@@ -299,7 +299,7 @@ void measure_lag(const std::array<std::string, 3>& places, double rate, Bytes si
     }));
   }
   if (how == "large" && store->head("large", {.from = "target"})) {
-    std::printf("the large object has arrived too soon: choose a slower way to the target\n");
+    std::printf("the large object arrived too early: use a slower link to the target\n");
   }
   std::this_thread::sleep_for(std::chrono::seconds(1));  // let the last calls complete
   wait_until_caught_up(*store);

@@ -54,7 +54,7 @@ class Load {
   bool read(Connection& connection) {
     std::array<char, 65536> buffer{};
     const ssize_t count = ::read(connection.fd, buffer.data(), buffer.size());
-    if (count <= 0) fail("a connection ended");
+    if (count <= 0) fail("a connection was closed");
     connection.in.append(buffer.data(), static_cast<std::size_t>(count));
     const std::size_t end = connection.in.find("\r\n\r\n");
     if (end == std::string::npos) return false;

@@ -131,7 +131,7 @@ void run(const std::string& directory, std::uint64_t rows) {
     database = must(engine.open(small, {}));
   });
   measure("get, present, cold", kGets, [&] { get_rows(*database, all, 0); });
-  std::printf("%-28s %12.0f bytes a row on disk\n", "space",
+  std::printf("%-28s %12.0f bytes per row on disk\n", "space",
               test::mebibytes_in(small) * kMiB / static_cast<double>(all));
   const std::string large = directory + "/chunks";
   database = must(engine.open(large, {}));

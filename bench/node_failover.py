@@ -42,8 +42,8 @@ def measure(binary, signal_number):
 def main(binary, count=10):
     for name, signal_number in CASES.items():
         seconds = [measure(binary, signal_number) for _ in range(int(count))]
-        print(f"{name:8} p50 {statistics.median(seconds):.2f} s, at most {max(seconds):.2f} s, "
-              f"of {len(seconds)}", flush=True)
+        print(f"{name:8} p50 {statistics.median(seconds):.2f} s, max {max(seconds):.2f} s, "
+              f"{len(seconds)} runs", flush=True)
 
 
 if __name__ == "__main__":

@@ -161,7 +161,7 @@ def measure_memory(lab, make_proxies, server):
                 if is_pooler:
                     clients[-1].recv(4096)
             if not is_pooler:
-                wait_for("all have a server", lambda: len(silent.sessions) >= IDLE)
+                wait_for("all sessions reach the server", lambda: len(silent.sessions) >= IDLE)
             each = (proxy.resident() - before) / IDLE / 1024
             print(f"  {proxy.name:10} {each:5.1f} KiB each")
             for client in clients:
@@ -179,7 +179,7 @@ def main():
         if shutil.which(name):
             makers.append(lambda n=name, c=command, s=settings: Proxy(n, c, s))
         else:
-            print(f"{name} is not installed, and left out")
+            print(f"{name} is not installed; skipping")
     with Servers("a", segment_mb=16) as servers, contextlib.ExitStack() as running:
         server = servers["a"]
         os.chmod(servers.lab, 0o777)

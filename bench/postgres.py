@@ -58,7 +58,7 @@ backend_weight2 = 1
 def proxy(servers, name, settings, command):
     """Runs a proxy and yields its URL, or None if the proxy is not installed."""
     if not shutil.which(name):
-        print(f"{name} is not installed, and left out")
+        print(f"{name} is not installed; skipping")
         yield None
         return
     port, lab = reserve_port(), servers.lab
@@ -70,7 +70,7 @@ def proxy(servers, name, settings, command):
                                    cwd="/", **own_user())
     url = f"host=127.0.0.1 port={port} user=postgres dbname=postgres"
     try:
-        wait_for(f"{name} answers", lambda: subprocess.run(
+        wait_for(f"{name} responds", lambda: subprocess.run(
             ["psql", url, "-qAtc", "select 1"], capture_output=True, check=True))
         yield url
     finally:

@@ -106,15 +106,15 @@ void measure_catalog(const std::string& directory, std::uint64_t count) {
   const Stretch opening;
   database = must(engine.open(place, {}));
   const CatalogTables state = must(CatalogTables::load(*database, 1));
-  opening.print("opened again", 1);
+  opening.print("reopen", 1);
   constexpr std::uint64_t kLooks = 200'000;
   const Stretch looking;
   for (std::uint64_t i = 0; i < kLooks; ++i) {
     const Changes none(*database);
     (void)must(CatalogTables::find(none, key_of(i * 104'729 % count)));
   }
-  looking.print("looks at random keys", kLooks);
-  std::printf("%-34s %10.1f MiB\n", "resident at most", test::peak_resident_mib());
+  looking.print("random lookups", kLooks);
+  std::printf("%-34s %10.1f MiB\n", "peak resident", test::peak_resident_mib());
 }
 
 /// A workload that many writers run concurrently, each writing one key at a time.
@@ -249,7 +249,7 @@ asio::awaitable<void> measure_puts(World& world, std::string directory) {
   BarePuts bare_puts(world, *bare);
   const Stretch alone;
   co_await run_writers(world, bare_puts, kPuts);
-  alone.print("the store alone", kPuts);
+  alone.print("store only", kPuts);
   must(co_await bare->close());
   const auto group = co_await open_group(world, engine, directory);
   co_await until_equal(world, *group);
@@ -257,11 +257,11 @@ asio::awaitable<void> measure_puts(World& world, std::string directory) {
   GroupPuts puts(world, *group, "");
   const Stretch through;
   co_await run_writers(world, puts, kPuts);
-  through.print("a group, its stores apart", kPuts);
+  through.print("group, replication paused", kPuts);
   const Stretch following;
   for (const char* const region : kRegions) must(co_await group->set_paused(region, false));
   co_await until_equal(world, *group);
-  following.print("the two others follow: copies", 2 * kPuts);
+  following.print("copies to the other two stores", 2 * kPuts);
   must(co_await group->close());
 }
 
@@ -329,14 +329,14 @@ asio::awaitable<void> measure_repair(World& world, std::string directory, std::u
   opening.print("opened", 1);
   const Stretch comparing;
   co_await until_equal(world, *group);
-  comparing.print("found equal", 1);
+  comparing.print("comparison of equal catalogs", 1);
   must(co_await group->set_paused("fra1", true));
   GroupPuts puts(world, *group, "new/");
   co_await run_writers(world, puts, kDiffering);
   const Stretch repairing;
   must(co_await group->set_paused("fra1", false));
   co_await until_equal(world, *group);
-  repairing.print("10,000 more found and copied", kDiffering);
+  repairing.print("repair of 10,000 differences", kDiffering);
   must(co_await group->close());
 }
 

@@ -39,8 +39,8 @@ def timed(work):
     return time.perf_counter() - begin
 
 
-def tell(what, value, unit, limit, met):
-    print(f"{what:<58} {value:>9.2f} {unit:<5} wanted: {limit:<10} {'yes' if met else 'NO'}")
+def report(what, value, unit, limit, met):
+    print(f"{what:<58} {value:>9.2f} {unit:<5} target: {limit:<10} {'yes' if met else 'NO'}")
 
 
 async def awaitables(store):
@@ -85,18 +85,18 @@ def main():
     # Use the fastest round, because background load delayed the other rounds.
     rounds = [timed(lambda: [store.head("k") for _ in range(CALLS)]) for _ in range(CALL_ROUNDS)]
     call = min(rounds) / CALLS * 1e6
-    tell(f"a blocking head, more than in C++ ({cc_call:.1f} us)", call - cc_call, "us", "5 us", call - cc_call <= 5)
+    report(f"blocking head, overhead over C++ ({cc_call:.1f} us)", call - cc_call, "us", "5 us", call - cc_call <= 5)
     # Measure before the large transfer, whose freed memory would be reused and hide any growth.
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     bare, ours = asyncio.run(awaitables(store))
     grown = (resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) / 1024
     added = (ours - cc_callback / 1e6) / bare  # CPU time, excluding the engine's own work
-    tell(f"an awaitable, more than in C++, of a bare wake-up ({bare * 1e6:.1f} us)", added, "x", "1.2 x", added <= 1.2)
-    tell(f"memory of {AT_ONCE} awaitables at once", grown, "MiB", "64 MiB", grown <= 64)
+    report(f"awaitable overhead, relative to a bare wake-up ({bare * 1e6:.1f} us)", added, "x", "1.2 x", added <= 1.2)
+    report(f"memory of {AT_ONCE} concurrent awaitables", grown, "MiB", "64 MiB", grown <= 64)
     put = GIB / 1e6 / timed(lambda: store.upload(str(body), "large"))
-    tell(f"1 GiB put from a file, of C++'s rate ({cc_put:.0f} MB/s)", put / cc_put, "x", "0.8 x", put / cc_put >= 0.8)
+    report(f"1 GiB put from a file, relative to C++ ({cc_put:.0f} MB/s)", put / cc_put, "x", "0.8 x", put / cc_put >= 0.8)
     get = GIB / 1e6 / timed(lambda: store.download("large", str(home / "back")))
-    tell(f"1 GiB read to a file, of C++'s rate ({cc_get:.0f} MB/s)", get / cc_get, "x", "0.8 x", get / cc_get >= 0.8)
+    report(f"1 GiB read to a file, relative to C++ ({cc_get:.0f} MB/s)", get / cc_get, "x", "0.8 x", get / cc_get >= 0.8)
     store.close()
 
 

@@ -78,7 +78,7 @@ class Load {
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     address.sin_port = htons(port);
     if (::connect(connection.fd, reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) {
-      fail("nobody listens");
+      fail("cannot connect");
     }
     const int on = 1;
     ::setsockopt(connection.fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -95,7 +95,7 @@ class Load {
     std::array<epoll_event, 64> events{};
     while (times_.size() < asked_) {
       const int count = ::epoll_wait(poll_, events.data(), events.size(), kPatienceMs);
-      if (count == 0) fail("no answer");
+      if (count == 0) fail("timed out waiting for a response");
       for (int i = 0; i < count; ++i) {
         const epoll_event& event = events.at(static_cast<std::size_t>(i));
         auto& connection = *static_cast<Connection*>(event.data.ptr);
@@ -135,7 +135,7 @@ class Load {
       message.msg_iovlen = pieces.size();
       const ssize_t count = ::sendmsg(connection.fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
       if (count < 0 && errno == EAGAIN) return;
-      if (count < 0) fail("a connection ended in a request");
+      if (count < 0) fail("a connection was closed during a request");
       const std::size_t of_head = std::min(static_cast<std::size_t>(count), connection.head.size());
       connection.head.remove_prefix(of_head);
       connection.body_at += static_cast<std::size_t>(count) - of_head;
@@ -152,14 +152,14 @@ class Load {
           ::recv(connection.fd, room_.data(), has_head ? room_.size() : kLargestHead,
                  MSG_DONTWAIT | (has_head ? MSG_TRUNC : 0));
       if (count < 0 && errno == EAGAIN) return false;
-      if (count <= 0) fail("a connection ended");
+      if (count <= 0) fail("a connection was closed");
       connection.received += static_cast<std::size_t>(count);
       if (has_head) continue;
       connection.answer.append(room_.data(), static_cast<std::size_t>(count));
       connection.expected = size_of(connection.answer);
     }
     if (connection.received > connection.expected) fail("more bytes than were announced");
-    if (connection.body_at < connection.body_end) fail("an answer before the end of the body");
+    if (connection.body_at < connection.body_end) fail("a response before the end of the body");
     times_.emplace_back(Clock::now() - connection.asked);
     return true;
   }
@@ -171,7 +171,7 @@ class Load {
     const char* const length = ::strcasestr(answer.c_str(), std::string(kLength).c_str());
     if (!answer.starts_with("HTTP/1.1 200") || length == nullptr ||
         std::strtoul(length + kLength.size(), nullptr, 10) != work_.received) {
-      fail("a wrong answer: " + answer);
+      fail("unexpected response: " + answer);
     }
     return end + kEndOfHead.size() + work_.received;
   }

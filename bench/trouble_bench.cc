@@ -181,12 +181,12 @@ void measure_outage(const std::vector<std::string>& words) {
   (void)window.take();
   (void)load(window, "before/", rate, std::min(outage, std::chrono::duration<double>(120)));
   const Latencies before = window.take();
-  print("the target is there", before, nullptr);
+  print("target reachable", before, nullptr);
   wait_until([&] { return target_of(*store).caught_up; });
 
   way.close();
   const int keys = load(window, "during/", rate, outage);
-  print("the target is gone", window.take(), &before);
+  print("target unreachable", window.take(), &before);
   const TargetStatus gone = target_of(*store);
   const Bytes moved_before = must(store->metrics()).bytes_replicated;
   first_arrival = 0;
@@ -199,7 +199,7 @@ void measure_outage(const std::vector<std::string>& words) {
   const Bytes moved = must(store->metrics()).bytes_replicated - moved_before;
   const Bytes changed = static_cast<Bytes>(keys) * kObject;
   std::printf(
-      "%llu tasks waited; the first arrived %.2f s after the return, the last after %.2f s\n",
+      "%llu tasks queued; the first arrived %.2f s after recovery, the last after %.2f s\n",
       static_cast<unsigned long long>(gone.tasks),
       std::chrono::duration<double>(arrived - back).count(), caught_up);
   std::printf("moved %.1f MiB of %.1f that had changed: %.4f x\n",
@@ -258,7 +258,8 @@ void measure_poison(const std::vector<std::string>& words) {
           .push_back(replicate(place + "-" + std::to_string(share), objects, share));
     }
   }
-  std::printf("%d objects: none refused %.0f /s, 1 %% refused for good %.0f /s: %.3f x\n", objects,
+  std::printf(
+      "%d objects: none rejected %.0f /s, 1 %% permanently rejected %.0f /s: %.3f x\n", objects,
               median(clean), median(poisoned), median(poisoned) / median(clean));
 }
 
@@ -307,7 +308,7 @@ void measure_failovers(const std::vector<std::string>& words) {
       std::filesystem::create_directories(place);
       all.push_back(fail_over(url, place, refuses));
     }
-    std::printf("the primary %-8s %.2f s to the first write at the median of %d, %.2f at most\n",
+    std::printf("the primary %-8s %.2f s to the first write (median of %d), max %.2f s\n",
                 refuses ? "refuses:" : "hangs:", median(all), rounds, std::ranges::max(all));
     std::fflush(stdout);
   }

@@ -93,7 +93,7 @@ class Lab {
   /// Waits up to two minutes for `holds` to return true.
   static void wait(const std::function<bool()>& holds) {
     for (int i = 0; i < 2400 && !holds(); ++i) std::this_thread::sleep_for(50ms);
-    if (!holds()) throw std::runtime_error("it takes too long");
+    if (!holds()) throw std::runtime_error("timed out waiting for a condition");
   }
   [[nodiscard]] int count_wrong() const {
     int wrong = 0;

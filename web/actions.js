@@ -35,17 +35,17 @@ async function run(element, action, after) {
 
 /** Returns the reason that actions are unavailable, or '' if they are available. */
 export function whyNot(state) {
-  if (state.away) return 'Nothing can be done while the daemon does not answer.';
-  if (state.role !== 'operate') return 'This token may only look; actions take the operate token.';
+  if (state.away) return 'Actions are unavailable while the daemon is unreachable.';
+  if (state.role !== 'operate') return 'This token is read-only; actions require the operate token.';
   return '';
 }
 
 /** Returns a message that describes an error and the next step. */
 export function explain(error) {
   if (error instanceof Away) {
-    return `The daemon is gone: ${error.message}. Whether this took effect is not known; ` +
-           'look again once it is back.';
+    return `The daemon is unreachable: ${error.message}. The outcome is unknown; ` +
+           'check again when the daemon is back.';
   }
-  const unknown = error.outcome === 'unknown' ? ' Whether it took effect is not known.' : '';
+  const unknown = error.outcome === 'unknown' ? ' The outcome is unknown.' : '';
   return `${error.message}${error.hint ? `; ${error.hint}` : ''}.${unknown}`;
 }

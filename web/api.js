@@ -33,7 +33,7 @@ async function send(path, options) {
   try {
     return await fetch(path, {cache: 'no-store', credentials: 'omit', ...options});
   } catch (error) {
-    throw new Away(error.name === 'TimeoutError' ? 'it does not answer' : 'it cannot be reached');
+    throw new Away(error.name === 'TimeoutError' ? 'the request timed out' : 'the connection failed');
   }
 }
 
@@ -55,7 +55,7 @@ export async function call(method, path, body, patience = kPatience) {
   try {
     return await response.json();
   } catch {
-    throw new Away('its answer broke off');
+    throw new Away('the response was incomplete');
   }
 }
 
@@ -91,7 +91,7 @@ export async function follow(path, take, signal) {
     let rest = '';
     for (;;) {
       const {value, done} = await reader.read();
-      if (done) throw new Away('it has ended the connection');
+      if (done) throw new Away('the connection was closed');
       clearTimeout(timer);
       timer = setTimeout(() => silence.abort(), kSilence);
       const blocks = (rest + value).split('\n\n');
@@ -100,7 +100,7 @@ export async function follow(path, take, signal) {
     }
   } catch (error) {
     if (error instanceof Refused || error instanceof Away) throw error;
-    throw new Away(silence.signal.aborted ? 'it has fallen silent' : 'the connection is gone');
+    throw new Away(silence.signal.aborted ? 'the event stream timed out' : 'the connection was lost');
   } finally {
     clearTimeout(timer);
   }

@@ -42,7 +42,7 @@ function show() {
 function showSession() {
   const may = state.role === 'operate';
   fill(byId('session'),
-       state.groups && !may ? h('span', {class: 'chip plain'}, 'may only look') : null,
+       state.groups && !may ? h('span', {class: 'chip plain'}, 'read-only') : null,
        token.get()
          ? h('button', {type: 'button', 'data-action': 'logout'}, 'Forget the token') : null);
 }

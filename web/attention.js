@@ -20,8 +20,8 @@ export function showAttention(state) {
 }
 
 function titleOf(state, count) {
-  if (state.groups === null) return state.away ? 'Nobody answers' : 'Asking the daemon …';
-  if (state.away) return 'Nobody knows how things stand';
+  if (state.groups === null) return state.away ? 'The daemon is unreachable' : 'Connecting to the daemon …';
+  if (state.away) return 'Current status unknown';
   if (count === 0) return 'All is well';
   return `${plural(count, 'thing needs', 'things need')} attention`;
 }
@@ -31,7 +31,7 @@ function row({group, target, kind, message, todo}, state) {
            h('a', {href: `#${group}`}, group), ': ',
            target ? h('strong', null, target, ' ') : null, message,
            kind in kToReview && group === state.chosen ? reviewButton(kToReview[kind]) : null,
-           todo ? h('p', {class: 'todo'}, 'What helps: ', todo) : null);
+           todo ? h('p', {class: 'todo'}, 'Suggested action: ', todo) : null);
 }
 
 function reviewButton(kind) {
@@ -54,15 +54,15 @@ export function showGroups(state) {
                href: `#${group.name}`,
                'aria-current': group.name === state.chosen ? 'true' : null,
              }, group.name, h('span', {class: troubles ? 'chip bad' : 'chip good'},
-                              troubles ? plural(troubles, 'problem', 'problems') : 'well')));
+                              troubles ? plural(troubles, 'problem', 'problems') : 'healthy')));
   };
   fill(byId('groups'), groups.length > 1 && h('ul', null, groups.map(one)));
 }
 
 export function showConnection(state) {
-  const away = state.away && `The daemon does not answer since ${clock(state.away.since)}: ` +
-      `${state.away.why}. Trying again; what is shown is from before.`;
-  const text = away || (state.trouble && `The daemon could not tell everything: ${state.trouble}.`);
+  const away = state.away && `The daemon has been unreachable since ${clock(state.away.since)}: ` +
+      `${state.away.why}. Retrying; the data below may be stale.`;
+  const text = away || (state.trouble && `Some data could not be loaded: ${state.trouble}.`);
   fill(byId('connection'), text ? h('p', {class: 'notice bad'}, text) : null);
   byId('content').classList.toggle('stale', Boolean(state.away) && state.groups !== null);
 }

@@ -57,7 +57,7 @@ function legend(chart, name, i, history, from) {
   const series = history.targets.get(name);
   const values = series[chart.field].slice(from).filter((value) => value !== null);
   const last = series[chart.field].at(-1) ?? null;
-  const missing = (series.tasks.at(-1) ?? null) === null ? 'is no target now' : 'no data yet';
+  const missing = (series.tasks.at(-1) ?? null) === null ? 'not a target now' : 'no data yet';
   const now = last === null ? missing : chart.show(last);
   const most = values.length ? `, most ${chart.show(Math.max(...values))}` : '';
   return h('li', {'data-key': name},

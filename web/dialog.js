@@ -23,7 +23,7 @@ export function ask({title, body, choices}) {
 
 /** Asks for confirmation. If confirmed, returns true and leaves the dialog open, like `ask`. */
 export async function confirm({title, body, label, kind}) {
-  const choices = [{value: 'do', label, kind}, {value: '', label: 'Change nothing'}];
+  const choices = [{value: 'do', label, kind}, {value: '', label: 'Cancel'}];
   if (await ask({title, body, choices}) === 'do') return true;
   close();
   return false;
@@ -46,7 +46,7 @@ export async function tell(title, body) {
 }
 
 export function showError(error) {
-  return tell('That did not work', h('p', {role: 'alert', class: 'bad'}, explain(error)));
+  return tell('The action failed', h('p', {role: 'alert', class: 'bad'}, explain(error)));
 }
 
 /** Installs the dialog's event listeners. Call once. */

@@ -15,10 +15,10 @@ export function jobsPanel(group, state) {
   // A daemon compares only its own stores. A group without a primary needs two local stores.
   const own = group.targets.filter((target) => !target.remote);
   const canCompare = own.length >= (group.primary ? 1 : 2);
-  const no = canCompare ? whyNot(state) : 'This daemon serves no store to compare: there is nothing to begin here.';
+  const no = canCompare ? whyNot(state) : 'This daemon serves no store to compare, so it cannot start jobs.';
   return [
     no ? h('p', {class: 'quiet'}, no) : form(group, own),
-    jobs.length === 0 ? h('p', {class: 'quiet'}, 'None since the daemon began.')
+    jobs.length === 0 ? h('p', {class: 'quiet'}, 'No jobs since the daemon started.')
       : h('ul', {class: 'rows'}, jobs.map(row)),
   ];
 }
@@ -62,12 +62,12 @@ function howFar(job) {
 function verdict(job) {
   if (job.state === 'running') return job.percent === undefined ? 'running' : `running ${job.percent} %`;
   if (job.state === 'failed') return 'failed';
-  return job.all_well ? 'all well' : 'not all well';
+  return job.all_well ? 'succeeded' : 'found problems';
 }
 
 function detail(job) {
   const took = `${job.state === 'running' ? 'for' : 'took'} ${duration(job.elapsed_ms)}`;
-  const parts = [`began ${clock(Date.parse(job.began))}, ${took}`];
+  const parts = [`started ${clock(Date.parse(job.began))}, ${took}`];
   if (job.findings_count > 0) parts.push(plural(job.findings_count, 'finding', 'findings'));
   if (job.error) parts.push(job.error);
   const broken = (job.report?.targets ?? []).filter((target) => target.error);
@@ -85,5 +85,5 @@ actions.set('job', async ({group}) => {
   const kind = byId('job-kind').value;
   const target = byId('job-target').value;
   await order(groupPath(group, '/jobs'), {kind, target});
-  say(`The ${kind} of ${target} has begun.`);
+  say(`The ${kind} of ${target} has started.`);
 });

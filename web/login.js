@@ -18,7 +18,7 @@ function show(problem) {
   byId('content').hidden = true;
   byId('login').hidden = false;
   fill(byId('login'),
-       h('h1', {id: 'login-title'}, 'This daemon wants a token'),
+       h('h1', {id: 'login-title'}, 'This daemon requires a token'),
        h('form', {'data-submit': 'login'},
          h('p', null, h('label', {for: 'token'}, 'Token'),
            h('input', {
@@ -28,8 +28,8 @@ function show(problem) {
            })),
          h('p', {id: 'token-note', role: 'alert', class: problem ? 'bad' : null}, problem),
          h('p', null, h('button', {type: 'submit', class: 'primary'}, 'Show the dashboard'))),
-       h('p', {class: 'quiet'}, 'It is the read_token or the operate_token of [api] in ' +
-         'godwit.toml. This tab keeps it until it is closed.'));
+       h('p', {class: 'quiet'}, 'Enter the read_token or the operate_token of [api] in ' +
+         'godwit.toml. The token is kept until you close this tab.'));
   byId('token').value = '';
   byId('token').focus();
 }

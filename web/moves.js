@@ -11,11 +11,11 @@ const kMostNamed = 20;
 const kWords = {
   switchover: {verb: 'Switch over', doing: 'Switching over', why: 'planned; loses nothing'},
   failover: {verb: 'Fail over', doing: 'Failing over', why: 'when the primary is lost'},
-  failback: {verb: 'Fail back', doing: 'Failing back', why: 'to the primary that the config names'},
+  failback: {verb: 'Fail back', doing: 'Failing back', why: 'to the configured primary'},
 };
 
 export function movesPanel(group, state) {
-  const no = group.primary ? whyNot(state) : 'All stores take writes: there is no primary to move.';
+  const no = group.primary ? whyNot(state) : 'All stores accept writes: there is no primary to move.';
   if (no) return h('p', {class: 'quiet'}, no);
   const moved = group.primary !== group.configured_primary;
   return h('form', {class: 'row', 'data-submit': 'none'},
@@ -24,7 +24,7 @@ export function movesPanel(group, state) {
                group.targets.map((target) => h('option', {value: target.name}, target.name)))),
            button('switchover', group), button('failover', group),
            moved ? button('failback', group) : null,
-           h('p', {class: 'quiet'}, 'Each shows its plan first and changes nothing until you ' +
+           h('p', {class: 'quiet'}, 'Each action shows its plan first and changes nothing until you ' +
              'confirm it.'));
 }
 
@@ -58,7 +58,7 @@ actions.set('move', async ({kind, group}) => {
     const report = await order(path, {...certain, dry_run: false});
     await tell(`${report.to} is the primary now`, reportOf(report, differ));
   } catch (error) {
-    await tell(`${verb} to ${plan.to}: it did not work`,
+    await tell(`${verb} to ${plan.to} failed`,
                h('p', {role: 'alert', class: 'bad'}, explain(error)));
   }
 });
@@ -73,12 +73,12 @@ function planOf(kind, plan, differ) {
   return [
     h('p', null, h('strong', null, 'A dry run: nothing has changed yet.')),
     kind === 'failover' && answers
-      ? h('p', {class: 'notice warn'}, `${plan.from} answers. A switchover loses nothing; ` +
-          'a failover does not wait for what is under way.') : null,
-    facts(plan, 'lacks now', 'could be given by others', differ),
+      ? h('p', {class: 'notice warn'}, `${plan.from} is reachable. A switchover loses nothing; ` +
+          'a failover does not wait for writes in flight.') : null,
+    facts(plan, 'is missing', 'can be copied from other stores', differ),
     kind === 'failover'
-      ? h('p', null, 'Writes wait until it is done.')
-      : h('p', null, `It waits until ${plan.to} has everything; writes wait for the last of it.`),
+      ? h('p', null, 'Writes wait until the failover is complete.')
+      : h('p', null, `The primary moves once ${plan.to} has caught up; writes pause briefly at the end.`),
   ];
 }
 
@@ -91,7 +91,7 @@ function differingAt(group, name) {
 }
 
 function reportOf(report, differ) {
-  return [h('p', null, `Epoch ${report.epoch}.`), facts(report, 'lacked', 'were given by others', differ)];
+  return [h('p', null, `Epoch ${report.epoch}.`), facts(report, 'was missing', 'were copied from other stores', differ)];
 }
 
 /** Lists the keys that are or may be lost. */
@@ -110,6 +110,6 @@ function facts(report, lacks, given, differ) {
       risk.slice(0, kMostNamed).map((write) =>
         h('li', null, h('code', null, write.key), write.removal ? ' (removal)' : null)),
       risk.length > kMostNamed && h('li', null, `and ${risk.length - kMostNamed} more`)),
-    !report.exact && h('p', {class: 'notice bad'}, 'Not exact: more or less may be lost than is named.'),
+    !report.exact && h('p', {class: 'notice bad'}, 'Not exact: the actual loss may be larger or smaller.'),
   ];
 }

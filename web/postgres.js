@@ -32,8 +32,8 @@ function clientsCard({proxy, synchronous, may_lose_bytes: mayLose}) {
            h('h4', null, h('span', {class: 'who'}, 'Clients through this node')),
            pairs([
              ['Sessions', count(proxy.sessions)],
-             proxy.waiting > 0 && ['Wait for a leader', count(proxy.waiting)],
-             proxy.cut > 0 && ['Cut from a former leader', count(proxy.cut)],
+             proxy.waiting > 0 && ['Waiting for a leader', count(proxy.waiting)],
+             proxy.cut > 0 && ['Closed after a leader change', count(proxy.cut)],
              ['Synchronous', synchronous],
              mayLose > 0 && ['A failover may lose', bytes(mayLose)],
            ]));

@@ -13,16 +13,16 @@ const code = (key) => h('code', null, key);
 /** The actions for each kind of item. An action with a `question` asks for confirmation. */
 const kActions = {
   dead_letter: {
-    retry: {label: 'Retry', done: ({key, store}) => `${store} has taken ${key}.`},
+    retry: {label: 'Retry', done: ({key, store}) => `${key} was delivered to ${store}.`},
   },
   removal: {
-    restore: {label: 'Restore', done: ({key, store}) => `${key} is put back to ${store}.`},
+    restore: {label: 'Restore', done: ({key, store}) => `${key} was restored to ${store}.`},
     drop: {
       label: 'Drop',
       question: ({key, store}) => ({
         title: 'Remove this object everywhere?',
-        body: h('p', null, 'Others have removed ', code(key), ` from ${store}. ` +
-          'The other regions remove it too.'),
+        body: h('p', null, 'An external client removed ', code(key), ` from ${store}. ` +
+          'The object will also be removed from the other regions.'),
         label: 'Remove it everywhere', kind: 'danger',
       }),
       done: ({key}) => `${key} is removed everywhere.`,
@@ -34,7 +34,7 @@ const kActions = {
       question: (item) => ({
         title: 'Restore this version?',
         body: h('p', null, code(item.key), ` (${versionOf(item)}) becomes a new write, which goes ` +
-          'to all regions. What stands there now is kept in its turn.'),
+          'to all regions. The current version is kept as an older version.'),
         label: 'Restore it now', kind: 'primary',
       }),
       done: ({key}) => `${key} is restored.`,
@@ -42,12 +42,12 @@ const kActions = {
     drop: {
       label: 'Drop',
       question: (item) => ({
-        title: 'Drop this version for good?',
-        body: h('p', null, 'The version of ', code(item.key), ` that has lost (${versionOf(item)}) ` +
-          'is removed. Nothing brings it back. What stands at that key now stays.'),
-        label: 'Drop it for good', kind: 'danger',
+        title: 'Drop this version permanently?',
+        body: h('p', null, 'The losing version of ', code(item.key), ` (${versionOf(item)}) ` +
+          'will be deleted. This cannot be undone. The current version is not affected.'),
+        label: 'Drop permanently', kind: 'danger',
       }),
-      done: ({key}) => `The version of ${key} that had lost is dropped.`,
+      done: ({key}) => `The losing version of ${key} was dropped.`,
     },
   },
 };
@@ -55,7 +55,7 @@ const kActions = {
 /** Renders the review list, filtered to `kind` unless `kind` is ''. */
 export function reviewPanel(state, kind) {
   const {review} = state.detail;
-  if (review === null) return h('p', {class: 'quiet'}, 'Asking the stores …');
+  if (review === null) return h('p', {class: 'quiet'}, 'Loading …');
   const items = review.items.filter((item) => kind === '' || item.kind === kind);
   const no = whyNot(state);
   const dead = items.filter((item) => item.kind === 'dead_letter').length;
@@ -71,9 +71,9 @@ function notes(review, items, kind, no) {
   const isCut = Object.keys(kActions)
       .some((each) => items.filter((item) => item.kind === each).length === kMostToReview);
   return [
-    items.length === 0 && (kind ? `No ${words(kind)} waits for a person.` : 'Nothing waits for a person.'),
-    isCut && `The first ${kMostToReview} of a kind; there may be more. "godwit review" has them all.`,
-    review.skipped.length > 0 && `Conflicts may be missing: no answer from ${review.skipped.join(', ')}.`,
+    items.length === 0 && (kind ? `No ${words(kind)} needs review.` : 'Nothing needs review.'),
+    isCut && `Showing the first ${kMostToReview} of each kind. "godwit review" lists all items.`,
+    review.skipped.length > 0 && `Conflicts may be missing: no response from ${review.skipped.join(', ')}.`,
     review.error && `This list may be out of date: ${review.error}.`,
     items.length > 0 && no,
   ].filter(Boolean);
@@ -105,9 +105,9 @@ function versionOf({size, written, region}) {
 function factsOf(item) {
   return [
     versionOf({...item, region: ''}),
-    Date.parse(item.since) > 0 && `here since ${clock(Date.parse(item.since))}`,
+    Date.parse(item.since) > 0 && `listed since ${clock(Date.parse(item.since))}`,
     item.tries > 0 && plural(item.tries, 'try', 'tries'),
-    item.next_try && `tried again at ${clock(Date.parse(item.next_try))}`,
+    item.next_try && `next retry at ${clock(Date.parse(item.next_try))}`,
   ].filter(Boolean).join('; ');
 }
 
@@ -155,5 +155,5 @@ actions.set('retry-all', async () => {
       }
     }
   });
-  say(`${dead.length - failed} of ${dead.length} have arrived.`);
+  say(`${dead.length - failed} of ${dead.length} were delivered.`);
 });

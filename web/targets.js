@@ -31,14 +31,14 @@ function primaryCard(group, metrics) {
   return h('li', {'data-key': 'primary', class: 'card primary-card'},
            head(group.primary, group.primary_region, chip('plain', 'primary'),
                 chip(kHealth[group.primary_health], group.primary_health)),
-           h('p', null, 'Takes the writes.',
-             home ? null : ` The config names ${group.configured_primary}.`),
+           h('p', null, 'Accepts writes.',
+             home ? null : ` The configured primary is ${group.configured_primary}.`),
            pairs([
              ['Epoch', group.epoch],
-             metrics && ['Writes taken', count(metrics.writes_to_primary)],
+             metrics && ['Writes accepted', count(metrics.writes_to_primary)],
              metrics && ['Bytes delivered', bytes(metrics.bytes_replicated)],
              metrics?.writes_replicated > 0 &&
-               ['On the way, on average', duration(metrics.average_replication_time_ms)],
+               ['Average replication time', duration(metrics.average_replication_time_ms)],
              metrics?.failovers > 0 && ['Failovers', count(metrics.failovers)],
              group.in_doubt > 0 && ['In doubt', plural(group.in_doubt, 'write', 'writes')],
            ]));
@@ -66,7 +66,7 @@ function targetCard(group, target, may) {
 
 /** Returns the action buttons of a target. A daemon can act only on its own stores. */
 function actionsOf(group, target, may) {
-  if (target.remote) return h('p', {class: 'quiet'}, `To pause it, ask the daemon of ${target.name}.`);
+  if (target.remote) return h('p', {class: 'quiet'}, `To pause this target, use the daemon of ${target.name}.`);
   const isThere = ['active', 'syncing', 'paused'].includes(target.state);
   return may && isThere ? h('p', {class: 'buttons'}, pauseButton(group, target)) : null;
 }
@@ -120,5 +120,5 @@ actions.set('pause', async ({group, target}) => {
 
 actions.set('resume', async ({group, target}) => {
   await order(targetPath(group, target, '/resume'));
-  say(`${target} goes on.`);
+  say(`${target} is resumed.`);
 });

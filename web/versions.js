@@ -20,7 +20,7 @@ export function versionsPanel(state) {
     h('form', {class: 'row', 'data-submit': 'versions', 'data-key': 'key'},
       field('Key', {id: 'versions-key', type: 'text', required: true}),
       h('button', {type: 'submit'}, 'Look up'),
-      h('p', {class: 'quiet'}, 'What is overwritten or removed is kept where the group has ',
+      h('p', {class: 'quiet'}, 'Overwritten and removed versions are kept if the group sets ',
         h('code', null, 'keep_versions'), '.')),
     versions && list(versions, !no),
     no ? h('p', {class: 'quiet'}, no) : prefixForm(),
@@ -37,9 +37,9 @@ function prefixForm() {
            field('Keys that begin with', {id: 'restore-prefix', type: 'text', placeholder: 'all keys'}),
            field('as they were at', {id: 'restore-at', type: 'datetime-local', step: '1', required: true}),
            h('label', null, h('input', {id: 'restore-newer', type: 'checkbox'}),
-             ' remove those that came later'),
+             ' remove keys created later'),
            h('button', {type: 'submit'}, 'Restore …'),
-           h('p', {class: 'quiet'}, 'In your time zone. It shows its plan first and changes nothing ' +
+           h('p', {class: 'quiet'}, 'Local time. The restore shows its plan first and changes nothing ' +
              'until you confirm it.'));
 }
 
@@ -88,7 +88,7 @@ actions.set('restore-version', async ({id}) => {
   const isWanted = await confirm({
     title: 'Restore this version?',
     body: h('p', null, h('code', null, key), ` (${summary(found.find((each) => each.id === id))}) ` +
-      'becomes a new write, which goes to all regions. What stands there now is kept in its turn.'),
+      'becomes a new write, which goes to all regions. Replaced versions are kept as older versions.'),
     label: 'Restore it now', kind: 'primary',
   });
   if (!isWanted) return;
@@ -139,7 +139,7 @@ function planOf(plan, isAll) {
     h('p', null, `${isAll ? '' : 'At least '}${plural(plan.length - removed - notKept, 'key', 'keys')} to restore` +
       `${removed > 0 ? `, ${plural(removed, 'key', 'keys')} to remove` : ''}` +
       `${notKept > 0 ? `, ${plural(notKept, 'key', 'keys')} that cannot be restored` : ''}. ` +
-      'What stands there now is kept in its turn.'),
+      'Replaced versions are kept as older versions.'),
     named(plan, plan.length, (step) => step.error ?? (step.version ? summary(step.version) : 'is removed')),
   ];
 }
@@ -165,8 +165,8 @@ async function carryOut(path, wanted) {
     return true;
   });
   if (current.detail.versions) await lookUp(current.detail.versions.key);
-  await tell(failed > 0 ? 'Not all is restored' : 'It is restored', [
-    h('p', null, `${plural(done, 'key is as it was', 'keys are as they were')}.`),
+  await tell(failed > 0 ? 'Restore incomplete' : 'Restore complete', [
+    h('p', null, `${plural(done, 'key was restored', 'keys were restored')}.`),
     failed > 0 && h('p', {role: 'alert', class: 'bad'}, `${plural(failed, 'key has', 'keys have')} failed:`),
     failed > 0 && named(firstFailed, failed, (step) => step.error),
   ]);

@@ -11,16 +11,16 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ with $labels.instance }}{{ . }}: {{ end }}godwit does not serve"
+          summary: "{{ with $labels.instance }}{{ . }}: {{ end }}godwit is down or not ready"
           action: >-
-            `systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it
-            is delivered after the next start.
+            Check `systemctl status godwit` and the log. Acknowledged writes are not lost;
+            they are replicated after the next start.
       - alert: GodwitPrimaryUnhealthy
         expr: godwit_primary_health{state="unhealthy"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.group }}: the primary {{ $labels.store }} does not answer"
+          summary: "{{ $labels.group }}: the primary {{ $labels.store }} is unreachable"
           action: "`godwit status`; `godwit failover --group {{ $labels.group }}` shows what a failover would put at risk."
       - alert: GodwitWritesRefused
         expr: godwit_writes_refused == 1
@@ -28,22 +28,22 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }}: writes are refused"
-          action: "`godwit status` says where: a disk is full, or may not be written to."
+          action: "`godwit status` shows which disk is full or not writable."
       - alert: GodwitEtcdFailing
         expr: godwit_etcd_failing == 1
         for: 2m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }}: no failover is possible while etcd fails"
-          action: "`godwit status` says why. Writes stop if a daemon is lost too."
+          action: "`godwit status` shows the cause. Writes stop if a daemon is lost too."
       - alert: GodwitFailover
         expr: increase(godwit_failovers_total[15m]) > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.group }}: the primary was replaced"
           action: >-
-            `godwit events --group {{ $labels.group }}` names the writes at risk. Once the old primary
-            is back and has caught up, `godwit failback --group {{ $labels.group }}`.
+            `godwit events --group {{ $labels.group }}` lists the writes at risk. Once the old primary
+            is back and has caught up, run `godwit failback --group {{ $labels.group }}`.
       - alert: GodwitLag
         expr: godwit_lag_seconds > 300
         for: 1m
@@ -56,10 +56,10 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: {{ $labels.target }} does not answer"
+          summary: "{{ $labels.group }}: {{ $labels.target }} is unreachable"
           action: >-
-            Its writes wait, and are delivered when it is back. A former primary may have
-            writes that nobody else has.
+            Writes are queued and delivered when the target is back. A former primary may
+            hold writes that no other store has.
       - alert: GodwitTargetFailed
         # GodwitTargetUnhealthy covers unreachable targets.
         expr: >-
@@ -68,22 +68,22 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.group }}: {{ $labels.target }} answers, but belongs to another group or process, and gets nothing"
-          action: "`godwit status` says what was found there."
+          summary: "{{ $labels.group }}: {{ $labels.target }} belongs to another group or process and receives no writes"
+          action: "`godwit status` shows what was found in the store."
       - alert: GodwitQueueGrows
         expr: godwit_queue_tasks > 1000 and deriv(godwit_queue_tasks[15m]) > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: more is written than {{ $labels.target }} gets ({{ $value }} tasks wait)"
-          action: "More `workers` of the target (godwit.toml, then reload), or a faster way there."
+          summary: "{{ $labels.group }}: writes arrive faster than {{ $labels.target }} can replicate ({{ $value }} tasks queued)"
+          action: "Raise the target's `workers` (godwit.toml, then reload), or use a faster network link."
       - alert: GodwitDeadLetters
         expr: godwit_dead_letters > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: {{ $labels.target }} will not get {{ $value }} writes unless somebody acts"
-          action: "`godwit review --group {{ $labels.group }} --kind dead_letter --store {{ $labels.target }}` says why; once that is mended, `godwit review retry --all --group {{ $labels.group }}`."
+          summary: "{{ $labels.group }}: {{ $labels.target }} has {{ $value }} dead letters"
+          action: "`godwit review --group {{ $labels.group }} --kind dead_letter --store {{ $labels.target }}` shows the cause; after fixing it, run `godwit review retry --all --group {{ $labels.group }}`."
       - alert: GodwitDiffers
         expr: godwit_differing_objects > 0
         for: 5m
@@ -91,29 +91,29 @@ groups:
         annotations:
           summary: "{{ $labels.group }}: {{ $labels.target }} differs from the primary in {{ $value }} objects"
           action: >-
-            They did not go through godwit, or the store has lost them; if the primary is lost now, so are they.
-            `godwit jobs repair --group {{ $labels.group }} {{ $labels.target }}` delivers them.
+            These objects bypassed godwit, or the target lost them. They are lost if the primary fails now.
+            `godwit jobs repair --group {{ $labels.group }} {{ $labels.target }}` copies them.
       - alert: GodwitExtraObjects
         expr: godwit_extra_objects > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: {{ $labels.target }} has {{ $value }} objects that the group does not have"
+          summary: "{{ $labels.group }}: {{ $labels.target }} has {{ $value }} objects that are unknown to the group"
           action: >-
-            Others have put them there; nobody reads them, and they go nowhere. `godwit status` says what helps.
+            These objects were written externally and are neither served nor replicated. `godwit status` suggests an action.
       - alert: GodwitConflicts
         expr: godwit_conflicts > 0
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: {{ $value }} conflicts wait for a person"
-          action: "`godwit review --group {{ $labels.group }} --kind conflict` lists the versions that have lost; `restore` or `drop` each."
+          summary: "{{ $labels.group }}: {{ $value }} conflicts need review"
+          action: "`godwit review --group {{ $labels.group }} --kind conflict` lists the losing versions; `restore` or `drop` each."
       - alert: GodwitRemovalsHeld
         expr: godwit_removals_held > 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.group }}: others have removed more than `most_removals`; {{ $value }} removals wait for a person"
+          summary: "{{ $labels.group }}: external removals exceeded `most_removals`; {{ $value }} removals need review"
           action: >-
             The other stores still have these objects. `godwit review --group {{ $labels.group }} --kind removal` lists
             them; `restore` puts them back, `drop` removes them everywhere.
@@ -124,26 +124,26 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: of the writes to {{ $labels.target }} {{ $value | humanizePercentage }} fail"
-          action: "`godwit review --group {{ $labels.group }} --kind dead_letter --store {{ $labels.target }}` says why."
+          summary: "{{ $labels.group }}: {{ $value | humanizePercentage }} of the writes to {{ $labels.target }} fail"
+          action: "`godwit review --group {{ $labels.group }} --kind dead_letter --store {{ $labels.target }}` shows the cause."
       - alert: GodwitWritesInDoubt
         expr: godwit_in_doubt_writes > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.group }}: nobody knows what became of {{ $value }} writes"
-          action: That is found out when the primary answers; `godwit status` says whether it does.
+          summary: "{{ $labels.group }}: the outcome is unknown for {{ $value }} writes"
+          action: The outcome is resolved when the primary responds; check the primary with `godwit status`.
       - alert: GodwitPostgresWithoutLeader
         expr: max by (cluster) (godwit_postgres_writable) == 0
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.cluster }}: no PostgreSQL server takes writes"
-          action: "`godwit pg status`; `patronictl list` says what holds Patroni up."
+          summary: "{{ $labels.cluster }}: no PostgreSQL server accepts writes"
+          action: "`godwit pg status`; `patronictl list` shows why Patroni has not promoted a standby."
       - alert: GodwitPostgresLag
         expr: max by (cluster, server) (godwit_postgres_lag_seconds) > 60
         for: 1m
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.server }} lags by {{ $value | humanizeDuration }}"
-          action: "`godwit pg doctor`: is a long query in the way, or the network?"
+          action: "`godwit pg doctor`: check for a long-running query or a slow network."

@@ -65,7 +65,7 @@ def open(
     `keep_versions` period. See `ReplicationConfig` for more options.
     """
     if not isinstance(targets or {}, Mapping):
-        raise InvalidArgumentError('targets have names: {"west": store}')
+        raise InvalidArgumentError('targets must be a dict of names and stores: {"west": store}')
     config = ReplicationConfig(
         mode=ReplicationMode(mode),
         min_sync_replicas=min_sync_replicas,

@@ -55,7 +55,7 @@ def review(engine: _native.ReplicatedStore, kind: str | None, store: str) -> lis
         if len(page["items"]) < _PAGE:
             break
     if skipped:
-        _log.warning("conflicts may be missing: there is no answer from %s", ", ".join(sorted(skipped)))
+        _log.warning("conflicts may be missing: no response from %s", ", ".join(sorted(skipped)))
     return items
 
 

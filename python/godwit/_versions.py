@@ -41,7 +41,7 @@ def seconds_to_keep(keep_versions: timedelta | None) -> float:
     if keep_versions is None:
         return 0
     if not isinstance(keep_versions, timedelta) or keep_versions < timedelta(0):
-        raise InvalidArgumentError(f"keep_versions is {keep_versions!r}: give a length of time, as timedelta(days=30)")
+        raise InvalidArgumentError(f"keep_versions is {keep_versions!r}: pass a duration such as timedelta(days=30)")
     return keep_versions.total_seconds()
 
 
@@ -57,9 +57,9 @@ def selection(
     A relative `at` is converted to an absolute time here, so that all pages use the same time.
     """
     if (key is None) == (prefix is None):
-        raise InvalidArgumentError('name one key, or with prefix= how the keys begin: prefix="" is all of them')
+        raise InvalidArgumentError('pass either a key or prefix=; prefix="" selects all keys')
     if at is not None and not isinstance(at, (datetime, timedelta)):
-        raise InvalidArgumentError(f"at is {at!r}: give a datetime, or how long ago, as timedelta(hours=2)")
+        raise InvalidArgumentError(f"at is {at!r}: pass a datetime, or an age such as timedelta(hours=2)")
     if isinstance(at, timedelta):
         at = moment_of(time.time()) - abs(at)
     return {

@@ -14,7 +14,7 @@ def unknown(what: str, word: str, known: Iterable[str]) -> InvalidArgumentError:
     """Returns an error that lists the `known` values and suggests the closest match to `word`."""
     near = difflib.get_close_matches(word, known, 1, 0.5)
     guess = f"did you mean '{near[0]}'? " if near else ""
-    return InvalidArgumentError(f"{what}: {guess}There are {', '.join(known)}")
+    return InvalidArgumentError(f"{what}: {guess}Valid values: {', '.join(known)}")
 
 
 class Word(str, Enum):
@@ -22,4 +22,4 @@ class Word(str, Enum):
 
     @classmethod
     def _missing_(cls, value: object) -> NoReturn:
-        raise unknown(f"'{value}' is no {cls.__name__}", str(value), [each.value for each in cls])
+        raise unknown(f"'{value}' is not a valid {cls.__name__}", str(value), [each.value for each in cls])

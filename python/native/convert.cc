@@ -54,14 +54,14 @@ class Fields {
   void end() const {
     for (const auto& [field, value] : left_) {
       const auto text = name_ + py::str(field).cast<std::string>();
-      raise(Error(Code::invalid_argument, "there is no '" + text + "'"));
+      raise(Error(Code::invalid_argument, "unknown field '" + text + "'"));
     }
   }
 
  private:
   [[noreturn]] void wrong(const char* field, const py::object& value) const {
     const auto type = py::str(py::type::of(value).attr("__name__")).cast<std::string>();
-    raise(Error(Code::invalid_argument, name_ + field + " must not be of the type " + type));
+    raise(Error(Code::invalid_argument, name_ + field + " must not be of type " + type));
   }
 
   std::string name_;
@@ -91,7 +91,7 @@ Merger merger_of(const py::object& merge) {
     try {
       const py::object merged = (*held)(py::bytes(input.ours.body), py::bytes(input.theirs.body));
       if (PyBytes_Check(merged.ptr()) != 0) return merged.cast<std::string>();
-      return std::unexpected(Error(Code::invalid_argument, "the merger gave no bytes"));
+      return std::unexpected(Error(Code::invalid_argument, "the merger did not return bytes"));
     } catch (const py::error_already_set& thrown) {
       return std::unexpected(Error(Code::invalid_argument, thrown.what()));
     }
@@ -101,8 +101,9 @@ Merger merger_of(const py::object& merge) {
 Result<OnInsufficientAcks> parse_on_insufficient_acks(std::string_view word) {
   if (word == "fail") return OnInsufficientAcks::fail;
   if (word == "degrade") return OnInsufficientAcks::degrade;
-  return std::unexpected(Error(Code::invalid_argument, "'" + std::string(word) + "' is no choice")
-                             .with_hint("fail or degrade"));
+  return std::unexpected(Error(Code::invalid_argument, "'" + std::string(word) +
+      "' is not a valid value for on_insufficient_acks")
+                             .with_hint("use fail or degrade"));
 }
 
 PrimaryStore primary_of(const std::string& name, const py::dict& spec) {

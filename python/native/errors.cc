@@ -21,7 +21,7 @@ Error error_of(const py::error_already_set& thrown) { return {Code::unavailable,
 
 Duration to_duration(double seconds) {
   constexpr double kLongest = 1e9;  // seconds: 30 years
-  if (!(seconds >= 0)) raise(Error(Code::invalid_argument, "a time must be 0 or more seconds"));
+  if (!(seconds >= 0)) raise(Error(Code::invalid_argument, "a duration must be 0 or more seconds"));
   const std::chrono::duration<double> bounded(std::min(seconds, kLongest));
   return std::chrono::duration_cast<Duration>(bounded);
 }

@@ -29,8 +29,9 @@ std::unexpected<Error> failed(const std::string& path) {
 
 /// Returns the error for a file whose size changed after it was opened.
 std::unexpected<Error> changes(const std::string& path) {
-  return std::unexpected(Error(Code::invalid_argument, "'" + path + "' changes while it is read")
-                             .with_hint("copy it first"));
+  return std::unexpected(Error(Code::invalid_argument, "'" + path +
+      "' changed while it was being read")
+                             .with_hint("upload a copy of the file instead"));
 }
 
 }  // namespace
@@ -55,7 +56,7 @@ Result<Receipt> put_file(ReplicatedStore& store, const std::string& path, const 
   if (!file) return failed(path);
   std::error_code error;
   const Bytes size = fs::file_size(path, error);
-  if (error) return std::unexpected(Error(Code::invalid_argument, path + " is no file"));
+  if (error) return std::unexpected(Error(Code::invalid_argument, path + " is not a regular file"));
   Bytes moved = 0;
   const auto read = [&](std::span<std::byte> into) -> Result<std::size_t> {
     reporter.note(moved);

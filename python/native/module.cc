@@ -38,7 +38,7 @@ class OneProcess {
   void check() const {
     if (is_here()) return;
     raise(Error(Code::precondition_failed, "the store was opened before a fork")
-              .with_hint("open it in the process that uses it"));
+              .with_hint("open the store in the process that uses it"));
   }
 
   /// Makes this process skip C++ static destructors at exit.
@@ -73,7 +73,7 @@ class UnderWay {
   UnderWay(UnderWay&&) = delete;
   ~UnderWay() { --count_; }
   static void check() {
-    if (is_over_) raise(Error(Code::precondition_failed, "the program is ending"));
+    if (is_over_) raise(Error(Code::precondition_failed, "the interpreter is shutting down"));
   }
   [[nodiscard]] static int count() { return count_; }
   /// Rejects all further calls. Requires the GIL, as does `refused`.
@@ -543,8 +543,8 @@ class NativeReplicatedStore {
     if (word == "listing") return VerifyLevel::listing;
     if (word == "checksum") return VerifyLevel::checksum;
     if (word == "content") return VerifyLevel::content;
-    raise(Error(Code::invalid_argument, "'" + word + "' is no level")
-              .with_hint("listing, checksum or content"));
+    raise(Error(Code::invalid_argument, "'" + word + "' is not a verification level")
+              .with_hint("use listing, checksum or content"));
   }
 
   /// Waits for the operation that `start` begins. Ctrl-C interrupts the wait but not the operation.

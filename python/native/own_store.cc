@@ -32,7 +32,7 @@ class OwnStore final : public ItemStore {
     return ask<Body>([&]() -> Body {
       const py::object body = store_.attr("get")(id);
       if (body.is_none()) return std::nullopt;
-      if (PyBytes_Check(body.ptr()) == 0) throw py::type_error("get() gave no bytes");
+      if (PyBytes_Check(body.ptr()) == 0) throw py::type_error("get() did not return bytes");
       return body.cast<std::string>();
     });
   }

@@ -169,4 +169,4 @@ def test_concurrent_writers_lose_no_update(nodes):
 def test_merge_fails_unless_enabled(nodes):
     with MultiMasterDB(nodes) as db, pytest.raises(GodwitError) as caught:
         db.merge("visits", GCounter())
-    assert "merges nothing" in str(caught.value)
+    assert "merging is not enabled" in str(caught.value)

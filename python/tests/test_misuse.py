@@ -42,7 +42,7 @@ def test_recreated_stores_are_refused_with_a_remedy(home, open_store, directory)
     for name in ("primary", "copy"):
         shutil.rmtree(f"{home}/{name}")
     store = open_store(directory("copy"))
-    with pytest.raises(GodwitError, match="begin with a new data_dir"):
+    with pytest.raises(GodwitError, match="start with a new data_dir"):
         store.save({"id": "x"})
 
 
@@ -70,7 +70,7 @@ def test_second_process_is_refused_with_a_remedy(home, open_store, directory):
                 cwd=home,
             )
             assert (
-                "one process serves a store, and others go through it (`godwit run`"
+                "only one process serves a store; other programs go through that process"
                 in result.stderr
             )
 
@@ -132,7 +132,7 @@ def test_wait_for_a_killed_process_is_logged_and_interruptible(home):
     """,
         cwd=home,
     )
-    assert "another node may serve the group" in result.stdout
+    assert "whether another node serves the group" in result.stdout
     assert "KeyboardInterrupt" in result.stderr
     assert not (home / "a/y").exists()
 
@@ -142,7 +142,7 @@ def test_growing_file_is_not_saved(home, open_store, directory):
     with open(path, "wb") as file, open_store(directory("copy")) as store:
         file.write(bytes(30 << 20))
         file.flush()
-        with pytest.raises(InvalidArgumentError, match="copy it first"):
+        with pytest.raises(InvalidArgumentError, match="upload a copy of the file"):
             store.save_file(path, "log", (lambda _: file.write(bytes(1 << 20))))
 
 
@@ -165,18 +165,18 @@ def test_missing_and_mistyped_arguments_are_named(open_store, directory):
     with pytest.raises(InvalidArgumentError, match="int is neither a path nor bytes"):
         asyncio.run(bucket.upload(5, "k"))
     manager = ReplicationManager(bucket, S3Client(bucket_name="c"))
-    with pytest.raises(InvalidArgumentError, match="str is no backup"):
+    with pytest.raises(InvalidArgumentError, match="str is not a backup"):
         asyncio.run(manager.replicate_backup("key"))
     store = open_store(directory("copy"))
-    with pytest.raises(InvalidArgumentError, match="an id must be a text, not int"):
+    with pytest.raises(InvalidArgumentError, match="an id must be a str, not int"):
         store.exists(5)
-    with pytest.raises(InvalidArgumentError, match="an id must be a text"):
+    with pytest.raises(InvalidArgumentError, match="an id must be a str"):
         asyncio.run(store.get_async(None))
 
 
 def test_database_already_open_in_this_process_is_reported(home):
     store, again = (get_store("rocksdb", path=f"{home}/db") for _ in range(2))
     store.save({"id": "x"})
-    with pytest.raises(GodwitError, match="this process has the database open"):
+    with pytest.raises(GodwitError, match="this process already has the database open"):
         again.save({"id": "x"})
     store.close()

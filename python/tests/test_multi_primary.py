@@ -171,11 +171,11 @@ def test_values_round_trip(open_db):
         db.write("k", value)
         assert (db.read("k"), type(db.read("k"))) == (value, type(value))
     assert db.read("never written") is None
-    with pytest.raises(InvalidArgumentError, match="a tuple would not come back"):
+    with pytest.raises(InvalidArgumentError, match="a tuple cannot be stored losslessly"):
         db.write("k", (1, 2))
-    with pytest.raises(InvalidArgumentError, match="a set would not come back"):
+    with pytest.raises(InvalidArgumentError, match="a set cannot be stored losslessly"):
         db.write("k", [{1}])
-    with pytest.raises(InvalidArgumentError, match="must be a text"):
+    with pytest.raises(InvalidArgumentError, match="must be a str"):
         db.write("k", {1: 2})
 
 
@@ -199,7 +199,7 @@ def test_invalid_timestamps_are_refused(open_db):
         db.write("k", 1, timestamp=time.time() * 1000)
     with pytest.raises(InvalidArgumentError, match="before 1970"):
         db.write("k", 1, timestamp=-1)
-    with pytest.raises(InvalidArgumentError, match=r"as time.time\(\) gives it"):
+    with pytest.raises(InvalidArgumentError, match=r"as returned by time.time\(\)"):
         db.write("k", 1, timestamp="now")
 
 
@@ -383,13 +383,13 @@ def test_every_kind_of_store_can_be_a_node(home):
 
 
 def test_configuration_errors_are_named():
-    with pytest.raises(InvalidArgumentError, match="there are no nodes"):
+    with pytest.raises(InvalidArgumentError, match="at least one node is required"):
         MultiMasterDB([])
-    with pytest.raises(InvalidArgumentError, match="nodes are a list"):
+    with pytest.raises(InvalidArgumentError, match="nodes must be a list"):
         MultiMasterDB("/srv/one")
     with pytest.raises(InvalidArgumentError, match="two nodes would be called 'data'"):
         MultiMasterDB(["/a/data", "/b/data"])
-    with pytest.raises(InvalidArgumentError, match="is no store"):
+    with pytest.raises(InvalidArgumentError, match="is not a store"):
         MultiMasterDB([object()])
     with pytest.raises(InvalidArgumentError, match=r"did you mean 'sgp1'\?"):
         MultiMasterDB(["/a/sgp1"], region="sgp")

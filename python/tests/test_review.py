@@ -70,7 +70,7 @@ def test_unreachable_store_is_logged(home, store, copy, caplog):
     copy.rename(home / "gone")
     copy.write_bytes(b"")
     store.review()
-    assert "no answer from copy" in "".join(logged(caplog))
+    assert "no response from copy" in "".join(logged(caplog))
 
 
 def test_misspelled_kind_or_action_gets_a_suggestion(store):

@@ -305,7 +305,7 @@ async def test_all_snippets_run_in_order(guide, caplog):
     guide.names["avg_size_mb"] = 1
     for heading in list(SNIPPETS)[1:]:  # The fixture has run the first snippet.
         await guide.run(heading)
-    assert "a placeholder was put into the queue" in logged(caplog)[0]
+    assert "a queued placeholder does not name a backup" in logged(caplog)[0]
 
 
 async def test_queued_backup_reaches_the_secondary(guide, nyc3):

@@ -123,7 +123,7 @@ def test_store_usage_errors_suggest_a_fix():
         store.save({"passed": True})
     with pytest.raises(InvalidArgumentError, match="id="):
         store.save(b"bytes")
-    with pytest.raises(InvalidArgumentError, match="int is no item"):
+    with pytest.raises(InvalidArgumentError, match="int is not a valid item"):
         store.save(1)
     with pytest.raises(InvalidArgumentError, match="'r1', not 'r2'"):
         store.save({"run_id": "r1"}, id="r2")
@@ -367,7 +367,7 @@ def test_target_can_be_replaced(home, open_store):
     name = store.config.targets[0].name
     store.remove_target(name)
     assert name not in [target.name for target in store.config.targets]
-    with pytest.raises(GodwitError, match="give it another name"):
+    with pytest.raises(GodwitError, match="choose another name"):
         store.add_target(ReplicaTarget(name, f"{home}/new", "here"))
     store.add_target(ReplicaTarget("new", f"{home}/new", "here"))
     assert store.full_sync("new")["new"]["success"]
@@ -385,7 +385,7 @@ def test_configuration_errors_suggest_a_fix(home, open_store):
         open_store(a, health_check_interval_seconds=0)
     with pytest.raises(InvalidArgumentError, match="no save, get"):
         open_store(5)
-    with pytest.raises(InvalidArgumentError, match="put a ReplicaTarget"):
+    with pytest.raises(InvalidArgumentError, match="is not a ReplicaTarget"):
         ReplicatedStore("x", ReplicationConfig(targets=[...]))
     with pytest.raises(ValueError, match="sinc"):
         open_store(a, mode="sinc")
@@ -400,7 +400,7 @@ def test_configuration_errors_suggest_a_fix(home, open_store):
     with pytest.raises(GodwitError, match="locked by this process"):
         open_store(b).save({"id": "x"})
     store.close()
-    with pytest.raises(InvalidArgumentError, match="one place"):
+    with pytest.raises(InvalidArgumentError, match="the same location"):
         open_store(f"{home}/a", f"{home}/a").save({"id": "x"})
 
 

@@ -60,7 +60,7 @@ TEST_F(StoreTest, a_listing_may_be_of_a_target) {
   std::size_t count = 0;
   const auto add = [&](const ListEntry&) { return ++count > 0; };
   ASSERT_TRUE(store_->list({}, add, {.from = "b"}));
-  EXPECT_EQ(count, 0U) << "as it stands there";
+  EXPECT_EQ(count, 0U) << "the listing reflects the target's current content";
   ASSERT_TRUE(store_->list({}, add, {.preference = ReadPreference::primary}));
   EXPECT_EQ(count, 1U);
   const auto refused = store_->list({}, add, {.range = ByteRange{.offset = 0, .size = 1}});
@@ -158,11 +158,11 @@ TEST_F(StoreTest, what_a_paused_target_missed_is_kept_over_a_restart_and_deliver
   EXPECT_FALSE(left->drained);
   ASSERT_EQ(left->backlogs.size(), 1U);
   EXPECT_EQ(left->backlogs[0].target, "b");
-  EXPECT_GE(left->backlogs[0].tasks, 20U);  // keys; or writes, of which one key has two
+  EXPECT_GE(left->backlogs[0].tasks, 20U);  // counts keys or writes; one key has two writes
   EXPECT_FALSE(fs::exists(path("b/k1")));
   store_.reset();
   open();
-  EXPECT_FALSE(fs::exists(path("b/k1"))) << "it is paused still";
+  EXPECT_FALSE(fs::exists(path("b/k1"))) << "the target is still paused";
   resume("b");
   EXPECT_EQ(held("k1"), "x");
   EXPECT_FALSE(fs::exists(path("b/k0")));
@@ -191,7 +191,7 @@ TEST_F(StoreTest, a_data_dir_is_of_one_store_at_a_time) {
   EXPECT_EQ(second.error().code(), Code::precondition_failed);
   EXPECT_NE(second.error().to_string().find("locked by this process"), std::string::npos);
   EXPECT_NE(second.error().to_string().find("data_dir of its own"), std::string::npos);
-  EXPECT_TRUE(store_->put("k", "1")) << "the first goes on";
+  EXPECT_TRUE(store_->put("k", "1")) << "the first store keeps working";
 }
 
 TEST_F(StoreTest, a_data_dir_in_use_by_another_process_is_refused) {
@@ -224,7 +224,7 @@ TEST_F(StoreTest, a_primary_that_is_gone_is_lost_and_not_empty) {
   fs::remove_all(path("p"));
   config_.health_check_timeout = 1s;  // opening waits this long for the missing primary
   open();
-  EXPECT_TRUE(eventually([&] { return get("k") == "1"; })) << "a target takes its place";
+  EXPECT_TRUE(eventually([&] { return get("k") == "1"; })) << "a target takes over";
   EXPECT_EQ(held("k"), "1");
 }
 
@@ -246,22 +246,22 @@ TEST_F(StoreTest, says_what_is_wrong_with_a_config_by_its_field_and_the_nearest_
   const ReplicationConfig good = config_;
   config_.targets[0].url = "rokcsdb:///x";
   EXPECT_EQ(refusal(),
-            "targets.a.url: 'rokcsdb:' is not a kind of store (did you mean 'rocksdb'?)");
+            "targets.a.url: 'rokcsdb:' is not a known store type (did you mean 'rocksdb'?)");
   config_ = good;
   config_.targets[0].url += "?fsnyc=never";
   EXPECT_NE(refusal().find("did you mean 'fsync'?"), std::string::npos) << refusal();
   config_ = good;
   config_.targets[1].name = "a";
-  EXPECT_EQ(refusal(), "targets.name 'a' is there twice");
+  EXPECT_EQ(refusal(), "targets.name 'a' is used twice");
   config_ = good;
   config_.conflict_resolution = ConflictPolicy::merge;
   config_.merger = "jsno";
   EXPECT_NE(refusal().find("did you mean 'json'?"), std::string::npos) << refusal();
   config_ = good;
   config_.targets[1].url = config_.primary.url;
-  EXPECT_NE(refusal().find("one place"), std::string::npos) << refusal();
+  EXPECT_NE(refusal().find("the same location"), std::string::npos) << refusal();
   config_.targets[1].url = config_.primary.url + "/copies";
-  EXPECT_NE(refusal().find("'p' and 'b': one lies inside the other"), std::string::npos)
+  EXPECT_NE(refusal().find("'p' and 'b': the locations overlap"), std::string::npos)
       << refusal();
   config_ = good;
   config_.mode = Mode::semi_sync;
@@ -269,9 +269,9 @@ TEST_F(StoreTest, says_what_is_wrong_with_a_config_by_its_field_and_the_nearest_
   EXPECT_NE(refusal().find("min_sync_replicas"), std::string::npos) << refusal();
   config_ = good;
   config_.data_dir = path("b/data");
-  EXPECT_NE(refusal().find("lies inside the store 'b'"), std::string::npos) << refusal();
+  EXPECT_NE(refusal().find("is inside the store 'b'"), std::string::npos) << refusal();
   config_.targets[1].url = "rocksdb://" + config_.data_dir + "/rows";
-  EXPECT_NE(refusal().find("lies inside data_dir"), std::string::npos) << refusal();
+  EXPECT_NE(refusal().find("is inside data_dir"), std::string::npos) << refusal();
   config_ = good;
   config_.data_dir = "";
   EXPECT_EQ(refusal(), "data_dir is empty");
@@ -282,7 +282,7 @@ TEST_F(StoreTest, says_what_is_wrong_with_a_config_by_its_field_and_the_nearest_
   config_.targets[0].sync_timeout = -1s;
   EXPECT_EQ(refusal(), "targets.a.sync_timeout must be > 0");
   EXPECT_EQ(parse_mode("semisync").error().hint(), "did you mean 'semi_sync'?");
-  EXPECT_FALSE(fs::exists(path("data/catalog-g-p"))) << "nothing was begun";
+  EXPECT_FALSE(fs::exists(path("data/catalog-g-p"))) << "no catalog was created";
 }
 
 TEST_F(StoreTest, names_of_targets_are_checked_with_the_nearest_match) {
@@ -295,7 +295,7 @@ TEST_F(StoreTest, names_of_targets_are_checked_with_the_nearest_match) {
     EXPECT_EQ(refused.error().code(), Code::not_found);
     EXPECT_EQ(refused.error().hint(), "did you mean 'nyc3'?");
   }
-  EXPECT_EQ(store_->full_sync("p").error().message(), "'p' is no target: it is the primary");
+  EXPECT_EQ(store_->full_sync("p").error().message(), "'p' is the primary, not a target");
 }
 
 TEST_F(StoreTest, a_full_sync_copies_what_a_target_has_lost) {
@@ -314,7 +314,7 @@ TEST_F(StoreTest, a_full_sync_copies_what_a_target_has_lost) {
 
 TEST_F(StoreTest, a_full_sync_ends_when_its_target_is_paused_or_removed) {
   open();
-  // So many that it does not end before.
+  // Enough objects to keep the sync running until the target is paused.
   for (int i = 0; i < 3000; ++i) std::ofstream(path("p/x" + std::to_string(i))) << "";
   std::atomic<int> begun = 0;
   ASSERT_TRUE(store_->on_event([&](const Event& event) {
@@ -365,7 +365,7 @@ TEST_F(StoreTest, a_failover_names_what_is_at_risk) {
   ASSERT_TRUE(report) << report.error().to_string();
   EXPECT_EQ(store_->metrics()->failovers, 1U);
   ASSERT_TRUE(eventually([&] { return settled(); }));
-  EXPECT_EQ(get("k").size(), 5'000'000U) << "it came back from the old primary";
+  EXPECT_EQ(get("k").size(), 5'000'000U) << "the object was recovered from the old primary";
 }
 
 TEST_F(StoreTest, targets_come_and_go_while_it_is_open) {
@@ -375,11 +375,12 @@ TEST_F(StoreTest, targets_come_and_go_while_it_is_open) {
   ASSERT_TRUE(store_->add_target(more));
   ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   EXPECT_TRUE(fs::exists(path("c/k")));
-  EXPECT_FALSE(store_->add_target(more)) << "it is there";
+  EXPECT_FALSE(store_->add_target(more)) << "the target already exists";
   more = {.name = "d", .url = "fiel:///d", .region = "new"};
   EXPECT_EQ(store_->add_target(more).error().hint(), "did you mean 'file'?");
   more = {.name = "d", .url = "file://" + path("c/d"), .region = "new"};
-  EXPECT_EQ(store_->add_target(more).error().code(), Code::invalid_argument) << "it is inside of c";
+  EXPECT_EQ(store_->add_target(more).error().code(), Code::invalid_argument) <<
+      "the directory is inside c";
   ASSERT_TRUE(store_->remove_target("c"));
   EXPECT_EQ(store_->status()->targets.size(), 2U);
   EXPECT_EQ(store_->remove_target("c").error().code(), Code::not_found);
@@ -405,7 +406,7 @@ TEST_F(StoreTest, stores_that_share_an_event_loop_live_and_end_on_their_own) {
   ASSERT_TRUE(store_->put_async("k", "1", {}, [&](const Result<Receipt>&) {
     refused.set_value(second->get("k0").error().code());
   }));
-  EXPECT_EQ(refused.get_future().get(), Code::precondition_failed) << "it would wait for itself";
+  EXPECT_EQ(refused.get_future().get(), Code::precondition_failed) << "the call would deadlock";
   ASSERT_TRUE(store_->close());
   store_.reset();
   ASSERT_TRUE(second->put("late", "2"));
@@ -438,7 +439,7 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_restored_or_dropped) {
   const auto kept = review("b");
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(kept[0].key, "k");
-  EXPECT_GE(kept[0].since, begun - 1s) << "not as old as the loser";
+  EXPECT_GE(kept[0].since, begun - 1s) << "the item is newer than the losing version";
   EXPECT_TRUE(store_->review({.start_after = kept[0].id})->items.empty());
   ASSERT_TRUE(store_->resolve(kept[0].id, ReviewAction::restore));
   EXPECT_EQ(get("k"), "theirs");
@@ -486,7 +487,8 @@ TEST_F(StoreTest, callbacks_are_called_once_and_may_call_on) {
   std::promise<std::string> body;
   ASSERT_TRUE(store_->put_async("k", "1", {}, [&](Result<Receipt> put) {
     ASSERT_TRUE(put);
-    EXPECT_EQ(store_->get("k").error().code(), Code::precondition_failed) << "it would never end";
+    EXPECT_EQ(store_->get("k").error().code(), Code::precondition_failed) <<
+        "a blocking call would deadlock";
     ASSERT_TRUE(store_->get_async("k", {}, [&](Result<Object> got) {
       ASSERT_TRUE(got);
       body.set_value(got->body);
@@ -555,7 +557,7 @@ TEST_F(StoreTest, a_thousand_saves_at_once_are_all_kept) {
   std::atomic<int> wrong = 0;
   for (int i = 0; i < kThreads; ++i) {
     threads.emplace_back([&, i] {
-      // Every tenth writes a key that others write too.
+      // Every tenth write goes to a key that all threads share.
       const std::string key = i % 10 == 0 ? "shared" : "k" + std::to_string(i);
       begin.arrive_and_wait();
       if (!store_->put(key, std::to_string(i))) ++wrong;
@@ -570,7 +572,7 @@ TEST_F(StoreTest, a_thousand_saves_at_once_are_all_kept) {
     EXPECT_EQ(held("k" + std::to_string(i)), std::to_string(i));
   }
   EXPECT_EQ(std::stoi(get("shared")) % 10, 0);
-  EXPECT_EQ(held("shared"), get("shared")) << "one of them was the last, everywhere";
+  EXPECT_EQ(held("shared"), get("shared")) << "the same write wins in every store";
 }
 
 TEST_F(StoreTest, events_are_kept_and_handlers_hear_them) {

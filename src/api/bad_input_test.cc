@@ -1,4 +1,4 @@
-// What a store does with directories that it cannot use, and with targets that lie or say nothing.
+// Tests with unusable directories, and with targets that lose data or never respond.
 #include <openssl/md5.h>
 #include <sys/fsuid.h>
 #include <sys/mount.h>
@@ -17,8 +17,8 @@
 namespace godwit {
 namespace {
 
-/// Files are opened as nobody by this thread and by those that it starts, so that permissions hold
-/// for root too.
+/// Makes this thread and its children open files as the user `nobody`, so that permissions also
+/// apply when the test runs as root.
 class AsNobody {
  public:
   AsNobody() {
@@ -41,7 +41,8 @@ class BadInput : public StoreTest {
   }
   [[nodiscard]] Error refused() const {
     auto opened = ReplicatedStore::open(config_);
-    return opened ? Error(Code::internal, "it was opened") : std::move(opened).error();
+    return opened ? Error(Code::internal,
+        "the open succeeded unexpectedly") : std::move(opened).error();
   }
   [[nodiscard]] Error refused_to_nobody() const {
     const AsNobody nobody;
@@ -69,7 +70,7 @@ TEST_F(BadInput, a_catalog_that_cannot_be_written_is_refused_and_left_as_it_is) 
   ASSERT_TRUE(store_->put("k", "1"));
   ASSERT_TRUE(store_->close());
   store_.reset();
-  // Where nobody may close it, it would be refused for that.
+  // The unprivileged user must own data_dir, or the open would fail for the wrong reason.
   if (::geteuid() == 0) {
     ASSERT_EQ(::chown(path("data").c_str(), 65534, 65534), 0);
   }
@@ -83,10 +84,10 @@ TEST_F(BadInput, a_catalog_that_cannot_be_written_is_refused_and_left_as_it_is) 
   make_writable("data/catalog-g-p", true);
   open();
   resume("b");
-  EXPECT_EQ(held("k"), "1") << "what was owed to the target is delivered";
+  EXPECT_EQ(held("k"), "1") << "the target's backlog is delivered";
 }
 
-/// A file system of a few MiB; nothing where it may not be made.
+/// A file system of a few MiB. Absent if the process may not mount file systems.
 class SmallDisk {
  public:
   explicit SmallDisk(std::string at) : at_(std::move(at)), is_there_(mount_at(at_)) {}
@@ -95,7 +96,7 @@ class SmallDisk {
     if (is_there_) ::umount2(at_.c_str(), MNT_DETACH);
   }
   [[nodiscard]] bool is_there() const { return is_there_; }
-  /// Takes all the room that is left but for `spare`.
+  /// Uses up all free space except `spare`.
   void fill(std::uintmax_t spare) const {
     const std::string block(4096, 'x');
     std::ofstream ballast(at_ + "/ballast", std::ios::binary | std::ios::app);
@@ -122,13 +123,13 @@ TEST_F(BadInput,
   ASSERT_TRUE(store_->put("before", "1"));
   ASSERT_TRUE(store_->close());
   store_.reset();
-  // A log takes its room beforehand, where there is enough of it.
+  // A log preallocates its space if enough is free.
   disk.fill(kMiB);
   open();
   ASSERT_TRUE(store_->pause("b"));
   ASSERT_TRUE(store_->put("before", "2"));
   disk.fill(0);
-  Result<Receipt> refused = fail(Error(Code::internal, "all was taken"));
+  Result<Receipt> refused = fail(Error(Code::internal, "every write was accepted"));
   int taken = 0;
   const std::string folders = std::string(200, 'x') + "/" + std::string(200, 'y') + "/";
   for (int i = 0; i < 20'000; ++i) {
@@ -140,7 +141,7 @@ TEST_F(BadInput,
   EXPECT_EQ(refused.error().code(), Code::no_space) << refused.error().to_string();
   EXPECT_EQ(refused.error().outcome(), Outcome::not_applied);
   EXPECT_FALSE(fs::exists(path("p/" + folders + std::to_string(taken)))) << "nothing was written";
-  EXPECT_EQ(get("before"), "2") << "reads go on";
+  EXPECT_EQ(get("before"), "2") << "reads still work";
   disk.clear();
   ASSERT_TRUE(eventually([&] { return store_->put("after", "1").has_value(); }));
   ASSERT_TRUE(store_->resume("b"));
@@ -189,8 +190,8 @@ TEST_F(BadInput, a_catalog_of_a_newer_format_is_refused_and_left_as_it_is) {
   EXPECT_EQ(held("k"), "1");
 }
 
-/// An S3 service on this machine that answers each PUT with 200 and the right ETag, and keeps
-/// nothing but what is under ".godwit/".
+/// A local S3 service that responds to each PUT with 200 and the correct ETag, but stores only the
+/// objects under ".godwit/".
 class ForgetfulS3 {
  public:
   ForgetfulS3() : server_([this](test::Peer& peer, int) { serve(peer); }) {}
@@ -202,7 +203,7 @@ class ForgetfulS3 {
  private:
   struct Kept {
     std::string bytes;
-    std::string metadata;  ///< as headers
+    std::string metadata;  ///< formatted as HTTP headers
   };
 
   void serve(test::Peer& peer) {
@@ -249,7 +250,7 @@ class ForgetfulS3 {
     return "HTTP/1.1 200 OK\r\nETag: " + etag(body) + "\r\nContent-Length: 0\r\n\r\n";
   }
 
-  /// Of nobody's objects: those under ".godwit/" are ours and take no part.
+  /// Returns an empty listing. The internal objects under ".godwit/" are irrelevant here.
   static std::string listing() {
     const std::string xml =
         "<ListBucketResult><Name>bucket</Name><KeyCount>0</KeyCount>"
@@ -299,7 +300,8 @@ TEST_F(BadTarget, one_that_answers_200_and_stores_nothing_is_found_by_verify) {
   config_.mode = Mode::sync;
   open();
   for (int i = 0; i < 5; ++i) {
-    ASSERT_TRUE(store_->put("k" + std::to_string(i), "body")) << "it says that it has it";
+    ASSERT_TRUE(store_->put("k" + std::to_string(i), "body")) <<
+        "the target acknowledges the write";
   }
   EXPECT_GE(forgetful.forgotten(), 5);
   EXPECT_TRUE(eventually([&] { return settled(); }));
@@ -314,7 +316,7 @@ TEST_F(BadTarget, one_that_answers_200_and_stores_nothing_is_found_by_verify) {
   EXPECT_FALSE(report->is_consistent());
   EXPECT_EQ(report->missing, 5U) << to_json(*report);
   EXPECT_EQ(found.size(), 5U);
-  EXPECT_TRUE(manager.verify("a")->is_consistent()) << "the other target has all";
+  EXPECT_TRUE(manager.verify("a")->is_consistent()) << "the other target is complete";
 }
 
 TEST_F(BadTarget, one_that_hangs_for_ever_holds_up_nobody_else) {
@@ -328,7 +330,7 @@ TEST_F(BadTarget, one_that_hangs_for_ever_holds_up_nobody_else) {
   ASSERT_TRUE(opened) << opened.error().to_string();
   store_ = *std::move(opened);
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "1"));
-  ASSERT_TRUE(eventually([&] { return status("a").caught_up; })) << "the other target gets all";
+  ASSERT_TRUE(eventually([&] { return status("a").caught_up; })) << "the other target catches up";
   ASSERT_TRUE(eventually([&] { return status("b").health == Health::unhealthy; }))
       << what_is_known();
   EXPECT_FALSE(status("b").caught_up);

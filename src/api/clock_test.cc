@@ -1,4 +1,4 @@
-// Machines whose clocks are wrong: processes that begin under libfaketime, where it is installed.
+// Tests with wrong clocks. Child processes run under libfaketime, if it is installed.
 #include <spawn.h>
 #include <sys/wait.h>
 
@@ -11,7 +11,7 @@ namespace godwit {
 namespace {
 
 constexpr const char* kLibrary = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
-/// Where the process finds its lab, and what it writes.
+/// Environment variables that pass the test directory and the body to the child process.
 constexpr const char* kLab = "GODWIT_TEST_LAB";
 constexpr const char* kBody = "GODWIT_TEST_BODY";
 
@@ -28,13 +28,13 @@ class WrongClock : public StoreTest {
     config_.targets[0].url = "rocksdb://" + path("a");
     config_.targets[1].url = "file://" + path("b");
   }
-  /// Another process whose clock is off by so much opens the store, writes `body` and closes it.
+  /// Runs a child process with the clock `offset`, which opens the store, writes `body` and exits.
   [[nodiscard]] bool write_elsewhere(const std::string& offset, const std::string& body) const {
     ::setenv(kLab, root_.c_str(), 1);
     ::setenv(kBody, body.c_str(), 1);
     ::setenv("LD_PRELOAD", kLibrary, 1);
     ::setenv("FAKETIME", offset.c_str(), 1);
-    ::setenv("NO_FAKE_STAT", "1", 1);  // the files were not written in another time
+    ::setenv("NO_FAKE_STAT", "1", 1);  // do not shift file timestamps
     ::setenv("FAKETIME_DONT_FAKE_MONOTONIC", "1", 1);
     std::string program = "/proc/self/exe";
     std::string filter = "--gtest_filter=WrongClock.DISABLED_another_process";
@@ -50,7 +50,7 @@ class WrongClock : public StoreTest {
   Version version_now() { return store_->head("k")->version; }
 };
 
-/// Not a test of its own: what `write_elsewhere` runs.
+/// Not a test: the entry point of the child process that `write_elsewhere` starts.
 TEST_F(WrongClock, DISABLED_another_process) {
   const char* lab = std::getenv(kLab);
   const char* body = std::getenv(kBody);
@@ -63,7 +63,7 @@ TEST_F(WrongClock, DISABLED_another_process) {
   const auto left = store_->close(kHangLimit);
   EXPECT_TRUE(left && left->drained);
   store_.reset();
-  root_ = "/nowhere";  // the lab stays
+  root_ = "/nowhere";  // keep the test directory
 }
 
 TEST_F(WrongClock, an_hour_ahead_or_back_takes_no_write_away_and_turns_no_version_back) {
@@ -80,9 +80,9 @@ TEST_F(WrongClock, an_hour_ahead_or_back_takes_no_write_away_and_turns_no_versio
   const Version ahead = version_now();
   EXPECT_LT(first, ahead);
   EXPECT_GT(ahead.time.value - first.time.value, std::uint64_t{3'500'000} << 16U)
-      << "it was an hour ahead";
+      << "the child's clock was an hour ahead";
   ASSERT_TRUE(store_->put("k", "now again"));
-  EXPECT_LT(ahead, version_now()) << "a clock that is right again turns no version back";
+  EXPECT_LT(ahead, version_now()) << "versions keep increasing after the clock is corrected";
   ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   EXPECT_EQ(held("k"), "now again");
   EXPECT_EQ(status("b").lag, 0s);

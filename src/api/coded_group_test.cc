@@ -1,4 +1,4 @@
-// A group whose target is compressed and sealed: it serves, takes over and gives back.
+// Tests a compressed and encrypted target through reads, failover and failback.
 #include <cstdlib>
 
 #include "support/random_bytes.h"
@@ -68,7 +68,7 @@ TEST_F(CodedGroup, serves_reads_takes_over_and_gives_back_with_small_and_large_b
 
 TEST_F(CodedGroup, does_not_open_without_its_keys_and_says_which_file) {
   fs::permissions(path("keys"), fs::perms(0644));
-  EXPECT_NE(refusal().find(path("keys") + " can be read by others than its owner"),
+  EXPECT_NE(refusal().find(path("keys") + " is readable by other users"),
             std::string::npos)
       << refusal();
   config_.targets[0].url = "file://" + path("b") + "?compression=zst";

@@ -76,7 +76,7 @@ void EventPump::call(const EventHandler& handler, const Event& event) {
   const auto thrown = thrown_by([&] { handler(event); });
   if (!thrown) return;
   ++errors_;
-  log_.write(LogLevel::error, "a handler of events threw",
+  log_.write(LogLevel::error, "an event handler threw an exception",
              {{"event", std::string(to_string(event.type))}, {"what", *thrown}});
 }
 

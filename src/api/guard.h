@@ -16,7 +16,7 @@ std::optional<std::string> thrown_by(F&& call) {
   } catch (const std::exception& thrown) {
     return thrown.what();
   } catch (...) {
-    return "something that is no std::exception";
+    return "a value that is not a std::exception";
   }
 }
 

@@ -65,9 +65,9 @@ struct Call {
 
 template <class T, class F>
 void make(const std::shared_ptr<Call<T>>& call, ItemStore& items, F& work) {
-  Result<T> result = fail(Code::internal, "no answer");
+  Result<T> result = fail(Code::internal, "no response");
   const auto thrown = thrown_by([&] { result = work(items); });
-  if (thrown) result = fail(Code::unavailable, "it threw: " + *thrown);
+  if (thrown) result = fail(Code::unavailable, "the store threw an exception: " + *thrown);
   const std::scoped_lock lock(call->mutex);
   call->result = std::move(result);
   if (call->waits) asio::post(*call->waits, [call] { call->answered.cancel(); });
@@ -111,7 +111,8 @@ class ItemObjects final : public Driver {
 
   Task<PutResult> copy(const Context& /*context*/, const std::string& key,
                        const CopySource& /*source*/, const PutOptions& /*options*/) override {
-    co_return placed<PutResult>(fail(Code::unsupported, "it copies nothing by itself"), "copy",
+    co_return placed<PutResult>(fail(Code::unsupported,
+        "the store does not support server-side copies"), "copy",
                                 key);
   }
 
@@ -152,7 +153,8 @@ class ItemObjects final : public Driver {
     call->waits.reset();
     if (call->result) co_return *std::move(call->result);
     const bool is_unwanted = context.cancel().cancelled();
-    co_return fail(Error(is_unwanted ? Code::cancelled : Code::timed_out, "it has not answered")
+    co_return fail(Error(is_unwanted ? Code::cancelled : Code::timed_out,
+        "the store has not responded")
                        .with(Outcome::unknown));
   }
 
@@ -192,10 +194,10 @@ class ItemObjects final : public Driver {
                            const PutOptions& options) {
     GODWIT_CO_CHECK(check_key(key));
     if (options.condition != Condition::none) {
-      co_return fail(Code::unsupported, "it knows no conditions");
+      co_return fail(Code::unsupported, "the store does not support conditional requests");
     }
     GODWIT_CO_TRY(std::string body, co_await read_all(*upload.body, kLargest));
-    if (body.size() != upload.size) co_return fail(Code::corrupted, "the body is cut off");
+    if (body.size() != upload.size) co_return fail(Code::corrupted, "the body is truncated");
     GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
     std::vector<Noted> notes{{.md5 = to_hex(md5(as_bytes(body))),
                               .modified = options.modified.value_or(world_.wall_now()),

@@ -11,7 +11,7 @@
 namespace godwit {
 namespace {
 
-/// As a program would write it.
+/// A custom store, written as an application would write it.
 class MapStore final : public ItemStore {
  public:
   explicit MapStore(std::string name) : name_(std::move(name)) {}

@@ -8,54 +8,55 @@ Shape shape_of(const Event& event) {
   return {"Event",
           {{"number", event.number},
            {"event", event.type},
-           {"at_ms", since_1970(event.at), "since 1970"},
+           {"at_ms", since_1970(event.at), "Unix time"},
            {"target", if_any(event.target)},
            {"key", if_any(event.key)},
            {"message", if_any(event.message)},
            {"failed", only_if(event.type == EventType::sync_completed, event.failed),
-            "of sync_completed: it has broken off"}}};
+            "sync_completed only: the sync was aborted"}}};
 }
 
 Shape shape_of(const LastComparison& comparison) {
   return {"Comparison",
-          {{"when", comparison.when, "it ended"},
+          {{"when", comparison.when, "when the comparison ended"},
            {"by", comparison.by},
-           {"compared", comparison.compared, "keys on either side"},
+           {"compared", comparison.compared, "keys present in either store"},
            {"differ", comparison.differ,
-            "objects that the target lacks, or has otherwise, until mended"},
+            "objects that are missing or different at the target, until repaired"},
            {"extra", comparison.extra,
-            "objects that others put there, under keys that the group lacks"},
-           {"prefix", if_any(comparison.prefix), "only keys that begin so were compared"}}};
+            "unmanaged objects: written externally, under keys that the group does not have"},
+           {"prefix", if_any(comparison.prefix), "only keys with this prefix were compared"}}};
 }
 
 Shape shape_of(const TargetStatus& target) {
   return {"Target",
           {{"name", target.name},
            {"region", target.region},
-           {"remote", target.is_remote, "another node serves it"},
+           {"remote", target.is_remote, "the target is served by another node"},
            {"health", target.health},
            {"state", target.state},
-           {"caught_up", target.caught_up, "it has every write that was made through godwit"},
-           {"in_doubt", target.in_doubt, "keys at which an older write may still land"},
+           {"caught_up", target.caught_up, "the target holds every write made through godwit"},
+           {"in_doubt", target.in_doubt,
+               "keys with an in-doubt write that the store may still apply"},
            {"lag_ms", or_null(only_if(target.is_known, target.lag)),
-            "the age of the oldest write that it lacks; null: nobody knows"},
+            "age of the oldest unreplicated write; null: unknown"},
            {"tasks", or_null(only_if(target.is_known, target.tasks)),
-            "writes that wait for it; null: nobody knows"},
+            "unreplicated writes; null: unknown"},
            {"dead_letters", target.dead_letters},
            {"replicated", target.counts.replicated},
            {"failed", target.counts.failed},
            {"attempts", target.counts.attempts},
-           {"conflicts", target.counts.conflicts, "that were found there"},
+           {"conflicts", target.counts.conflicts, "conflicts detected at the target"},
            {"put_back", target.counts.put_back,
-            "objects that it had lost, or others had removed there"},
+            "objects restored after a loss or an external delete"},
            {"counted_since_ms", since_1970(target.counted_since),
-            "since 1970: when it became a target, or the group opened"},
+            "Unix time at which the store became a target or the group was opened"},
            {"workers", target.workers},
-           {"active", target.active, "deliveries under way"},
+           {"active", target.active, "copies in flight"},
            {"is_full", only_if(target.is_full, true)},
-           {"last_comparison", target.last_comparison, "absent: it was never compared"},
+           {"last_comparison", target.last_comparison, "absent: the target was never compared"},
            {"last_sync_time", target.last_sync_time(),
-            "of that, if it was of all keys and the target lacks nothing"},
+            "end of the last comparison, if it covered all keys and the target misses no object"},
            {"why_failed", if_any(target.why_failed)},
            {"last_error", if_any(target.last_error)},
            {"round_trip_ms", only_if(target.round_trip > Duration::zero(), target.round_trip)}}};
@@ -64,13 +65,14 @@ Shape shape_of(const TargetStatus& target) {
 Shape shape_of(const Refusal& refusal) {
   return {"Refusal",
           {{"since", refusal.since},
-           {"store", refusal.store, "the primary; \"\": it is the disk of data_dir"},
-           {"why", refusal.why, "the error of the last one"}}};
+           {"store", refusal.store, "the primary's name; \"\": the disk of data_dir"},
+           {"why", refusal.why, "the error of the last rejected write"}}};
 }
 
 Shape shape_of(const FailoverHold& hold) {
   return {"FailoverHold",
-          {{"why", hold.why}, {"until", hold.until, "then one may; absent: nobody knows"}}};
+          {{"why", hold.why}, {"until", hold.until,
+              "when a failover becomes possible; absent: unknown"}}};
 }
 
 Shape shape_of(const GroupStatus& status) {
@@ -78,33 +80,37 @@ Shape shape_of(const GroupStatus& status) {
       "Group",
       {{"name", status.name},
        {"topology", status.topology},
-       {"primary", status.primary, "the store that is it now; \"\": all `targets` are"},
+       {"primary", status.primary, "the current primary; \"\": all `targets` accept writes"},
        {"primary_region", status.primary_region},
        {"primary_health", status.primary_health},
-       {"at", status.at, "when it was so"},
-       {"epoch", status.epoch, "grows with each move of the primary"},
+       {"at", status.at, "when the status was taken"},
+       {"epoch", status.epoch, "incremented by each switchover or failover"},
        {"write_quorum", status.write_quorum,
-        "stores that must have a write; 0: there is a primary"},
-       {"read_quorum", status.read_quorum, "stores that must answer a read; 0: there is a primary"},
+        "stores that must hold a write; 0: the group has a primary"},
+       {"read_quorum", status.read_quorum,
+           "stores that must respond to a read; 0: the group has a primary"},
        {"in_doubt", status.in_doubt,
-        "writes of which it is not known yet whether they took effect"},
-       {"conflicts", status.conflicts, "that wait for a person, under the policy `manual`"},
+        "writes whose outcome is not yet known"},
+       {"conflicts", status.conflicts, "conflicts awaiting review under the policy `manual`"},
        {"removals_held", status.removals_held,
-        "of others, beyond `most_removals`: they wait for a person"},
+        "external deletes beyond `most_removals`, awaiting review"},
        {"being_written", status.being_written,
-        "objects that others are writing to the primary: taken when they rest, or after a while"},
-       {"writes_degraded", status.writes_degraded, "that had too few acknowledgements in time"},
+        "objects that another program is still writing to the primary; imported when stable or "
+        "after a timeout"},
+       {"writes_degraded", status.writes_degraded,
+           "writes that succeeded with too few acknowledgements"},
        {"failover_paused", status.failover_is_paused,
-        "an operator lets the primary stay where it is"},
+        "an operator has paused automatic failover"},
        {"targets", status.targets},
        {"handler_errors", status.handler_errors},
        {"events_dropped", status.events_dropped},
-       {"refusal", status.refusal, "writes are refused; until an object is put again"},
+       {"refusal", status.refusal, "why writes are rejected; present until a put succeeds"},
        {"failover_hold", status.failover_hold,
-        "the primary is lost, and no other store takes over"},
-       {"last_failover", status.last_failover, "when; absent: there was none"},
+        "why no failover happens although the primary is down"},
+       {"last_failover", status.last_failover,
+           "time of the last failover; absent: there was no failover"},
        {"last_sync_time", status.last_sync_time(),
-        "the oldest of its targets', once all have one"}}};
+        "the oldest last_sync_time of the targets; absent if any target has none"}}};
 }
 
 Shape shape_of(const DurationHistogram& times) {
@@ -157,8 +163,8 @@ Shape shape_of(const ReplicationStatus& status) {
           {{"running", status.running},
            {"primary", status.primary},
            {"primary_region", status.primary_region,
-            "a store's name where the config has no region for it"},
-           {"secondary_regions", status.secondary_regions, "of the targets, each once"},
+            "the store's name if no region is configured"},
+           {"secondary_regions", status.secondary_regions, "the distinct regions of the targets"},
            {"queue_size", status.queue_size},
            {"active_replications", status.active_replications},
            {"workers", status.workers},
@@ -168,7 +174,7 @@ Shape shape_of(const ReplicationStatus& status) {
            {"average_duration_ms", status.average_duration},
            {"replication_lag_ms", status.replication_lag},
            {"healthy_count", status.healthy_count, "targets that are healthy"},
-           {"last_sync", status.last_sync, "as last_sync_time of the group"}}};
+           {"last_sync", status.last_sync, "same as the group's last_sync_time"}}};
 }
 
 Shape shape_of(const Kpi& kpi) {
@@ -203,7 +209,7 @@ Shape shape_of(const VerifyReport& report) {
            {"total", report.total},
            {"same", report.same},
            {"unproven", report.unproven},
-           {"in_flight", report.in_flight, "differs, but is on its way"},
+           {"in_flight", report.in_flight, "objects that differ but are being replicated"},
            {"missing", report.missing},
            {"extra", report.extra},
            {"different", report.different},
@@ -260,10 +266,11 @@ Shape shape_of(const JobStatus& status) {
           {{"key", status.key},
            {"state", status.state},
            {"size_bytes", status.size},
-           {"retry_count", status.retry_count, "deliveries after the first one of each target"},
+           {"retry_count", status.retry_count,
+               "delivery attempts after the first, summed over all targets"},
            {"targets", status.targets},
            {"started_at", status.started_at, "when the first delivery began"},
-           {"completed_at", status.completed_at, "when all targets had ended it"}}};
+           {"completed_at", status.completed_at, "when the last target finished"}}};
 }
 
 Shape shape_of(const TargetAck& ack) {
@@ -274,7 +281,7 @@ Shape shape_of(const Receipt& receipt) {
   return {"Receipt",
           {{"version", receipt.version.to_text()},
            {"etag", receipt.etag},
-           {"superseded", receipt.superseded, "a newer write of the key was there already"},
+           {"superseded", receipt.superseded, "the key already had a newer write"},
            {"targets", receipt.targets}}};
 }
 
@@ -294,23 +301,25 @@ Shape shape_of(const WriteAtRisk& write) {
 Shape shape_of(const ReviewItem& item) {
   return {
       "ReviewItem",
-      {{"id", item.id, "by which it is resolved"},
+      {{"id", item.id, "identifies the item when it is resolved"},
        {"kind", item.kind},
        {"key", item.key},
-       {"store", item.store, "where it is so; of a conflict the first one that keeps the loser"},
-       {"region", item.region, "of a conflict: where the loser was written; \"\": by others"},
+       {"store", item.store,
+           "the affected store; for a conflict, the first store that keeps the losing version"},
+       {"region", item.region,
+           "for a conflict, the region that wrote the losing version; \"\": an external write"},
        {"reason", item.reason},
-       {"size", item.size, "of the version that it is about; 0 also where that is not known"},
-       {"written", item.written, "when that version was"},
-       {"since", item.since, "it is on the list"},
-       {"tries", item.tries, "of a dead letter, since the daemon began"},
-       {"next_try", item.next_try, "of one that is tried again by itself"}}};
+       {"size", item.size, "size of the affected version; 0 if unknown"},
+       {"written", item.written, "when the affected version was written"},
+       {"since", item.since, "when the item was added to the list"},
+       {"tries", item.tries, "for a dead letter, the attempts since the daemon started"},
+       {"next_try", item.next_try, "time of the next automatic retry, if any"}}};
 }
 
 Shape shape_of(const ReviewPage& page) {
   return {"ReviewPage",
-          {{"items", page.items, "in the order of their ids; fewer than `limit`: the last"},
-           {"skipped", page.skipped, "stores that did not answer: their conflicts are missing"}}};
+          {{"items", page.items, "sorted by ID; fewer than `limit` on the last page"},
+           {"skipped", page.skipped, "unreachable stores, whose conflicts are not listed"}}};
 }
 
 Shape shape_of(const ObjectVersion& version) {
@@ -320,15 +329,15 @@ Shape shape_of(const ObjectVersion& version) {
            {"size", version.size},
            {"written", version.written},
            {"replaced", version.replaced,
-            "when it was overwritten or removed; absent: it is current"}}};
+            "when the version was overwritten or deleted; absent: the version is current"}}};
 }
 
 Shape shape_of(const RestoreStep& step) {
   return {"RestoreStep",
           {{"key", step.key},
            {"action", {step.version ? "restore" : "remove", "restore|remove"}},
-           {"version", step.version, "that becomes a new write"},
-           {"error", step.error, "why this step has failed"}}};
+           {"version", step.version, "the version that is restored as a new write"},
+           {"error", step.error, "why this step failed"}}};
 }
 
 Shape shape_of(const MoveReport& report, const MoveOptions& options) {
@@ -337,19 +346,21 @@ Shape shape_of(const MoveReport& report, const MoveOptions& options) {
            {"to", report.to},
            {"epoch", report.epoch},
            {"kind", report.kind},
-           {"lacking", report.lacking, "writes that the new primary lacks"},
-           {"backfilled", report.backfilled, "of those, that it is given from elsewhere"},
+           {"lacking", report.lacking, "writes that the new primary is missing"},
+           {"backfilled", report.backfilled,
+               "missing writes that the new primary copies from other stores"},
            {"at_risk", report.at_risk},
-           {"exact", report.exact, "false: there may be more at risk"},
+           {"exact", report.exact, "false: more writes may be at risk"},
            {"dry_run", options.dry_run}}};
 }
 
 Shape shape_of(const RestoreReport& report, const RestoreOptions& options) {
   return {"Restored",
           {{"dry_run", options.dry_run},
-           {"at", options.at, "the time that was meant: `at` of the next call"},
-           {"steps", report.steps, "none for keys that have not changed since"},
-           {"next", report.next, "`start_after` of the next call; \"\": that was all"}}};
+           {"at", options.at, "the point in time that was restored; pass as `at` in the next call"},
+           {"steps", report.steps, "unchanged keys have no step"},
+           {"next", report.next,
+               "pass as `start_after` in the next call; \"\": the restore is complete"}}};
 }
 
 std::string to_json(const Event& event) { return shape_of(event).text(); }

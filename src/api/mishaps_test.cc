@@ -1,4 +1,4 @@
-// What ordinary mishaps do to a store: a disk that is not mounted, a directory that is set back.
+// Tests common accidents, such as an unmounted disk or a directory restored from a backup.
 #include <set>
 
 #include "support/store_fixture.h"
@@ -14,7 +14,7 @@ class Mishaps : public StoreTest {
     config_.health_check_interval = 1s;
     config_.late_write_window = 1s;
   }
-  /// So that whoever comes next takes it for one that was killed.
+  /// Copies the open data_dir, so that the copy looks like the result of a crash.
   void copy_data_dir_in_use() { fs::copy(path("data"), path("snapshot"), kCopy); }
   void close() {
     ASSERT_TRUE(store_->close());
@@ -100,7 +100,7 @@ TEST_F(Mishaps, a_primary_that_is_away_for_a_moment_loses_no_write) {
   ASSERT_TRUE(store_->put("k", "0"));
   std::atomic<bool> ended = false;
   std::atomic<int> acknowledged = 0;
-  std::set<std::string> may_be{"0"};  // the last that was acknowledged, and later ones in doubt
+  std::set<std::string> may_be{"0"};  // the last acknowledged write and later in-doubt writes
   std::thread writer([&] {
     for (int i = 1; !ended; ++i) {
       const auto put = store_->put("k", std::to_string(i));

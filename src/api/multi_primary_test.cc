@@ -1,4 +1,4 @@
-// Several stores that all take writes.
+// Tests groups in which every store accepts writes.
 #include "support/store_fixture.h"
 
 namespace godwit {
@@ -20,7 +20,7 @@ class MultiPrimary : public StoreTest {
     const auto put = store_->put(key, body, {.region = region});
     ASSERT_TRUE(put) << put.error().to_string();
   }
-  /// What each region shows of a key, one after the other: "1|1|-".
+  /// Returns each region's body of `key`, such as "1|1|-".
   std::string shown(const std::string& key) {
     std::string all;
     for (const PrimaryStore& replica : config_.replicas) {
@@ -95,7 +95,7 @@ TEST_F(MultiPrimary, what_loses_a_conflict_is_kept_and_can_be_restored) {
   ASSERT_TRUE(store_->resolve(kept.front().id, ReviewAction::restore));
   EXPECT_TRUE(eventually([&] { return shown("k") == "early|early|early"; })) << shown("k");
   const auto replaced = review();
-  ASSERT_EQ(replaced.size(), 1U) << "what it has replaced is kept in its place";
+  ASSERT_EQ(replaced.size(), 1U) << "the replaced version is archived instead";
   EXPECT_EQ(replaced.front().region, "sgp1");
 }
 
@@ -111,7 +111,7 @@ TEST_F(MultiPrimary, a_write_that_was_made_earlier_does_not_replace_a_newer_one)
   EXPECT_TRUE(put_of("sgp1", "3", now - 10s + 1us));
   EXPECT_EQ(get("k", {.from = "sgp1"}), "2");
   ASSERT_TRUE(eventually([&] { return shown("k") == "2|2|2"; })) << shown("k");
-  // Also where it is not known yet that there is a newer one.
+  // The same holds if the region does not know about the newer version yet.
   ASSERT_TRUE(store_->pause("fra1"));
   EXPECT_FALSE(put_of("sgp1", "4", now - 5s));
   EXPECT_FALSE(put_of("fra1", "5", now - 7s));
@@ -129,7 +129,7 @@ TEST_F(MultiPrimary, a_write_is_not_of_the_future_and_a_removal_of_no_other_time
   EXPECT_FALSE(store_->put("k", "3", {})->superseded);
 }
 
-// What others do in the stores.
+// External changes.
 
 TEST_F(MultiPrimary, stores_that_have_the_same_objects_already_copy_nothing) {
   for (const std::string region : {"sgp1", "nyc3", "fra1"}) {
@@ -175,7 +175,7 @@ TEST_F(MultiPrimary, what_an_expiry_rule_removes_in_one_region_goes_everywhere_i
       eventually([&] { return !fs::exists(path("sgp1/k")) && !fs::exists(path("fra1/k")); }));
 }
 
-// What ordinary mishaps do.
+// Common accidents.
 
 TEST_F(MultiPrimary, of_two_processes_that_serve_a_store_the_first_one_stands_down) {
   config_.health_check_interval = 200ms;
@@ -186,7 +186,8 @@ TEST_F(MultiPrimary, of_two_processes_that_serve_a_store_the_first_one_stands_do
   other.data_dir = path("elsewhere");
   const auto second = ReplicatedStore::open(other).value();
   const auto refused = [&] { return store_->put("k", "2").error(); };
-  // By reads: while the first one writes, it may put its marker last, and the second stands down.
+  // Poll with reads. A write could make the first process write its marker last, and the second
+  // process would step down instead.
   ASSERT_TRUE(eventually([&] { return !store_->get("k"); }));
   ASSERT_TRUE(eventually([&] { return !store_->put("k", "2"); }));
   EXPECT_EQ(refused().code(), Code::precondition_failed) << refused().to_string();
@@ -211,7 +212,7 @@ TEST_F(MultiPrimary, nothing_is_written_beneath_a_store_that_is_not_mounted) {
 }
 
 TEST_F(MultiPrimary, a_store_that_was_emptied_or_set_back_is_filled_again) {
-  config_.health_check_interval = 1s;  // a second look makes sure that it is whole
+  config_.health_check_interval = 1s;  // a second check confirms the store is intact
   open();
   put("sgp1", "old", "1");
   ASSERT_TRUE(eventually([&] { return is_equal(); }));
@@ -251,7 +252,7 @@ TEST_F(MultiPrimary, a_data_dir_that_is_lost_or_an_old_copy_loses_no_write) {
 }
 
 TEST_F(MultiPrimary, a_machine_that_is_restored_with_one_of_the_stores_uses_no_number_twice) {
-  config_.health_check_interval = 1s;  // a second look makes sure that it is whole
+  config_.health_check_interval = 1s;  // a second check confirms the store is intact
   open();
   put("sgp1", "old", "1");
   ASSERT_TRUE(eventually([&] { return is_equal(); }));
@@ -372,7 +373,7 @@ TEST_F(MultiPrimary, what_regions_change_at_once_is_merged_when_it_is_read) {
   EXPECT_EQ(store_->head("visits")->info.size, all.size());
   EXPECT_EQ(store_->get("visits", {.range = ByteRange{2, 4}})->body, "fra1");
   EXPECT_EQ(store_->get("visits", {.range = ByteRange{11, 4}})->body, "sgp1")
-      << "no file is so long";
+      << "the range exceeds every stored file";
   ASSERT_TRUE(store_->put("visits", R"({"sgp1":6})", {.region = "sgp1", .merge = true}));
   EXPECT_EQ(store_->get("visits")->body, R"({"fra1":3,"sgp1":6})");
   put("sgp1", "visits", "{}");

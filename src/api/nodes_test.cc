@@ -1,4 +1,4 @@
-// Nodes that each serve a store of their own, and follow one another over HTTP.
+// Tests nodes that each serve one store and replicate from each other over HTTP.
 #include <fstream>
 
 #include "support/reserved_port.h"
@@ -13,7 +13,7 @@ class Nodes : public StoreTest {
   using Node = std::unique_ptr<ReplicatedStore>;
   static constexpr std::array kNames = {"sgp1", "nyc3", "fra1"};
 
-  /// As in a config file, which is the same on all nodes but for who serves what.
+  /// Returns the config of node `name`. The configs differ only in which store is local.
   [[nodiscard]] ReplicationConfig config_of(const std::string& name) const {
     ReplicationConfig config{.name = "documents",
                              .data_dir = path("data-" + name),
@@ -56,7 +56,7 @@ class Nodes : public StoreTest {
     return std::ranges::all_of(node->status()->targets, &TargetStatus::caught_up);
   }
 
-  /// Of a store, as a node tells it.
+  /// Returns the status of `store` as `node` reports it.
   static TargetStatus status_of(const Node& node, const std::string& store) {
     const auto status = node->status();
     return *std::ranges::find(status->targets, store, &TargetStatus::name);
@@ -102,7 +102,7 @@ TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
   nyc3.reset();
   ASSERT_TRUE(sgp1->put("both", "early"));
   ASSERT_TRUE(sgp1->remove("removed"));
-  EXPECT_FALSE(has_all(sgp1)) << "nobody has heard of it";
+  EXPECT_FALSE(has_all(sgp1)) << "no other node knows the write";
   sgp1.reset();
   nyc3 = start("nyc3");
   EXPECT_EQ(shown(nyc3, "both"), "0");
@@ -112,7 +112,8 @@ TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
     EXPECT_TRUE(eventually([&] { return shown(*node, "both") == "late"; })) << shown(*node, "both");
     EXPECT_TRUE(eventually([&] { return shown(*node, "removed") == "not_found"; }));
   }
-  EXPECT_TRUE(eventually([&] { return sgp1->review()->items.size() == 1; })) << "what lost is kept";
+  EXPECT_TRUE(eventually([&] { return sgp1->review()->items.size() == 1; })) <<
+      "the losing version is kept";
 }
 
 TEST_F(Nodes, each_tells_of_a_region_that_goes_how_much_waits_for_it_and_when_it_is_back) {
@@ -170,7 +171,7 @@ TEST_F(Nodes, a_node_that_has_lost_its_data_dir_gets_all_that_it_lacks) {
   EXPECT_TRUE(eventually([&] { return shown(nyc3, "new") == "2"; })) << shown(nyc3, "new");
   EXPECT_TRUE(eventually([&] { return shown(nyc3, "removed") == "not_found"; }));
   EXPECT_EQ(shown(nyc3, "own"), "1");
-  EXPECT_EQ(shown(sgp1, "removed"), "not_found") << "it does not come back";
+  EXPECT_EQ(shown(sgp1, "removed"), "not_found") << "the deleted object does not reappear";
 }
 
 TEST_F(Nodes, a_write_waits_for_the_other_regions_where_it_is_told_to) {
@@ -216,7 +217,7 @@ TEST_F(Nodes, each_read_sees_what_any_node_has_acknowledged) {
   nodes.pop_back();
   const auto refused = nodes[0]->put("k", "alone", {.timeout = 3s});
   EXPECT_EQ(refused.error().code(), Code::unavailable) << refused.error().to_string();
-  EXPECT_EQ(shown(nodes[0], "k"), "unavailable") << "another region may know more";
+  EXPECT_EQ(shown(nodes[0], "k"), "unavailable") << "another region may have a newer version";
 }
 
 TEST_F(Nodes, one_with_an_empty_disk_votes_only_once_it_has_read_all_others) {
@@ -226,7 +227,8 @@ TEST_F(Nodes, one_with_an_empty_disk_votes_only_once_it_has_read_all_others) {
   Node nyc3 = start("nyc3");
   Node fra1 = start("fra1");
   ASSERT_TRUE(eventually([&] { return sgp1->put("k", "old", {.mode = Mode::sync}).has_value(); }));
-  ASSERT_TRUE(eventually([&] { return seen_by(nyc3, "sgp1").caught_up; })) << "then it votes";
+  ASSERT_TRUE(eventually([&] { return seen_by(nyc3, "sgp1").caught_up; })) <<
+      "the node votes once it has caught up";
   fra1.reset();
   ASSERT_TRUE(eventually([&] { return nyc3->put("k", "new").has_value(); }));
   sgp1.reset();
@@ -237,13 +239,14 @@ TEST_F(Nodes, one_with_an_empty_disk_votes_only_once_it_has_read_all_others) {
   fra1 = start("fra1");
   for (const Node* const node : {&sgp1, &fra1}) {
     const auto got = (*node)->get("k");
-    ASSERT_FALSE(got) << "only New York knows: " << got->body;
+    ASSERT_FALSE(got) << "only nyc3 has the write: " << got->body;
     EXPECT_NE(got.error().to_string().find("no quorum"), std::string::npos)
         << got.error().to_string();
   }
-  EXPECT_EQ(fra1->remove("k").error().code(), Code::unavailable) << "it would miss the newest";
+  EXPECT_EQ(fra1->remove("k").error().code(), Code::unavailable) <<
+      "the delete would miss the newest version";
   const std::string told = status_of(sgp1, "sgp1").last_error;
-  EXPECT_NE(told.find("nyc3 has not answered"), std::string::npos) << told;
+  EXPECT_NE(told.find("nyc3 has not responded"), std::string::npos) << told;
   nyc3 = start("nyc3");
   EXPECT_TRUE(eventually([&] { return shown(fra1, "k") + shown(sgp1, "k") == "newnew"; }));
 }
@@ -270,7 +273,8 @@ TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
   EXPECT_TRUE(sgp1->put("k1", "1", {.mode = Mode::sync, .timeout = kHangLimit}));
   EXPECT_FALSE(clone->put("k2", "2", {.mode = Mode::sync, .timeout = 10s}));
   EXPECT_EQ(shown(nyc3, "k2"), "not_found");
-  EXPECT_TRUE(eventually([&] { return !clone->put("k3", "3"); })) << "nobody would ever follow it";
+  EXPECT_TRUE(eventually([&] { return !clone->put("k3", "3"); })) <<
+      "no node would replicate from the clone";
   EXPECT_TRUE(eventually([&] { return !status_of(nyc3, "sgp1").last_error.empty(); }));
   EXPECT_TRUE(eventually([&] { return !status_of(sgp1, "sgp1").last_error.empty(); }));
   EXPECT_EQ(status_of(clone, "sgp1").health, Health::unhealthy);
@@ -333,7 +337,7 @@ TEST_F(Nodes, a_token_is_exchanged_while_writes_go_on) {
   const Node fra1 = start("fra1");
   ASSERT_TRUE(eventually(
       [&] { return token_is_rejected(fra1, "sgp1") && token_is_rejected(fra1, "nyc3"); }));
-  EXPECT_EQ(shown(fra1, "a"), "not_found") << "the old token is still good";
+  EXPECT_EQ(shown(fra1, "a"), "not_found") << "the old token is still accepted";
 }
 
 TEST_F(Nodes, a_certificate_and_its_authority_are_renewed_in_their_files) {
@@ -362,9 +366,10 @@ TEST_F(Nodes, a_certificate_and_its_authority_are_renewed_in_their_files) {
   ASSERT_TRUE(sgp1->renew_nodes({.token = "secret", .certificate_file = path("own.pem")}));
   const Node nyc3 = start_secured("nyc3");
   EXPECT_TRUE(eventually([&] { return shown(nyc3, "k") == "1"; }))
-      << "it shows the old certificate";
+      << "the node still presents the old certificate";
   ASSERT_TRUE(nyc3->put("k", "2"));
-  EXPECT_TRUE(eventually([&] { return shown(sgp1, "k") == "2"; })) << "it trusts the old authority";
+  EXPECT_TRUE(eventually([&] { return shown(sgp1, "k") == "2"; })) <<
+      "the node still trusts the old CA";
 }
 
 TEST_F(Nodes, the_url_of_a_node_may_have_a_path_and_nothing_more) {
@@ -399,7 +404,8 @@ TEST_F(Nodes, configs_that_cannot_work_are_refused) {
   config.nodes = {.listen = "0.0.0.0:7071"};
   EXPECT_NE(config.validate().error().hint().find("set a token"), std::string::npos);
   config = config_of("nobody");
-  EXPECT_NE(config.validate().error().to_string().find("other nodes serve all"), std::string::npos);
+  EXPECT_NE(config.validate().error().to_string().find(
+      "every store is served by another node"), std::string::npos);
 }
 
 }  // namespace

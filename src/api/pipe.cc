@@ -96,11 +96,12 @@ void Pipe::serve(const Source& source, const asio::any_io_executor& engine) cons
       const auto room = std::as_writable_bytes(std::span(state_->piece));
       Result<std::size_t> size = source(room);
       if (size && *size > room.size()) {
-        size = fail(Code::invalid_argument, "the source says that it gave more than there is room");
+        size = fail(Code::invalid_argument,
+            "the body source returned more bytes than the buffer holds");
       }
       answer(std::move(size));
     } catch (...) {
-      answer(fail(Code::cancelled, "the source of the body threw"));
+      answer(fail(Code::cancelled, "the body source threw an exception"));
       throw;
     }
   }

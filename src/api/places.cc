@@ -16,7 +16,7 @@ namespace {
 class NoTransport final : public http::Transport {
  public:
   Task<http::Response> send(const Context& /*context*/, http::Request& /*request*/) override {
-    co_return fail(Code::internal, "a store was asked for more than its place");
+    co_return fail(Code::internal, "this store handle can only report its location");
   }
   Task<void> close() override { co_return Result<void>(); }
 };
@@ -41,8 +41,9 @@ Result<void> check_prefix(const api::Member& member) {
   const std::string& prefix = member.spec.prefix;
   if (member.spec.scheme == "file" || prefix.empty() || prefix.ends_with('/')) return {};
   return fail(Error(Code::invalid_argument,
-                    "the prefix '" + prefix + "' of the store '" + member.name + "' is no folder")
-                  .with_hint("end it with '/' in its url"));
+                    "the prefix '" + prefix + "' of the store '" + member.name +
+                        "' is not a folder")
+                  .with_hint("end the path in the store's url with '/'"));
 }
 
 /// Returns the absolute path of `directory`, with symbolic links resolved and a trailing slash.
@@ -63,14 +64,14 @@ Result<void> api::check_data_dir(Disk& disk, const Member& member, const std::st
   const std::string name = "the store '" + member.name + "' (" + spec.to_url() + ")";
   const std::string dir = "data_dir " + data_dir;
   std::string why;
-  if (kept.starts_with(store)) why = dir + " lies inside " + name;
-  if (store.starts_with(kept)) why = name + " lies inside " + dir;
-  if (store == kept) why = dir + " is " + name;
+  if (kept.starts_with(store)) why = dir + " is inside " + name;
+  if (store.starts_with(kept)) why = name + " is inside " + dir;
+  if (store == kept) why = dir + " is the same directory as " + name;
   if (why.empty()) return {};
   return fail(
       Error(Code::invalid_argument, std::move(why))
-          .with_hint("objects could replace the journal: name two directories of which none "
-                     "is inside the other"));
+          .with_hint(
+              "objects could overwrite the catalog: use two directories that are not nested"));
 }
 
 Result<void> check_places(std::span<const ReplicationConfig> groups, const std::string& data_dir) {

@@ -77,7 +77,7 @@ Result<void> check_quorum(const std::string& name, std::size_t quorum, std::size
   if (quorum <= stores) return {};
   return wrong(name + " is " + std::to_string(quorum) + ", but the group has " +
                    std::to_string(stores) + " stores",
-               "more than half is usual");
+               "a majority of the stores is typical");
 }
 
 /// Validates the quorums, which must overlap so that a read sees all earlier writes.
@@ -85,14 +85,16 @@ Result<void> check_quorums(const ReplicationConfig& config) {
   const std::size_t stores = config.replicas.size();
   if (config.topology != Topology::leaderless) {
     const bool is_set = config.write_quorum > 0 || config.read_quorum > 0;
-    if (is_set) return wrong("quorums are of the topology leaderless", "leave them out");
+    if (is_set) return wrong("quorums apply only to the leaderless topology",
+        "remove write_quorum and read_quorum");
     const bool is_enough = config.mode != Mode::semi_sync || config.min_sync_replicas < stores;
     if (is_enough && config.min_sync_replicas > 0) return {};
     return wrong("min_sync_replicas is " + std::to_string(config.min_sync_replicas),
-                 "it counts the stores beside the one that takes the write");
+                 "the store that accepts the write is not counted");
   }
   if (config.mode != Mode::async) {
-    return wrong("mode: of a leaderless group `write_quorum` says it", "leave it out");
+    return wrong("mode does not apply to a leaderless group",
+        "set `write_quorum` instead");
   }
   GODWIT_CHECK(check_quorum("write_quorum", config.write_quorum, stores));
   GODWIT_CHECK(check_quorum("read_quorum", config.read_quorum, stores));
@@ -100,8 +102,8 @@ Result<void> check_quorums(const ReplicationConfig& config) {
   if (quorums.write + quorums.read > stores || config.allow_weak_quorum) return {};
   return wrong("write_quorum " + std::to_string(quorums.write) + " and read_quorum " +
                    std::to_string(quorums.read) + " of " + std::to_string(stores) +
-                   " stores: a read may miss a write that was acknowledged",
-               "together they must be more than there are stores; or set allow_weak_quorum");
+                   " stores: a read may miss a write",
+               "make their sum exceed the number of stores, or set allow_weak_quorum");
 }
 
 /// Validates the URL of the node that serves a remote store.
@@ -112,7 +114,7 @@ Result<void> check_node_url(const std::string& name, const PrimaryStore& store) 
   const Result<http::Url> url = http::parse_url(store.node);
   if (!url) return fail(Error(url.error()).because_of(field));
   if (store.node.find_first_of("?#") == std::string::npos) return {};
-  return wrong(field + ": '" + store.node + "' has more than an address and a path",
+  return wrong(field + ": '" + store.node + "' may contain only an address and a path",
                "such as https://nyc3.example.com:7071");
 }
 
@@ -122,13 +124,14 @@ Result<void> check_nodes(const ReplicationConfig& config) {
   const bool is_private =
       listen.starts_with("127.") || listen.starts_with("[::1]") || listen.starts_with("localhost:");
   if (!listen.empty() && !is_private && config.nodes.token.empty()) {
-    return wrong("nodes.listen: whoever reaches " + listen + " could read all objects",
+    return wrong("nodes.listen: anyone who can reach " + listen + " could read all objects",
                  "set a token, the same on all nodes");
   }
   const std::vector<PrimaryStore> remote = config.remote_stores();
   const bool has_primary = config.topology == Topology::primary_replica;
   if (!config.etcd.endpoints.empty() && (remote.empty() || !has_primary)) {
-    return wrong("etcd: only a group with a primary and several nodes uses it", "leave it out");
+    return wrong("etcd applies only to a group with a primary and several nodes",
+        "remove the setting");
   }
   for (const std::string& each : config.etcd.endpoints) {
     if (auto url = http::parse_url(each); !url)
@@ -136,7 +139,8 @@ Result<void> check_nodes(const ReplicationConfig& config) {
   }
   for (const PrimaryStore& store : remote) {
     if (has_primary && std::ranges::count(remote, store.node, &PrimaryStore::node) > 1) {
-      return wrong("targets: two stores have the node " + store.node, "each needs its own");
+      return wrong("targets: two stores have the node " + store.node,
+          "each store needs its own node");
     }
     const std::string name = (has_primary ? "targets." : "replicas.") + store.name;
     GODWIT_CHECK(
@@ -144,19 +148,22 @@ Result<void> check_nodes(const ReplicationConfig& config) {
   }
   if (!has_primary) {
     if (remote.size() < config.replicas.size()) return {};
-    return wrong("replicas: other nodes serve all of them", "name the store of this node");
+    return wrong(
+        "replicas: every store is served by another node", "give this node's store a `url`");
   }
   if (remote.empty()) {
     if (listen.empty()) return {};
-    return wrong("nodes.listen: no store of the group has a `node`", "name them, or leave it out");
+    return wrong("nodes.listen: no store of the group has a `node`",
+        "set `node` on the remote stores, or remove nodes.listen");
   }
   if (remote.size() != config.targets.size()) {
     return wrong("targets: this node serves " +
                      std::to_string(config.targets.size() + 1 - remote.size()) + " stores",
-                 "with a primary and several nodes each serves one: give all others a `node`");
+                 "in a group with a primary, each node serves one store: give the other stores a "
+                 "`node`");
   }
   if (!listen.empty()) return {};
-  return wrong("nodes.listen is missing: the other nodes must reach this one",
+  return wrong("nodes.listen is missing: the other nodes must be able to reach this node",
                "nodes_listen = \"0.0.0.0:7071\"");
 }
 
@@ -165,16 +172,18 @@ Result<void> check_replicas(const ReplicationConfig& config) {
       !config.targets.empty()) {
     const std::string topology(to_string(config.topology));
     return wrong("the topology " + topology + " has no `primary` and no `targets`",
-                 "name all of its stores in `replicas`");
+                 "list all stores in `replicas`");
   }
-  if (config.replicas.empty()) return wrong("replicas: there are none", "name at least one store");
+  if (config.replicas.empty()) return wrong(
+      "replicas: the list is empty", "add at least one store");
   std::set<std::string> names;
   for (const PrimaryStore& store : config.replicas) {
     if (auto legal = check_name("a store", store.name); !legal) {
       return fail(std::move(legal).error().because_of("replicas.name"));
     }
     if (!names.insert(store.name).second) {
-      return wrong("replicas.name: '" + store.name + "' is there twice", "each needs its own");
+      return wrong("replicas.name: '" + store.name + "' is used twice",
+          "store names must be unique");
     }
     if (auto legal = check_region(store.region); !legal) {
       return fail(std::move(legal).error().because_of("replicas." + store.name + ".region"));
@@ -183,16 +192,18 @@ Result<void> check_replicas(const ReplicationConfig& config) {
   GODWIT_CHECK(check_quorums(config));
   GODWIT_CHECK(check_nodes(config));
   if (config.on_insufficient_acks != OnInsufficientAcks::fail) {
-    return wrong("on_insufficient_acks: is of groups with a primary", "leave it out");
+    return wrong(
+        "on_insufficient_acks applies only to a group with a primary", "remove the setting");
   }
   const ReadPreference reads = config.read_preference;
   if (reads != ReadPreference::primary && reads != ReadPreference::nearest) {
-    return wrong("read_preference: several primaries are read where it is nearest", "leave it out");
+    return wrong("read_preference: a group without a primary always reads from the nearest store",
+        "remove the setting");
   }
   if (config.conflict_resolution != ConflictPolicy::primary_wins) return check_mergers(config);
   return fail(
       Error(Code::unsupported, "conflict_resolution: 'primary_wins' needs a primary")
-          .with_hint("several primaries know last_write_wins, first_write_wins, merge and manual"));
+          .with_hint("without a primary, use last_write_wins, first_write_wins, merge or manual"));
 }
 
 Result<void> check_target(const ReplicaTarget& target) {
@@ -217,10 +228,11 @@ Result<void> check_target(const ReplicaTarget& target) {
 Result<void> check_primary_and_targets(const ReplicationConfig& config) {
   const auto bad = [](const std::string& what) { return fail(Code::invalid_argument, what); };
   if (config.write_quorum > 0 || config.read_quorum > 0) {
-    return wrong("quorums are of the topology leaderless", "leave them out");
+    return wrong(
+        "quorums apply only to the leaderless topology", "remove write_quorum and read_quorum");
   }
   if (!config.replicas.empty()) {
-    return wrong("`replicas` are of other topologies",
+    return wrong("`replicas` applies only to a topology without a primary",
                  "set the `topology`, or name a `primary` and `targets`");
   }
   if (auto legal = check_region(config.primary.region); !legal) {
@@ -233,7 +245,7 @@ Result<void> check_primary_and_targets(const ReplicationConfig& config) {
   for (const ReplicaTarget& target : config.targets) {
     GODWIT_CHECK(check_target(target));
     if (!names.insert(target.name).second) {
-      return bad("targets.name '" + target.name + "' is there twice");
+      return bad("targets.name '" + target.name + "' is used twice");
     }
   }
   const FailoverConfig& failover = config.failover;

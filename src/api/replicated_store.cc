@@ -35,7 +35,7 @@ ReplicatedStore::~ReplicatedStore() {
 Result<CloseReport> ReplicatedStore::close(Duration drain_for) {
   Impl& in = *impl_;
   if (in.runner.on_engine_thread()) {
-    return fail(Code::precondition_failed, "a store cannot be closed on its own thread");
+    return fail(Code::precondition_failed, "a store cannot be closed from its own engine thread");
   }
   if (!in.runner.refuse_calls()) return fail(Code::precondition_failed, "the store is closed");
   auto closed = in.runner.call_anyway<CloseReport>([&] { return in.session.close(drain_for); });
@@ -214,7 +214,7 @@ Result<void> ReplicatedStore::resume(std::string_view target) {
 Result<SyncReport> ReplicatedStore::full_sync(std::string_view target, Duration timeout,
                                               const std::stop_token& stop,
                                               const ProgressSink& progress) {
-  if (target.empty()) return fail(Code::not_found, "name a target");
+  if (target.empty()) return fail(Code::not_found, "a target name is required");
   GODWIT_TRY(const SyncAllReport all,
              ReplicationManager(*this).sync_all(timeout, stop, progress, target));
   const TargetSync& synced = all.targets.front();
@@ -282,7 +282,7 @@ Result<std::vector<Event>> ReplicatedStore::events() {
 }
 
 Result<std::uint64_t> ReplicatedStore::on_event(EventHandler handler) {
-  if (!handler) return fail(Code::invalid_argument, "an empty handler");
+  if (!handler) return fail(Code::invalid_argument, "the event handler is empty");
   return impl_->pump.add(std::move(handler));
 }
 

@@ -19,8 +19,7 @@ class ManagerTest : public StoreTest {
     for (int i = 0; i < count; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "body"));
     ASSERT_TRUE(eventually([&] { return settled(); })) << what_is_known();
   }
-  /// Somebody changes bytes of the directory of target "b" under its object, which keeps its name,
-  /// size and attributes.
+  /// Corrupts the file of `key` in target "b" without changing its name, size or attributes.
   void damage(const std::string& key) {
     std::fstream file(path("b/" + key), std::ios::in | std::ios::out);
     file << "X";
@@ -68,11 +67,11 @@ TEST_F(ManagerTest, verify_says_of_each_object_how_it_differs) {
   EXPECT_EQ(report_.different, 2U);
   EXPECT_EQ(report_.same, 3U);
   EXPECT_EQ(report_.lag, 0s);
-  EXPECT_TRUE(found("a", VerifyLevel::content).empty()) << "the other target is as it was";
+  EXPECT_TRUE(found("a", VerifyLevel::content).empty()) << "the other target is unchanged";
   EXPECT_EQ(manager_->verify("c").error().code(), Code::not_found);
 }
 
-/// What was told of how far work is.
+/// Records progress reports.
 class Heard {
  public:
   ProgressSink sink() {
@@ -105,9 +104,9 @@ TEST_F(ManagerTest, verify_repair_and_sync_tell_on_the_callers_thread_how_far_th
   Heard synced;
   ASSERT_TRUE(manager_->sync_all(1min, {}, synced.sink())->is_complete());
   EXPECT_EQ(synced.last().done, 12U);
-  EXPECT_EQ(synced.last().total, 12U) << "of both targets";
+  EXPECT_EQ(synced.last().total, 12U) << "the total covers both targets";
   ASSERT_TRUE(manager_->sync_all(1min, {}, synced.sink(), "b")->is_complete());
-  EXPECT_EQ(synced.last().total, 6U) << "of the one that was named";
+  EXPECT_EQ(synced.last().total, 6U) << "the total covers only the named target";
   EXPECT_TRUE(store_->full_sync("b", 1min, {}, synced.sink()));
 }
 
@@ -133,16 +132,17 @@ TEST_F(ManagerTest, verify_and_repair_below_a_prefix_leave_the_rest_alone) {
   const auto below = manager_->verify("b", {.prefix = "a/"}, note);
   ASSERT_TRUE(below);
   EXPECT_EQ(found, std::vector<std::string>{"a/1"});
-  EXPECT_EQ(below->total, 2U) << "only keys below it are counted";
+  EXPECT_EQ(below->total, 2U) << "only keys under the prefix are counted";
   EXPECT_EQ(below->missing, 1U);
-  EXPECT_EQ(manager_->verify("b", {.prefix = "a\xc3"})->total, 1U) << "a part of a character";
+  EXPECT_EQ(manager_->verify("b", {.prefix = "a\xc3"})->total, 1U) <<
+      "the prefix ends inside a UTF-8 character";
   EXPECT_EQ(manager_->verify("b", {.prefix = "none"})->total, 0U);
   const auto repaired = manager_->repair("b", {.prefix = "a/"});
   ASSERT_TRUE(repaired);
   EXPECT_TRUE(repaired->is_complete()) << to_json(*repaired);
   EXPECT_EQ(repaired->repaired, 1U);
   EXPECT_EQ(held("a/1"), "body");
-  EXPECT_FALSE(fs::exists(path("b/b/1"))) << "it was not asked for";
+  EXPECT_FALSE(fs::exists(path("b/b/1"))) << "the key is outside the prefix";
   EXPECT_EQ(manager_->verify("b")->missing, 1U);
 }
 
@@ -156,14 +156,15 @@ TEST_F(ManagerTest, repair_delivers_anew_just_what_verify_found) {
   const auto report = manager_->repair("b", {.level = VerifyLevel::content});
   ASSERT_TRUE(report) << report.error().to_string();
   EXPECT_EQ(report->repaired, 3U) << to_json(*report);
-  EXPECT_EQ(report->unchanged, 1U) << "what others put there stays";
+  EXPECT_EQ(report->unchanged, 1U) << "the unmanaged object stays";
   EXPECT_EQ(report->failed + report->pending, 0U);
   for (const char* key : {"k0", "k1", "k2"}) EXPECT_EQ(held(key), "body");
   EXPECT_EQ(held("zombie"), "x");
   EXPECT_EQ(found("b", VerifyLevel::content).size(), 1U);
   ASSERT_TRUE(manager_->repair("b", {.level = VerifyLevel::content, .extra = Extra::remove}));
   EXPECT_FALSE(fs::exists(path("b/zombie")));
-  EXPECT_EQ(std::ranges::count(review(), "zombie", &ReviewItem::key), 1) << "it is kept";
+  EXPECT_EQ(std::ranges::count(review(), "zombie", &ReviewItem::key), 1) <<
+      "the replaced object is archived";
 }
 
 TEST_F(ManagerTest, repair_keeps_what_it_replaces_where_nobody_knows_which_side_is_damaged) {
@@ -178,7 +179,7 @@ TEST_F(ManagerTest, repair_keeps_what_it_replaces_where_nobody_knows_which_side_
   }
   ASSERT_EQ(kept.size(), 1U);
   EXPECT_EQ(held(kept[0]), "Xody");
-  EXPECT_TRUE(found("b", VerifyLevel::content).empty()) << "what is kept takes no part";
+  EXPECT_TRUE(found("b", VerifyLevel::content).empty()) << "archived objects are not compared";
 }
 
 TEST_F(ManagerTest, what_is_still_owed_is_in_flight_and_not_found) {
@@ -315,7 +316,7 @@ TEST_F(ManagerTest, an_object_of_another_tool_is_replicated_when_asked_for) {
   EXPECT_EQ(held("backup"), "of another tool");
   const auto again = manager_->replicate("backup")->wait();
   ASSERT_TRUE(again);
-  EXPECT_EQ(status("b").counts.replicated, 1U) << "it is there";
+  EXPECT_EQ(status("b").counts.replicated, 1U) << "the object is already at the target";
   EXPECT_EQ(manager_->replicate("none").error().code(), Code::not_found);
   EXPECT_EQ(manager_->replicate(".godwit/group").error().code(), Code::invalid_argument);
 }
@@ -412,7 +413,7 @@ TEST_F(ManagerTest, tells_when_a_target_was_last_found_to_have_everything) {
   ASSERT_TRUE(first) << "a new target is compared";
   fs::remove(path("b/k0"));
   ASSERT_TRUE(manager_->verify("b"));
-  EXPECT_FALSE(status("b").last_sync_time()) << "it lacks something";
+  EXPECT_FALSE(status("b").last_sync_time()) << "the target is missing an object";
   ASSERT_TRUE(manager_->sync_all(1min, {}, {}, "b")->is_complete());
   const auto synced = status("b").last_sync_time();
   EXPECT_GT(synced, first);
@@ -428,7 +429,7 @@ TEST_F(ManagerTest, tells_when_a_target_was_last_found_to_have_everything) {
   ASSERT_TRUE(ReplicationManager(*store_).verify("b"));
   EXPECT_EQ(to_json(ReplicationManager(*store_).status().value()).find("last_sync"),
             std::string::npos)
-      << "it lacks something";
+      << "the target is missing an object";
 }
 
 TEST(Kpis, throughput_is_judged_only_under_load) {
@@ -437,7 +438,7 @@ TEST(Kpis, throughput_is_judged_only_under_load) {
   ReplicationMetrics metrics{
       .writes_replicated = 100, .bytes_replicated = 100'000, .moving_time = 10s};
   KpiReport kpis = make_kpis(group, metrics, limits);
-  EXPECT_TRUE(kpis.bytes_per_second.met) << "of small bodies nothing waits";
+  EXPECT_TRUE(kpis.bytes_per_second.met) << "small bodies without a backlog";
   EXPECT_EQ(kpis.bytes_per_second.value, 10'000);
   group.targets = {{.tasks = limits.queue}};
   EXPECT_FALSE(make_kpis(group, metrics, limits).bytes_per_second.met) << "a backlog";
@@ -475,7 +476,8 @@ TEST_F(ManagerTest, status_and_kpis_are_of_real_bytes_and_times) {
   EXPECT_TRUE(kpis.all_met()) << to_json(kpis);
   ASSERT_TRUE(store_->pause("b"));
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "x"));
-  // A write counts as waiting once its end is in the catalog, which its answer does not wait for.
+  // A write is counted as queued once it is committed in the catalog, which may be after the put
+  // has returned.
   ASSERT_TRUE(eventually([&] { return manager_->status()->queue_size > 2; }));
   kpis = manager_->kpis({.lag = 1ns, .queue = 3, .bytes_per_second = 1e15}).value();
   EXPECT_FALSE(kpis.queue.met);

@@ -34,9 +34,9 @@ Result<Runner::Pass> Runner::enter() {
   if (++calls_ > most_calls_) {
     --calls_;
     return fail(Error(Code::limit_exceeded,
-                      std::to_string(most_calls_) + " calls are under way: no more at once")
+                      std::to_string(most_calls_) + " calls are in flight, which is the limit")
                     .with(Retry::later)
-                    .with_hint("wait for some to end, or raise max_pending_calls"));
+                    .with_hint("wait for calls to finish, or raise max_pending_calls"));
   }
   Pass pass(&calls_);
   if (accepting_) return pass;

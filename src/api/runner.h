@@ -17,8 +17,8 @@
 namespace godwit::api {
 
 [[nodiscard]] inline std::unexpected<Error> would_wait_for_itself() {
-  return fail(Error(Code::precondition_failed, "a call that waits, on the engine's thread")
-                  .with_hint("in callbacks use the calls that take a callback"));
+  return fail(Error(Code::precondition_failed, "a blocking call was made on the engine's thread")
+                  .with_hint("inside a callback, use the overloads that take a callback"));
 }
 
 /// Owns a RealWorld on an event loop, which may be shared, and runs other threads' calls on it.

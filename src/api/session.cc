@@ -176,8 +176,8 @@ Result<topology::MultiPrimaryOptions> Session::group_options(
     options.on_wait = [log = config.log](Duration longest) {
       if (!log) return;
       log->write(LogLevel::warning,
-                 "data_dir is new or was restored, and another node may serve the group: waiting "
-                 "for its answer",
+                 "data_dir is new or was restored: waiting to detect whether another node serves "
+                 "the group",
                  {{"at_most", format_duration(longest)}});
     };
   }
@@ -442,7 +442,8 @@ Task<std::size_t> Session::read_body(Ticket ticket, MutableByteSpan into) {
 
 Task<Ticket> Session::open_listing(const ListRange& range, const ReadOptions& options) {
   if (options.at_least || options.range) {
-    co_return fail(Code::invalid_argument, "at_least and range are of one object, not of a list");
+    co_return fail(Code::invalid_argument,
+        "at_least and range apply to a single object, not to a listing");
   }
   const ListOptions what{.prefix = range.prefix, .start_after = range.start_after};
   listings_[++last_ticket_] = group_->list(what, from_here(options));
@@ -478,8 +479,9 @@ ReadOptions Session::from_here(const ReadOptions& options) const {
 Result<void> Session::check_has_primary() const {
   if (with_primary_ != nullptr) return {};
   return fail(
-      Error(Code::unsupported, "the group has no primary, and no targets")
-          .with_hint("all its stores take writes; to change them, edit `replicas` and restart"));
+      Error(Code::unsupported, "the group has no primary and no targets")
+          .with_hint(
+              "all stores accept writes; to change the stores, edit `replicas` and restart"));
 }
 
 Task<void> Session::add_target(const ReplicaTarget& target) {

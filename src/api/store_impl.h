@@ -36,7 +36,7 @@ struct ReplicatedStore::Impl {
       const auto thrown = api::thrown_by([&] { callback(std::move(result)); });
       if (!thrown) return;
       ++callback_errors;
-      sink().write(LogLevel::error, "a callback threw", {{"what", *thrown}});
+      sink().write(LogLevel::error, "a callback threw an exception", {{"what", *thrown}});
     };
   }
   template <class T>

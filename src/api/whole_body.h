@@ -11,8 +11,8 @@ namespace godwit::api {
 /// Errors: limit_exceeded if `size` exceeds `most`; the body's errors.
 [[nodiscard]] inline Task<std::string> read_whole(Body& body, Bytes size, Bytes most) {
   if (size > most) {
-    co_return fail(Error(Code::limit_exceeded, "a body is larger than " + format_bytes(most))
-                       .with_hint("read it piece by piece"));
+    co_return fail(Error(Code::limit_exceeded, "the body is larger than " + format_bytes(most))
+                       .with_hint("use a streaming read"));
   }
   std::string bytes(size, '\0');
   GODWIT_CO_TRY(const std::size_t count,

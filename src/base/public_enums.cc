@@ -27,7 +27,7 @@ Result<ConflictPolicy> parse_conflict_policy(std::string_view name) {
   return parse_enum<ConflictPolicy>("conflict policy", name);
 }
 Result<ReviewKind> parse_review_kind(std::string_view name) {
-  return parse_enum<ReviewKind>("kind of review item", name);
+  return parse_enum<ReviewKind>("review item type", name);
 }
 Result<ReviewAction> parse_review_action(std::string_view name) {
   return parse_enum<ReviewAction>("review action", name);

@@ -56,7 +56,7 @@ void read_epochs(Unpacker& row, std::vector<Version>& versions) {
 template <class T>
 Result<T> if_whole(bool is_whole, T value) {
   if (is_whole) return value;
-  return fail(Code::corrupted, "the catalog has a row that is damaged");
+  return fail(Code::corrupted, "the catalog contains a corrupt row");
 }
 
 }  // namespace
@@ -105,7 +105,7 @@ Result<ReplicaState> decode_self(std::string_view row) {
   std::uint64_t format = Unpacker(row).number();
   if (format != kFormat) {
     return fail(Error(Code::unsupported, "the catalog has format " + std::to_string(format))
-                    .with_hint("open it with the release of godwit that wrote it"));
+                    .with_hint("use the godwit release that wrote the catalog"));
   }
   ReplicaState self;
   std::uint64_t flags = 0;

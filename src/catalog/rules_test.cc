@@ -5,8 +5,8 @@
 
 #include "catalog/rows.h"
 
-// The rules by example: regions write one key, and hear of one another. A version is named by its
-// time.
+// Examples of the catalog rules: regions write one key and exchange their records. Each version is
+// identified by its time.
 namespace godwit::catalog {
 namespace {
 
@@ -74,7 +74,7 @@ TEST_F(Rules, the_clock_tells_removed_from_never_seen_without_a_tombstone) {
   EXPECT_EQ(merge(no_row, Clock(), sgp.record).versions, sgp.record.versions);
   const Merged removed = merge(no_row, sgp.record.context, sgp.record);
   EXPECT_THAT(removed.versions, IsEmpty());
-  EXPECT_TRUE(removed.is_stale) << "the sender must hear of the removal";
+  EXPECT_TRUE(removed.is_stale) << "the sender must learn of the delete";
 }
 
 TEST_F(Rules, order_and_repetition_of_news_do_not_matter) {

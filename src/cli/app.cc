@@ -11,14 +11,14 @@ namespace {
 
 constexpr const char* kFooter = R"(
 Locations: s3://BUCKET/PREFIX?endpoint=URL&region=R, file:///DIR, a path, rocksdb:///DIR//PREFIX,
-memory:NAME, or REMOTE:PREFIX of godwit.toml or rclone.conf. Keys for S3 come from the environment
-(AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_PROFILE), files or the instance; never from a URL.
-Keys are taken as they stand: s3://BUCKET/a%20b is the key 'a%20b'.
+memory:NAME, or REMOTE:PREFIX from godwit.toml or rclone.conf. S3 credentials come from the
+environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_PROFILE), files or instance metadata,
+never from a URL. Object keys are literal: s3://BUCKET/a%20b is the key 'a%20b'.
 
-Exit codes: 0 done, or all the same or well, 1 verify found differences, or status trouble,
-2 usage, 3 partial (some objects failed, a listing broke off, deletes were refused), 4 fatal, or
-standard output could not be written, 6 verify found no difference, but could not prove each
-object the same, 130 interrupted.
+Exit codes: 0 success, 1 verify found differences or status found a problem, 2 usage error,
+3 partial success (some objects failed, a listing was aborted or deletes were refused), 4 fatal
+error or standard output could not be written, 6 verify found no difference but could not prove
+every object equal, 130 interrupted.
 
 Examples:
   godwit sync 's3://backups?endpoint=https://s3.example.com' /srv/backups
@@ -26,24 +26,25 @@ Examples:
   godwit COMMAND --help)";
 
 void add_globals(CLI::App& app, GlobalOptions& options) {
-  app.add_option("-c,--config", options.config_file, "godwit.toml to read");
-  app.add_option("--ca-file", options.ca_file, "PEM file of further authorities for TLS");
-  app.add_option("--timeout", options.timeout, "give up after this long, such as 30s or 2h");
+  app.add_option("-c,--config", options.config_file, "path of godwit.toml");
+  app.add_option("--ca-file", options.ca_file, "PEM file with additional CA certificates for TLS");
+  app.add_option("--timeout", options.timeout, "time limit for the command, such as 30s or 2h");
   app.add_option("--calls-per-second", options.calls_per_second,
-                 "at most so many calls to each store (default: no limit)")
+                 "maximum requests per second to each store (default: no limit)")
       ->check(CLI::PositiveNumber);
   app.add_flag_callback(
       "--json", [&options] { options.format = Format::json; },
-      "one JSON object per line; the last one is the summary");
+      "print one JSON object per line; the last line is the summary");
   app.add_flag_callback(
-      "-q,--quiet", [&options] { options.detail = Detail::quiet; }, "only errors");
+      "-q,--quiet", [&options] { options.detail = Detail::quiet; }, "print only errors");
   app.add_flag_callback(
       "-v,--verbose", [&options] { options.detail = Detail::verbose; },
-      "also what was copied, deleted and retried");
+      "also print each copy, deletion and retry");
   app.add_flag_callback(
       "--progress", [&options] { options.progress = true; },
       "show a progress line (default: on a terminal)");
-  app.add_flag_callback("--no-progress", [&options] { options.progress = false; }, "show none");
+  app.add_flag_callback("--no-progress", [&options] { options.progress = false; },
+      "do not show a progress line");
 }
 
 /// Suggests a command for an unknown word, including the three commands that `review` replaced.
@@ -93,7 +94,7 @@ std::string explain(const CLI::App& app, const CLI::ParseError& error,
 }
 
 int run_command(std::vector<std::string> arguments, const Streams& streams) {
-  CLI::App app("godwit: moves, compares and replicates objects between the stores you have",
+  CLI::App app("godwit: copies, compares and replicates objects between stores",
                "godwit");
   app.footer(kFooter);
   app.set_version_flag("--version", std::string("godwit ") + kVersion);

@@ -54,7 +54,7 @@ TEST(Locations, have_options_only_in_urls) {
   config.remotes["prod"] = parse_store_url("s3://b", "/").value();
   EXPECT_EQ(parse_location("s3://b/a%20b?region=x", Names::object, config, "/w")->key, "a%20b");
   EXPECT_EQ(parse_destination("file:///d/?fsync=never", "f", config, "/w")->spec.prefix, "/d");
-  // Else an encrypted copy would be one in plain text, below a name that ends so.
+  // Otherwise the options would become part of the name, and the copy would not be encrypted.
   for (const std::string place : {"prod:", "d/", "./"}) {
     for (const std::string key : {"a?encryption_key_file=k", "a?encryption_key_file", "?sse=x"}) {
       const auto refused = parse_location(place + key, Names::tree, config, "/w");
@@ -159,7 +159,7 @@ TEST(Output, keys_that_a_line_cannot_show_are_escaped) {
   EXPECT_EQ(printable("a b/\xc3\xbc"), "a b/\xc3\xbc");
   EXPECT_EQ(printable("a\nb"), "a\\nb");
   EXPECT_EQ(printable("a\x1b[2J"), "a\\u001b[2J");
-  EXPECT_EQ(printable("mode = \"sync\"\n"), "mode = \"sync\"\\n") << "to be pasted";
+  EXPECT_EQ(printable("mode = \"sync\"\n"), "mode = \"sync\"\\n") << "quotes are not escaped";
   EXPECT_EQ(printable("a\\b"), "a\\b");
   EXPECT_EQ(printable("a\\b\n"), "a\\\\b\\n");
 }
@@ -184,7 +184,7 @@ struct Ended {
   std::string err;
 };
 
-/// `out` is another place for what the command prints.
+/// If `out` is set, it receives the command's standard output.
 Ended run(std::vector<std::string> arguments, std::streambuf* in = nullptr,
           std::streambuf* out = nullptr) {
   std::stringbuf empty;
@@ -263,13 +263,13 @@ TEST(App, knows_what_a_word_can_be) {
   EXPECT_EQ(words({"verify", "--level", "checksum", ""}), "nyc3: sgp1: ");
   EXPECT_EQ(words({"verify", "sgp1:", "n"}), "nyc3: ");
   EXPECT_EQ(words({"verify", "a", "b", ""}), "");
-  EXPECT_EQ(words({"put", ""}), "") << "a file";
+  EXPECT_EQ(words({"put", ""}), "") << "the shell completes file names";
   EXPECT_EQ(words({"status", ""}), "backups ");
   EXPECT_EQ(words({"targets", "--group", ""}), "backups ");
   EXPECT_EQ(words({"targets", "pause", ""}), "nyc3 sgp1 ");
 }
 
-/// Commands on a directory, which stands for any store.
+/// Runs object commands against a directory store.
 class ObjectCommands : public testing::Test {
  protected:
   std::string put(const std::string& key, const std::string& text) {
@@ -324,7 +324,7 @@ TEST_F(ObjectCommands, what_is_not_there_is_an_error_with_its_name) {
   EXPECT_EQ(run({"put", "--metadata", "colour", world.path("file"), at("b")}).code, kUsage);
 }
 
-/// Commands on a database, whose keys are any text.
+/// Runs commands against a database store, which accepts arbitrary keys.
 class AnyKeys : public ObjectCommands {
  protected:
   void put_all(const std::vector<std::string>& keys) {
@@ -358,7 +358,7 @@ TEST_F(AnyKeys, what_ls_prints_can_be_pasted_back) {
     EXPECT_EQ(run({"cat", in_base(line) + "?missing=error"}).out, "of " + key);
   }
   EXPECT_EQ(run({"rm", in_base("a%20b")}).code, kDone);
-  EXPECT_EQ(run({"cat", in_base("a b")}).out, "of a b") << "another object";
+  EXPECT_EQ(run({"cat", in_base("a b")}).out, "of a b") << "the other key is unaffected";
 }
 
 TEST_F(AnyKeys, a_key_that_ends_like_options_is_printed_closed) {
@@ -409,9 +409,9 @@ TEST_F(AnyKeys, a_home_that_cannot_be_written_costs_the_checkpoints_alone) {
   const Ended named = run({"sync", "--state-dir", state, in_base(""), world.path("copy")});
   ::unsetenv("XDG_STATE_HOME");
   EXPECT_EQ(ended.code, kDone) << ended.err;
-  EXPECT_NE(ended.out.find("cannot be written"), std::string::npos) << ended.out;
+  EXPECT_NE(ended.out.find("is not writable"), std::string::npos) << ended.out;
   EXPECT_EQ(run({"cat", world.path("copy/a")}).out, "1");
-  EXPECT_EQ(named.code, kFatal) << "who names a directory wants it";
+  EXPECT_EQ(named.code, kFatal) << "an explicit --state-dir must be writable";
   EXPECT_NE(named.err.find("--state-dir"), std::string::npos) << named.err;
 }
 
@@ -427,7 +427,7 @@ TEST_F(AnyKeys, a_copy_into_a_directory_keeps_the_name) {
   EXPECT_TRUE(run(copy).out.starts_with("1 objects: 1 replicated"));
   EXPECT_EQ(run({"cat", world.path("d/x")}).out, "it");
   EXPECT_EQ(run({"get", in_base("a/x"), world.path("d")}).code, kDone);
-  EXPECT_EQ(run({"put", world.path("d/x"), world.path("store")}).code, kDone) << "no directory yet";
+  EXPECT_EQ(run({"put", world.path("d/x"), world.path("store")}).code, kDone) << "a new file";
   EXPECT_EQ(run({"cat", world.path("store")}).out, "it");
 }
 
@@ -483,7 +483,7 @@ TEST_F(ObjectCommands, a_remote_without_its_colon_is_not_made_a_directory) {
   }
 }
 
-/// A descriptor for the time of a test.
+/// Owns a file descriptor for the duration of a test.
 class Opened {
  public:
   Opened(const char* path, int mode) : descriptor_(::open(path, mode)) {}
@@ -580,12 +580,12 @@ TEST(App, review_and_restore_say_what_is_missing_before_they_ask_a_daemon) {
   const std::vector<std::pair<std::vector<std::string>, std::string>> wrong = {
       {{"review", "retry"}, "either ids or keys, or --all"},
       {{"review", "retry", "k", "--all"}, "either ids or keys, or --all"},
-      {{"review", "drop", "k"}, "say --yes"},
-      {{"restore", "--at", "2h"}, "either a key or a --prefix"},
-      {{"restore", "k", "--prefix", "d/", "--at", "2h"}, "either a key or a --prefix"},
+      {{"review", "drop", "k"}, "confirm with --yes"},
+      {{"restore", "--at", "2h"}, "either a key or --prefix"},
+      {{"restore", "k", "--prefix", "d/", "--at", "2h"}, "either a key or --prefix"},
       {{"restore", "--prefix", "", "--at", "2h"}, "the prefix is empty"},
       {{"restore", "k"}, "either --at TIME or --version ID"},
-      {{"restore", "--prefix", "d/", "--version", "v"}, "restored to a time"}};
+      {{"restore", "--prefix", "d/", "--version", "v"}, "--prefix needs --at"}};
   for (const auto& [arguments, why] : wrong) {
     const Ended ended = run(arguments);
     EXPECT_EQ(ended.code, kUsage) << why;

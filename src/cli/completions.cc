@@ -185,7 +185,7 @@ Task<int> print(Session& session, std::string text) {
 
 void add_completions_command(CLI::App& app, Chosen& chosen) {
   const auto shell = std::make_shared<std::string>();
-  CLI::App& command = *app.add_subcommand("completions", "print completions for a shell");
+  CLI::App& command = *app.add_subcommand("completions", "print a shell completion script");
   command.add_option("SHELL", *shell, "bash, zsh or fish")
       ->required()
       ->check(CLI::IsMember({"bash", "zsh", "fish"}));
@@ -196,10 +196,10 @@ void add_completions_command(CLI::App& app, Chosen& chosen) {
   });
 
   const auto words = std::make_shared<std::vector<std::string>>();
-  CLI::App& asked = *app.add_subcommand("complete", "print what the last word can be");
+  CLI::App& asked = *app.add_subcommand("complete", "print the completions of the last word");
   // An empty group hides the command from the help.
   asked.group("");
-  asked.add_option("WORDS", *words, "behind `--`: the command line so far, without `godwit`");
+  asked.add_option("WORDS", *words, "after `--`: the command line so far, without `godwit`");
   asked.callback([&chosen, &app, words] {
     chosen = [&app, words](Session& session) { return complete(session, app, *words); };
   });

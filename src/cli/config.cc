@@ -26,7 +26,7 @@ Result<StoreSpec> rclone_remote(const std::string& file, const std::string& name
   }
   if (type != "s3") {
     return fail(Error(Code::unsupported, file + ": remote '" + name + "' is of type '" + type + "'")
-                    .with_hint("of rclone's remotes, godwit reads those of type s3 and local"));
+                    .with_hint("godwit supports only rclone remotes of type s3 and local"));
   }
   spec.scheme = "s3";
   std::string endpoint = get("endpoint");
@@ -76,7 +76,7 @@ Result<std::map<std::string, Result<StoreSpec>>> parse_rclone(const std::string&
     if (line.empty() || line[0] == '#' || line[0] == ';') continue;
     if (line.starts_with("RCLONE_ENCRYPT_")) {
       return fail(Error(Code::unsupported, file + " is encrypted")
-                      .with_hint("put the store into godwit.toml ([stores.NAME])"));
+                      .with_hint("define the store in godwit.toml ([stores.NAME])"));
     }
     if (line.front() == '[' && line.back() == ']') {
       section = line.substr(1, line.size() - 2);
@@ -85,7 +85,7 @@ Result<std::map<std::string, Result<StoreSpec>>> parse_rclone(const std::string&
     }
     const std::size_t equals = line.find('=');
     if (equals == std::string::npos || section.empty()) {
-      return fail(Code::invalid_argument, file + ": '" + line + "' is no setting");
+      return fail(Code::invalid_argument, file + ": '" + line + "' is not a valid setting");
     }
     sections[section][trim(line.substr(0, equals))] = trim(line.substr(equals + 1));
   }

@@ -16,10 +16,10 @@ void describe_s3(Session& session, const service::S3Config& s3) {
                         counted(config.keys.size(), "access key"));
   for (const auto& [name, place] : config.buckets) {
     session.output().line("  " + name + " = group " + place.group +
-                          (place.prefix.empty() ? "" : ", below " + place.prefix));
+                          (place.prefix.empty() ? "" : ", prefix " + place.prefix));
   }
   if (config.new_buckets_in.empty()) return;
-  session.output().line("  clients make buckets in the group " + config.new_buckets_in);
+  session.output().line("  clients create buckets in group " + config.new_buckets_in);
 }
 
 /// Validates a store's encryption key file. Normal config loading skips this, because a CLI user
@@ -52,7 +52,7 @@ Task<int> check_config(Session& session, std::string file) {
   for (const ReplicationConfig& group : config.groups) {
     if (group.topology != Topology::primary_replica) {
       session.output().line("group " + group.name + ": " + counted(group.replicas.size(), "store") +
-                            " that take writes");
+                            " accepting writes");
     } else {
       session.output().line("group " + group.name + ": " + group.primary.name + " = " +
                             where(group.primary) + ", " + counted(group.targets.size(), "target"));
@@ -76,11 +76,11 @@ void add_config_command(CLI::App& app, Chosen& chosen) {
     std::string file;
   };
   const auto a = std::make_shared<Arguments>();
-  CLI::App& command = *app.add_subcommand("config", "look for errors in godwit.toml");
-  command.add_option("ACTION", a->action, "check: read it, say what it means, do nothing")
+  CLI::App& command = *app.add_subcommand("config", "check godwit.toml for errors");
+  command.add_option("ACTION", a->action, "check: validate the file and print a summary")
       ->required()
       ->check(CLI::IsMember({"check"}));
-  command.add_option("FILE", a->file, "which (default: the one that `run` would read)");
+  command.add_option("FILE", a->file, "file to check (default: the file that `run` would read)");
   command.footer(
       "\nExamples:\n  godwit config check\n  godwit config check /etc/godwit/godwit.toml");
   command.callback(

@@ -41,9 +41,9 @@ std::string doctor_view(const ServiceJson& answer) {
             "]\n" + indent + "why: " + text_of(check, "why") + "\n" + indent +
             "do:  " + text_of(check, "todo") + "\n";
   }
-  text += std::to_string(well) + (well == 1 ? " check is" : " checks are") + " well.\n";
+  text += std::to_string(well) + (well == 1 ? " check" : " checks") + " passed.\n";
   if (!answer.value("probed", true)) {
-    text += "The stores were not tried: access and clocks are not among them.\n";
+    text += "The stores were not probed, so access and clocks were not checked.\n";
   }
   return text;
 }

@@ -33,7 +33,7 @@ TEST(DoctorView, says_what_why_and_what_to_do_and_counts_what_is_well) {
             "ADVICE    no token  [tokens]\n"
             "          why: everyone may\n"
             "          do:  set one\n"
-            "1 check is well.\n");
+            "1 check passed.\n");
 }
 
 TEST(DoctorView, says_that_the_stores_were_not_tried) {
@@ -41,7 +41,8 @@ TEST(DoctorView, says_that_the_stores_were_not_tried) {
   found["probed"] = false;
   EXPECT_EQ(
       doctor_view(found),
-      "0 checks are well.\nThe stores were not tried: access and clocks are not among them.\n");
+      "0 checks passed.\n"
+            "The stores were not probed, so access and clocks were not checked.\n");
 }
 
 TEST(DoctorView, the_exit_code_is_that_of_the_worst) {

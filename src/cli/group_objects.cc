@@ -41,8 +41,8 @@ Result<std::optional<GroupObject>> GroupObject::find(Session& session, const std
   std::string key = text.substr(group->size() + 1);
   if (key.empty() || key.ends_with('/')) key += name.substr(name.find_last_of('/') + 1);
   if (key.empty() || key.ends_with('/')) {
-    return fail(Error(Code::invalid_argument, "'" + text + "' names no object")
-                    .with_hint("add a key to it"));
+    return fail(Error(Code::invalid_argument, "'" + text + "' does not name an object")
+                    .with_hint("append a key"));
   }
   const ServiceOptions service;
   GODWIT_TRY(ServiceClient client, ServiceClient::make(session, service));
@@ -64,7 +64,7 @@ Task<GroupObject::Found> GroupObject::get() {
   GODWIT_CO_TRY(http::Response response, co_await client_.ask(call));
   const auto length = response.headers.find("Content-Length");
   const auto size = length ? s3::to_size(*length) : std::nullopt;
-  if (!size) co_return fail(Code::corrupted, "the daemon does not say how large it is");
+  if (!size) co_return fail(Code::corrupted, "the daemon's response has no valid Content-Length");
   const auto modified = response.headers.find("Last-Modified");
   co_return Found{.body = std::move(response.body),
                   .size = *size,

@@ -52,13 +52,14 @@ std::string outcome_of(const ServiceJson& job) {
   const std::uint64_t in_flight = report == job.end() ? 0 : count_of(*report, "in_flight");
   const bool all_well = job.value("all_well", false);
   if (const std::uint64_t unproven = unproven_of(job); unproven > 0) {
-    return shown(unproven) + " unproven, nothing found; --level checksum proves more";
+    return shown(unproven) +
+        " unproven, no differences found; use --level checksum for a stronger check";
   }
   std::string text;
   if (found > 0) text = shown(found) + " found";
   if (in_flight > 0) text += (text.empty() ? "" : ", ") + shown(in_flight) + " in flight";
-  if (!text.empty()) return text + (all_well ? ", all well now" : "");
-  return job.contains("all_well") ? (all_well ? "all well" : "not all well") : "";
+  if (!text.empty()) return text + (all_well ? ", all resolved" : "");
+  return job.contains("all_well") ? (all_well ? "no problems" : "problems remain") : "";
 }
 
 /// Explains why the target still differs from the primary.
@@ -70,9 +71,9 @@ std::string trouble_of(const ServiceJson& job) {
                              text_of(job, "group") + "`";
   std::string text;
   for (const auto& [name, what] :
-       {std::pair<const char*, std::string>{"unchanged", "left as they are"},
+       {std::pair<const char*, std::string>{"unchanged", "left unchanged"},
         {"failed", failed},
-        {"pending", "still to come"}}) {
+        {"pending", "pending"}}) {
     if (const auto count = count_of(report, name); count > 0) {
       text += shown(count) + " " + what + "\n";
     }
@@ -82,13 +83,13 @@ std::string trouble_of(const ServiceJson& job) {
     if (!error.empty()) text += text_of(target, "target") + ": " + error + "\n";
   }
   const std::string error = text_of(report, "error");
-  return error.empty() ? text : text + "it broke off: " + error + "\n";
+  return error.empty() ? text : text + "aborted: " + error + "\n";
 }
 
 }  // namespace
 
 std::string jobs_view(const ServiceJson& jobs) {
-  if (jobs.empty()) return "No job since the daemon was started.\n";
+  if (jobs.empty()) return "No jobs since the daemon started.\n";
   std::vector<std::vector<std::string>> rows = {
       {"JOB", "KIND", "GROUP", "TARGET", "STATE", "TIME", ""}};
   for (const ServiceJson& job : jobs) {
@@ -164,7 +165,8 @@ std::string drill_view(const ServiceJson& job) {
                      "\n" + table(rows) + trouble;
   if (!report.value("cleaned", false)) {
     text +=
-        "The object " + text_of(report, "key") + " is still there: the next drill removes it.\n";
+        "The object " + text_of(report, "key") +
+            " was not removed; the next drill will remove it.\n";
   }
   return text;
 }

@@ -39,7 +39,7 @@ TEST(JobView, a_drill_says_what_to_do_where_it_failed_and_what_it_left) {
   ServiceJson paused = store("nyc3", "target", "not_proven");
   for (const char* name : {"written_ms", "removed_ms"}) paused.erase(name);
   paused["verified"] = false;
-  paused["why"] = "paused by an operator; 0 writes wait";
+  paused["why"] = "paused by an operator; 0 writes pending";
   paused["hint"] = "godwit targets resume nyc3";
   ServiceJson job = drill("not_proven", {paused});
   job["report"]["cleaned"] = false;
@@ -47,10 +47,10 @@ TEST(JobView, a_drill_says_what_to_do_where_it_failed_and_what_it_left) {
   EXPECT_NE(text.find("nyc3   r-1     target  -        -          -        not proven\n"),
             std::string::npos)
       << text;
-  EXPECT_NE(text.find("nyc3: paused by an operator; 0 writes wait\n  godwit targets resume nyc3\n"),
+  EXPECT_NE(text.find("nyc3: paused by an operator; 0 writes pending\n  godwit targets resume nyc3\n"),
             std::string::npos)
       << text;
-  EXPECT_NE(text.find("godwit-drill/x is still there"), std::string::npos) << text;
+  EXPECT_NE(text.find("godwit-drill/x was not removed"), std::string::npos) << text;
   EXPECT_EQ(exit_code_of_drill(job), kPartial);
   EXPECT_EQ(exit_code_of_drill(drill("failed", {})), kDifferences);
 }
@@ -108,8 +108,8 @@ TEST(JobView, jobs_say_how_far_they_are_and_how_they_ended) {
             "  6    sync    g              running 1200 done    100ms\n"
             "  3    verify  g      b       cancelling           100ms\n"
             "  2    verify  g      b       completed            2.0s   7 found\n"
-            "  1    sync    g              completed            2.0s   all well\n");
-  EXPECT_EQ(jobs_view(ServiceJson::array()), "No job since the daemon was started.\n");
+            "  1    sync    g              completed            2.0s   no problems\n");
+  EXPECT_EQ(jobs_view(ServiceJson::array()), "No jobs since the daemon started.\n");
 }
 
 TEST(JobView, a_verify_that_found_nothing_and_proved_little_says_so) {
@@ -145,7 +145,7 @@ TEST(JobView, a_job_that_has_ended_names_what_it_found) {
   job["kind"] = "repair";
   EXPECT_EQ(exit_code_of_job(job), kPartial);
   job["all_well"] = true;
-  EXPECT_TRUE(job_view(job).ends_with("repair of g at b: 3 found, all well now, in 2.0s\n"));
+  EXPECT_TRUE(job_view(job).ends_with("repair of g at b: 3 found, all resolved, in 2.0s\n"));
   EXPECT_EQ(exit_code_of_job(job), kDone);
 }
 
@@ -173,11 +173,11 @@ TEST(JobView, a_job_that_did_not_come_to_its_end_says_why) {
   job.erase("error");
   job["all_well"] = false;
   job["report"]["targets"] = {{{"target", "b"}, {"error", "paused"}}, {{"target", "c"}}};
-  EXPECT_EQ(job_view(job), "sync of g: not all well, in 50ms\nb: paused\n");
+  EXPECT_EQ(job_view(job), "sync of g: problems remain, in 50ms\nb: paused\n");
   job["report"] = {{"unchanged", 0}, {"failed", 2}, {"pending", 1}, {"error", "cut"}};
   EXPECT_EQ(job_view(job),
-            "sync of g: not all well, in 50ms\n2 failed; see `godwit review --kind dead_letter "
-            "--group g`\n1 still to come\nit broke off: cut\n");
+            "sync of g: problems remain, in 50ms\n2 failed; see `godwit review --kind dead_letter "
+            "--group g`\n1 pending\naborted: cut\n");
   EXPECT_EQ(exit_code_of_job(job), kPartial);
 }
 

@@ -21,16 +21,16 @@ void add_key_command(CLI::App& app, Chosen& chosen) {
     std::string id = "key-1";
   };
   const auto a = std::make_shared<Arguments>();
-  CLI::App& command = *app.add_subcommand("key", "draw keys that stores are encrypted with");
+  CLI::App& command = *app.add_subcommand("key", "generate encryption keys for stores");
   command.add_option("ACTION", a->action, "new: print a line for an encryption_key_file")
       ->required()
       ->check(CLI::IsMember({"new"}));
-  command.add_option("ID", a->id, "the key's name, which objects carry: 1 to 32 of a-z, 0-9, -_.")
+  command.add_option("ID", a->id,
+      "key ID, stored with each object: 1 to 32 characters of a-z, 0-9, -_.")
       ->capture_default_str();
   command.footer(
-      "\nThe first line of the file seals what is put; those below it open what was sealed "
-      "before.\n"
-      "\nExamples:\n  (umask 077; godwit key new 2026-11 > /etc/godwit/keys)");
+      "\nThe first key in the file encrypts new objects. The other keys decrypt older "
+      "objects.\n\nExamples:\n  (umask 077; godwit key new 2026-11 > /etc/godwit/keys)");
   command.callback(
       [&chosen, a] { chosen = [a](Session& session) { return new_key(session, a->id); }; });
 }

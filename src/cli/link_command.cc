@@ -36,15 +36,16 @@ Task<int> run_link(Session& session, SharedLink a) {
 void add_link_command(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<LinkArguments>();
   CLI::App& command =
-      *app.add_subcommand("link", "print a URL from which anybody can fetch an object");
-  command.add_option("OBJECT", a->location, "which, of an S3 store")->required();
-  command.add_option("--expires", a->expires, "for how long it holds, up to 7d")
+      *app.add_subcommand("link", "print a presigned download URL for an object");
+  command.add_option("OBJECT", a->location, "object in an S3 store")->required();
+  command.add_option("--expires", a->expires, "validity period, up to 7d")
       ->capture_default_str();
   command.footer(
-      "\nWhoever has the URL can read the object until then; nobody can take it back, but for\n"
-      "removing the object or the keys that signed it. Temporary keys end it sooner.\n\n"
-      "Examples:\n  godwit link s3://b/a.iso\n"
-      "  curl -o a.iso \"$(godwit link s3://b/a.iso --expires 10m)\"");
+      "\nAnyone with the URL can read the object until the URL expires. To revoke the URL, "
+      "remove the\nobject or the signing credentials. Temporary credentials may end its "
+      "validity earlier.\n\nExamples:\n"
+      "  godwit link s3://b/a.iso\n  curl -o a.iso \"$(godwit link s3://b/a.iso --expires "
+      "10m)\"");
   command.callback(
       [&chosen, a] { chosen = [a](Session& session) { return run_link(session, a); }; });
 }

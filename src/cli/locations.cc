@@ -37,17 +37,20 @@ std::unexpected<Error> no_such_remote(const std::string& text, const std::string
   const auto unusable = config.unusable.find(name);
   if (unusable != config.unusable.end()) return fail(Error(unusable->second));
   if (std::ranges::count(config.groups, name) > 0) {
-    return fail(Error(Code::invalid_argument, "'" + name + "' is a group, and this takes a store")
-                    .with_hint("put, get and cat take GROUP:KEY; to bring a folder into a group, "
-                               "copy it to the primary and run `godwit jobs sync`"));
+    return fail(Error(Code::invalid_argument, "'" + name +
+        "' is a group, but this command needs a store")
+                    .with_hint(
+                        "put, get and cat accept GROUP:KEY; to import a folder, copy it to the "
+                        "primary and run `godwit jobs sync`"));
   }
   std::vector<std::string> known = scheme_names();
   for (const auto& [remote, spec] : config.remotes) known.push_back(remote);
-  std::string message = "'" + name + "' is neither a kind of store nor a remote of godwit.toml";
+  std::string message = "'" + name + "' is neither a store type nor a remote in godwit.toml";
   const auto rclone = config.unusable.find("");
   if (rclone != config.unusable.end()) message += "; " + rclone->second.message();
   return fail(Error(Code::invalid_argument, std::move(message))
-                  .with_hint(suggest(name, known) + "; a file of that name is './" + text + "'"));
+                  .with_hint(suggest(name, known) +
+                      "; for a file with that name, write './" + text + "'"));
 }
 
 Result<StoreSpec> parse_remote(const std::string& text, const Config& config) {
@@ -59,7 +62,7 @@ Result<StoreSpec> parse_remote(const std::string& text, const Config& config) {
   GODWIT_TRY(std::string rest, parse_plain_name(text.substr(colon + 1)));
   append(spec, std::move(rest));
   if (spec.scheme == "s3" && spec.name.empty()) {
-    return fail(Error(Code::invalid_argument, "'" + text + "' names no bucket")
+    return fail(Error(Code::invalid_argument, "'" + text + "' does not name a bucket")
                     .with_hint("write " + name + ":BUCKET/PREFIX"));
   }
   return spec;
@@ -104,8 +107,8 @@ Result<Location> parse_location(const std::string& text, Names names, const Conf
   }
   split_key(location);
   if (location.key.empty()) {
-    return fail(Error(Code::invalid_argument, "'" + text + "' names no object")
-                    .with_hint("add a key to it"));
+    return fail(Error(Code::invalid_argument, "'" + text + "' does not name an object")
+                    .with_hint("append a key"));
   }
   return location;
 }

@@ -142,7 +142,8 @@ Task<ObjectInfo> look(Session& session, const OpenObject& object) {
   const auto page = co_await listing->next(session.context());
   if (!page || page->empty()) co_return info;
   co_return fail(
-      std::move(info).error().with_hint("it is a folder: `godwit copy` copies all below it"));
+      std::move(info).error().with_hint(
+          "this is a folder; use `godwit copy` to copy its contents"));
 }
 
 /// Copies one object with the transfer engine, which uses multipart uploads where appropriate.
@@ -186,7 +187,7 @@ Result<PutOptions> parse_put(const ObjectArguments& a) {
   for (const std::string& item : a.metadata) {
     const std::size_t equals = item.find('=');
     if (equals == std::string::npos || equals == 0) {
-      return fail(Error(Code::invalid_argument, "'" + item + "' is no metadata")
+      return fail(Error(Code::invalid_argument, "'" + item + "' is not valid metadata")
                       .with_hint("write --metadata NAME=VALUE"));
     }
     options.metadata.user[lower(item.substr(0, equals))] = item.substr(equals + 1);
@@ -295,7 +296,7 @@ Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
 
 Task<int> run_rm_tree(Session& session, const ObjectArguments& a) {
   GODWIT_CO_CHECK(
-      check_consent(a.yes, a.dry_run, "rm --recursive deletes all below " + a.location));
+      check_consent(a.yes, a.dry_run, "rm --recursive deletes all objects under " + a.location));
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open_tree(a.location, Role::source));
   ListOptions options;
   options.page_size = kRemoveBatch;
@@ -342,47 +343,50 @@ CLI::App& add(CLI::App& app, Chosen& chosen, const SharedObject& a, const char* 
 void add_object_commands(CLI::App& app, Chosen& chosen) {
   auto a = std::make_shared<ObjectArguments>();
   CLI::App& ls = add(app, chosen, a, "ls", "list keys", run_ls);
-  ls.add_option("LOCATION", a->location, "what to list")->required();
-  ls.add_flag("-l,--long", a->long_format, "with sizes and times");
-  ls.add_flag("-r,--recursive", a->recursive, "also below further '/'");
+  ls.add_option("LOCATION", a->location, "location to list")->required();
+  ls.add_flag("-l,--long", a->long_format, "also print sizes and modification times");
+  ls.add_flag("-r,--recursive", a->recursive, "list all levels below the prefix");
   ls.footer("\nExamples:\n  godwit ls -l s3://b/logs\n  godwit ls -r --json /srv/data");
 
   a = std::make_shared<ObjectArguments>();
   CLI::App& cat = add(app, chosen, a, "cat", "print an object", run_cat);
-  cat.add_option("OBJECT", a->location, "what to print")->required();
+  cat.add_option("OBJECT", a->location, "object to print")->required();
   cat.footer("\nExamples:\n  godwit cat s3://b/a.log | grep error");
 
   a = std::make_shared<ObjectArguments>();
-  CLI::App& get = add(app, chosen, a, "get", "fetch an object into a file", run_get);
-  get.add_option("OBJECT", a->location, "what to fetch")->required();
-  get.add_option("FILE", a->file, "where to (default: its name here; '-': standard output)");
+  CLI::App& get = add(app, chosen, a, "get", "download an object to a file", run_get);
+  get.add_option("OBJECT", a->location, "object to download")->required();
+  get.add_option("FILE", a->file, "destination (default: the object's name; '-': standard output)");
   get.footer(
-      "\nExamples:\n  godwit get s3://b/a.iso\n  godwit get s3://b/a.tar - | tar t\n"
-      "  godwit get GROUP:a.iso    # of a running daemon: what was acknowledged");
+      "\nExamples:\n  godwit get s3://b/a.iso\n"
+      "  godwit get s3://b/a.tar - | tar t\n"
+      "  godwit get GROUP:a.iso    # the acknowledged version, from a running daemon");
 
   a = std::make_shared<ObjectArguments>();
-  CLI::App& put = add(app, chosen, a, "put", "store a file as an object", run_put);
-  put.add_option("FILE", a->file, "what to store ('-': standard input)")->required();
-  put.add_option("OBJECT", a->location, "where to; a '/' at its end keeps the file's name")
+  CLI::App& put = add(app, chosen, a, "put", "upload a file as an object", run_put);
+  put.add_option("FILE", a->file, "file to upload ('-': standard input)")->required();
+  put.add_option("OBJECT", a->location, "destination; a trailing '/' keeps the file name")
       ->required();
   put.add_option("--content-type", a->content_type,
-                 "such as text/plain (default: by the extension)");
-  put.add_option("--metadata", a->metadata, "user metadata NAME=VALUE, any number of times");
+                 "content type, such as text/plain (default: from the extension)");
+  put.add_option("--metadata", a->metadata, "user metadata as NAME=VALUE; may be repeated");
   put.footer(
       "\nExamples:\n  godwit put a.iso s3://b/\n  tar c /etc | godwit put - s3://b/etc.tar\n"
       "  godwit put a.iso GROUP:a.iso    # through a running daemon, which replicates it");
 
   a = std::make_shared<ObjectArguments>();
-  CLI::App& head = add(app, chosen, a, "head", "show what a store knows of an object", run_head);
-  head.add_option("OBJECT", a->location, "which")->required();
+  CLI::App& head = add(app, chosen, a, "head",
+      "print the size and metadata of an object", run_head);
+  head.add_option("OBJECT", a->location, "object to inspect")->required();
   head.footer("\nExamples:\n  godwit head s3://b/a.iso\n  godwit head --json /srv/data/a");
 
   a = std::make_shared<ObjectArguments>();
   CLI::App& rm = add(app, chosen, a, "rm", "remove objects", run_rm);
-  rm.add_option("LOCATION", a->location, "an object, or with --recursive a tree")->required();
-  rm.add_flag("-r,--recursive", a->recursive, "everything below");
-  rm.add_flag("--yes", a->yes, "with --recursive: yes, really");
-  rm.add_flag("-n,--dry-run", a->dry_run, "say what would go, and remove nothing");
+  rm.add_option("LOCATION", a->location,
+      "object to remove, or a prefix with --recursive")->required();
+  rm.add_flag("-r,--recursive", a->recursive, "remove all objects under the prefix");
+  rm.add_flag("--yes", a->yes, "confirm a recursive removal");
+  rm.add_flag("-n,--dry-run", a->dry_run, "list the objects without removing them");
   rm.footer("\nExamples:\n  godwit rm s3://b/a.iso\n  godwit rm -r -n s3://b/tmp");
 }
 

@@ -145,7 +145,8 @@ void Output::on_event(const transfer::Event& event) {
   if (detail_ == Detail::quiet) return;
   if (!always_told(event.kind) && detail_ != Detail::verbose) return;
   std::string text = kind + " " + printable(event.key);
-  if (event.kind == EventKind::resumed) text += " (" + format_bytes(event.bytes) + " are there)";
+  if (event.kind == EventKind::resumed) text += " (" + format_bytes(event.bytes) +
+      " already transferred)";
   if (!event.message.empty()) text += ": " + std::string(event.message);
   say(text);
 }
@@ -186,7 +187,7 @@ void Output::summary(const transfer::SyncSummary& summary, const Traffic& traffi
     if (p.delete_failed > 0) text += ", " + count(p.delete_failed, "deletes failed");
     text += "; " + format_bytes(p.bytes) + " in " + format_duration(summary.elapsed) + " (" +
             rate(p.bytes, summary.elapsed) + "), " + count(traffic.requests, "requests");
-    if (summary.interrupted) text += "; interrupted: run it again to go on";
+    if (summary.interrupted) text += "; interrupted: run the command again to resume";
     say(text);
   }
 }
@@ -215,12 +216,12 @@ void Output::summary(const transfer::VerifySummary& found, const Traffic& traffi
       count(traffic.requests, "requests"));
   if (found.doubtful > 0) {
     say(count(found.doubtful,
-              "doubtful: the power was lost before they were synced; sync copies them again"));
+              "doubtful: not flushed to disk before a power loss; sync copies them again"));
   }
   if (found.unproven > 0) {
     say(count(found.unproven,
-              "unproven: their sizes are equal, and listings prove no more; "
-              "--level checksum reads what it must"));
+              "unproven: sizes match, but listings cannot prove equal content; use --level "
+              "checksum"));
   }
 }
 
@@ -242,7 +243,7 @@ void Output::summary(const transfer::RepairSummary& summary, const Traffic& traf
   }
   this->summary(summary.found, traffic);
   if (summary.delete_refused) complain("godwit: " + summary.delete_refused->to_string());
-  say(done(summary.progress.replicated, "mended, ", run) +
+  say(done(summary.progress.replicated, "repaired, ", run) +
       done(summary.progress.deleted, "deleted, ", run) + count(summary.progress.failed, "failed"));
 }
 

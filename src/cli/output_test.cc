@@ -1,4 +1,4 @@
-// What people and programs see of a run.
+// Tests the text and JSON output of commands.
 #include "cli/output.h"
 
 #include <gtest/gtest.h>
@@ -13,12 +13,12 @@ using namespace std::chrono_literals;
 using transfer::Event;
 using transfer::EventKind;
 
-/// An Output, and what it has printed.
+/// An Output with captured streams.
 struct Screen {
   explicit Screen(Format format, Detail detail = Detail::normal)
       : output(out, err, format, detail) {}
 
-  /// The one line of `out`.
+  /// Parses the only line of `out` as JSON.
   [[nodiscard]] nlohmann::json json() const { return nlohmann::json::parse(out.str()); }
 
   std::ostringstream out;
@@ -46,12 +46,12 @@ TEST(Output, tells_failures_in_every_detail_and_small_things_only_when_asked) {
     for (const Event& event : {failed, copied, resumed}) screen.output.on_event(event);
     EXPECT_TRUE(screen.err.str().starts_with("failed a\\nb: ")) << screen.err.str();
     EXPECT_NE(screen.err.str().find("the line is cut"), std::string::npos);
-    const std::string known = "resumed d (1 MiB are there): why\n";
+    const std::string known = "resumed d (1 MiB already transferred): why\n";
     const std::string wanted = detail == Detail::quiet    ? ""
                                : detail == Detail::normal ? known
                                                           : "copied c\n" + known;
     EXPECT_EQ(screen.out.str(), wanted);
-    EXPECT_EQ(lines, 1 + std::ranges::count(wanted, '\n')) << "a progress bar steps aside";
+    EXPECT_EQ(lines, 1 + std::ranges::count(wanted, '\n')) << "each line erases the progress bar";
   }
 }
 
@@ -102,7 +102,7 @@ TEST(Output, the_summary_of_a_sync_tells_what_did_not_happen) {
   text.output.summary(summary, kTraffic, transfer::Run::real);
   EXPECT_EQ(text.out.str(),
             "3 objects: 2 replicated, 0 skipped, 0 failed, 1 deleted, 4 deletes failed; 2 MiB in "
-            "2.0s (1 MiB/s), 7 requests; interrupted: run it again to go on\n");
+            "2.0s (1 MiB/s), 7 requests; interrupted: run the command again to resume\n");
   EXPECT_EQ(std::ranges::count(text.err.str(), '\n'), 3) << text.err.str();
   Screen json(Format::json);
   json.output.summary(summary, kTraffic, transfer::Run::real);
@@ -123,7 +123,7 @@ TEST(Output, the_summary_of_a_verify_says_when_more_could_be_proven) {
   Screen text(Format::text);
   text.output.summary(found, kTraffic);
   EXPECT_NE(text.out.str().find("2 objects: 1 same, 1 unproven, 0 missing, "), std::string::npos);
-  EXPECT_NE(text.out.str().find("--level checksum reads what it must"), std::string::npos);
+  EXPECT_NE(text.out.str().find("equal content; use --level checksum"), std::string::npos);
   EXPECT_NE(text.err.str().find("late"), std::string::npos);
   Screen json(Format::json);
   json.output.summary(found, kTraffic);
@@ -139,7 +139,7 @@ TEST(Output, the_summary_of_a_repair_tells_what_was_found_and_that_it_was_interr
   summary.delete_refused = Error(Code::limit_exceeded, "too many");
   Screen text(Format::text);
   text.output.summary(summary, kTraffic, transfer::Run::real);
-  EXPECT_TRUE(text.out.str().ends_with("1 mended, 0 deleted, 0 failed\n")) << text.out.str();
+  EXPECT_TRUE(text.out.str().ends_with("1 repaired, 0 deleted, 0 failed\n")) << text.out.str();
   EXPECT_NE(text.err.str().find("too many"), std::string::npos);
   Screen json(Format::json);
   json.output.summary(summary, kTraffic, transfer::Run::real);
@@ -161,7 +161,7 @@ TEST(Output, a_dry_run_says_would) {
   repair.progress = sync.progress;
   Screen repaired(Format::text);
   repaired.output.summary(repair, kTraffic, transfer::Run::dry);
-  EXPECT_TRUE(repaired.out.str().ends_with("2 would be mended, 1 would be deleted, 0 failed\n"))
+  EXPECT_TRUE(repaired.out.str().ends_with("2 would be repaired, 1 would be deleted, 0 failed\n"))
       << repaired.out.str();
   Screen json(Format::json);
   json.output.summary(sync, kTraffic, transfer::Run::dry);

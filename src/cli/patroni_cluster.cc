@@ -29,15 +29,16 @@ void add_servers(PatroniCluster& cluster) {
 
 void add_cluster_options(CLI::App& command, ClusterChoice& choice) {
   command.add_option("CLUSTER", choice.name,
-                     "NAME of [postgres.NAME] in godwit.toml (default: the only one)");
+                     "NAME of [postgres.NAME] in godwit.toml (default: the only cluster)");
   command
-      .add_option("--etcd", choice.etcd, "in place of godwit.toml: where its etcd is, URL,URL,...")
+      .add_option("--etcd", choice.etcd,
+          "etcd endpoints as URL,URL,..., used instead of godwit.toml")
       ->delimiter(',')
       ->expected(1);
   command.add_option("--scope", choice.scope,
-                     "with --etcd: its name in Patroni (default: CLUSTER)");
+                     "with --etcd: Patroni scope (default: CLUSTER)");
   command
-      .add_option("--namespace", choice.name_space, "with --etcd: Patroni's setting of that name")
+      .add_option("--namespace", choice.name_space, "with --etcd: Patroni namespace")
       ->capture_default_str();
 }
 
@@ -54,20 +55,20 @@ Result<patroni::ClusterConfig> find_cluster(Session& session, const ClusterChoic
                                   .name_space = choice.name_space};
     config.etcd.endpoints = choice.etcd;
     if (!config.scope.empty()) return config;
-    return fail(Error(Code::invalid_argument, "which cluster?").with_hint("--scope NAME"));
+    return fail(Error(Code::invalid_argument, "no cluster specified").with_hint("--scope NAME"));
   }
   GODWIT_TRY(std::vector<patroni::ClusterConfig> clusters, known_clusters(session));
   if (clusters.empty()) {
     return fail(Error(Code::invalid_argument, "godwit.toml has no [postgres.NAME]")
-                    .with_hint("name the cluster by --etcd http://HOST:2379 --scope NAME"));
+                    .with_hint("specify the cluster with --etcd http://HOST:2379 --scope NAME"));
   }
   if (choice.name.empty() && clusters.size() == 1) return std::move(clusters.front());
   const auto found = std::ranges::find(clusters, choice.name, &patroni::ClusterConfig::name);
   if (found != clusters.end()) return std::move(*found);
   return fail(Error(Code::invalid_argument, choice.name.empty()
-                                                ? std::string("which cluster?")
+                                                ? std::string("no cluster specified")
                                                 : "there is no cluster '" + choice.name + "'")
-                  .with_hint("there are: " + listed(clusters)));
+                  .with_hint("known clusters: " + listed(clusters)));
 }
 
 Task<PatroniCluster> look_at_cluster(Session& session, ClusterChoice choice) {

@@ -34,7 +34,7 @@ Task<void> show_plan(Session& session, const patroni::MemberApi& api, const Patr
 /// Returns true if the user confirmed with --yes. Otherwise prints that nothing was changed.
 bool is_wanted(Session& session, const PatroniArguments& a) {
   if (a.yes && !a.dry_run) return true;
-  print(session, wants_json(session) ? "" : "Nothing has changed; --yes does it.\n");
+  print(session, wants_json(session) ? "" : "Nothing has changed; add --yes to proceed.\n");
   return false;
 }
 
@@ -51,7 +51,7 @@ Task<int> run_switchover(Session& session, SharedPatroni a) {
   const ServiceJson moved{{"before", cluster.state.leader}, {"after", now.leader}};
   print(session, wants_json(session)
                      ? moved.dump() + "\n"
-                     : (now.leader.empty() ? "nobody" : now.leader) + " leads now.\n");
+                     : (now.leader.empty() ? "No member" : now.leader) + " is the leader now.\n");
   co_return now.leader.empty() || now.leader == cluster.state.leader ? kFatal : kDone;
 }
 
@@ -83,7 +83,7 @@ Task<int> run_drill(Session& session, SharedPatroni a) {
   auto done = co_await run_blocking(session.world(), work);
   if (!done && done.error().code() == Code::permission_denied && a->user.empty()) {
     co_return fail(std::move(done).error().with_hint(
-        "sudo, on a machine that godwit pg setup has made; else name a superuser by --user"));
+        "use sudo on a machine configured by godwit pg setup, or name a superuser with --user"));
   }
   GODWIT_CO_TRY(const postgres::DrillReport report, std::move(done));
   print(session, wants_json(session) ? drill_json(report).dump() + "\n" : drill_view(report));
@@ -93,7 +93,8 @@ Task<int> run_drill(Session& session, SharedPatroni a) {
                              .lost = report.lost};
   const nlohmann::json changes = patroni::with_drill(patroni::settings_of(cluster.state), drill);
   auto kept = co_await api.configure(session.context(), cluster.state, changes);
-  if (!kept) session.output().error(std::move(kept).error().because_of("doctor will not know"));
+  if (!kept) session.output().error(std::move(kept).error().because_of(
+      "cannot record the drill for godwit pg doctor"));
   co_return exit_code_of(report);
 }
 
@@ -108,11 +109,11 @@ Task<int> set_pause(Session& session, SharedPatroni a, nlohmann::json value, con
 
 Task<int> run_pause(Session& session, SharedPatroni a) {
   return set_pause(session, std::move(a), true,
-                   "Patroni is paused: nobody takes over until godwit pg resume.\n");
+                   "Patroni is paused: no automatic failover until godwit pg resume.\n");
 }
 
 Task<int> run_resume(Session& session, SharedPatroni a) {
-  return set_pause(session, std::move(a), nullptr, "Patroni takes care of the cluster again.\n");
+  return set_pause(session, std::move(a), nullptr, "Patroni manages the cluster again.\n");
 }
 
 Task<int> run_history(Session& session, SharedPatroni a) {
@@ -138,28 +139,30 @@ CLI::App& add_command(CLI::App& pg, Chosen& chosen, const SharedPatroni& a, cons
 }
 
 void add_consent(CLI::App& command, const SharedPatroni& a) {
-  command.add_flag("--yes", a->yes, "do it; without, only the plan is shown");
-  command.add_flag("-n,--dry-run", a->dry_run, "show the plan, whatever else is said");
+  command.add_flag("--yes", a->yes, "execute the plan (default: only print it)");
+  command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
 }
 
 void add_drill(CLI::App& pg, Chosen& chosen, const SharedPatroni& a) {
   CLI::App& drill =
-      add_command(pg, chosen, a, "drill", "crash the leader's PostgreSQL, and measure the failover",
+      add_command(pg, chosen, a, "drill", "crash PostgreSQL on the leader and measure the failover",
                   &run_drill);
   drill.add_option("--user", a->user,
-                   "a superuser, whose password libpq finds (default: the one that setup has made, "
-                   "else as godwit.toml says)");
+                   "superuser whose password libpq can find (default: the user created by "
+                   "setup, otherwise the user in godwit.toml)");
   add_consent(drill, a);
   drill.footer(
-      "\nFor real: sessions with the leader break, and clients wait for the next one. Meanwhile it "
-      "writes\ninto a table godwit_drill of its own, to see how long nobody could, and whether an\n"
-      "acknowledged commit is lost. Patroni brings the crashed server back as a standby. Refused "
-      "where no\nstandby could take over. Do it each month: godwit pg doctor reminds you.\n\n"
-      "Exit codes: 0 another server has taken over and nothing is lost, 1 commits are lost, 3 the\n"
-      "crashed server came back itself, 4 it could not be done, or nobody took a commit in "
-      "time.\n\n"
-      "Examples:\n  godwit pg drill\n  sudo godwit pg drill orders --yes\n"
-      "  PGPASSWORD=... godwit pg drill --etcd http://a:2379 --scope orders --user postgres --yes");
+      "\nThis is a real crash: sessions on the leader end, and clients wait for the next "
+      "leader. The\ndrill writes to the table godwit_drill to measure the write outage and to "
+      "detect lost commits.\nPatroni restarts the crashed server as a standby. The drill is "
+      "refused if no standby can take\n"
+      "over. Run it monthly; godwit pg doctor reports when it is due.\n\n"
+      "Exit codes: 0 another server took over without loss, 1 commits were lost, 3 the "
+      "crashed\nserver recovered without a failover, 4 the drill failed or no server committed "
+      "in time.\n\nExamples:\n  godwit pg drill\n"
+      "  sudo godwit pg drill orders --yes\n"
+      "  PGPASSWORD=... godwit pg drill --etcd http://a:2379 --scope orders --user postgres "
+      "--yes");
 }
 
 }  // namespace
@@ -167,27 +170,29 @@ void add_drill(CLI::App& pg, Chosen& chosen, const SharedPatroni& a) {
 void add_patroni_commands(CLI::App& pg, Chosen& chosen) {
   const auto a = std::make_shared<PatroniArguments>();
   CLI::App& switchover =
-      add_command(pg, chosen, a, "switchover", "let a standby take over from a leader that is well",
+      add_command(pg, chosen, a, "switchover", "move leadership from a healthy leader to a standby",
                   &run_switchover);
-  switchover.add_option("--to", a->to, "which member (default: Patroni chooses)");
+  switchover.add_option("--to", a->to, "member to promote (default: chosen by Patroni)");
   add_consent(switchover, a);
   switchover.footer(
-      "\nNothing is lost. Refused where no standby is fresh enough, with the lag of each.\n\n"
-      "Examples:\n  godwit pg switchover\n  godwit pg switchover orders --to orders-2 --yes");
+      "\nNo commits are lost. If every standby lags too far, the command fails and prints each "
+      "lag.\n\nExamples:\n  godwit pg switchover\n"
+      "  godwit pg switchover orders --to orders-2 --yes");
 
   add_drill(pg, chosen, a);
 
-  add_command(pg, chosen, a, "pause", "let Patroni change nothing, such as during an upgrade",
+  add_command(pg, chosen, a, "pause", "pause Patroni's cluster management, such as for an upgrade",
               &run_pause)
       .footer(
-          "\nNobody takes over from a leader that dies meanwhile.\n\n"
+          "\nWhile Patroni is paused, a failed leader is not replaced.\n\n"
           "Examples:\n  godwit pg pause orders");
-  add_command(pg, chosen, a, "resume", "end the pause", &run_resume)
+  add_command(pg, chosen, a, "resume", "resume Patroni's cluster management", &run_resume)
       .footer("\nExamples:\n  godwit pg resume orders");
-  add_command(pg, chosen, a, "history", "who has led since when, and why", &run_history)
+  add_command(pg, chosen, a, "history", "list the leader changes and their causes", &run_history)
       .footer(
-          "\nSECONDS without a commit are known of drills.\n\n"
-          "Examples:\n  godwit pg history\n  godwit pg history orders --json");
+          "\nSECONDS is the time without commits, and is known only for drills.\n\n"
+          "Examples:\n  godwit pg history\n"
+          "  godwit pg history orders --json");
 }
 
 }  // namespace godwit::cli

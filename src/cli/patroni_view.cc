@@ -41,13 +41,13 @@ ServiceJson plan_json(const patroni::State& state, const std::vector<Candidate>&
 }
 
 std::string plan_view(const patroni::State& state, const std::vector<Candidate>& candidates) {
-  std::vector<std::vector<std::string>> rows{{"STANDBY", "LACKS", "COULD TAKE OVER"}};
+  std::vector<std::vector<std::string>> rows{{"STANDBY", "MISSING", "COULD TAKE OVER"}};
   for (const Candidate& each : candidates) {
     rows.push_back({each.name, each.lag ? format_bytes(*each.lag) : "unknown",
                     each.why_not.empty() ? "yes" : "no: " + each.why_not});
   }
   const std::string loss = patroni::possible_loss(state);
-  return state.leader + " leads.\n" + table(rows) +
+  return state.leader + " is the leader.\n" + table(rows) +
          (loss.empty() ? "" : "A failover may lose " + loss + ".\n");
 }
 
@@ -88,10 +88,10 @@ std::string drill_view(const postgres::DrillReport& report) {
   const std::string silence = format_duration(report.silence);
   return report.before + " was crashed. " +
          (report.after == report.before
-              ? "It came back itself after " + silence + ": that was no failover.\n"
-              : report.after + " took the next commit after " + silence + ".\n") +
+              ? "It recovered after " + silence + " without a failover.\n"
+              : report.after + " accepted the next commit after " + silence + ".\n") +
          std::to_string(report.lost) + " of " + std::to_string(report.commits) +
-         " acknowledged commits are lost.\n";
+         " acknowledged commits were lost.\n";
 }
 
 int exit_code_of(const postgres::DrillReport& report) {

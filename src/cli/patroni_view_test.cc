@@ -15,11 +15,11 @@ TEST(PatroniView, shows_who_could_take_over) {
   state.leader = "a";
   const std::vector<patroni::Candidate> candidates{
       {.name = "b", .lag = 0, .why_not = ""},
-      {.name = "c", .lag = {}, .why_not = "its Patroni does not answer"}};
+      {.name = "c", .lag = {}, .why_not = "Patroni is unreachable"}};
   const std::string text = plan_view(state, candidates);
-  EXPECT_THAT(text, testing::StartsWith("a leads.\n"));
+  EXPECT_THAT(text, testing::StartsWith("a is the leader.\n"));
   EXPECT_THAT(text, HasSubstr("b        0 B      yes\n"));
-  EXPECT_THAT(text, HasSubstr("c        unknown  no: its Patroni does not answer\n"));
+  EXPECT_THAT(text, HasSubstr("c        unknown  no: Patroni is unreachable\n"));
   EXPECT_THAT(text, HasSubstr("A failover may lose up to 1 MiB"));
   const ServiceJson json = plan_json(state, candidates);
   EXPECT_EQ(json["standbys"][0]["lag_bytes"], 0);
@@ -49,8 +49,8 @@ TEST(PatroniView, a_drill_is_judged_by_what_it_has_lost) {
   postgres::DrillReport report{.before = "a:5432", .after = "b:5432", .commits = 300};
   report.silence = std::chrono::milliseconds(612);
   EXPECT_EQ(exit_code_of(report), kDone);
-  EXPECT_THAT(drill_view(report), HasSubstr("b:5432 took the next commit after 612ms.\n"
-                                            "0 of 300 acknowledged commits are lost.\n"));
+  EXPECT_THAT(drill_view(report), HasSubstr("b:5432 accepted the next commit after 612ms.\n"
+                                            "0 of 300 acknowledged commits were lost.\n"));
   report.after = report.before;
   EXPECT_EQ(exit_code_of(report), kPartial);
   report.lost = 1;

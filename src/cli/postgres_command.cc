@@ -120,7 +120,8 @@ Task<int> add_replica(Session& session, SharedPostgres a) {
   GODWIT_CO_TRY(const std::vector<std::string> advice,
                 co_await run_blocking(session.world(), work));
   session.output().line("'" + replica.name + "' " +
-                        (a->no_start ? "is copied to " : "follows from ") + replica.directory);
+                        (a->no_start ? "was copied to " :
+                            "is running as a standby in ") + replica.directory);
   for (const std::string& each : advice) session.output().line(each);
   co_return kDone;
 }
@@ -136,41 +137,45 @@ CLI::App& add_command(CLI::App& pg, Chosen& chosen, const SharedPostgres& a, con
 
 void add_servers(CLI::App& command, const SharedPostgres& a) {
   command.add_option("SERVER", a->servers,
-                     "each a connection string or URL of libpq, or the NAME of [postgres.NAME] in "
-                     "godwit.toml (default: as $PGHOST and the like say)");
+                     "libpq connection strings or URLs, or the NAME of [postgres.NAME] in "
+                     "godwit.toml (default: $PGHOST and related variables)");
 }
 
 void add_looks(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
   CLI::App& status =
-      add_command(pg, chosen, a, "status", "who is primary, and how each server is", &show_status);
+      add_command(pg, chosen, a, "status",
+          "print the role and health of each server", &show_status);
   add_servers(status, a);
   status.footer(
-      "\nOf one server that is primary it also shows who follows it.\n\n"
-      "Exit codes: 0 well, 1 not.\n\n"
-      "Examples:\n  godwit pg status postgres://a,b,c/orders\n  godwit pg status orders");
+      "\nGiven only a primary, the command also lists the standbys connected to it.\n\n"
+      "Exit codes: 0 healthy, 1 not healthy.\n\n"
+      "Examples:\n  godwit pg status postgres://a,b,c/orders\n"
+      "  godwit pg status orders");
 
-  CLI::App& lag = add_command(pg, chosen, a, "lag", "how much each standby lags", &show_lag);
+  CLI::App& lag = add_command(pg, chosen, a, "lag",
+      "print the replication lag of each standby", &show_lag);
   add_servers(lag, a);
-  lag.add_option("--max-lag", a->max_lag, "exit code 1 when a standby lags more");
+  lag.add_option("--max-lag", a->max_lag, "exit with 1 if a standby's lag exceeds this duration");
   lag.footer(
       "\nExamples:\n  godwit pg lag \"host=a,b,c user=monitor\" --max-lag 10s || page-somebody");
 
   CLI::App& doctor = add_command(pg, chosen, a, "doctor",
-                                 "what experience says of how servers are set up", &examine);
+                                 "check the servers' configuration for common problems", &examine);
   add_servers(doctor, a);
   doctor.footer(
-      "\nOf a cluster that godwit.toml names, also how Patroni is set up, and when the last "
-      "failover\ndrill was.\n\n"
-      "Exit codes: 0 well, or advice only, 1 a problem, 3 a warning.\n\n"
-      "Examples:\n  godwit pg doctor orders\n  godwit pg doctor postgres://a,b,c/orders --json");
+      "\nFor a cluster in godwit.toml, the command also checks Patroni's configuration and the "
+      "date of\nthe last failover drill.\n\n"
+      "Exit codes: 0 no findings or only advice, 1 a problem, 3 a warning.\n\n"
+      "Examples:\n  godwit pg doctor orders\n"
+      "  godwit pg doctor postgres://a,b,c/orders --json");
 }
 
 void add_replicas(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
   postgres::NewReplica& replica = a->replica;
-  const char* const name = "of the standby, and of its slot on the primary";
+  const char* const name = "name of the standby and of its replication slot";
   CLI::App& config = add_command(pg, chosen, a, "config",
                                  "print the settings for streaming replication", &print_settings);
-  config.add_option("ROLE", a->role, "of the server: primary or standby")
+  config.add_option("ROLE", a->role, "role of the server: primary or standby")
       ->required()
       ->check(CLI::IsMember({"primary", "standby"}));
   config.add_option("--name", replica.name, name)->capture_default_str();
@@ -178,14 +183,16 @@ void add_replicas(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
   config.footer("\nExamples:\n  godwit pg config standby --primary a --name b");
 
   CLI::App& add =
-      add_command(pg, chosen, a, "add-replica", "copy a server, and start the copy", &add_replica);
-  add.add_option("PRIMARY", replica.primary, "its connection string; the role may replicate")
+      add_command(pg, chosen, a, "add-replica",
+          "create and start a standby from a base backup", &add_replica);
+  add.add_option("PRIMARY", replica.primary,
+      "connection string of the primary, for a role with REPLICATION")
       ->required();
-  add.add_option("DIRECTORY", replica.directory, "for the data")->required();
+  add.add_option("DIRECTORY", replica.directory, "data directory of the standby")->required();
   add.add_option("--name", replica.name, name)->capture_default_str();
-  add.add_option("--port", replica.port, "where it listens (default: as the primary)");
-  add.add_option("--programs", replica.programs, "the directory of pg_basebackup");
-  add.add_flag("--no-start", a->no_start, "copy only");
+  add.add_option("--port", replica.port, "port of the standby (default: the primary's port)");
+  add.add_option("--programs", replica.programs, "directory that contains pg_basebackup");
+  add.add_flag("--no-start", a->no_start, "do not start the standby");
   add.footer(
       "\nExamples:\n  sudo -u postgres godwit pg add-replica \"host=a user=replicator\" "
       "/var/lib/postgresql/15/copy --name b");
@@ -195,12 +202,13 @@ void add_replicas(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
 
 void add_postgres_command(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<PostgresArguments>();
-  CLI::App& pg = *app.add_subcommand("pg", "look after PostgreSQL servers that you run");
+  CLI::App& pg = *app.add_subcommand("pg", "monitor and manage PostgreSQL servers");
   pg.require_subcommand(1);
   pg.footer(
-      "\nIt elects nobody. status, lag, doctor, config and add-replica work beside Patroni or any "
-      "other\nmanager; the others are for clusters that Patroni manages.\n\n"
-      "Examples:\n  godwit pg status postgres://a,b,c/orders\n  godwit pg drill --help");
+      "\ngodwit does not elect a leader. status, lag, doctor, config and add-replica work with "
+      "any\ncluster manager. The other commands are for clusters managed by Patroni.\n\n"
+      "Examples:\n  godwit pg status postgres://a,b,c/orders\n"
+      "  godwit pg drill --help");
   add_looks(pg, chosen, a);
   add_replicas(pg, chosen, a);
   add_setup_command(pg, chosen);

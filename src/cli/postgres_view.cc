@@ -29,7 +29,7 @@ std::string cluster_view(const postgres::ClusterStatus& status) {
   std::string text;
   for (const std::string& alarm : status.alarms) text += "ALARM  " + alarm + "\n";
   std::vector<std::vector<std::string>> rows{
-      {"SERVER", "ROLE", "HEALTH", "LAG", "LACKS", "TIMELINE", "WHY"}};
+      {"SERVER", "ROLE", "HEALTH", "LAG", "MISSING", "TIMELINE", "WHY"}};
   for (const ServerStatus& server : status.servers) {
     // Print only the first line of a libpq error. --json has the full text.
     rows.push_back({server.name, std::string(to_string(server.role)),
@@ -38,13 +38,13 @@ std::string cluster_view(const postgres::ClusterStatus& status) {
   }
   text += table(rows);
   if (status.primary.empty() && status.alarms.empty()) {
-    text += "None of these servers takes writes: the primary is away, or is not named.\n";
+    text += "None of these servers accepts writes: the primary is unreachable or was not listed.\n";
   }
   return text;
 }
 
 std::string cluster_lag_view(const postgres::ClusterStatus& status) {
-  std::vector<std::vector<std::string>> rows{{"STANDBY", "LAG", "LACKS"}};
+  std::vector<std::vector<std::string>> rows{{"STANDBY", "LAG", "MISSING"}};
   for (const ServerStatus& server : status.servers) {
     if (server.role == ServerRole::primary) continue;
     rows.push_back({server.name, lag_of(server), missing_of(server)});

@@ -115,7 +115,8 @@ class InGroup final : public Backups {
     const auto header = [&headers](const char* name) { return headers.find(name).value_or(""); };
     const auto time = made(header("X-Godwit-Version"), header("X-Godwit-Meta-Mtime"));
     if (time) co_return *time;
-    co_return fail(Code::corrupted, "the daemon does not say when '" + backup.key + "' was made");
+    co_return fail(Code::corrupted,
+        "the daemon returned no creation time for '" + backup.key + "'");
   }
   Task<void> remove(const std::string& key) override {
     const ServiceCall call{.method = "DELETE", .path = path_of(key)};
@@ -186,8 +187,8 @@ Result<Retention> retention_of(const PruneArguments& a) {
     GODWIT_TRY(retention.within, parse_duration(a.within));
   }
   if (!retention.keeps_nothing()) return retention;
-  return fail(Error(Code::invalid_argument, "what is to stay?")
-                  .with_hint("such as --keep-daily 7 --keep-monthly 12"));
+  return fail(Error(Code::invalid_argument, "no retention rule specified")
+                  .with_hint("for example --keep-daily 7 --keep-monthly 12"));
 }
 
 Result<transfer::Filter> filter_of(const PruneArguments& a) {
@@ -243,13 +244,18 @@ Task<int> run_prune(Session& session, SharedPrune a) {
 
 void add_rules(CLI::App& command, const SharedPrune& a) {
   command.add_option("--keep-within", a->within,
-                     "all that are at most so much older than the newest");
-  command.add_option("--keep-last", a->retention.last, "the newest ones");
-  command.add_option("--keep-hourly", a->retention.hourly, "the newest of each of so many hours");
-  command.add_option("--keep-daily", a->retention.daily, "the same of days");
-  command.add_option("--keep-weekly", a->retention.weekly, "of weeks");
-  command.add_option("--keep-monthly", a->retention.monthly, "of months");
-  command.add_option("--keep-yearly", a->retention.yearly, "of years");
+                     "keep all backups within this duration of the newest");
+  command.add_option("--keep-last", a->retention.last, "keep the newest N backups");
+  command.add_option("--keep-hourly", a->retention.hourly,
+      "keep the newest backup of each of the last N hours");
+  command.add_option("--keep-daily", a->retention.daily,
+      "keep the newest backup of each of the last N days");
+  command.add_option("--keep-weekly", a->retention.weekly,
+      "keep the newest backup of each of the last N weeks");
+  command.add_option("--keep-monthly", a->retention.monthly,
+      "keep the newest backup of each of the last N months");
+  command.add_option("--keep-yearly", a->retention.yearly,
+      "keep the newest backup of each of the last N years");
 }
 
 }  // namespace
@@ -257,27 +263,27 @@ void add_rules(CLI::App& command, const SharedPrune& a) {
 void add_prune_command(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<PruneArguments>();
   CLI::App& command = add_service_command(
-      app, chosen, a, "prune", "remove old backups, and keep some of each time", &run_prune);
-  command.add_option("LOCATION", a->location, "a folder whose objects are a backup each")
+      app, chosen, a, "prune", "remove old backups according to retention rules", &run_prune);
+  command.add_option("LOCATION", a->location, "folder in which each object is one backup")
       ->required();
   command.add_option("--group", a->service.group,
-                     "LOCATION is of the keys of this group: its daemon removes them everywhere");
+                     "treat LOCATION as a prefix in this group, and prune all its stores");
   add_rules(command, a);
-  command.add_option("--include", a->include, "only keys that match this glob")->expected(1);
-  command.add_flag("-n,--dry-run", a->dry_run, "say what would go, what stays, and why");
-  command.add_flag("--yes", a->yes, "yes, really");
+  command.add_option("--include", a->include,
+      "consider only keys that match this glob")->expected(1);
+  command.add_flag("-n,--dry-run", a->dry_run,
+      "print the decision for each backup without removing any");
+  command.add_flag("--yes", a->yes, "confirm the removal");
   command.footer(
-      "\nA backup stays if any rule keeps it; the newest one always does. Hours, days, weeks, "
-      "months\n"
-      "and years are of UTC, and those without a backup do not count: where no more are made, no\n"
-      "more go. What is in folders below LOCATION is left alone. A backup is as old as its "
-      "metadata\n"
-      "say (rclone's mtime, godwit's version), else since when the store has it: of a copy from\n"
-      "bucket to bucket that is when it was copied, so prune the original.\n\n"
-      "Exit codes: 3 where some could not be removed.\n\n"
-      "Examples:\n"
-      "  godwit prune s3://b/db --keep-within 7d --keep-daily 30 --keep-monthly 12 --dry-run\n"
-      "  godwit prune s3://b/all --include 'orders-*' --keep-daily 30 --yes\n"
+      "\nA backup is kept if any rule keeps it, and the newest backup is always kept. Periods "
+      "are in\nUTC. Periods without a backup do not count, so pruning stops when backups stop. "
+      "Subfolders of\nLOCATION are ignored. The age of a backup comes from its metadata "
+      "(rclone's mtime or godwit's\nversion), otherwise from the store's modification time. "
+      "For a bucket-to-bucket copy, that is\n"
+      "the time of the copy, so prune the original.\n\n"
+      "Exit codes: 3 if some backups could not be removed.\n\n"
+      "Examples:\n  godwit prune s3://b/db --keep-within 7d --keep-daily 30 --keep-monthly 12 "
+      "--dry-run\n  godwit prune s3://b/all --include 'orders-*' --keep-daily 30 --yes\n"
       "  godwit prune db --group backups --keep-daily 7 --keep-yearly 10 --yes");
 }
 

@@ -54,7 +54,7 @@ Task<void> fetch_review(Session& session, ServiceClient& client, const ReviewArg
     for (const ServiceJson& store : list_of(page, "skipped")) {
       session.output().error(
           Error(Code::unavailable, store.get<std::string>() + " of " + group +
-                                       " does not answer: conflicts that it keeps are missing"));
+                                       " is unreachable, so its conflicts are not listed"));
       list.is_whole = false;
     }
     co_return Result<void>();
@@ -134,16 +134,16 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
 Result<void> check_arguments(const ReviewArguments& a) {
   if (a.action == "list") {
     if (a.names.empty()) return {};
-    return fail(Error(Code::invalid_argument, "'list' takes no key")
-                    .with_hint("--kind and --store choose"));
+    return fail(Error(Code::invalid_argument, "'list' does not accept a key")
+                    .with_hint("filter with --kind and --store"));
   }
   if (a.all == !a.names.empty()) {
     return fail(
         Error(Code::invalid_argument, "'" + a.action + "' needs either ids or keys, or --all")
-            .with_hint("godwit review lists them"));
+            .with_hint("godwit review lists the items"));
   }
   if (a.action != "drop") return {};
-  return check_consent(a.yes, a.dry_run, "what is dropped is removed from all stores");
+  return check_consent(a.yes, a.dry_run, "drop removes the selected items from all stores");
 }
 
 Task<int> run_review(Session& session, SharedReview a) {
@@ -159,32 +159,32 @@ void add_review_command(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<ReviewArguments>();
   CLI::App& command = add_service_command(
       app, chosen, a, "review",
-      "objects that a person should look at: conflicts, dead letters, held removals", &run_review);
+      "list and resolve conflicts, dead letters and held removals", &run_review);
   std::vector<std::string> actions = enum_names<ReviewAction>();
   actions.insert(actions.begin(), "list");
   command.add_option("ACTION", a->action, "list, retry, restore, drop")
       ->check(CLI::IsMember(actions));
-  command.add_option("ITEMS", a->names, "each an id as list shows it, or a key");
-  command.add_flag("--all", a->all, "instead of ITEMS: all that take this action");
-  command.add_option("--kind", a->kind, "only these: conflict, dead_letter or removal")
+  command.add_option("ITEMS", a->names, "item IDs as printed by list, or keys");
+  command.add_flag("--all", a->all, "instead of ITEMS: all items to which the action applies");
+  command.add_option("--kind", a->kind, "only items of this kind: conflict, dead_letter or removal")
       ->check(CLI::IsMember(enum_names<ReviewKind>()));
-  command.add_option("--store", a->store, "only those of this store");
+  command.add_option("--store", a->store, "only items of this store");
   command.add_option("--group", a->service.group,
-                     "which (default of list: all, else the only one)");
-  command.add_flag("-n,--dry-run", a->dry_run, "say what would be done, and change nothing");
-  command.add_flag("--yes", a->yes, "with drop: yes, really");
+                     "group name (default: all groups for list, otherwise the only group)");
+  command.add_flag("-n,--dry-run", a->dry_run, "print the actions without executing them");
+  command.add_flag("--yes", a->yes, "confirm a drop");
   command.footer(R"(
-conflict     A version has lost, and is kept for `conflict_retention`; with `manual` until it is
-             resolved. restore: it becomes a new write, and the one it replaces is kept in its
-             turn. drop: it is removed for good.
-dead_letter  A store does not take a write. retry: it is tried again now.
-removal      Others removed more than `most_removals` from one store; the rest keep the object.
-             restore: it is put back. drop: it is removed from all stores.
+conflict     A version lost a conflict. It is kept for `conflict_retention`, or until resolved under
+             the `manual` policy. restore: write the version again and archive the current version.
+             drop: delete the version permanently.
+dead_letter  A store keeps rejecting a write. retry: try the write again now.
+removal      An external tool removed more than `most_removals` objects from one store. The other
+             stores keep the object. restore: copy it back. drop: remove it from all stores.
 
-Each daemon lists the stores that it serves.
+Each daemon lists only the stores that it serves.
 
-Exit codes: 0 done, or the list is empty, 1 `list` finds some, 3 a store did not answer, or some
-items failed, 4 there is no such item, or nobody could say.
+Exit codes: 0 success or an empty list, 1 `list` found items, 3 a store was unreachable or some
+items failed, 4 the item does not exist or the request failed.
 
 Examples:
   godwit review

@@ -19,10 +19,11 @@ bool takes(const ServiceJson& item, ReviewAction action) {
 const char* choices_for(ReviewKind kind) {
   switch (kind) {
     case ReviewKind::conflict:
-      return "conflict:     `review restore` makes this version the current one, `review drop` "
-             "removes it\n";
+      return
+          "conflict:     `review restore` makes this version current, `review drop` removes "
+          "it\n";
     case ReviewKind::dead_letter:
-      return "dead_letter:  mend the reason; `review retry` tries it again now\n";
+      return "dead_letter:  fix the cause, then run `review retry`\n";
     case ReviewKind::removal:
       return "removal:      `review restore` puts the object back, `review drop` removes it from "
              "all stores\n";
@@ -34,7 +35,7 @@ std::string reason_of(const ServiceJson& item) {
   const std::string region = text_of(item, "region");
   const std::string next = text_of(item, "next_try");
   return text_of(item, "reason") + (region.empty() ? "" : "; written in " + region) +
-         (next.empty() ? "" : "; next try " + next);
+         (next.empty() ? "" : "; next retry " + next);
 }
 
 /// Rejects ambiguous selections. An action means different things for conflicts and removals, and
@@ -43,15 +44,16 @@ Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
   std::map<std::string, std::string> losers;  // IDs of losing versions, by key
   for (const ServiceJson& item : chosen) {
     if (item["kind"] != chosen.front()["kind"]) {
-      return fail(Error(Code::invalid_argument, "that means both conflicts and removals")
-                      .with_hint("say --kind conflict, or --kind removal"));
+      return fail(Error(Code::invalid_argument,
+          "the selection contains both conflicts and removals")
+                      .with_hint("add --kind conflict or --kind removal"));
     }
     if (action != ReviewAction::restore || !is_of(item, ReviewKind::conflict)) continue;
     const auto [first, is_new] = losers.emplace(item.value("key", ""), item.value("id", ""));
     if (is_new) continue;
     return fail(
-        Error(Code::invalid_argument, "several versions of '" + first->first + "' have lost")
-            .with_hint("name one by its id, such as " + first->second + " or " +
+        Error(Code::invalid_argument, "several versions of '" + first->first + "' lost a conflict")
+            .with_hint("select a version by ID, such as " + first->second + " or " +
                        item.value("id", "")));
   }
   return {};
@@ -60,7 +62,7 @@ Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
 }  // namespace
 
 std::string review_view(const ServiceJson& items) {
-  if (items.empty()) return "Nothing waits for a person.\n";
+  if (items.empty()) return "Nothing needs review.\n";
   std::vector<std::vector<std::string>> rows = {
       {"GROUP", "KIND", "STORE", "SINCE", "SIZE", "ID", "REASON"}};
   for (const ServiceJson& item : items) {
@@ -87,8 +89,9 @@ Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
     const std::string id = item.value("id", "");
     const std::string key = item.value("key", "");
     if (wanted.contains(id) && !takes(item, action)) {
-      return fail(Error(Code::invalid_argument, "'" + verb + "' is not for " + id)
-                      .with_hint(action == ReviewAction::retry ? "restore or drop" : "retry"));
+      return fail(Error(Code::invalid_argument, "'" + verb + "' does not apply to " + id)
+                      .with_hint(action == ReviewAction::retry ?
+                          "use restore or drop" : "use retry"));
     }
     const bool is_named = names.empty() || wanted.contains(id) || wanted.contains(key);
     if (!is_named || !takes(item, action)) continue;
@@ -99,7 +102,7 @@ Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
   if (!unmatched.empty()) {
     return fail(
         Error(Code::not_found, "there is nothing to " + verb + " at '" + *unmatched.begin() + "'")
-            .with_hint("godwit review lists what there is"));
+            .with_hint("godwit review lists the items"));
   }
   GODWIT_CHECK(check_choice(chosen, action));
   return chosen;
@@ -116,7 +119,7 @@ std::string versions_view(const ServiceJson& versions) {
       !versions.empty() && std::ranges::all_of(versions, [](const ServiceJson& each) {
         return each.contains("replaced");
       });
-  return table(rows) + (is_removed ? "The key is removed: it has no current version.\n" : "");
+  return table(rows) + (is_removed ? "The key was removed and has no current version.\n" : "");
 }
 
 void RestoreCounts::add(const ServiceJson& step) {

@@ -13,7 +13,7 @@ ServiceJson review_item(const std::string& kind, const std::string& middle,
           {"size", 4},    {"since", "then"}};
 }
 
-/// The ids that are chosen of a list with all kinds, or why none are.
+/// Returns the IDs selected from a list of every item kind, or the error message.
 std::string chosen_ids(ReviewAction action, const std::vector<std::string>& names) {
   const ServiceJson items = ServiceJson::array(
       {review_item("conflict", "1", "twice"), review_item("conflict", "2", "twice"),
@@ -27,13 +27,13 @@ std::string chosen_ids(ReviewAction action, const std::vector<std::string>& name
 }
 
 TEST(ReviewView, shows_each_item_and_what_can_be_done_about_the_kinds_that_are_there) {
-  EXPECT_EQ(review_view(ServiceJson::array()), "Nothing waits for a person.\n");
+  EXPECT_EQ(review_view(ServiceJson::array()), "Nothing needs review.\n");
   ServiceJson item = review_item("dead_letter", "b", "k");
   item["next_try"] = "soon";
   EXPECT_EQ(review_view(ServiceJson::array({item})),
             "  GROUP  KIND         STORE  SINCE  SIZE  ID               REASON\n"
-            "  g      dead_letter  b      then   4 B   dead_letter/b/k  why; next try soon\n\n"
-            "dead_letter:  mend the reason; `review retry` tries it again now\n");
+            "  g      dead_letter  b      then   4 B   dead_letter/b/k  why; next retry soon\n\n"
+            "dead_letter:  fix the cause, then run `review retry`\n");
 }
 
 TEST(ReviewView, a_key_means_its_items_that_take_the_action) {
@@ -46,10 +46,10 @@ TEST(ReviewView, a_key_means_its_items_that_take_the_action) {
 
 TEST(ReviewView, nothing_is_chosen_where_it_is_not_clear_what_is_meant) {
   using enum ReviewAction;
-  EXPECT_EQ(chosen_ids(drop, {}), "that means both conflicts and removals");
-  EXPECT_EQ(chosen_ids(restore, {"twice"}), "several versions of 'twice' have lost");
+  EXPECT_EQ(chosen_ids(drop, {}), "the selection contains both conflicts and removals");
+  EXPECT_EQ(chosen_ids(restore, {"twice"}), "several versions of 'twice' lost a conflict");
   EXPECT_EQ(chosen_ids(retry, {"k", "gone"}), "there is nothing to retry at 'gone'");
-  EXPECT_EQ(chosen_ids(drop, {"dead_letter/b/k"}), "'drop' is not for dead_letter/b/k");
+  EXPECT_EQ(chosen_ids(drop, {"dead_letter/b/k"}), "'drop' does not apply to dead_letter/b/k");
 }
 
 TEST(VersionsView, marks_the_current_version_or_says_that_there_is_none) {

@@ -6,18 +6,18 @@
 namespace godwit::cli {
 
 void add_run_command(CLI::App& app, RunRequest& request) {
-  CLI::App& command = *app.add_subcommand("run", "serve the groups of godwit.toml, as a daemon");
+  CLI::App& command = *app.add_subcommand("run", "run the daemon for the groups in godwit.toml");
   command.add_option("--set", request.settings,
-                     "SECTION.KEY=VALUE of [node], [api] or [log], over the file and the "
-                     "environment; any number of times");
+                     "SECTION.KEY=VALUE for [node], [api] or [log]; overrides the file and the "
+                     "environment; may be repeated");
   command.footer(
-      "\nStops on SIGTERM and SIGINT, once every target has everything or `drain` of [node] has\n"
-      "passed; what is left goes on at the next start. SIGHUP reads the config anew.\n\n"
-      "Exit codes: 0 stopped, 2 config, 4 could not start, 5 another process or node has the "
-      "port,\n"
-      "the data_dir or the group: one that tries again would take it when the other restarts.\n\n"
-      "Examples:\n"
-      "  godwit run -c /etc/godwit/godwit.toml\n"
+      "\nOn SIGTERM or SIGINT, the daemon stops when all targets have caught up or `drain` of "
+      "[node]\nhas elapsed. Remaining work resumes at the next start. SIGHUP reloads the "
+      "configuration.\n\nExit codes: 0 stopped, 2 invalid configuration, 4 could not start, 5 "
+      "another process or node\nholds the port, the data_dir or the group. Do not restart "
+      "automatically after 5: this daemon\n"
+      "would take over when the other restarts.\n\n"
+      "Examples:\n  godwit run -c /etc/godwit/godwit.toml\n"
       "  godwit run --set api.listen=127.0.0.1:8080 --set log.level=debug");
   command.callback([&request] { request.chosen = true; });
 }

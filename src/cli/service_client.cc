@@ -23,8 +23,8 @@ E named(const std::string& name, E last, E fallback) {
 /// Converts an error response to an Error.
 Error error_of(unsigned status, const ServiceClient::Json& answer) {
   if (!answer.is_object()) {
-    Error error(Code::corrupted, "HTTP " + std::to_string(status) + ", and no error of godwit");
-    return std::move(error).with_hint("is that the API of a godwit daemon?");
+    Error error(Code::corrupted, "HTTP " + std::to_string(status) + " without a godwit error body");
+    return std::move(error).with_hint("check that --api points to a godwit daemon");
   }
   const auto text = [&answer](const char* name) { return answer.value(name, ""); };
   Error error(named(text("code"), Code::internal, Code::internal), text("message"));
@@ -33,7 +33,7 @@ Error error_of(unsigned status, const ServiceClient::Json& answer) {
   return std::move(error)
       .with(answer.value("retry", false) ? Retry::later : Retry::never)
       .with(named(text("outcome"), Outcome::unknown, Outcome::not_applied))
-      .with_hint(no_token ? "set GODWIT_TOKEN to it, or name a file with --token-file"
+      .with_hint(no_token ? "set GODWIT_TOKEN or use --token-file"
                           : text("hint"))
       .at({.region = text("region"),
            .store = text("store"),
@@ -91,7 +91,7 @@ Task<http::Response> ServiceClient::send(const ServiceCall& call) {
   if (response) co_return response;
   if (response.error().code() == Code::unavailable) {
     co_return fail(std::move(response).error().with_hint(
-        "does `godwit run` run there? --api names another place"));
+        "check that `godwit run` is running, or use --api for another address"));
   }
   co_return response;
 }
@@ -113,7 +113,7 @@ Task<ServiceClient::Json> ServiceClient::call(const ServiceCall& call) {
   GODWIT_CO_TRY(const std::string text, co_await read_all(*response.body, kMostAnswer));
   if (text.empty()) co_return Json();
   Json json = Json::parse(text, nullptr, false);
-  if (json.is_discarded()) co_return fail(Code::corrupted, "the answer is not JSON");
+  if (json.is_discarded()) co_return fail(Code::corrupted, "the daemon's response is not JSON");
   co_return json;
 }
 
@@ -121,7 +121,7 @@ Task<http::Headers> ServiceClient::head(const std::string& path) {
   const ServiceCall call{.method = "HEAD", .path = path};
   GODWIT_CO_TRY(http::Response response, co_await send(call));
   if (response.status < 300) co_return std::move(response.headers);
-  co_return fail(Code::unavailable, "HTTP " + std::to_string(response.status) + " of " + path);
+  co_return fail(Code::unavailable, "HTTP " + std::to_string(response.status) + " for " + path);
 }
 
 Task<ServiceClient::Json> ServiceClient::groups() {
@@ -149,7 +149,8 @@ Task<std::string> ServiceClient::group() {
   for (const Json& each : all) {
     names += (names.empty() ? "" : ", ") + each["name"].get<std::string>();
   }
-  co_return fail(Error(Code::invalid_argument, "which group? " + names).with_hint("--group NAME"));
+  co_return fail(Error(Code::invalid_argument,
+      "specify one of these groups: " + names).with_hint("--group NAME"));
 }
 
 Task<void> ServiceClient::follow(Followed followed,

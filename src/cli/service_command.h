@@ -58,9 +58,9 @@ CLI::App& add_service_command(CLI::App& app, Chosen& chosen, const std::shared_p
   CLI::App& command = *app.add_subcommand(name, help);
   command.add_option(
       "--api", a->service.api,
-      "URL of the daemon (default: $GODWIT_API, else as `listen` of godwit.toml says)");
+      "URL of the daemon (default: $GODWIT_API, otherwise `listen` in godwit.toml)");
   command.add_option("--token-file", a->service.token_file,
-                     "a file with the token (default: what $GODWIT_TOKEN holds)");
+                     "file that contains the API token (default: use $GODWIT_TOKEN)");
   command.callback([&chosen, a, runner] {
     chosen = [a, runner](Session& session) { return runner(session, a); };
   });

@@ -129,7 +129,7 @@ Task<int> add_target(Session& session, SharedService a) {
 Result<void> need_target(const ServiceArguments& a) {
   if (!a.target.empty()) return {};
   return fail(Error(Code::invalid_argument, "'" + a.action + "' needs a target")
-                  .with_hint("godwit status names them"));
+                  .with_hint("godwit status lists the targets"));
 }
 
 Task<int> run_targets(Session& session, SharedService a) {
@@ -137,8 +137,9 @@ Task<int> run_targets(Session& session, SharedService a) {
   GODWIT_CO_CHECK(need_target(*a));
   if (a->action == "add") co_return co_await add_target(session, a);
   if (a->action == "remove" && !a->yes) {
-    co_return fail(Error(Code::invalid_argument, "what waits for " + a->target + " is forgotten")
-                       .with_hint("say --yes"));
+    co_return fail(Error(Code::invalid_argument, "removing " + a->target +
+        " discards its queued writes")
+                       .with_hint("add --yes to confirm"));
   }
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
@@ -170,7 +171,7 @@ Task<void> wait_for_answer(Session& session, ServiceClient client, std::string w
     const auto answer = co_await client.groups();
     answers = answer.has_value();
   }
-  if (!wants_json(session)) print(session, "It answers again.\n");
+  if (!wants_json(session)) print(session, "The daemon is reachable again.\n");
   co_return Result<void>();
 }
 
@@ -217,9 +218,11 @@ Task<int> set_failover(Session& session, ServiceClient& client, const std::strin
                        const std::string& verb) {
   const ServiceCall call{.method = "POST", .path = group_path(group, "/failover/" + verb)};
   GODWIT_CO_CHECK(co_await client.call(call));
-  print(session, verb == "pause" ? "The primary stays where it is until --resume, whatever happens "
-                                   "to it.\n"
-                                 : "The primary moves by itself again, if the config says so.\n");
+  print(session, verb == "pause" ?
+      "Automatic failover is paused until --resume, even if the primary fails.\n"
+                                 :
+                                     "Automatic failover is resumed, if the configuration "
+                                     "enables it.\n");
   co_return kDone;
 }
 
@@ -243,7 +246,8 @@ Task<int> run_move(Session& session, SharedService a) {
     print(session, wants_json(session) ? report.dump() + "\n" : move_view(report, before));
     if (!wanted) break;
   }
-  if (!wanted) print(session, wants_json(session) ? "" : "Nothing has changed; --yes does it.\n");
+  if (!wanted) print(session, wants_json(session) ? "" :
+      "Nothing has changed; add --yes to proceed.\n");
   co_return kDone;
 }
 
@@ -262,55 +266,66 @@ void add_views(CLI::App& app, Chosen& chosen) {
   auto a = std::make_shared<ServiceArguments>();
   CLI::App& status =
       add_service_command(app, chosen, a, "status",
-                          "how the groups and PostgreSQL clusters of a daemon stand", &run_status);
-  status.add_option("GROUP", a->service.group, "this one only");
+                          "print the status of a daemon's groups and PostgreSQL clusters",
+                          &run_status);
+  status.add_option("GROUP", a->service.group, "group name (default: all groups)");
   status.add_flag("-w,--watch", a->watch,
-                  "again every two seconds, until Ctrl-C; also while the daemon is away");
+                  "refresh every two seconds until Ctrl-C, even if the daemon is unreachable");
   status.footer(
-      "\nExit codes: 0 all is well, 1 something needs attention, 4 nobody could say.\n\n"
-      "Examples:\n  godwit status\n  godwit status --watch backups\n"
+      "\nExit codes: 0 all is well, 1 something needs attention, 4 the status is "
+      "unavailable.\n\nExamples:\n  godwit status\n"
+      "  godwit status --watch backups\n"
       "  GODWIT_TOKEN=... godwit status --api https://node:7070 --json");
 
   a = std::make_shared<ServiceArguments>();
   CLI::App& lag =
-      add_service_command(app, chosen, a, "lag", "how far the targets are behind", &run_lag);
-  lag.add_option("GROUP", a->service.group, "this one only");
-  lag.add_option("--max", a->most, "exit with 1 where a target lags more, such as 5m");
+      add_service_command(app, chosen, a, "lag",
+          "print the replication lag of each target", &run_lag);
+  lag.add_option("GROUP", a->service.group, "group name (default: all groups)");
+  lag.add_option("--max", a->most,
+      "exit with 1 if a target's lag exceeds this duration, such as 5m");
   lag.footer("\nExamples:\n  godwit lag\n  godwit lag --max 5m backups || page-somebody");
 
   a = std::make_shared<ServiceArguments>();
   CLI::App& queue =
-      add_service_command(app, chosen, a, "queue", "what waits for the targets", &run_queue);
-  queue.add_option("GROUP", a->service.group, "this one only");
+      add_service_command(app, chosen, a, "queue",
+          "print the replication queue of each target", &run_queue);
+  queue.add_option("GROUP", a->service.group, "group name (default: all groups)");
   queue.footer("\nExamples:\n  godwit queue\n  godwit queue --json backups");
 
   a = std::make_shared<ServiceArguments>();
   CLI::App& events =
-      add_service_command(app, chosen, a, "events", "what happened to a group", &run_events);
-  add_group_option(events, a, "of this one (default: with --follow all, else the only one)");
+      add_service_command(app, chosen, a, "events", "print the events of a group", &run_events);
+  add_group_option(events, a,
+      "group name (default: all groups with --follow, otherwise the only group)");
   events.add_flag("-f,--follow", a->follow,
-                  "from now on, as it happens, until Ctrl-C; also while the daemon is away");
+                  "stream new events until Ctrl-C, reconnecting if necessary");
   events.add_flag("--no-writes", a->no_writes,
-                  "all but write_replicated, which comes for each write and target");
+                  "omit write_replicated, which occurs once per write and target");
   events.footer("\nExamples:\n  godwit events --no-writes\n  godwit events --follow --json");
 }
 
 void add_targets(CLI::App& app, Chosen& chosen) {
   auto a = std::make_shared<ServiceArguments>();
   CLI::App& targets = add_service_command(app, chosen, a, "targets",
-                                          "pause, resume, add, remove a target", &run_targets);
+                                          "list, pause, resume, add or remove targets",
+                                          &run_targets);
   add_action(targets, a, {"list", "pause", "resume", "add", "remove"});
-  targets.add_option("TARGET", a->target, "which; with add: a store of the daemon's config");
-  add_group_option(targets, a, "which (default: the only one)");
-  targets.add_option("--region", a->region, "with add (default: as the config says)");
+  targets.add_option("TARGET", a->target,
+      "target name; with add: a store in the daemon's configuration");
+  add_group_option(targets, a, "group name (default: the only group)");
+  targets.add_option("--region", a->region,
+      "with add: region of the target (default: as configured)");
   targets.add_option("--priority", a->priority,
-                     "with add: of those that may become primary the lowest is first");
-  targets.add_flag("--read-replica", a->is_read_replica, "with add: it never becomes primary");
-  targets.add_flag("--yes", a->yes, "with remove: yes, really");
+                     "with add: failover priority; lower values are preferred");
+  targets.add_flag("--read-replica", a->is_read_replica,
+      "with add: never promote this target to primary");
+  targets.add_flag("--yes", a->yes, "confirm a removal");
   targets.footer(
-      "\nOne that is added is filled, and is as the config describes it. One that the config does "
-      "not\nname is a target until the next start.\n\n"
-      "Examples:\n  godwit targets\n  godwit targets pause nyc3 --group backups\n"
+      "\nAn added target receives an initial sync and uses its configured settings. If the "
+      "configuration\ndoes not list it as a target, it remains a target only until the daemon "
+      "restarts.\n\nExamples:\n  godwit targets\n"
+      "  godwit targets pause nyc3 --group backups\n"
       "  godwit targets add fra1 --region eu --priority 2");
 }
 
@@ -320,33 +335,34 @@ void add_moves(CLI::App& app, Chosen& chosen) {
     const char* help;
   };
   for (const Move& move :
-       {Move{"failover", "make a target primary though the primary does not answer"},
-        Move{"switchover", "make a target primary once it has everything"},
-        Move{"failback", "switch back to the primary that the config names"}}) {
+       {Move{"failover", "promote a target while the primary is unreachable"},
+        Move{"switchover", "promote a target after it has caught up"},
+        Move{"failback", "switch back to the configured primary"}}) {
     const auto a = std::make_shared<ServiceArguments>();
     a->action = move.name;
     CLI::App& command = add_service_command(app, chosen, a, move.name, move.help, &run_move);
     const std::string name = move.name;
     if (name != "failback") {
-      command.add_option("TARGET", a->target, "the new primary (default: the best)");
+      command.add_option("TARGET", a->target, "target to promote (default: the best candidate)");
     }
     if (name == "failover") {
       auto* const pause = command.add_flag(
-          "--pause", a->pause, "from now on the primary moves only when somebody asks for it");
+          "--pause", a->pause, "pause automatic failover");
       auto* const resume =
-          command.add_flag("--resume", a->resume, "from now on it moves by itself again");
+          command.add_flag("--resume", a->resume, "resume automatic failover");
       auto* const history =
           command.add_flag("--history", a->history,
-                           "when the primary moved, and when it could not; also before the "
-                           "daemon's last start");
+                           "list completed and failed primary changes, including those before "
+                           "the last restart");
       pause->excludes(resume)->excludes(history);
       resume->excludes(history);
     }
-    add_group_option(command, a, "which (default: the only one)");
-    command.add_option("--patience", a->patience, "that it waits for the new primary, such as 30s");
-    command.add_flag("--yes", a->yes, "do it; without, only the plan is shown");
-    command.add_flag("-n,--dry-run", a->dry_run, "only show the plan, whatever else is said");
-    command.footer("\nShows what would happen first, also with --yes.\n\nExamples:\n  godwit " +
+    add_group_option(command, a, "group name (default: the only group)");
+    command.add_option("--patience", a->patience,
+        "maximum time to wait for the new primary, such as 30s");
+    command.add_flag("--yes", a->yes, "execute the plan (default: only print it)");
+    command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
+    command.footer("\nThe plan is always printed first, even with --yes.\n\nExamples:\n  godwit " +
                    name + "\n  godwit " + name + " --group backups --yes");
   }
 }

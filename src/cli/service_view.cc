@@ -31,9 +31,9 @@ void add_attention(const ServiceJson& group, StatusView& view) {
 std::string quorums_of(const ServiceJson& group) {
   const std::uint64_t write = count_of(group, "write_quorum");
   const std::uint64_t read = count_of(group, "read_quorum");
-  std::string text = "any of " + counted(targets_of(group).size(), "store") + " takes writes";
-  if (write > 1) text += "; " + shown(write) + " must have each";
-  if (read > 1) text += "; " + shown(read) + " answer a read";
+  std::string text = "any of " + counted(targets_of(group).size(), "store") + " accepts writes";
+  if (write > 1) text += "; " + shown(write) + " must acknowledge a write";
+  if (read > 1) text += "; " + shown(read) + " must respond to a read";
   return text;
 }
 
@@ -75,11 +75,11 @@ std::string group_text(const ServiceJson& group) {
   if (all_write) text = name + ": " + quorums_of(group) + "\n";
   text += failover_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
-    text += "  " + shown(in_doubt) + " writes whose answer was lost are being settled\n";
+    text += "  " + shown(in_doubt) + " in-doubt writes are being resolved\n";
   }
   if (const auto written = count_of(group, "being_written"); written > 0) {
-    text += "  others are writing " + counted(written, "object") +
-            "; what they write is taken when it rests\n";
+    text += "  external tools are writing " + counted(written, "object") +
+            "; each is imported when it stops changing\n";
   }
   std::vector<std::vector<std::string>> rows = {{all_write ? "STORE" : "TARGET", "REGION", "HEALTH",
                                                  "STATE", "LAG", "QUEUE", "LAST COMPARED", ""}};
@@ -103,7 +103,7 @@ std::string group_text(const ServiceJson& group) {
 std::string cluster_text(const ServiceJson& cluster) {
   const std::string leader = text_of(cluster, "leader");
   std::string text = text_of(cluster, "name") + ": PostgreSQL, " +
-                     (leader.empty() ? "nobody leads" : "leader " + leader) + "\n";
+                     (leader.empty() ? "no leader" : "leader " + leader) + "\n";
   std::vector<std::vector<std::string>> rows = {{"SERVER", "ROLE", "HEALTH", "LAG"}};
   for (const ServiceJson& server : list_of(cluster, "servers")) {
     const bool is_primary = text_of(server, "role") == "primary";
@@ -142,9 +142,10 @@ std::string lacks_of(const ServiceJson& report, bool dry) {
   const std::uint64_t lacking = count_of(report, "lacking");
   const std::string to = "  " + text_of(report, "to");
   if (lacking == 0) return to + " has every write made through godwit.\n";
-  return to + (dry ? " lacks now " : " lacked ") + counted(lacking, "key") + "; " +
+  return to + (dry ? " is missing " : " was missing ") + counted(lacking, "key") + "; " +
          shown(count_of(report, "backfilled")) +
-         (dry ? " of them could be given by others.\n" : " of them were given by others.\n");
+         (dry ? " of them can be copied from other stores.\n" :
+             " of them were copied from other stores.\n");
 }
 
 /// Counts the differences in a target's last comparison, which the change feed will not repair.
@@ -171,7 +172,7 @@ std::string risk_of(const ServiceJson& report, const ServiceJson& group) {
     text += "    " + text_of(at_risk[i], "key") + "  " + text_of(at_risk[i], "version") + "\n";
   }
   if (at_risk.size() <= kMostNamed) return text;
-  return text + "    and " + shown(at_risk.size() - kMostNamed) + " more (--json names all)\n";
+  return text + "    and " + shown(at_risk.size() - kMostNamed) + " more (--json lists all)\n";
 }
 
 }  // namespace
@@ -204,7 +205,7 @@ StatusView status_view(const ServiceJson& groups) {
 
 std::string silence_view(const ServiceJson& groups, WallTime since, const std::string& error) {
   return "NO ANSWER  since " + format_time(since) + ": " + error +
-         "\n           What is below was so before.\n" + groups_text(groups);
+         "\n           The last known status follows.\n" + groups_text(groups);
 }
 
 std::string colored(std::string_view status) {
@@ -265,25 +266,27 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
       text_of(report, "kind") + ": " + from + " -> " + to + (dry ? " (plan)\n" : " done\n");
   if (dry && failover && text_of(group, "primary_health") == "healthy") {
     text += "  " + from +
-            " answers. A switchover loses nothing; a failover does not wait for what is under "
-            "way.\n";
+            " is reachable. A switchover loses nothing; a failover does not wait for writes in "
+            "flight.\n";
   }
   if (failover && !report.value("exact", true) && list_of(report, "at_risk").empty()) {
-    return text + "  NOT EXACT: nobody here knows which writes " + from +
-           " alone has. They are at risk until it is back.\n"
-           "  Writes that were acknowledged as semi_sync or sync are on a target too.\n";
+    return text + "  NOT EXACT: this node cannot determine which writes only " + from +
+           " has. They are at risk until it returns.\n"
+           "  Writes acknowledged as semi_sync or sync are also on a target.\n";
   }
   text += lacks_of(report, dry) + risk_of(report, group);
   if (!report.value("exact", true)) {
     text +=
         failover
-            ? "  NOT EXACT: other targets may have some of these; there was no time to ask them.\n"
-            : "  It is still being compared as a whole; the move waits for that.\n";
+            ?
+                "  NOT EXACT: other targets may have some of these writes; there was no time "
+                "to check.\n"
+            : "  A full comparison of the target is in progress and must finish first.\n";
   }
   if (!dry) return text;
-  return text + (failover ? "  Writes wait until it is done.\n"
-                          : "  It waits until " + to +
-                                " has everything; writes wait for the last of it.\n");
+  return text + (failover ? "  Writes wait until the failover completes.\n"
+                          : "  The move waits until " + to +
+                                " has caught up; writes pause for the final changes.\n");
 }
 
 bool is_move(const ServiceJson& event) {

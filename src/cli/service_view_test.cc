@@ -50,8 +50,8 @@ TEST(StatusView, tells_why_a_target_may_lag_though_nothing_waits) {
   ServiceJson groups = group({target("nyc3")});
   groups[0]["being_written"] = 1;
   EXPECT_NE(status_view(groups).text.find(
-                "\n  others are writing 1 object; what they write is taken when it "
-                "rests\n"),
+                "\n  external tools are writing 1 object; each is imported when it stops "
+                "changing\n"),
             std::string::npos);
 }
 
@@ -83,34 +83,34 @@ TEST(StatusView, of_a_daemon_that_is_away_all_is_not_well) {
   EXPECT_NE(text.find("  nyc3    r-1     healthy "), std::string::npos) << text;
   EXPECT_TRUE(
       text.starts_with("NO ANSWER  since 2023-11-14 22:13:20Z: connection refused\n"
-                       "           What is below was so before.\n"))
+                       "           The last known status follows.\n"))
       << text;
 }
 
 TEST(StatusView, names_first_what_needs_attention_and_what_helps) {
   ServiceJson away = target("nyc3");
   away["health"] = "unhealthy";
-  away["note"] = "does not answer; 1234 writes wait";
+  away["note"] = "is unreachable; 1234 writes pending";
   away["lag_ms"] = 723'000;
   ServiceJson groups = group({away, target("lon1")});
   groups[0]["attention"] = {
-      {{"kind", "primary_away"}, {"message", "primary sgp1 does not answer"}},
-      {{"kind", "away"}, {"target", "nyc3"}, {"message", "does not answer; 1234 writes wait"}},
+      {{"kind", "primary_away"}, {"message", "primary sgp1 is unreachable"}},
+      {{"kind", "away"}, {"target", "nyc3"}, {"message", "is unreachable; 1234 writes pending"}},
       {{"kind", "differs"},
        {"target", "lon1"},
        {"message", "differs from the primary in 202 objects"},
        {"todo", "godwit jobs repair lon1 --group backups"}}};
   const StatusView view = status_view(groups);
   EXPECT_TRUE(
-      view.text.starts_with("ATTENTION  backups: primary sgp1 does not answer\n"
-                            "ATTENTION  backups: nyc3 does not answer; 1234 writes wait\n"
+      view.text.starts_with("ATTENTION  backups: primary sgp1 is unreachable\n"
+                            "ATTENTION  backups: nyc3 is unreachable; 1234 writes pending\n"
                             "ATTENTION  backups: lon1 differs from the primary in 202 objects\n"
                             "           do: godwit jobs repair lon1 --group backups\n\n"
                             "backups: primary sgp1"))
       << view.text;
   EXPECT_EQ(view.attention.size(), 3U);
   EXPECT_NE(view.text.find("12m"), std::string::npos) << view.text;
-  EXPECT_NE(view.text.find("the same  does not answer; 1234 writes wait\n"), std::string::npos);
+  EXPECT_NE(view.text.find("the same  is unreachable; 1234 writes pending\n"), std::string::npos);
   EXPECT_EQ(longest_lag_ms(groups), 723'000);
 }
 
@@ -169,7 +169,7 @@ TEST(MoveView, names_the_writes_at_risk_and_says_when_that_is_not_all) {
   const std::string text = move_view(report, away);
   EXPECT_TRUE(
       text.starts_with("failover: a -> b (plan)\n"
-                       "  b lacks now 30 keys; 5 of them could be given by others.\n"
+                       "  b is missing 30 keys; 5 of them can be copied from other stores.\n"
                        "  At risk: 25 writes.\n"))
       << text;
   EXPECT_NE(text.find("key-19"), std::string::npos);
@@ -177,7 +177,7 @@ TEST(MoveView, names_the_writes_at_risk_and_says_when_that_is_not_all) {
   EXPECT_NE(text.find("and 5 more"), std::string::npos);
   EXPECT_NE(text.find("NOT EXACT"), std::string::npos);
   report["kind"] = "switchover";
-  EXPECT_EQ(move_view(report, away).find("NOT EXACT"), std::string::npos) << "it loses nothing";
+  EXPECT_EQ(move_view(report, away).find("NOT EXACT"), std::string::npos) << "no data is lost";
 }
 
 TEST(MoveView, of_a_primary_that_answers_says_that_a_switchover_loses_nothing) {
@@ -185,23 +185,23 @@ TEST(MoveView, of_a_primary_that_answers_says_that_a_switchover_loses_nothing) {
   ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "failover"}, {"dry_run", true}};
   EXPECT_EQ(move_view(report, well),
             "failover: a -> b (plan)\n"
-            "  a answers. A switchover loses nothing; a failover does not wait for what is under "
-            "way.\n"
+            "  a is reachable. A switchover loses nothing; a failover does not wait for writes "
+            "in flight.\n"
             "  b has every write made through godwit.\n"
             "  At risk: nothing.\n"
-            "  Writes wait until it is done.\n");
+            "  Writes wait until the failover completes.\n");
   report["kind"] = "switchover";
   EXPECT_EQ(move_view(report, well),
             "switchover: a -> b (plan)\n"
             "  b has every write made through godwit.\n"
             "  At risk: nothing.\n"
-            "  It waits until b has everything; writes wait for the last of it.\n");
+            "  The move waits until b has caught up; writes pause for the final changes.\n");
   report["dry_run"] = false;
   report["lacking"] = 1;
   report["backfilled"] = 1;
   EXPECT_EQ(move_view(report, well),
             "switchover: a -> b done\n"
-            "  b lacked 1 key; 1 of them were given by others.\n"
+            "  b was missing 1 key; 1 of them were copied from other stores.\n"
             "  At risk: nothing.\n");
 }
 
@@ -215,7 +215,7 @@ TEST(MoveView, names_what_a_comparison_has_found_that_the_new_primary_lacks) {
             "failover: a -> b (plan)\n"
             "  b has every write made through godwit.\n"
             "  At risk: 202 objects that differed at b when it was last compared.\n"
-            "  Writes wait until it is done.\n");
+            "  Writes wait until the failover completes.\n");
   report["to"] = "c";
   EXPECT_NE(move_view(report, group).find("At risk: nothing."), std::string::npos);
 }

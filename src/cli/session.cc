@@ -81,8 +81,9 @@ asio::awaitable<void> Session::run_command(const Command& command, int& exit_cod
 Result<Location> Session::locate(const std::string& text, Names names) {
   if (config_.remotes.contains(text) &&
       !world_.disk().stat(streams_.working_directory + "/" + text)) {
-    return fail(Error(Code::invalid_argument, "there is no file or directory '" + text + "' here")
-                    .with_hint("the remote is '" + text + ":', a new directory './" + text + "'"));
+    return fail(Error(Code::invalid_argument, "no such file or directory: '" + text + "'")
+                    .with_hint("write '" + text + ":' for the remote, or './" + text +
+                        "' for a new directory"));
   }
   return parse_location(text, names, config_, streams_.working_directory);
 }
@@ -125,7 +126,8 @@ std::string Session::default_state_directory() {
   if (directory.empty() || may_write_in(world_.disk(), directory)) return directory;
   output_.on_event({.kind = transfer::EventKind::note,
                     .key = directory,
-                    .message = "cannot be written: what is cut off begins anew (see --state-dir)"});
+                    .message =
+                        "is not writable, so interrupted transfers restart (see --state-dir)"});
   return {};
 }
 
@@ -138,7 +140,7 @@ bool Session::wants_progress() const {
 Result<void> check_consent(bool yes, bool dry_run, std::string what) {
   if (yes || dry_run) return {};
   return fail(Error(Code::invalid_argument, std::move(what))
-                  .with_hint("look at it with --dry-run, then say --yes"));
+                  .with_hint("preview with --dry-run, then confirm with --yes"));
 }
 
 }  // namespace godwit::cli

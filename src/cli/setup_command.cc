@@ -78,7 +78,7 @@ Result<Passwords> take_passwords(World& world, const Plan& plan, std::size_t mac
     return known;
   }
   if (machine > 0) {
-    return fail(Error(Code::precondition_failed, path + " is not here")
+    return fail(Error(Code::precondition_failed, path + " does not exist on this machine")
                     .with_hint("run this on " + plan.machines.front() +
                                " first, and copy that file from there: all machines share the "
                                "passwords"));
@@ -104,12 +104,14 @@ bool has_settings(const std::string& text) {
 Result<void> check_file(Disk& disk, const SetupFile& file) {
   GODWIT_TRY(const auto there, read_file_if_there(disk, file.path, kLargestFile));
   if (there && *there != file.text && has_settings(*there)) {
-    return fail(Error(Code::precondition_failed, file.path + " is there, and says something else")
-                    .with_hint("nothing was written; look at it, and move it away"));
+    return fail(Error(Code::precondition_failed, file.path +
+        " already exists with different settings")
+                    .with_hint("nothing was written; review the file and move it elsewhere"));
   }
   if (file.owner == patroni::kSuperuser && ::getpwnam(file.owner.c_str()) == nullptr) {
     return fail(
-        Error(Code::precondition_failed, "PostgreSQL is not installed here").with_hint(kInstall));
+        Error(Code::precondition_failed,
+            "PostgreSQL is not installed on this machine").with_hint(kInstall));
   }
   return {};
 }
@@ -138,14 +140,16 @@ Result<void> write_section(Disk& disk, const Plan& plan, std::size_t machine) {
 
 std::string next_steps(const Plan& plan, std::size_t machine) {
   std::string text =
-      "Start them here:\n"
-      "  sudo systemctl enable etcd patroni\n"
+      "Start the services:\n  sudo systemctl enable etcd patroni\n"
       "  sudo systemctl restart --no-block etcd patroni\n";
   if (machine == 0) {
     text += "Copy " + patroni::passwords_path(plan.scope) +
-            " to the other machines (for root alone), and run the same command there.\n";
+            " to the other machines (readable only by root), and run the same command there.\n";
   }
-  return text + "When all of them run:\n  sudo systemctl enable --now godwit\n  godwit pg doctor " +
+  return text +
+      "When all machines are running:\n"
+      "  sudo systemctl enable --now godwit\n"
+      "  godwit pg doctor " +
          plan.scope + "\n";
 }
 
@@ -153,7 +157,7 @@ Result<void> write_all(Session& session, const Plan& plan) {
   const auto own = std::ranges::find_if(plan.machines, is_own);
   if (own == plan.machines.end()) {
     return fail(Error(Code::invalid_argument, "this machine has none of these addresses")
-                    .with_hint("run it on each machine of the cluster"));
+                    .with_hint("run this command on each machine of the cluster"));
   }
   const auto machine = static_cast<std::size_t>(own - plan.machines.begin());
   Disk& disk = session.world().disk();
@@ -229,24 +233,26 @@ Task<int> run_setup(Session& session, SharedSetup a) {
 void add_setup_command(CLI::App& pg, Chosen& chosen) {
   const auto a = std::make_shared<SetupArguments>();
   CLI::App& command =
-      *pg.add_subcommand("setup", "make a cluster with automatic failover of empty machines");
+      *pg.add_subcommand("setup", "set up a cluster with automatic failover on empty machines");
   command
       .add_option("ADDRESS", a->plan.machines,
-                  "of each machine, 3 or 5, in the same order everywhere: each runs etcd, Patroni "
-                  "and PostgreSQL")
+                  "addresses of the 3 or 5 machines, in the same order on every machine; each "
+                  "runs etcd, Patroni and PostgreSQL")
       ->required();
   command.add_option("--scope", a->plan.scope, "the cluster's name")->capture_default_str();
-  command.add_flag("--write", a->write, "write the files of this machine; without, they are shown");
+  command.add_flag("--write", a->write, "write this machine's files (default: only print them)");
   command.add_flag("--check", a->check,
-                   "say what is otherwise in a cluster that is there, and why that matters");
-  command.add_option("--postgres", a->plan.postgres, "its version (default: as installed)");
+                   "report how an existing cluster differs from this setup, and why it matters");
+  command.add_option("--postgres", a->plan.postgres,
+      "PostgreSQL version (default: the installed version)");
   command.add_option("--patroni", a->plan.patroni,
-                     "its version; from 4 on commits wait for a quorum (default: as installed)");
+                     "Patroni version; 4 and later use quorum commit (default: the installed "
+                     "version)");
   command.footer(
-      "\nFor Debian, whose packages it uses: etcd-server, patroni, postgresql. It overwrites no "
-      "settings.\nPasswords are made on the first machine and copied by you; they are never "
-      "printed.\netcd and Patroni trust whoever reaches ports 2379, 2380 and 8008: let only these "
-      "machines do so.\n\n"
+      "\nUses the Debian packages etcd-server, patroni and postgresql. Existing settings are "
+      "never\noverwritten. Passwords are generated on the first machine and never printed; "
+      "copy them to the\nother machines. etcd and Patroni trust any client that reaches ports "
+      "2379, 2380 and 8008, so\nrestrict these ports to the cluster's machines.\n\n"
       "Examples:\n  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3\n"
       "  sudo godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --write\n"
       "  godwit pg setup 10.0.0.1 10.0.0.2 10.0.0.3 --scope orders --check");

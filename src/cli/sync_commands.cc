@@ -36,28 +36,32 @@ struct SyncArguments {
 using SharedSync = std::shared_ptr<SyncArguments>;
 
 void add_pair(CLI::App& command, const SharedSync& a) {
-  command.add_option("SOURCE", a->source, "where to read")->required();
-  command.add_option("TARGET", a->target, "where to write, or what to compare")->required();
+  command.add_option("SOURCE", a->source, "location to read from")->required();
+  command.add_option("TARGET", a->target, "location to write to or compare with")->required();
 }
 
 void add_transfer_options(CLI::App& command, const SharedSync& a) {
-  command.add_option("--transfers", a->transfers, "objects at once (default: what pays)");
-  command.add_option("--listers", a->listers, "key ranges listed at once")
+  command.add_option("--transfers", a->transfers,
+      "number of concurrent transfers (default: adaptive)");
+  command.add_option("--listers", a->listers, "number of key ranges listed concurrently")
       ->check(CLI::Range(1, 64))
       ->capture_default_str();
   command.add_option("--bandwidth", a->bandwidth,
-                     "bytes a second, '10MiB', or by time of day (UTC): '08:00,1MiB 19:00,off'");
+                     "bytes per second, such as '10MiB', or a UTC schedule: '08:00,1MiB "
+                     "19:00,off'");
   command
       .add_option("--order", a->order,
-                  "listed, smallest, largest, oldest or newest first, within 10,000 objects")
+                  "transfer order within 10,000 objects: listed, smallest, largest, oldest or "
+                  "newest")
       ->check(CLI::IsMember({"listed", "smallest", "largest", "oldest", "newest"}))
       ->capture_default_str();
-  command.add_option("--part-size", a->part_size, "of uploads without a layout to keep (16MiB)");
+  command.add_option("--part-size", a->part_size,
+      "part size, unless the source's layout is preserved (default: 16MiB)");
   command.add_option("--multipart-threshold", a->multipart_threshold,
-                     "from here on such uploads are resumable parts (64MiB)");
+                     "minimum size for a resumable multipart upload (default: 64MiB)");
   command.add_option(
       "--state-dir", a->state_directory,
-      "for checkpoints and locks (default: ~/.local/state/godwit, where it can be written)");
+      "directory for checkpoints and locks (default: ~/.local/state/godwit, if writable)");
 }
 
 void add_filters(CLI::App& command, const SharedSync& a) {
@@ -74,34 +78,36 @@ void add_filters(CLI::App& command, const SharedSync& a) {
         ->take_all();
   };
   rule("--include", FilterAction::include,
-       "take keys that match this glob; the first rule decides");
-  rule("--exclude", FilterAction::exclude, "leave keys out that match this glob");
+       "include keys that match this glob; the first matching rule applies");
+  rule("--exclude", FilterAction::exclude, "exclude keys that match this glob");
   command.add_option("--filter-from", a->filter_from,
-                     "file of rules, '+ GLOB' and '- GLOB', after those of the command line");
-  command.add_option("--min-size", a->min_size, "leave smaller objects out");
-  command.add_option("--max-size", a->max_size, "leave larger objects out");
-  command.add_option("--min-age", a->min_age, "leave younger objects out, such as 10m");
-  command.add_option("--max-age", a->max_age, "leave older objects out");
+                     "file of '+ GLOB' and '- GLOB' rules, applied after the command-line rules");
+  command.add_option("--min-size", a->min_size, "skip objects smaller than this size");
+  command.add_option("--max-size", a->max_size, "skip objects larger than this size");
+  command.add_option("--min-age", a->min_age, "skip objects newer than this age, such as 10m");
+  command.add_option("--max-age", a->max_age, "skip objects older than this age");
 }
 
 void add_compare(CLI::App& command, const SharedSync& a) {
   command
       .add_option("--compare", a->compare,
-                  "how a difference is found: auto (ETags, else time), size, time, checksum")
+                  "comparison method: auto (ETags, otherwise time), size, time, checksum")
       ->check(CLI::IsMember({"auto", "size", "time", "checksum"}))
       ->capture_default_str();
-  command.add_flag_callback("--size-only", [a] { a->compare = "size"; }, "as --compare size");
+  command.add_flag_callback("--size-only", [a] { a->compare = "size"; }, "same as --compare size");
   command.add_flag_callback(
-      "--checksum", [a] { a->compare = "checksum"; }, "as --compare checksum");
+      "--checksum", [a] { a->compare = "checksum"; }, "same as --compare checksum");
 }
 
 void add_deletion(CLI::App& command, const SharedSync& a) {
-  command.add_flag("--delete", a->remove_extra, "remove what only the target has, at the end");
-  command.add_option("--max-delete", a->max_delete, "remove nothing if it would be more than this");
+  command.add_flag("--delete", a->remove_extra,
+      "after copying, delete objects that only the target has");
+  command.add_option("--max-delete", a->max_delete,
+      "delete nothing if more objects than this would be deleted");
 }
 
 void add_dry_run(CLI::App& command, const SharedSync& a) {
-  command.add_flag("-n,--dry-run", a->dry_run, "say what would be done, and do nothing");
+  command.add_flag("-n,--dry-run", a->dry_run, "print the actions without executing them");
 }
 
 template <class T>
@@ -265,8 +271,8 @@ Task<int> run_sync(Session& session, SharedSync a) {
   if (summary.progress.total == 0) {
     const auto object = co_await find_object(session, a->source);
     if (object && *object) {
-      co_return fail(Error(Code::invalid_argument, "'" + a->source + "' is an object, and no tree")
-                         .with_hint("godwit copy copies one object"));
+      co_return fail(Error(Code::invalid_argument, "'" + a->source + "' is an object, not a folder")
+                         .with_hint("use godwit copy for a single object"));
     }
   }
   session.output().summary(summary, session.traffic(), options.run);
@@ -310,8 +316,8 @@ Task<void> check_tree(Session& session, const std::string& text) {
   const std::unique_ptr<Listing> listing = store->list(one);
   GODWIT_CO_TRY(const std::vector<ListEntry> page, co_await listing->next(session.context()));
   if (!page.empty()) co_return Result<void>();
-  co_return fail(Error(Code::not_found, "'" + text + "': there is no such object, nor any below it")
-                     .with_hint("`godwit ls` shows what is there"));
+  co_return fail(Error(Code::not_found, "'" + text + "': no such object or folder")
+                     .with_hint("`godwit ls` lists the existing keys"));
 }
 
 /// Copies one object or a tree. Never deletes.
@@ -372,7 +378,8 @@ void choose(CLI::App& command, Chosen& chosen, const SharedSync& a, SyncRunner r
 
 void add_sync(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = *app.add_subcommand("sync", "make the target hold what the source holds");
+  CLI::App& command = *app.add_subcommand("sync",
+      "copy new and changed objects from source to target");
   command.footer(
       "\nExamples:\n  godwit sync s3://a /backup/a\n"
       "  godwit sync --delete --max-delete 100 -n /srv/data s3://b/data\n"
@@ -382,7 +389,7 @@ void add_sync(CLI::App& app, Chosen& chosen) {
   add_filters(command, a);
   add_deletion(command, a);
   command.add_flag("--allow-empty-source", a->allow_empty_source,
-                   "with --delete: an empty source may empty the target");
+                   "with --delete: allow an empty source to empty the target");
   add_transfer_options(command, a);
   add_dry_run(command, a);
   choose(command, chosen, a, run_sync);
@@ -390,10 +397,11 @@ void add_sync(CLI::App& app, Chosen& chosen) {
 
 void add_copy(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = *app.add_subcommand("copy", "copy one object, or a tree without deleting");
+  CLI::App& command = *app.add_subcommand("copy", "copy an object or a folder, without deleting");
   command.footer(
-      "\nA directory that is there, and what ends in '/', take an object under its own name.\n\n"
-      "Examples:\n  godwit copy s3://a/x.iso s3://b/x.iso\n  godwit copy s3://a/x.iso /srv/images\n"
+      "\nIf TARGET is an existing directory or ends in '/', the object keeps its name.\n\n"
+      "Examples:\n  godwit copy s3://a/x.iso s3://b/x.iso\n"
+      "  godwit copy s3://a/x.iso /srv/images\n"
       "  godwit copy /etc s3://b/etc");
   add_pair(command, a);
   add_compare(command, a);
@@ -412,7 +420,7 @@ void add_verify(CLI::App& app, Chosen& chosen, const char* name, const char* hel
   add_pair(command, a);
   command
       .add_option("--level", a->level,
-                  "listing (what listings prove), checksum (and metadata), content (every byte)")
+                  "listing (compare listings), checksum (also metadata), content (every byte)")
       ->check(CLI::IsMember({"listing", "checksum", "content"}))
       ->capture_default_str();
   add_filters(command, a);
@@ -426,12 +434,12 @@ void add_verify(CLI::App& app, Chosen& chosen, const char* name, const char* hel
 
 void add_gc(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = *app.add_subcommand("gc", "free multipart uploads that nobody finished");
+  CLI::App& command = *app.add_subcommand("gc", "abort unfinished multipart uploads");
   command.footer(
       "\nExamples:\n  godwit gc --older-than 7d -n s3://b\n"
       "  godwit gc sgp1:      the store of that name in the config file");
-  command.add_option("STORE", a->source, "where to look")->required();
-  command.add_option("--older-than", a->older_than, "only uploads begun this long ago")
+  command.add_option("STORE", a->source, "store to clean up")->required();
+  command.add_option("--older-than", a->older_than, "only uploads older than this age")
       ->capture_default_str();
   add_dry_run(command, a);
   choose(command, chosen, a, run_gc);
@@ -442,9 +450,10 @@ void add_gc(CLI::App& app, Chosen& chosen) {
 void add_sync_commands(CLI::App& app, Chosen& chosen) {
   add_sync(app, chosen);
   add_copy(app, chosen);
-  add_verify(app, chosen, "verify", "prove that two stores hold the same, or tell what differs",
+  add_verify(app, chosen, "verify", "compare two stores and report the differences",
              run_verify);
-  add_verify(app, chosen, "repair", "verify, and copy just what is missing or wrong", run_repair);
+  add_verify(app, chosen, "repair",
+      "verify, then copy only the missing or different objects", run_repair);
   add_gc(app, chosen);
 }
 

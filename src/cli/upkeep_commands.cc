@@ -37,7 +37,8 @@ Task<ServiceJson> ended(Session& session, ServiceClient& client, const std::stri
     line.draw(job_line(now, line.width()));
     auto slept = co_await session.context().sleep(kLook);
     if (slept) continue;
-    co_return fail(std::move(slept).error().with_hint("it goes on; godwit jobs cancel " + job));
+    co_return fail(std::move(slept).error().with_hint(
+        "the job continues; to stop it, run godwit jobs cancel " + job));
   }
 }
 
@@ -69,7 +70,7 @@ Task<int> run_doctor(Session& session, SharedUpkeep a) {
   }
   auto found = co_await client.call(call);
   if (!found && found.error().code() == Code::permission_denied && !a->no_probe) {
-    co_return fail(std::move(found).error().with_hint("with a read token: --no-probe"));
+    co_return fail(std::move(found).error().with_hint("with a read token, use --no-probe"));
   }
   if (!found) co_return std::unexpected(std::move(found).error());
   print(session, wants_json(session) ? found->dump() + "\n" : doctor_view(*found));
@@ -89,7 +90,8 @@ Task<int> list_jobs(Session& session, ServiceClient& client) {
 
 Task<int> cancel_job(ServiceClient& client, const std::string& job) {
   if (job.empty()) {
-    co_return fail(Error(Code::invalid_argument, "which job?").with_hint("godwit jobs"));
+    co_return fail(Error(Code::invalid_argument, "no job specified").with_hint(
+        "godwit jobs lists the jobs"));
   }
   const ServiceCall call{.method = "DELETE", .path = path_of(job)};
   GODWIT_CO_CHECK(co_await client.call(call));
@@ -109,7 +111,7 @@ Task<std::vector<std::string>> targets_for(ServiceClient& client, const std::str
   }
   if (names.empty()) {
     co_return fail(Error(Code::precondition_failed, "this daemon serves no target of " + group)
-                       .with_hint("ask the daemon of a target; --api names it"));
+                       .with_hint("use --api to reach the daemon that serves a target"));
   }
   co_return names;
 }
@@ -148,63 +150,65 @@ Task<int> run_jobs(Session& session, SharedUpkeep a) {
 void add_upkeep_commands(CLI::App& app, Chosen& chosen) {
   auto a = std::make_shared<UpkeepArguments>();
   CLI::App& drill = add_service_command(
-      app, chosen, a, "drill", "try a group: write, replicate, read back, remove", &run_drill);
-  drill.add_option("GROUP", a->service.group, "which (default: the only one)");
+      app, chosen, a, "drill",
+          "test a group: write, replicate, read back and remove an object", &run_drill);
+  drill.add_option("GROUP", a->service.group, "group name (default: the only group)");
   drill.add_option("--within", a->within,
-                   "that the object has to arrive, and its removal again (default: 5m)");
+                   "time limit for replicating the object, and again for its removal (default: "
+                   "5m)");
   drill.footer(
-      "\nPuts an object under godwit-drill/, reads it back from every store byte for byte, and\n"
-      "removes it again, also when something fails. Do it each month; godwit doctor reminds "
-      "you.\n\n"
-      "Exit codes: 0 every store is proven, 1 one has failed, 3 none has failed but one could not\n"
-      "be tried (it is paused or away), 4 nobody could try.\n\n"
+      "\nWrites an object under godwit-drill/, compares it byte for byte in every store, and "
+      "removes it,\neven after a failure. Run a drill monthly; godwit doctor reports when it "
+      "is due.\n\nExit codes: 0 every store passed, 1 a store failed, 3 no store failed but a "
+      "paused or\nunreachable store was not tested, 4 the drill could not run.\n\n"
       "Examples:\n  godwit drill\n  godwit drill backups --within 30s || page-somebody\n"
       "  godwit drill --json");
 
   a = std::make_shared<UpkeepArguments>();
   CLI::App& doctor = add_service_command(app, chosen, a, "doctor",
-                                         "what experience says of a daemon's setup", &run_doctor);
+                                         "check a daemon's setup for common problems", &run_doctor);
   doctor.add_option("GROUP", a->service.group,
-                    "this one only, or this cluster of PostgreSQL servers");
+                    "check only this group or PostgreSQL cluster");
   doctor.add_flag("--no-probe", a->no_probe,
-                  "leave the stores alone: a read token will do, access and clocks stay unknown");
+                  "skip the access and clock probes of the stores; needs only a read token");
   doctor.footer(
-      "\nCopies, regions, drills, clocks, disk, access to the stores, lag, dead letters, "
-      "conflicts,\n"
-      "failover, tokens, TLS, alerts: what is not well, why that matters, and what to do.\n\n"
-      "Exit codes: 0 well, or advice only, 1 a problem, 3 a warning, 4 nobody could look.\n\n"
+      "\nChecks copies, regions, drills, clocks, disk space, store access, lag, dead letters, "
+      "conflicts,\nfailover, tokens, TLS and alerts. Each finding states the problem, its "
+      "impact and the remedy.\n\nExit codes: 0 no findings or only advice, 1 a problem, 3 a "
+      "warning, 4 the checks could not run.\n\n"
       "Examples:\n  godwit doctor\n  godwit doctor backups --json\n"
       "  GODWIT_TOKEN=... godwit doctor --no-probe --api https://node:7070");
 
   a = std::make_shared<UpkeepArguments>();
   CLI::App& jobs = add_service_command(
-      app, chosen, a, "jobs", "syncs, verifies, repairs and drills of a daemon", &run_jobs);
+      app, chosen, a, "jobs", "list, start or cancel a daemon's jobs", &run_jobs);
   const std::vector<std::string> actions{"list", "cancel", "sync", "verify", "repair"};
-  jobs.add_option("ACTION", a->action, "list, cancel, or what is begun: sync, verify, repair")
+  jobs.add_option("ACTION", a->action, "list, cancel, or the job to start: sync, verify, repair")
       ->check(CLI::IsMember(actions));
   jobs.add_option("WHICH", a->which,
-                  "with cancel: a job's number; else a target (default: one after the other)");
-  jobs.add_option("--group", a->service.group, "whose targets (default: the only one)");
-  jobs.add_option("--prefix", a->prefix, "with verify and repair: of the keys below it");
-  jobs.add_option("--level", a->level, "with verify and repair: how sure (default: checksum)")
+                  "job number for cancel; otherwise a target (default: each target in turn)");
+  jobs.add_option("--group", a->service.group, "group name (default: the only group)");
+  jobs.add_option("--prefix", a->prefix, "with verify and repair: only keys with this prefix");
+  jobs.add_option("--level", a->level,
+      "with verify and repair: comparison level (default: checksum)")
       ->check(CLI::IsMember({"listing", "checksum", "content"}));
   jobs.add_option("--within", a->within,
-                  "that the job may take (default: 1h); --timeout ends only the waiting for it");
+                  "time limit for the job (default: 1h); --timeout limits only the wait");
   jobs.add_flag("--delete", a->remove_extra,
-                "with repair: what others removed at the primary goes everywhere; what they put to "
-                "the target goes to its conflict archive");
+                "with repair: replicate external deletions on the primary, and move the "
+                "target's unmanaged objects to its conflict archive");
   jobs.add_option("--max-delete", a->max_delete,
-                  "with --delete: remove nothing if it would be more than this (default: half of "
-                  "what the target holds)");
-  jobs.add_flag("-n,--dry-run", a->dry_run, "only say what sync or repair would find to mend");
+                  "with --delete: delete nothing if more objects than this would be deleted "
+                  "(default: half of the target's objects)");
+  jobs.add_flag("-n,--dry-run", a->dry_run, "only report what sync or repair would change");
   jobs.footer(
-      "\nThe daemon compares its targets with the primary, beside live writes. `sync` brings what "
-      "is\nmissing or removed, `verify` says what differs, `repair` mends just that. Ctrl-C ends "
-      "the\nwaiting, not the job.\n\n"
-      "Exit codes: 0 all is well now, 1 a verify has found something, 3 not all was mended,\n"
-      "4 it could not be done, 6 a verify found nothing, but could not prove each object the same."
-      "\n\n"
-      "Examples:\n  godwit jobs\n  godwit jobs verify nyc3 --level content\n"
+      "\nThe daemon compares its targets with the primary while writes continue. `sync` "
+      "replicates\nmissing objects and removals, `verify` reports differences, and `repair` "
+      "fixes them. Ctrl-C\nstops waiting but does not cancel the job.\n\n"
+      "Exit codes: 0 no differences remain, 1 verify found differences, 3 some differences "
+      "remain,\n4 the job failed, 6 verify found no difference but could not prove every "
+      "object equal.\n\nExamples:\n  godwit jobs\n"
+      "  godwit jobs verify nyc3 --level content\n"
       "  godwit jobs repair nyc3 --prefix reports/ --delete --dry-run\n"
       "  godwit jobs sync\n  godwit jobs cancel 3");
 }

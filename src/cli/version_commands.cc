@@ -54,7 +54,7 @@ Task<int> run_versions(Session& session, SharedVersions a) {
   GODWIT_CO_TRY(const ServiceJson found, co_await client.call(call));
   const ServiceJson& versions = list_of(found, "versions");
   if (versions.empty()) {
-    const char* const of_folder = "name one key of the folder: it shows when that was replaced";
+    const char* const of_folder = "versions are listed per key; specify a key in the folder";
     session.output().error(
         Error(Code::not_found, named.group + " has no version of '" + named.key + "'")
             .with_hint(named.key.ends_with('/') ? of_folder : ""));
@@ -73,15 +73,19 @@ Result<void> check_restore(const VersionArguments& a) {
     return fail(Error(Code::invalid_argument, why).with_hint(hint));
   };
   if (a.key.empty() != a.prefix.has_value()) {
-    return refuse("name either a key or a --prefix", "godwit restore --help");
+    return refuse("specify either a key or --prefix", "godwit restore --help");
   }
   // An empty prefix usually comes from an unset shell variable.
-  if (a.prefix == "") return refuse("the prefix is empty", "all of a group is --prefix GROUP:");
+  if (a.prefix == "") return refuse("the prefix is empty",
+      "to restore a whole group, use --prefix GROUP:");
   if (a.prefix && (a.at.empty() || !a.version.empty())) {
-    return refuse("a prefix is restored to a time", "--at 2h, or --at 2026-11-21T05:30:00Z");
+    return refuse(
+        "--prefix needs --at and does not accept --version",
+        "--at 2h, or --at 2026-11-21T05:30:00Z");
   }
   if (a.at.empty() == a.version.empty()) {
-    return refuse("say either --at TIME or --version ID", "godwit versions KEY shows both");
+    return refuse("specify either --at TIME or --version ID",
+        "godwit versions KEY lists times and IDs");
   }
   return {};
 }
@@ -151,22 +155,22 @@ Task<int> run_restore(Session& session, SharedVersions a) {
   const Result<void> ended = co_await restore_all(session, client, call, counts);
   const bool has_steps = counts.restored + counts.removed + counts.failed > 0;
   if (!ended && a->key.ends_with('/') && ended.error().to_string().contains(named.key)) {
-    co_return fail(Error(ended.error()).with_hint("a folder is restored with --prefix"));
+    co_return fail(Error(ended.error()).with_hint("use --prefix to restore a folder"));
   }
   if (!ended && !has_steps) co_return std::unexpected(ended.error());
   print_summary(session, counts);
   if (!ended) {
     session.output().error(
-        Error(ended.error()).with_hint("the same with --at " + counts.at + " goes on"));
+        Error(ended.error()).with_hint("repeat the command with --at " + counts.at + " to resume"));
     co_return ended.error().code() == Code::cancelled ? kInterrupted : kPartial;
   }
   if (counts.dry_run && has_steps && !wants_json(session)) {
     print(session,
-          a->dry_run ? "Nothing was restored.\n" : "Nothing was restored; --yes does it.\n");
+          a->dry_run ? "Nothing was restored.\n" : "Nothing was restored; add --yes to proceed.\n");
   }
   if (!has_steps && a->prefix && !wants_json(session)) {
-    print(session, "No key below '" + named.key + "' differs from then. " +
-                       "If you expected some, check the prefix and the time.\n");
+    print(session, "No key under '" + named.key + "' has changed since that time. " +
+                       "If you expected changes, check the prefix and the time.\n");
   }
   co_return counts.failed > 0 ? kPartial : kDone;
 }
@@ -175,23 +179,24 @@ void add_restore(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<VersionArguments>();
   CLI::App& command = add_service_command(
       app, chosen, a, "restore",
-      "bring back what was overwritten or removed: a key, or a whole prefix", &run_restore);
+      "restore an earlier version of a key or of a whole prefix", &run_restore);
   command.add_option("KEY", a->key, "[GROUP:]KEY");
   command.add_option("--prefix", a->prefix,
-                     "instead of KEY, [GROUP:]PREFIX: all keys that begin so");
+                     "instead of KEY: restore all keys that start with [GROUP:]PREFIX");
   command.add_option("--at", a->at,
-                     "as it was then: ISO 8601 (UTC unless it names a zone), or an age such as 2h");
-  command.add_option("--version", a->version, "instead of --at: the id that `versions` shows");
-  command.add_flag("--delete", a->remove_newer, "remove keys that had no object at that time");
-  command.add_option("--group", a->service.group, "which (default: the only one)");
-  command.add_flag("--yes", a->yes, "with --prefix: do it; without, only the plan is shown");
-  command.add_flag("-n,--dry-run", a->dry_run, "only show the plan, whatever else is said");
+                     "point in time: ISO 8601 (UTC by default), or an age such as 2h");
+  command.add_option("--version", a->version,
+      "instead of --at: a version ID printed by `versions`");
+  command.add_flag("--delete", a->remove_newer, "remove keys that did not exist at that time");
+  command.add_option("--group", a->service.group, "group name (default: the only group)");
+  command.add_flag("--yes", a->yes, "with --prefix: execute the plan (default: only print it)");
+  command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
   command.footer(R"(
-Needs `keep_versions` in the group. Each key gets a new write, which goes to all stores. What it
-replaces is kept in its turn, so a restore can be undone. Keys that have not changed stay.
+Requires `keep_versions` in the group. Each changed key gets a new write, which is replicated to all
+stores. The replaced version is kept, so a restore can be undone. Unchanged keys are skipped.
 
-Exit codes: 0 done, or the plan is shown, 2 usage, 3 some keys failed, or it broke off, 4 nothing
-could be done: there is no such version, or none are kept.
+Exit codes: 0 success or the plan was printed, 2 usage error, 3 some keys failed or the restore was
+aborted, 4 nothing was restored: the version does not exist, or the group keeps no versions.
 
 Examples:
   godwit restore reports/may.csv --at '2h ago'
@@ -205,14 +210,14 @@ Examples:
 void add_version_commands(CLI::App& app, Chosen& chosen) {
   const auto a = std::make_shared<VersionArguments>();
   CLI::App& command = add_service_command(
-      app, chosen, a, "versions", "the current and the older versions of a key", &run_versions);
+      app, chosen, a, "versions", "list the current and older versions of a key", &run_versions);
   command.add_option("KEY", a->key, "[GROUP:]KEY")->required();
-  command.add_option("--group", a->service.group, "which (default: the only one)");
+  command.add_option("--group", a->service.group, "group name (default: the only group)");
   command.footer(R"(
-The newest comes first. Older ones are kept as long as `keep_versions` of the group says;
-`godwit restore` brings one back.
+Versions are listed newest first. Older versions are kept for the group's `keep_versions` period;
+`godwit restore` restores a version.
 
-Exit codes: 0 it has some, 1 it has none, 4 nobody could say.
+Exit codes: 0 the key has versions, 1 the key has no versions, 4 the request failed.
 
 Examples:
   godwit versions reports/may.csv

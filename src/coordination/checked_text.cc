@@ -23,7 +23,7 @@ Result<unsigned> take_format(std::string_view& head) {
   unsigned format = 0;
   const auto [end, error] = std::from_chars(head.data(), head.data() + head.size(), format);
   if (error != std::errc() || end == head.data() + head.size() || *end != ' ') {
-    return damaged("no format in its first line");
+    return damaged("the first line has no format number");
   }
   head.remove_prefix(static_cast<std::size_t>(end - head.data()) + 1);
   return format;
@@ -39,21 +39,23 @@ std::string with_checksum(const TextKind& kind, std::string_view body) {
 Result<std::string_view> check_text(const TextKind& kind, std::string_view text) {
   const std::string magic = std::string(kind.name) + " ";
   if (!text.starts_with(magic)) {
-    return damaged("it does not begin with '" + std::string(kind.name) + "'");
+    return damaged("the text does not begin with '" + std::string(kind.name) + "'");
   }
   const std::size_t line = text.find('\n');
-  if (line == std::string_view::npos) return damaged("it ends in its first line");
+  if (line == std::string_view::npos) return damaged("the first line is truncated");
   std::string_view head = text.substr(magic.size(), line - magic.size());
   const std::string_view body = text.substr(line + 1);
   GODWIT_TRY(const unsigned format, take_format(head));
   // Check the format first, because a newer format may define the rest of the line differently.
   if (format > kind.format) {
     return fail(Error(Code::unsupported, "written by a newer release, in format " +
-                                             std::to_string(format) + "; this one reads up to " +
+                                             std::to_string(format) +
+                                                 "; this release reads up to format " +
                                              std::to_string(kind.format))
-                    .with_hint("run the release that wrote it, or a newer one"));
+                    .with_hint(
+                        "upgrade godwit to the release that wrote the data, or a newer release"));
   }
-  if (format == 0 || head != checksum_of(body)) return damaged("its checksum does not fit");
+  if (format == 0 || head != checksum_of(body)) return damaged("checksum mismatch");
   return body;
 }
 

@@ -25,15 +25,15 @@ Result<void> check_succession(const GroupState& before, const GroupState& after)
   const std::string step =
       "from epoch " + std::to_string(before.epoch) + " to " + std::to_string(after.epoch);
   if (after.epoch < before.epoch) {
-    return fail(Code::invalid_argument, step + ": an epoch never goes back");
+    return fail(Code::invalid_argument, step + ": the epoch must not decrease");
   }
   if (after.primary != before.primary && after.epoch == before.epoch) {
     return fail(Code::invalid_argument,
-                step + ": another primary ('" + after.primary + "') needs a greater epoch");
+                step + ": a new primary ('" + after.primary + "') requires a higher epoch");
   }
   if (after.fenced.size() > kMostTargets) {
     return fail(Code::invalid_argument,
-                "a group of more than " + std::to_string(kMostTargets) + " targets");
+                "a group cannot have more than " + std::to_string(kMostTargets) + " targets");
   }
   return check_names(after);
 }

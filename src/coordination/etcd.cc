@@ -81,7 +81,7 @@ Error error_of(const Refusal& refusal) {
   const std::string& words = refusal.words;
   if (refusal.says("user name is empty")) {
     return Error(Code::permission_denied, words)
-        .with_hint("this etcd wants a user and a password: name them in the config");
+        .with_hint("etcd requires authentication: set a user and a password in the config");
   }
   if (refusal.says("authentication failed")) {
     return Error(Code::permission_denied, words).with_hint("check the user and password of etcd");
@@ -95,7 +95,7 @@ Error error_of(const Refusal& refusal) {
   }
   constexpr unsigned kNotFound = 404;
   if (refusal.http == kNotFound) {
-    return Error(Code::unsupported, words).with_hint("is this etcd 3.4 or later?");
+    return Error(Code::unsupported, words).with_hint("etcd 3.4 or later is required");
   }
   return {Code::unavailable, words};
 }
@@ -202,7 +202,8 @@ Task<json> GatewayClient::ask(const Context& context, std::string path, json que
     if (answer && told) {
       json parsed = json::parse(*told, nullptr, false);
       if (parsed.is_object()) co_return parsed;
-      co_return fail(Error(Code::corrupted, "this is no etcd").at({.store = endpoint.to_string()}));
+      co_return fail(Error(Code::corrupted,
+          "the endpoint is not an etcd server").at({.store = endpoint.to_string()}));
     }
     error = answer ? told.error() : answer.error();
     if (error->code() != Code::unavailable && error->code() != Code::timed_out) break;
@@ -236,13 +237,13 @@ Task<Snapshot> GatewayClient::list(const Context& context, const std::string& pr
 Result<bool> tells_change(std::string_view line) {
   const json told = json::parse(line, nullptr, false);
   const auto result = told.find("result");
-  if (result == told.end()) return fail(Code::unavailable, "etcd has ended the watch");
+  if (result == told.end()) return fail(Code::unavailable, "etcd closed the watch");
   if (number(*result, "compact_revision") != 0) {
-    return fail(Code::precondition_failed, "etcd has forgotten this revision");
+    return fail(Code::precondition_failed, "etcd has compacted this revision");
   }
   const auto ended = result->find("canceled");
   if (ended != result->end() && *ended == true) {
-    return fail(Code::unavailable, "etcd has ended the watch: " + text(*result, "cancel_reason"));
+    return fail(Code::unavailable, "etcd cancelled the watch: " + text(*result, "cancel_reason"));
   }
   return result->contains("events");
 }
@@ -260,7 +261,7 @@ Task<void> GatewayClient::wait(const Context& context, const std::string& prefix
   while (news.size() < kLongestNews) {
     GODWIT_CO_TRY(const std::size_t count,
                   co_await answer.body->read(std::as_writable_bytes(std::span(piece))));
-    if (count == 0) co_return fail(Code::unavailable, "etcd has ended the watch");
+    if (count == 0) co_return fail(Code::unavailable, "etcd closed the watch");
     news.append(piece, 0, count);
     for (std::size_t end = 0; (end = news.find('\n')) != std::string::npos;) {
       GODWIT_CO_TRY(const bool is_change, tells_change(std::string_view(news).substr(0, end)));
@@ -282,14 +283,14 @@ Task<void> GatewayClient::replace(const Context& context, const KeyValue& next) 
   GODWIT_CO_TRY(const json answer, co_await ask(context, "/v3/kv/txn", std::move(transaction)));
   const auto succeeded = answer.find("succeeded");
   if (succeeded != answer.end() && *succeeded == true) co_return Result<void>();
-  co_return fail(Code::precondition_failed, next.key + " was written meanwhile");
+  co_return fail(Code::precondition_failed, next.key + " was modified concurrently");
 }
 
 Task<std::int64_t> GatewayClient::grant(const Context& context, std::chrono::seconds ttl) {
   json question{{"TTL", std::to_string(ttl.count())}};
   GODWIT_CO_TRY(const json answer, co_await ask(context, "/v3/lease/grant", std::move(question)));
   const std::int64_t lease = number(answer, "ID");
-  if (lease == 0) co_return fail(Code::unavailable, "etcd has granted no lease");
+  if (lease == 0) co_return fail(Code::unavailable, "etcd did not grant a lease");
   co_return lease;
 }
 
@@ -299,8 +300,8 @@ Task<void> GatewayClient::renew(const Context& context, std::int64_t lease) {
                 co_await ask(context, "/v3/lease/keepalive", std::move(question)));
   // The response is a one-line stream, in which an error replaces the `result` field.
   const auto result = answer.find("result");
-  if (result == answer.end()) co_return fail(Code::unavailable, "etcd has not renewed the lease");
-  if (number(*result, "TTL") <= 0) co_return fail(Code::not_found, "the lease has ended");
+  if (result == answer.end()) co_return fail(Code::unavailable, "etcd did not renew the lease");
+  if (number(*result, "TTL") <= 0) co_return fail(Code::not_found, "the lease has expired");
   co_return Result<void>();
 }
 
@@ -310,7 +311,7 @@ Task<Lease> GatewayClient::look(const Context& context, std::int64_t lease) {
                 co_await ask(context, "/v3/lease/timetolive", std::move(question)));
   // The TTL is omitted (0) if less than a second remains, and is -1 for an expired lease.
   const std::int64_t left = number(answer, "TTL");
-  if (left < 0) co_return fail(Code::not_found, "the session has ended");
+  if (left < 0) co_return fail(Code::not_found, "the session has expired");
   co_return Lease{.left = std::chrono::seconds(left),
                   .granted = std::chrono::seconds(number(answer, "grantedTTL"))};
 }
@@ -373,7 +374,7 @@ Result<std::unique_ptr<Client>> Client::make(http::Transport& transport, Options
     GODWIT_TRY(const http::Url url, http::parse_url(each));
     endpoints.push_back(url.endpoint);
   }
-  if (endpoints.empty()) return fail(Code::invalid_argument, "no endpoint of etcd is named");
+  if (endpoints.empty()) return fail(Code::invalid_argument, "no etcd endpoint is configured");
   return std::make_unique<GatewayClient>(transport, std::move(options), std::move(endpoints));
 }
 

@@ -12,7 +12,7 @@ namespace {
 
 using testing::HasSubstr;
 
-/// Two endpoints, of which the test says what they answer.
+/// Provides two etcd endpoints with scripted responses.
 class EtcdTest : public testing::Test {
  protected:
   void use(test::ScriptedTransport::Script script, const std::string& user = "") {
@@ -113,7 +113,7 @@ TEST_F(EtcdTest, a_user_who_may_not_end_a_session_is_told_the_command_that_allow
         if (asked.target == "/v3/auth/authenticate") {
           return test::Said{.headers = {}, .body = R"({"token":"t"})"};
         }
-        if (asked.target == "/v3/lease/timetolive") {  // of /s/a/leader and /s/a/members/b
+        if (asked.target == "/v3/lease/timetolive") {  // lists the keys of the lease
           return test::Said{.headers = {},
                             .body = R"({"keys":["L3MvYS9sZWFkZXI=","L3MvYS9tZW1iZXJzL2I="]})"};
         }

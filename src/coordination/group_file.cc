@@ -57,9 +57,9 @@ Result<GroupRecord> to_record(const Json& json) {
 std::unexpected<Error> damaged_group(std::string_view why) {
   return fail(
       Error(Code::corrupted, "damaged: " + std::string(why))
-          .with_hint("restore the file from a backup; if there is none, stop all nodes of the "
-                     "group, move the file away, and begin the group again with an epoch above "
-                     "every one in its stores"));
+          .with_hint(
+              "restore a backup, or stop all nodes, move the file away and restart the group "
+              "with an epoch higher than any in its stores"));
 }
 
 std::string encode_group(const GroupRecord& record) {

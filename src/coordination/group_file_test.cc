@@ -99,11 +99,11 @@ TEST(GroupFile, of_the_second_format_is_read_without_its_holder) {
 TEST(GroupFile, is_refused_when_it_ends_early_or_a_byte_is_another_one) {
   const std::string text = encode_group(full_record());
   for (std::size_t i = 0; i < text.size(); ++i) {
-    EXPECT_FALSE(decode_group(std::string_view(text).substr(0, i))) << "cut at " << i;
+    EXPECT_FALSE(decode_group(std::string_view(text).substr(0, i))) << "truncated at " << i;
     for (const int bit : {1, 4, 16, 64}) {
       std::string changed = text;
       changed[i] = static_cast<char>(changed[i] ^ bit);
-      // The checksum leaves out the number of the format. An older one reads the same.
+      // The checksum does not cover the format number, and the older format parses identically.
       if (changed.starts_with("godwit-group 2")) continue;
       EXPECT_FALSE(decode_group(changed)) << "changed at " << i;
     }

@@ -82,7 +82,7 @@ Task<void> LastMarkers::load() {
   if (!kept) {
     co_return fail(std::move(kept)
                        .error()
-                       .with_hint("move the file away: then all targets are compared")
+                       .with_hint("move the file away; all targets will then be compared")
                        .because_of(path_));
   }
   is_copy_ = kept->home != home_ && !kept->ended;
@@ -166,7 +166,7 @@ Task<void> LastMarkers::save() {
       co_return fail(
           Error(Code::precondition_failed, "data_dir was removed while it was in use")
               .with_hint(
-                  "open the store anew, which takes a minute: every target is compared then"));
+                  "reopen the store; this takes a minute, and every target is then compared"));
     }
     if (!written) co_return fail(Error(written.error()).because_of("data_dir"));
     saved_ = covered;

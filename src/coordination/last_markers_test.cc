@@ -27,7 +27,7 @@ class LastMarkersTest : public testing::Test {
         world_, LastMarkers::open(
                     world_, {.directory = directory_, .group = "g", .late_write_window = 1min}));
   }
-  /// As after kill -9.
+  /// Restarts as if after kill -9.
   void restart() {
     markers_.reset();
     markers_ = open().value();
@@ -77,7 +77,8 @@ TEST_F(LastMarkersTest, one_without_an_answer_may_land_over_a_later_one_for_a_wh
   ASSERT_FALSE(mark());
   outcome_.reset();
   ASSERT_TRUE(mark());
-  EXPECT_EQ(judge(2), Continuity::same) << "the second has landed late, over the third";
+  EXPECT_EQ(judge(2), Continuity::same) <<
+      "the second marker was applied late and overwrote the third";
   EXPECT_EQ(judge(std::nullopt), Continuity::set_back);
   wait(2min);
   ASSERT_TRUE(mark());

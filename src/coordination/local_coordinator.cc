@@ -31,9 +31,9 @@ Result<std::shared_ptr<void>> take_directory(Disk& disk, const std::string& dire
   auto lock = disk.lock(directory + "/lock");
   if (!lock && lock.error().code() == Code::precondition_failed) {
     return fail(
-        std::move(lock).error().with_hint("one process serves a store, and others go through it "
-                                          "(`godwit run` serves many); another store needs a "
-                                          "data_dir of its own"));
+        std::move(lock).error().with_hint(
+            "only one process serves a store; other programs go through that process or `godwit "
+            "run`; a second store needs a data_dir of its own"));
   }
   if (!lock) return lock;
   GODWIT_CHECK(sync_names(disk, directory));
@@ -55,7 +55,7 @@ Result<std::optional<GroupRecord>> load(Disk& disk, const std::string& path,
   if (!text) return std::nullopt;
   Result<GroupRecord> record = decode_group(*text);
   if (record && record->group != group) {
-    record = damaged_group("it is of the group '" + record->group + "'");
+    record = damaged_group("the file belongs to the group '" + record->group + "'");
   }
   if (!record) return fail(std::move(record).error().because_of(path));
   GODWIT_CHECK(replace_file(disk, path, as_bytes(*text), Access::owner_only));
@@ -136,7 +136,7 @@ Task<void> LocalCoordinator::save(Group& group, GroupRecord next) {
   auto work = [&disk = world_.disk(), path = path_of(next.group),
                text = encode_group(next)]() -> Result<void> {
     if (text.size() > kLargestGroupFile) {
-      return fail(Code::limit_exceeded, path + " would have " + format_bytes(text.size()));
+      return fail(Code::limit_exceeded, path + " would grow to " + format_bytes(text.size()));
     }
     GODWIT_CHECK(replace_file(disk, path, as_bytes(text), Access::owner_only));
     return {};
@@ -183,7 +183,7 @@ Task<LeaseId> LocalCoordinator::grant_lease(const Context& /*context*/, std::chr
 Task<void> LocalCoordinator::check_lease(const Context& /*context*/, LeaseId lease) {
   const auto found = leases_.find(lease);
   if (found != leases_.end() && world_.mono_now() < found->second.end) co_return Result<void>();
-  co_return fail(Code::not_found, "the lease has ended");
+  co_return fail(Code::not_found, "the lease has expired");
 }
 
 Task<void> LocalCoordinator::renew_lease(const Context& context, LeaseId lease) {

@@ -11,8 +11,8 @@
 namespace godwit {
 namespace {
 
-/// One machine whose coordinator is crashed at a call of the disk, and what it had promised by
-/// then.
+/// A machine whose coordinator crashes at a chosen disk call. Tracks the state that the coordinator
+/// had acknowledged before the crash.
 class Machine {
  public:
   explicit Machine(std::uint64_t seed) : world_(seed) {}
@@ -21,7 +21,7 @@ class Machine {
   std::uint32_t promised_epoch() const { return promised_epoch_; }
   std::uint64_t calls() const { return calls_; }
 
-  /// The process starts, and will die at its `call`th call of the disk.
+  /// Starts a process that will crash at disk call number `call`.
   void start(std::uint64_t call, Crash kind) {
     coordinator_.reset();
     disk().restart();
@@ -32,16 +32,16 @@ class Machine {
     auto opened = run(LocalCoordinator::open(context_, directory_));
     if (opened) coordinator_ = *std::move(opened);
   }
-  /// Whatever it hears, it may have told others: that is promised.
+  /// Reads the state. The process may pass the result on, so the result counts as acknowledged.
   void read() {
     if (!coordinator_) return;
     const auto snapshot = run(coordinator_->read(context_, group_));
     if (!snapshot) return;
     const std::uint32_t epoch = snapshot->state.epoch;
-    EXPECT_GE(epoch, promised_epoch_) << "an epoch went back";
+    EXPECT_GE(epoch, promised_epoch_) << "the epoch decreased";
     EXPECT_LE(epoch, attempted_epoch_);
     EXPECT_EQ(epoch, snapshot->revision) << "a mix of two states";
-    EXPECT_EQ(epoch, settled_epoch_.value_or(epoch)) << "a write that was not, has taken effect";
+    EXPECT_EQ(epoch, settled_epoch_.value_or(epoch)) << "a lost write took effect later";
     settled_epoch_ = epoch;
     promised_epoch_ = std::max(promised_epoch_, epoch);
   }
@@ -77,13 +77,13 @@ class Machine {
   std::uint64_t calls_ = 0;
   std::uint32_t promised_epoch_ = 0;
   std::uint32_t attempted_epoch_ = 0;
-  std::optional<std::uint32_t> settled_epoch_;  // read, and nobody tried to write since
+  std::optional<std::uint32_t> settled_epoch_;  // last read, with no write attempted since
 };
 
 constexpr auto kNoCrash = std::numeric_limits<std::uint64_t>::max();
 
-/// A process that ends at each call in turn, then one that reads and ends by power loss at each
-/// call in turn, then one that must still know all that was promised.
+/// Crashes a writer at each disk call in turn, then cuts the power at each call of a reader, and
+/// checks that a third process still sees all acknowledged state.
 void crash_everywhere(Crash first_end) {
   for (std::uint64_t first = 1;; ++first) {
     bool second_ended = false;

@@ -8,7 +8,8 @@
 namespace godwit {
 namespace {
 
-/// On the machine's disk. What it shares with etcd is tested in tests/integration/coordinators_test.cc.
+/// Tests the file-based coordinator. Behaviour shared with etcd is tested in
+/// tests/integration/coordinators_test.cc.
 class LocalCoordination : public testing::Test {
  protected:
   LocalCoordination() { restart(); }
@@ -16,7 +17,7 @@ class LocalCoordination : public testing::Test {
   [[nodiscard]] Result<std::unique_ptr<LocalCoordinator>> open() {
     return run(LocalCoordinator::open(context_, directory_));
   }
-  /// A new process.
+  /// Simulates a process restart.
   void restart() {
     coordinator_.reset();
     coordinator_ = open().value();
@@ -67,10 +68,10 @@ TEST_F(LocalCoordination, takes_no_damaged_or_newer_file_for_a_fresh_start) {
   EXPECT_EQ(read().error().code(), Code::unsupported);
   world_.write("data/coordination/other.group", good);
   group_ = "other";
-  EXPECT_EQ(read().error().code(), Code::corrupted) << "it is of another group";
+  EXPECT_EQ(read().error().code(), Code::corrupted) << "the file belongs to another group";
   group_ = "backups";
   world_.write(path, good);
-  EXPECT_EQ(read()->state.epoch, 5U) << "a mended file needs no restart";
+  EXPECT_EQ(read()->state.epoch, 5U) << "a repaired file needs no restart";
 }
 
 TEST_F(LocalCoordination, does_nothing_for_a_caller_that_gave_up) {

@@ -84,8 +84,8 @@ OrRefused<SignedHeaders> signed_headers(const Request& request, std::string_view
 
 std::unexpected<S3Error> other_signature() {
   return refuse(kSignatureMismatch,
-                "the signature is not that of this request: is the secret key right, and does a "
-                "proxy pass on Host and the path as they are?");
+                "the signature does not match the request: is the secret key right, and does a "
+                "proxy forward Host and the path unchanged?");
 }
 
 std::unexpected<S3Error> expired() { return refuse(kAccessDenied, "Request has expired"); }
@@ -151,14 +151,15 @@ OrRefused<Authenticator::Claim> Authenticator::claim_of_header(const Request& re
                                                                WallTime now) {
   const std::string_view header = request.headers.find("authorization").value_or("");
   if (header.substr(0, header.find(' ')) != kAlgorithm) {
-    return refuse(kNotImplemented, "godwit takes signatures of version 4: use AWS4-HMAC-SHA256");
+    return refuse(kNotImplemented, "unsupported signature version: use AWS4-HMAC-SHA256");
   }
   const auto amz_date = request.headers.find("x-amz-date");
   const auto time = amz_date ? parse_amz_date(*amz_date)
                              : s3::parse_http_date(request.headers.find("date").value_or(""));
-  if (!time) return refuse(kAccessDenied, "the request has no x-amz-date that is a time");
+  if (!time) return refuse(kAccessDenied, "the request has no valid x-amz-date");
   if (*time > now + kMostSkew || *time < now - kMostSkew) {
-    return refuse(kTimeSkewed, "the client's clock is off by over 15 minutes: here it is " +
+    return refuse(kTimeSkewed,
+        "the client's clock is off by over 15 minutes: the server's time is " +
                                    http::amz_date(now));
   }
   const auto payload = request.headers.find("x-amz-content-sha256");
@@ -177,7 +178,8 @@ OrRefused<Authenticator::Claim> Authenticator::claim_of_link(const Request& requ
   if (said("X-Amz-Algorithm") != kAlgorithm || !time || !seconds ||
       std::cmp_greater(*seconds, kLongestLink.count())) {
     return refuse(kLinkMalformed,
-                  "a link needs X-Amz-Algorithm, X-Amz-Date, and X-Amz-Expires of at most 7 days");
+                  "a presigned URL needs X-Amz-Algorithm, X-Amz-Date, and X-Amz-Expires of at "
+                  "most 7 days");
   }
   if (*time > now + kMostSkew) return refuse(kAccessDenied, "Request is not valid yet");
   if (now > *time + std::chrono::seconds(*seconds)) return expired();
@@ -222,7 +224,8 @@ OrRefused<Signed> Authenticator::check_v4(const Request& request, const Claim& c
 OrRefused<Signed> Authenticator::check_v2(const Request& request, WallTime now) {
   const std::string_view expires = request.parameter("Expires").value_or("");
   const auto until = s3::to_size(expires);
-  if (!until) return refuse(kAccessDenied, "a link needs AWSAccessKeyId, Expires and Signature");
+  if (!until) return refuse(kAccessDenied,
+      "a presigned URL needs AWSAccessKeyId, Expires and Signature");
   GODWIT_TRY(const Known* const known, find(request.parameter("AWSAccessKeyId").value_or("")));
   const auto expected =
       hmac_sha1(as_bytes(known->key->secret), as_bytes(text_to_sign_v2(request, expires)));

@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 
 const WallTime kThen = std::chrono::sys_days(std::chrono::year(2013) / 5 / 24);
 
-/// "fine", or S3's code.
+/// Returns "fine" or the S3 error code.
 std::string verdict_of(const http::RequestHead& head, WallTime now,
                        std::string_view host = "examplebucket.s3.amazonaws.com") {
   Authenticator keys(

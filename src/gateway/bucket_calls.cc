@@ -22,16 +22,16 @@ OrRefused<PageQuery> page_query_of(const Request& request) {
                   .most = std::min<std::size_t>(most, kFullPage)};
   if (const std::string token = said("continuation-token"); !token.empty()) {
     const auto after = from_hex(token);
-    if (!after) return refuse(kInvalidArgument, "the continuation token is none of this service");
+    if (!after) return refuse(kInvalidArgument, "the continuation token is invalid");
     query.after = *after;
   }
   for (const std::string* const text : {&query.prefix, &query.delimiter, &query.after}) {
     if (!is_utf8(*text) || text->contains('\0')) {
-      return refuse(kInvalidArgument, "prefix, delimiter and marker are UTF-8 without a NUL");
+      return refuse(kInvalidArgument, "prefix, delimiter and marker must be UTF-8 without NUL");
     }
   }
   if (request.parameter("encoding-type").value_or("url") != "url") {
-    return refuse(kInvalidArgument, "the only encoding-type is 'url'");
+    return refuse(kInvalidArgument, "encoding-type must be 'url'");
   }
   return query;
 }

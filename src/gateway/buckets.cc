@@ -24,8 +24,9 @@ std::unexpected<S3Error> no_bucket(const std::string& name) {
 OrRefused<std::string> Bucket::key_of(const std::string& key) const {
   std::string whole = prefix + key;
   if (whole.size() > kLongestKey) {
-    return refuse(kKeyTooLong, "a key has at most " + std::to_string(kLongestKey - prefix.size()) +
-                                   " bytes here");
+    return refuse(kKeyTooLong,
+        "keys are limited to " + std::to_string(kLongestKey - prefix.size()) +
+                                   " bytes in this bucket");
   }
   GODWIT_CHECK(check_key(whole));
   GODWIT_CHECK(check_user_key(whole));
@@ -57,7 +58,8 @@ Buckets::Buckets(const Config& config, Groups groups, const CancelToken& stop)
 OrRefused<Bucket> Buckets::at(const BucketPlace& place, const std::string& request_id) const {
   const auto found = groups_.find(place.group);
   if (found == groups_.end()) {
-    return refuse(kUnavailable, "the group '" + place.group + "' is not served: see the log");
+    return refuse(kUnavailable,
+        "the group '" + place.group + "' is unavailable: see the server's log");
   }
   const Group& group = found->second;
   return Bucket{.group = group.replicas,
@@ -118,7 +120,7 @@ Step<void> Buckets::create(const std::string& name, const std::string& request_i
   GODWIT_CO_CHECK(where(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
   if (config_.new_buckets_in.empty()) {
     co_return refuse(kAccessDenied,
-                     "clients make no buckets here: add [s3.buckets." + name + "] to the config");
+                     "bucket creation is disabled: add [s3.buckets." + name + "] to the config");
   }
   GODWIT_CO_TRY(const Bucket made, markers(request_id));
   const Context context = made.patient();
@@ -131,12 +133,12 @@ Step<void> Buckets::create(const std::string& name, const std::string& request_i
 
 Step<void> Buckets::remove(const std::string& name, const std::string& request_id) {
   if (config_.buckets.contains(name)) {
-    co_return refuse(kAccessDenied, "the bucket is one of the config: remove it there");
+    co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
   }
   GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
   const PageQuery first{.most = 1};
   GODWIT_CO_TRY(const Page page, co_await bucket.list(first));
-  if (!page.entries.empty()) co_return refuse(kBucketNotEmpty, "the bucket has objects");
+  if (!page.entries.empty()) co_return refuse(kBucketNotEmpty, "the bucket is not empty");
   const Context context = bucket.patient();
   const WriteOptions options;
   const auto removed = co_await bucket.group->remove(context, kMarkers + name, options);

@@ -68,7 +68,8 @@ Step<std::optional<Expected>> expected_of(const Call& call, const Object& object
   const auto match = call.request.headers.find("if-match");
   if (!none_match && !match) co_return std::nullopt;
   if (none_match && (*none_match != "*" || match || call.request.method == "DELETE")) {
-    co_return refuse(kNotImplemented, "a write takes If-Match, or a put If-None-Match: *");
+    co_return refuse(kNotImplemented,
+        "writes support either If-Match or, for puts, If-None-Match: *");
   }
   if (none_match) co_return Expected();
   const Bucket& bucket = object.bucket;
@@ -76,7 +77,7 @@ Step<std::optional<Expected>> expected_of(const Call& call, const Object& object
   auto head = co_await bucket.group->head(context, object.key, bucket.reads);
   GODWIT_CO_TRY(const Head there, where(std::move(head), Code::not_found, kNoSuchKey));
   if (!names_etag(*match, there.info.etag)) {
-    co_return refuse(kPreconditionFailed, "the object has another ETag");
+    co_return refuse(kPreconditionFailed, "the object's ETag does not match If-Match");
   }
   co_return Expected{there.version};
 }
@@ -105,7 +106,7 @@ Step<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> ran
   auto read = co_await bucket.group->get(bucket.context, key, bucket.reads);
   GODWIT_CO_TRY(topology::Answer got, where(std::move(read), Code::not_found, kNoSuchKey));
   if (judge_conditions(headers, "x-amz-copy-source-", got.object.info) != Verdict::holds) {
-    co_return refuse(kPreconditionFailed, "a condition on the source does not hold");
+    co_return refuse(kPreconditionFailed, "a precondition on the copy source failed");
   }
   co_return OpenSource{std::move(got.object), std::move(stream)};
 }

@@ -16,7 +16,7 @@ constexpr std::size_t kLongestLine = 256;
 constexpr std::size_t kMostTrailerLines = 8;
 
 std::unexpected<S3Error> no_frames(const char* why) {
-  return refuse(kIncompleteBody, std::string("the body is not aws-chunked: ") + why);
+  return refuse(kIncompleteBody, std::string("invalid aws-chunked body: ") + why);
 }
 
 }  // namespace
@@ -50,7 +50,7 @@ OrRefused<std::size_t> ChunkDecoder::decode(MutableByteSpan bytes) {
 OrRefused<void> ChunkDecoder::take_line(std::string_view line) {
   if (state_ == State::size) return take_size(line);
   if (state_ == State::trailer) return take_trailer(line);
-  if (!line.empty()) return no_frames("a chunk is longer than it says");
+  if (!line.empty()) return no_frames("a chunk is longer than its declared size");
   state_ = State::size;
   return check_chunk();
 }
@@ -60,7 +60,7 @@ OrRefused<void> ChunkDecoder::take_size(std::string_view line) {
   const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), left_, 16);
   const std::string_view rest = line.substr(static_cast<std::size_t>(end - line.data()));
   if (error != std::errc() || (signer_ ? !rest.starts_with(kSignature) : !rest.empty())) {
-    return no_frames("a chunk begins with no size, or not with the signature that was announced");
+    return no_frames("a chunk header has an invalid size, or a missing or unexpected signature");
   }
   if (signer_) signature_ = rest.substr(kSignature.size());
   state_ = left_ > 0 ? State::bytes : State::trailer;
@@ -72,14 +72,15 @@ OrRefused<void> ChunkDecoder::check_chunk() {
   if (!signer_ || is_same_secret(signature_, signer_->sign_digest(as_bytes(hash_.finish())))) {
     return {};
   }
-  return refuse(kChunkSignatureMismatch, "a chunk has another signature than it says");
+  return refuse(kChunkSignatureMismatch, "a chunk's signature does not match");
 }
 
 OrRefused<void> ChunkDecoder::take_trailer(std::string_view line) {
-  if (++trailer_lines_ > kMostTrailerLines) return no_frames("too much follows the last chunk");
+  if (++trailer_lines_ > kMostTrailerLines) return no_frames(
+      "too many lines follow the last chunk");
   if (line.empty()) return {};
   const std::size_t colon = line.find(':');
-  if (colon == std::string_view::npos || colon == 0) return no_frames("a trailer is no header");
+  if (colon == std::string_view::npos || colon == 0) return no_frames("the trailer is malformed");
   std::string name = lower(line.substr(0, colon));
   const std::string_view value = trim(line.substr(colon + 1));
   if (trailer_.first.empty()) {
@@ -90,11 +91,11 @@ OrRefused<void> ChunkDecoder::take_trailer(std::string_view line) {
   is_trailer_signed_ =
       is_same_secret(value, signer_->sign_trailer(trailer_.first + ":" + trailer_.second + "\n"));
   if (is_trailer_signed_) return {};
-  return refuse(kChunkSignatureMismatch, "the trailer has another signature than it says");
+  return refuse(kChunkSignatureMismatch, "the trailer's signature does not match");
 }
 
 OrRefused<http::Headers::Field> ChunkDecoder::finish() const {
-  if (state_ != State::trailer || !line_.empty()) return no_frames("it ends too early");
+  if (state_ != State::trailer || !line_.empty()) return no_frames("the body is truncated");
   if (signer_ && !trailer_.first.empty() && !is_trailer_signed_) {
     return refuse(kChunkSignatureMismatch, "the trailer is not signed");
   }

@@ -24,7 +24,7 @@ std::string frames_of_the_example() {
          "\r\n\r\n";
 }
 
-/// The body and its trailer, or S3's code.
+/// Returns the decoded body and trailer, or the S3 error code.
 std::string decoded(std::string frames, std::optional<http::ChunkSigner> signer = {},
                     std::size_t step = 1000) {
   ChunkDecoder decoder(std::move(signer));

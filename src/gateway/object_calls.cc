@@ -33,7 +33,7 @@ Step<GetResult> head_of(const Context& context, const Object& object) {
 }
 
 /// Opens an object for reading. The body is null if the range is unsatisfiable or the object
-/// changed while it was opened. A suffix range costs an extra HEAD, since stores need an offset.
+/// changed while being opened. A suffix range costs an extra HEAD, since stores need an offset.
 Step<GetResult> open_object(const Context& context, const Object& object,
                             const std::optional<WantedRange>& wanted) {
   ReadOptions options = object.bucket.reads;
@@ -62,7 +62,7 @@ Reply send_body(const Call& call, http::Answer answer, Body& body, Bytes size) {
     answer.body.resize(size + 1);
     GODWIT_CO_TRY(const std::size_t count,
                   co_await read_full(body, std::as_writable_bytes(std::span(answer.body))));
-    if (count != size) co_return refuse(kInternalError, "the store has sent another length");
+    if (count != size) co_return refuse(kInternalError, "the store returned an unexpected length");
     answer.body.resize(size);
     co_return answer;
   }
@@ -75,7 +75,7 @@ Reply send_body(const Call& call, http::Answer answer, Body& body, Bytes size) {
     GODWIT_CO_TRY(const std::size_t count, co_await body.read(room));
     left -= count;
     if (left == 0) GODWIT_CO_CHECK(co_await read_all(body, 0));
-    if (count == 0) co_return refuse(kInternalError, "the store has sent another length");
+    if (count == 0) co_return refuse(kInternalError, "the store returned an unexpected length");
     GODWIT_CO_CHECK(sent(co_await call.exchange.send(room.first(count))));
   }
   GODWIT_CO_CHECK(sent(co_await call.exchange.end()));
@@ -99,7 +99,7 @@ bool is_other_version(const Request& request, const ObjectInfo& object) {
 OrRefused<bool> replaces(const Request& request, const std::string& directive) {
   const std::string_view said = request.headers.find(directive).value_or("COPY");
   if (said == "COPY" || said == "REPLACE") return said == "REPLACE";
-  return refuse(kInvalidArgument, directive + " is COPY or REPLACE");
+  return refuse(kInvalidArgument, directive + " must be COPY or REPLACE");
 }
 
 /// Streams the data through this node, because source and destination may be in different groups.
@@ -188,7 +188,7 @@ Reply get_object(const Call& call) {
   }
   const Verdict verdict = judge_conditions(request.headers, "", got.info);
   if (verdict == Verdict::failed)
-    co_return refuse(kPreconditionFailed, "a condition does not hold");
+    co_return refuse(kPreconditionFailed, "a precondition failed");
   http::Answer answer = answer_of(call.world, call.id, verdict == Verdict::holds ? 200 : 304);
   describe(got.info, request, answer.headers);
   if (verdict == Verdict::not_modified) co_return answer;
@@ -204,7 +204,7 @@ Reply get_object(const Call& call) {
     size = range->size;
   }
   if (is_head) co_return co_await send_head(call, std::move(answer), size);
-  if (!got.body) co_return refuse(kUnavailable, "the object was replaced while it was opened");
+  if (!got.body) co_return refuse(kUnavailable, "the object was replaced while being opened");
   co_return co_await send_body(call, std::move(answer), *got.body, size);
 }
 

@@ -35,7 +35,7 @@ OrRefused<void> add_user_metadata(const Request& request, Metadata& metadata) {
     if (!header.starts_with(s3::kUserPrefix)) continue;
     const std::string name = header.substr(s3::kUserPrefix.size());
     if (name.starts_with("godwit-")) {
-      return refuse(kInvalidArgument, "metadata that begin with 'godwit-' are godwit's own");
+      return refuse(kInvalidArgument, "metadata names that begin with 'godwit-' are reserved");
     }
     // Metadata from a presigned URL's query may contain characters that are illegal in headers.
     if (!http::is_field_name(name) || !http::is_field_value(value)) {
@@ -45,7 +45,7 @@ OrRefused<void> add_user_metadata(const Request& request, Metadata& metadata) {
     field->second.append(is_new ? "" : ",").append(value);
     size += name.size() + value.size();
   }
-  if (size > kMostMetadata) return refuse(kMetadataTooLarge, "the metadata are over 2 KiB");
+  if (size > kMostMetadata) return refuse(kMetadataTooLarge, "the metadata exceeds 2 KiB");
   return {};
 }
 
@@ -65,7 +65,7 @@ OrRefused<Metadata> metadata_of(const Request& request) {
            is_utf8(tag.first) && is_utf8(tag.second);
   };
   if (tags.size() > kMostTags || !std::ranges::all_of(tags, is_legal)) {
-    return refuse(kInvalidArgument, "at most 10 tags, names of 128 bytes, values of 256");
+    return refuse(kInvalidArgument, "the limits are 10 tags, 128 bytes per name and 256 per value");
   }
   metadata.tags.insert(tags.begin(), tags.end());
   return metadata;

@@ -95,12 +95,14 @@ OrRefused<void> Payload::take_framing(const Request& request, const Signed& by) 
     return {};
   }
   if (request.headers.find("content-encoding").value_or("").contains("aws-chunked")) {
-    return refuse(kInvalidRequest, "a body in aws-chunked says so in x-amz-content-sha256 too");
+    return refuse(kInvalidRequest,
+        "aws-chunked requires a STREAMING value in x-amz-content-sha256");
   }
   if (by.payload == http::kUnsignedPayload) return {};
   told_sha256_ = from_hex(by.payload).value_or("");
   if (told_sha256_.size() != Sha256Digest().size()) {
-    return refuse(kInvalidArgument, "x-amz-content-sha256 is no SHA-256, nor a word that is known");
+    return refuse(kInvalidArgument,
+        "x-amz-content-sha256 is neither a SHA-256 nor a known keyword");
   }
   sha256_.emplace(Sha::Kind::sha256);
   return {};
@@ -110,7 +112,7 @@ OrRefused<void> Payload::take_checksums(const Request& request) {
   if (const auto told = request.headers.find("content-md5")) {
     told_md5_ = from_base64(*told).value_or("");
     if (told_md5_.size() != Md5Digest().size()) {
-      return refuse(kInvalidDigest, "Content-MD5 is no MD5 in base 64");
+      return refuse(kInvalidDigest, "Content-MD5 is not a base64-encoded MD5");
     }
     md5_.emplace();
   }
@@ -118,18 +120,19 @@ OrRefused<void> Payload::take_checksums(const Request& request) {
     const bool is_trailer = name == "x-amz-trailer";
     if (!is_trailer && !is_checksum(name)) continue;
     if (checksum_) return refuse(kInvalidRequest, "the request has several checksums");
-    if (is_trailer && !frames_) return refuse(kInvalidRequest, "only aws-chunked has trailers");
+    if (is_trailer && !frames_) return refuse(kInvalidRequest, "trailers require aws-chunked");
     has_trailer_ = is_trailer;
     told_checksum_ = {is_trailer ? lower(value) : name, value};
     checksum_ = Checksum::of(told_checksum_.first);
-    if (!checksum_) return refuse(kNotImplemented, "godwit has no " + told_checksum_.first);
+    if (!checksum_) return refuse(kNotImplemented, "unsupported checksum " + told_checksum_.first);
   }
   return {};
 }
 
 OrRefused<Bytes> Payload::size() const {
-  if (!size_) return refuse(kMissingLength, "the length of the body is not told");
-  if (*size_ > kLargestPut) return refuse(kEntityTooLarge, "over 5 GiB: upload it in parts");
+  if (!size_) return refuse(kMissingLength, "the request does not declare its length");
+  if (*size_ > kLargestPut) return refuse(kEntityTooLarge,
+      "the body is over 5 GiB: upload it in parts");
   return *size_;
 }
 
@@ -168,7 +171,7 @@ OrRefused<std::size_t> Payload::take(MutableByteSpan bytes) {
     bytes = bytes.first(count);
   }
   so_far_ += bytes.size();
-  if (size_ && so_far_ > *size_) return refuse(kIncompleteBody, "the body is longer than it says");
+  if (size_ && so_far_ > *size_) return refuse(kIncompleteBody, "the body is longer than declared");
   if (md5_) md5_->update(bytes);
   if (sha256_) sha256_->update(bytes);
   if (checksum_) checksum_->update(bytes);
@@ -180,20 +183,20 @@ OrRefused<void> Payload::finish() {
   if (frames_) {
     GODWIT_TRY(const http::Headers::Field trailer, frames_->finish());
     if (trailer.first != (has_trailer_ ? told_checksum_.first : "")) {
-      return refuse(kInvalidRequest, "the trailer is not the one that x-amz-trailer names");
+      return refuse(kInvalidRequest, "the trailer does not match x-amz-trailer");
     }
     if (has_trailer_) told_checksum_ = trailer;
   }
   if (size_ && so_far_ != *size_)
-    return refuse(kIncompleteBody, "the body is shorter than it says");
+    return refuse(kIncompleteBody, "the body is shorter than declared");
   if (sha256_ && sha256_->finish() != told_sha256_) {
-    return refuse(kSha256Mismatch, "the body has another SHA-256 than x-amz-content-sha256 says");
+    return refuse(kSha256Mismatch, "the body does not match x-amz-content-sha256");
   }
   if (md5_ && as_text(md5_->finish()) != told_md5_) {
-    return refuse(kBadDigest, "the body has another MD5 than Content-MD5 says");
+    return refuse(kBadDigest, "the body does not match Content-MD5");
   }
   if (checksum_ && checksum_->finish() != told_checksum_.second) {
-    return refuse(kBadDigest, "the body has another checksum than " + told_checksum_.first);
+    return refuse(kBadDigest, "the body does not match " + told_checksum_.first);
   }
   return {};
 }

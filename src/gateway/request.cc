@@ -92,7 +92,7 @@ bool is_amz(std::string_view name) { return equals_ignoring_case(name.substr(0, 
 OrRefused<std::string> decoded(std::string_view text, Plus plus) {
   std::string plain(text);
   if (percent_decode(plain, plus)) return plain;
-  return refuse(kInvalidUri, "a '%' begins no escape");
+  return refuse(kInvalidUri, "the URL has an invalid '%' escape");
 }
 
 /// Returns the bucket of a virtual-hosted request, or "" if `host` is not under `domain`.
@@ -117,16 +117,17 @@ OrRefused<void> check_built(const Request& request, const Route& route) {
     if (is_known) continue;
     const char* const instead =
         name.starts_with("version")
-            ? "; keep_versions of a group keeps older versions, `godwit restore` brings them back"
+            ? "; use the group's keep_versions setting and `godwit restore` for older versions"
             : "";
-    return refuse(kNotImplemented, "godwit does not know '?" + name + "' here" + instead);
+    return refuse(kNotImplemented, "godwit does not support '?" + name + "' here" + instead);
   }
   for (const auto& [name, value] : request.headers.fields()) {
     const auto refuses = [&](const Unbuilt& each) {
       return name.starts_with(each.begins) && !is_among(value, each.harmless);
     };
     if (std::ranges::any_of(kUnbuilt, refuses)) {
-      return refuse(kNotImplemented, "godwit cannot do what the header '" + name + "' asks for");
+      return refuse(kNotImplemented,
+          "godwit does not support this use of the header '" + name + "'");
     }
   }
   return {};
@@ -150,7 +151,7 @@ OrRefused<Query> parse_query(std::string_view text) {
     GODWIT_TRY(std::string value,
                decoded(item.substr(std::min(equals + 1, item.size())), Plus::space));
     if (!query.emplace(name, std::move(value)).second) {
-      return refuse(kInvalidArgument, "'" + name + "' is there twice");
+      return refuse(kInvalidArgument, "duplicate query parameter '" + name + "'");
     }
   }
   return query;
@@ -159,7 +160,7 @@ OrRefused<Query> parse_query(std::string_view text) {
 OrRefused<Request> parse_request(const http::RequestHead& head, std::string_view host,
                                  std::string_view domain) {
   const std::string_view target = head.target;
-  if (!target.starts_with('/')) return refuse(kInvalidUri, "the path begins with no '/'");
+  if (!target.starts_with('/')) return refuse(kInvalidUri, "the path must begin with '/'");
   const std::size_t mark = std::min(target.find('?'), target.size());
   Request request{.method = head.method,
                   .host = std::string(host),
@@ -169,7 +170,8 @@ OrRefused<Request> parse_request(const http::RequestHead& head, std::string_view
   ObjectName name{bucket_of_host(host, domain), path};
   request.is_bucket_in_host = !name.bucket.empty();
   if (!request.is_bucket_in_host) name = split_name(path);
-  if (name.bucket.empty() && !path.empty()) return refuse(kInvalidUri, "the path names no bucket");
+  if (name.bucket.empty() && !path.empty()) return refuse(kInvalidUri,
+      "the path has no bucket name");
   request.bucket = std::move(name.bucket);
   request.key = std::move(name.key);
   for (const auto& [field, value] : head.headers.fields()) {
@@ -189,14 +191,15 @@ OrRefused<Asked> operation_of(const Request& request) {
            (each.selector.empty() || request.query.contains(each.selector));
   });
   if (route == kRoutes.end()) {
-    return refuse(kNotImplemented, "godwit does not know this " + request.method);
+    return refuse(kNotImplemented, "godwit does not support this " + request.method + " request");
   }
   GODWIT_CHECK(check_built(request, *route));
   return route->asked;
 }
 
 OrRefused<ObjectName> parse_copy_source(std::string_view text) {
-  if (text.contains("?versionId=")) return refuse(kNotImplemented, "godwit copies no versions");
+  if (text.contains(
+      "?versionId=")) return refuse(kNotImplemented, "copying a specific version is not supported");
   GODWIT_TRY(const std::string path, decoded(text.substr(text.starts_with('/')), Plus::itself));
   ObjectName name = split_name(path);
   if (!name.bucket.empty() && !name.key.empty()) return name;
@@ -207,7 +210,7 @@ OrRefused<Bytes> count_of(const Request& request, std::string_view name, Bytes o
   const auto text = request.parameter(name);
   if (!text) return otherwise;
   if (const auto count = s3::to_size(*text)) return *count;
-  return refuse(kInvalidArgument, "'" + std::string(name) + "' is no whole number from 0 up");
+  return refuse(kInvalidArgument, "'" + std::string(name) + "' must be a non-negative integer");
 }
 
 std::optional<std::string> from_hex(std::string_view text) {

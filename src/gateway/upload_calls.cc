@@ -92,11 +92,11 @@ OrRefused<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<Par
     const std::string name = "part " + std::to_string(part.number);
     const auto there = std::ranges::lower_bound(arrived, part.number, {}, &PartInfo::number);
     if (there == arrived.end() || there->number != part.number || there->etag != part.etag) {
-      return refuse(kInvalidPart, name + " has not arrived, or has another ETag");
+      return refuse(kInvalidPart, name + " was not uploaded, or its ETag does not match");
     }
     part.size = there->size;
     if (part.size < kLeastPart && &part != &wanted.back()) {
-      return refuse(kEntityTooSmall, name + " is under 5 MiB, and not the last one");
+      return refuse(kEntityTooSmall, name + " is under 5 MiB and is not the last part");
     }
   }
   return {};
@@ -110,7 +110,8 @@ Step<std::string> complete(const Call& call, const OpenUpload& upload,
   const transfer::Incoming body{.size = uploaded.size(), .uploaded = &uploaded};
   const auto told = call.request.headers.find("x-amz-mp-object-size");
   if (told && s3::to_size(*told) != body.size) {
-    co_return refuse(kInvalidRequest, "the parts have another size than x-amz-mp-object-size says");
+    co_return refuse(kInvalidRequest,
+        "the total size of the parts does not match x-amz-mp-object-size");
   }
   WriteOptions options;
   GODWIT_CO_TRY(options.expected, co_await expected_of(call, upload.object));
@@ -183,7 +184,7 @@ Reply create_upload(const Call& call) {
 Reply put_part(const Call& call) {
   GODWIT_CO_TRY(const Bytes told, count_of(call.request, "partNumber", 0));
   if (told < 1 || told > kMostParts)
-    co_return refuse(kInvalidArgument, "partNumber is 1 to 10,000");
+    co_return refuse(kInvalidArgument, "partNumber must be from 1 to 10,000");
   const auto number = static_cast<std::uint32_t>(told);
   GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
   if (call.request.headers.find("x-amz-copy-source")) {
@@ -224,7 +225,7 @@ Reply list_parts(const Call& call) {
 Reply complete_upload(const Call& call) {
   if (call.payload.has_checksum()) {
     co_return refuse(kNotImplemented,
-                     "godwit checks the checksums of parts, and none of the whole");
+                     "godwit supports part checksums but not full-object checksums");
   }
   GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
   GODWIT_CO_TRY(const std::string text, co_await call.payload.read_text());

@@ -27,7 +27,7 @@ OrRefused<void> read_elements(std::string_view xml, const std::string& root,
   using Event = s3::XmlReader::Event;
   s3::XmlReader reader(xml);
   if (reader.next() != Event::start || reader.name() != root) {
-    return malformed("the body is no <" + root + ">");
+    return malformed("the root element must be <" + root + ">");
   }
   for (Event event = reader.next(); event != Event::finished; event = reader.next()) {
     auto text = s3::resolve_references(reader.raw_text());
@@ -106,19 +106,19 @@ OrRefused<Deletions> parse_deletions(std::string_view xml) {
     if (element.is_inner && element.name == "Key") {
       key = std::move(element.text);
     } else if (element.is_inner) {
-      return refuse(kNotImplemented, "godwit deletes by <Key> alone");
+      return refuse(kNotImplemented, "an <Object> may contain only <Key>");
     } else if (element.name == "Quiet") {
       all.is_quiet = element.text == "true";
     } else if (element.name == "Object" && !key.empty()) {
       all.keys.push_back(std::exchange(key, {}));
     } else {
-      return malformed("an <Object> has no <Key>, or an element is not known");
+      return malformed("an <Object> has no <Key>, or an element is unknown");
     }
     return {};
   };
   GODWIT_CHECK(read_elements(xml, "Delete", take));
   if (all.keys.empty() || all.keys.size() > kMostDeletions) {
-    return malformed("a <Delete> has 1 to 1,000 objects");
+    return malformed("a <Delete> must have 1 to 1,000 objects");
   }
   return all;
 }
@@ -135,16 +135,16 @@ OrRefused<std::vector<PartInfo>> parse_completion(std::string_view xml) {
     }
     if (element.is_inner) return {};
     if (element.name != "Part" || part.number == 0 || part.etag.empty()) {
-      return malformed("a <Part> has an <ETag>, and a <PartNumber> from 1 to 10,000");
+      return malformed("a <Part> must have an <ETag> and a <PartNumber> from 1 to 10,000");
     }
     if (!parts.empty() && part.number <= parts.back().number) {
-      return refuse(kInvalidPartOrder, "the parts are not in the order of their numbers");
+      return refuse(kInvalidPartOrder, "the parts are not in ascending order");
     }
     parts.push_back(std::exchange(part, {}));
     return {};
   };
   GODWIT_CHECK(read_elements(xml, "CompleteMultipartUpload", take));
-  if (parts.empty()) return malformed("an upload of no parts is no object");
+  if (parts.empty()) return malformed("an upload must have at least one part");
   return parts;
 }
 

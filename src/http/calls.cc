@@ -51,7 +51,7 @@ asio::awaitable<void> show_life(Context context, Exchange& exchange, const bool*
 Task<std::string> read_answer(const Response& answer) {
   GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kLongestAnswer));
   const std::size_t begin = told.find_first_not_of(kStillThere);
-  if (begin == std::string::npos) co_return fail(Code::unavailable, "the node has not answered");
+  if (begin == std::string::npos) co_return fail(Code::unavailable, "the node sent no response");
   if (told[begin] == kDone) co_return told.substr(begin + 1);
   co_return fail(decode_error(std::string_view(told).substr(begin + 1)));
 }
@@ -78,7 +78,7 @@ Task<void> Caller::check_status(const Response& answer, const std::string& call)
   if (answer.status == 500) co_return fail(decode_error(told));
   const bool is_refused = answer.status == 401 || answer.status == 404;
   co_return fail(Error(is_refused ? Code::permission_denied : Code::unavailable,
-                       "the node answers " + std::to_string(answer.status))
+                       "the node responded with status " + std::to_string(answer.status))
                      .with_hint(is_refused ? "do both nodes have the same token and group?" : "")
                      .at({.store = url(), .operation = call}));
 }
@@ -128,7 +128,7 @@ Error decode_error(std::string_view text) {
   std::string hint = packed.text();
   const Retry retry = packed.number() != 0 ? Retry::later : Retry::never;
   if (!packed.whole() || code > static_cast<std::uint64_t>(Code::internal)) {
-    return {Code::corrupted, "a node has answered what is no answer"};
+    return {Code::corrupted, "a node sent a malformed response"};
   }
   return Error(static_cast<Code>(code), std::move(message)).with(retry).with_hint(std::move(hint));
 }

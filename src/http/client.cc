@@ -20,14 +20,15 @@ Result<void> check(const Request& request) {
   for (const auto& [name, value] : request.headers.fields()) {
     // A colon or space would change where the server sees the end of the name.
     if (is_field_name(name)) continue;
-    return fail(Code::invalid_argument, "'" + name + "' is not a name that a header can have");
+    return fail(Code::invalid_argument, "'" + name + "' is not a valid header name");
   }
   const auto fits = [](const Headers::Field& field) { return is_one_line(field.second); };
   const bool sound = is_one_line(request.method) && is_one_line(request.target) &&
                      is_one_line(request.endpoint.host) &&
                      std::ranges::all_of(request.headers.fields(), fits);
   if (sound) return {};
-  return fail(Code::invalid_argument, "a line end or NUL in the target or a header of a request");
+  return fail(Code::invalid_argument,
+      "the request target or a header contains a line break or NUL");
 }
 
 class AsioClient final : public Client {

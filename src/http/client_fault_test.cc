@@ -1,4 +1,4 @@
-// What a server, a network or a caller can do to an exchange, one behaviour per test.
+// Tests of the HTTP client under server faults, network faults and cancellation.
 #include <gtest/gtest.h>
 
 #include <atomic>
@@ -24,14 +24,14 @@ const std::string kChunkedHello =
     "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nhel\r\n2;x=y\r\nlo\r\n0\r\nT: "
     "v\r\n\r\n";
 
-/// Answers every request with `answer`, as long as the client asks.
+/// Responds to every request on the connection with the same text.
 PeerServer::Behaviour always(std::string answer) {
   return [answer = std::move(answer)](Peer& peer, int) {
     while (!peer.read_head().empty()) peer.write(answer);
   };
 }
 
-/// Answers the first request of each connection, then closes.
+/// Responds to the first request of each connection, then closes.
 PeerServer::Behaviour once(std::string answer) {
   return [answer = std::move(answer)](Peer& peer, int) {
     peer.read_head();
@@ -166,7 +166,7 @@ asio::awaitable<void> drop_bodies(Client& client, Context context, Request& requ
   for (int i = 0; i < 3; ++i) {
     Result<Response> response = co_await client.send(context, request);
     EXPECT_TRUE(response);
-    // Lets what is behind the head arrive with it.
+    // Lets the bytes after the response head arrive together with the head.
     std::array<std::byte, 1> first{};
     const Result<std::size_t> count = co_await response->body->read(first);
     EXPECT_EQ(count.value(), 1);
@@ -217,7 +217,7 @@ TEST_F(ClientFaults, a_connection_that_the_server_closed_takes_no_body_that_is_s
   EXPECT_EQ(answer.value().body, "hello");
 }
 
-/// Answers each connection's first request; takes the second one, and closes without a word.
+/// Responds to the first request of each connection. Closes after reading the second request.
 PeerServer::Behaviour answers_once(std::atomic<int>& taken) {
   return [&taken](Peer& peer, int) {
     peer.read_head();
@@ -226,7 +226,7 @@ PeerServer::Behaviour answers_once(std::atomic<int>& taken) {
   };
 }
 
-// Whoever closed may have acted on it, or may yet.
+// The server that closed the connection may have applied the request, or may still apply it.
 TEST_F(ClientFaults, a_change_that_was_not_answered_is_never_sent_again) {
   for (const char* method : {"PUT", "DELETE", "POST"}) {
     std::atomic<int> taken = 0;
@@ -277,7 +277,7 @@ TEST_F(ClientFaults, a_refusal_in_the_middle_of_a_body_is_heard) {
   if (results[0]) {
     EXPECT_EQ(results[0]->status, 403);
   } else {
-    // The reset has overtaken the answer; even so nothing is claimed that is not so.
+    // The reset arrived before the response. The error must still be accurate.
     EXPECT_EQ(error().outcome(), Outcome::not_applied);
   }
 }
@@ -327,7 +327,7 @@ struct Phase {
   /// Runs the exchange up to that point. Returns false if the client gave up earlier.
   bool (*advance)(Peer& peer);
   Outcome outcome;
-  Bytes body_size = 32 * kMiB;  ///< more than fits between client and server
+  Bytes body_size = 32 * kMiB;  ///< more than the socket buffers hold
 };
 constexpr Bytes kSomeBody = 100'000;
 

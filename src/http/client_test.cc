@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 using test::fetch;
 using test::kHello;
 
-/// A server that answers the n-th request on each connection with the n-th text, then closes.
+/// A server that responds to the n-th request on each connection with the n-th text, then closes.
 class ScriptedServer {
  public:
   using Script = std::vector<std::vector<std::string>>;

@@ -47,7 +47,8 @@ Result<std::vector<tcp::endpoint>> look_up(const Endpoint& endpoint) {
   const std::unique_ptr<addrinfo, AddressesDeleter> list(raw);
   if (result != 0) {
     return fail(
-        Error(Code::unavailable, "look up '" + endpoint.host + "': " + ::gai_strerror(result))
+        Error(Code::unavailable,
+            "cannot resolve '" + endpoint.host + "': " + ::gai_strerror(result))
             .with_hint("check the host name of the endpoint"));
   }
   std::vector<tcp::endpoint> addresses;
@@ -94,12 +95,12 @@ asio::awaitable<void> try_address(World& world, tcp::socket& socket, const tcp::
 
 Error refused_by_proxy(const Proxy& proxy, const std::string& name, unsigned status) {
   Error error(Code::unavailable, "the proxy " + proxy.endpoint.to_string() +
-                                     " does not connect to " + name + ": status " +
+                                     " refused to connect to " + name + ": status " +
                                      std::to_string(status));
   if (status == 407) {
     return std::move(error)
         .with(Retry::never)
-        .with_hint("it wants a name and a password: HTTPS_PROXY=http://NAME:PASSWORD@HOST:PORT");
+        .with_hint("the proxy requires a login: HTTPS_PROXY=http://NAME:PASSWORD@HOST:PORT");
   }
   return std::move(error).with_hint("check HTTPS_PROXY and NO_PROXY");
 }
@@ -130,7 +131,7 @@ Task<std::vector<tcp::endpoint>> Pool::resolve(const Endpoint& to, Lease& lease)
   lease->interrupt = [lookup] { lookup->changed.notify_all(); };
   while (!lookup->answer && !lease->aborted) co_await lookup->changed.wait();
   lease->interrupt = nullptr;
-  if (lease->aborted) co_return fail(lease.explain("look up the name of", {}));
+  if (lease->aborted) co_return fail(lease.explain("resolve", {}));
   co_return *std::move(lookup->answer);
 }
 

@@ -72,7 +72,7 @@ Error Lease::explain(std::string_view doing, const error_code& error) const {
   if (is_tls_error(error)) {
     return std::move(failure)
         .with(Retry::never)
-        .with_hint("the server ended TLS: does it want a client's certificate?");
+        .with_hint("the server aborted TLS: does it require a client certificate?");
   }
   return failure;
 }
@@ -200,7 +200,7 @@ std::string Pool::describe(Limit limit) const {
   switch (limit) {
     case Limit::connecting:
       return "no connection within " + format_duration(options_.connect_timeout);
-    case Limit::idle: return "no byte moved for " + format_duration(options_.idle_timeout);
+    case Limit::idle: return "no data transferred for " + format_duration(options_.idle_timeout);
     case Limit::deadline: break;
   }
   return "the deadline has passed";

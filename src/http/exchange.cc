@@ -58,7 +58,7 @@ Task<std::size_t> read_more(const Context& context, Lease& lease) {
 std::unexpected<Error> cut_off(const Lease& lease) {
   return fail(Error(Code::unavailable, "read from " + lease->endpoint.to_string() +
                                            ": the server closed the connection in the middle of "
-                                           "its answer"));
+                                           "the response"));
 }
 
 Task<ResponseHead> ClientExchange::run() {
@@ -91,7 +91,7 @@ Task<void> ClientExchange::send_in_steps() {
   GODWIT_CO_CHECK(co_await write(as_bytes(out_)));
   if (request_.expect == Expect::continue_100) {
     GODWIT_CO_TRY(const bool go_on, co_await await_continue());
-    if (!go_on) co_return fail(Code::unavailable, "the server did not want the body");
+    if (!go_on) co_return fail(Code::unavailable, "the server rejected the request body");
   }
   if (request_.body_size == kUnknownSize) co_return co_await send_chunks();
   co_return co_await send_body();
@@ -221,7 +221,7 @@ Task<ResponseHead> ClientExchange::receive() {
     GODWIT_CO_TRY(const std::size_t count, co_await read_more(context_, lease_));
     if (count == 0) co_return cut_off(lease_);
   }
-  co_return fail(Code::corrupted, "the server sends interim answers without end");
+  co_return fail(Code::corrupted, "the server sent too many interim responses");
 }
 
 /// Parses and consumes the response head in the buffer. Returns nullopt if it is incomplete.
@@ -232,7 +232,7 @@ Result<std::optional<ResponseHead>> ClientExchange::take_head() {
   const std::size_t end = text.find("\r\n\r\n");
   if (end == std::string_view::npos) {
     if (text.size() <= kLargestHead) return std::nullopt;
-    return fail(Code::corrupted, "the head of the server's answer is over 64 KiB");
+    return fail(Code::corrupted, "the response headers exceed 64 KiB");
   }
   const HeadRequest kind = request_.method == "HEAD" ? HeadRequest::yes : HeadRequest::no;
   GODWIT_TRY(ResponseHead head, parse_response_head(text.substr(0, end + 4), kind));

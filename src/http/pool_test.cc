@@ -23,7 +23,7 @@ TEST(Connection, its_buffer_stays_small_however_long_a_torn_body_is) {
     ASSERT_GE(space.size(), 8 * kKiB);
     space[0] = static_cast<std::byte>(i);
     connection.end += 5000;
-    connection.begin = connection.end - 1;  // never quite empty
+    connection.begin = connection.end - 1;  // always leave one byte unread
   }
   EXPECT_LE(connection.input.size(), 64 * kKiB);
 }
@@ -81,7 +81,7 @@ class PoolTest : public testing::Test {
     (void)co_await client.close();
   }
 
-  /// Each asks for one thing, and for another before it reads what the first has brought.
+  /// Each task sends a second request before reading the body of its first response.
   asio::awaitable<void> ask_holding(Client& client, char name) {
     Request request = request_for(name);
     const Context asking = context.with_timeout(test::kHangLimit);

@@ -80,7 +80,7 @@ Result<std::optional<Proxy>> proxy_for(World& world, const Endpoint& endpoint) {
   }
   auto url = parse_url(text);
   if (!url || url->endpoint.scheme != Scheme::http) {
-    return fail(Error(Code::invalid_argument, "the proxy that the environment names is no http URL")
+    return fail(Error(Code::invalid_argument, "the proxy set in the environment is not an http URL")
                     .with_hint("set HTTP_PROXY or HTTPS_PROXY to http://HOST:PORT"));
   }
   proxy.endpoint = url->endpoint;

@@ -19,7 +19,7 @@ namespace {
 /// parsed them as two headers.
 Result<void> check_unfolded(std::string_view fields) {
   if (!fields.contains("\n ") && !fields.contains("\n\t")) return {};
-  return fail(Code::corrupted, "not HTTP: a header goes on in a further line");
+  return fail(Code::corrupted, "not HTTP: a header is folded over several lines");
 }
 
 }  // namespace
@@ -64,14 +64,15 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
   /// Rejects an ambiguous body length. If two servers on the path disagree about the length, one of
   /// them parses the rest of the body as a new request (request smuggling).
   [[nodiscard]] Result<void> check_framing() const {
-    if (lengths > 1) return fail(Code::corrupted, "not HTTP: the length of the body is told twice");
+    if (lengths > 1) return fail(Code::corrupted, "not HTTP: duplicate Content-Length");
     if (codings == 0) return {};
     if (lengths > 0 || !is_1_1) {
-      return fail(Code::corrupted, "not HTTP: two things tell the length of the body");
+      return fail(Code::corrupted,
+          "not HTTP: Transfer-Encoding is combined with Content-Length or HTTP/1.0");
     }
     const std::string_view coding = head.headers.find("Transfer-Encoding").value_or("");
     if (codings == 1 && equals_ignoring_case(coding, "chunked")) return {};
-    return fail(Error(Code::unsupported, "the only Transfer-Encoding that is known is 'chunked'"));
+    return fail(Error(Code::unsupported, "the only supported Transfer-Encoding is 'chunked'"));
   }
 
   RequestHead head;
@@ -104,7 +105,7 @@ Result<std::size_t> RequestParser::put(ByteSpan bytes) {
     return used;
   }
   if (error == beast::error::header_limit) {
-    return fail(Code::limit_exceeded, "the head of the request is too large");
+    return fail(Code::limit_exceeded, "the request headers are too large");
   }
   return fail(Code::corrupted, "not HTTP: " + error.message());
 }

@@ -100,7 +100,8 @@ class ResponseBody final : public Body {
     left_ -= count;
     if (left_ == 0) {
       GODWIT_CO_TRY(const std::string line, co_await read_line());
-      if (!line.empty()) co_return fail(Code::corrupted, "a chunk does not end where it said");
+      if (!line.empty()) co_return fail(Code::corrupted,
+          "a chunk does not match its declared size");
     }
     co_return count;
   }

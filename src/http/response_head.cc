@@ -11,21 +11,21 @@ namespace {
 constexpr std::size_t kMostFields = 200;
 
 std::unexpected<Error> not_http(std::string_view why) {
-  return fail(Code::corrupted, "the server's answer is not HTTP/1.1: " + std::string(why));
+  return fail(Code::corrupted, "the server's response is not HTTP/1.1: " + std::string(why));
 }
 
 Result<void> parse_status_line(std::string_view line, ResponseHead& head) {
   // "HTTP/1.1 200 OK"
   const bool known = line.starts_with("HTTP/1.1 ") || line.starts_with("HTTP/1.0 ");
   if (!known || line.size() < 12 || !is_field_value(line)) {
-    return not_http("its first line is not a status line");
+    return not_http("the first line is not a status line");
   }
   const auto [end, error] = std::from_chars(line.data() + 9, line.data() + 12, head.status);
   if (error != std::errc() || end != line.data() + 12 || head.status < 100 ||
       (line.size() > 12 && line[12] != ' ')) {
-    return not_http("its status is not a number of three digits");
+    return not_http("the status is not a three-digit number");
   }
-  if (head.status == 101) return not_http("it changes the protocol, which nobody asked for");
+  if (head.status == 101) return not_http("unexpected protocol switch (status 101)");
   head.keep_alive = line[7] == '1';
   return {};
 }
@@ -53,13 +53,14 @@ Result<void> note_framing(std::string_view name, std::string_view value, Respons
     Bytes length = 0;
     const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), length);
     if (error != std::errc() || end != value.data() + value.size()) {
-      return not_http("its Content-Length is not a number");
+      return not_http("Content-Length is not a number");
     }
-    if (fields.length && *fields.length != length) return not_http("it has two lengths");
+    if (fields.length && *fields.length != length) return not_http(
+        "conflicting Content-Length headers");
     fields.length = length;
   } else if (equals_ignoring_case(name, "transfer-encoding")) {
     if (fields.chunked || !equals_ignoring_case(value, "chunked")) {
-      return not_http("its Transfer-Encoding is not 'chunked'");
+      return not_http("Transfer-Encoding is not 'chunked'");
     }
     fields.chunked = true;
   } else if (equals_ignoring_case(name, "connection")) {
@@ -69,7 +70,8 @@ Result<void> note_framing(std::string_view name, std::string_view value, Respons
 }
 
 Result<void> decide_framing(const FramingFields& fields, HeadRequest request, ResponseHead& head) {
-  if (fields.length && fields.chunked) return not_http("it has a length and is chunked");
+  if (fields.length && fields.chunked) return not_http(
+      "both Content-Length and Transfer-Encoding are set");
   const bool bodiless = request == HeadRequest::yes;
   if (bodiless || head.status < 200 || head.status == 204 || head.status == 304) return {};
   if (fields.chunked) {
@@ -90,21 +92,21 @@ Result<ResponseHead> parse_response_head(std::string_view text, HeadRequest requ
   ResponseHead head;
   FramingFields framing;
   std::size_t line_end = text.find("\r\n");
-  if (line_end == std::string_view::npos) return not_http("it has no line end");
+  if (line_end == std::string_view::npos) return not_http("the status line is not terminated");
   GODWIT_CHECK(parse_status_line(text.substr(0, line_end), head));
   text.remove_prefix(line_end + 2);
   for (line_end = text.find("\r\n"); line_end != 0; line_end = text.find("\r\n")) {
-    if (line_end == std::string_view::npos) return not_http("its head has no end");
+    if (line_end == std::string_view::npos) return not_http("the headers are not terminated");
     const std::string_view line = text.substr(0, line_end);
     text.remove_prefix(line_end + 2);
     const std::size_t colon = line.find(':');
     if (colon == std::string_view::npos || !is_field_name(line.substr(0, colon))) {
-      return not_http("a field has no name");
+      return not_http("a header has no valid name");
     }
     const std::string_view name = line.substr(0, colon);
     const std::string_view value = trim(line.substr(colon + 1));
-    if (!is_field_value(value)) return not_http("a field has a control character");
-    if (head.headers.fields().size() == kMostFields) return not_http("it has too many fields");
+    if (!is_field_value(value)) return not_http("a header has a control character");
+    if (head.headers.fields().size() == kMostFields) return not_http("too many headers");
     GODWIT_CHECK(note_framing(name, value, head, framing));
     head.headers.add(name, std::string(value));
   }

@@ -82,20 +82,20 @@ class AsioServer final : public Server {
 Error cannot_listen(const std::string& where, const error_code& error) {
   const std::string what = "cannot listen on " + where + ": " + error.message();
   if (error == asio::error::address_in_use) {
-    return Error(Code::precondition_failed, what).with_hint("does it run already?");
+    return Error(Code::precondition_failed, what).with_hint("is godwit already running?");
   }
   if (error == asio::error::access_denied) {
-    return Error(Code::permission_denied, what).with_hint("ports below 1024 are for root");
+    return Error(Code::permission_denied, what).with_hint("ports below 1024 require root");
   }
-  return Error(Code::invalid_argument, what).with_hint("is it an address of this machine?");
+  return Error(Code::invalid_argument, what).with_hint("does the address belong to this machine?");
 }
 
 Result<void> AsioServer::open() {
   error_code error;
   const auto address = asio::ip::make_address(options_.address, error);
   if (error) {
-    return fail(Error(Code::invalid_argument, "'" + options_.address + "' is no IP address")
-                    .with_hint("such as 127.0.0.1, ::1 or 0.0.0.0"));
+    return fail(Error(Code::invalid_argument, "'" + options_.address + "' is not an IP address")
+                    .with_hint("for example 127.0.0.1, ::1 or 0.0.0.0"));
   }
   if (!options_.certificate_file.empty()) {
     const TlsOptions own{.certificate_file = options_.certificate_file,
@@ -117,7 +117,7 @@ Result<void> AsioServer::open() {
 }
 
 Result<void> AsioServer::renew_certificate(const TlsOptions& own) {
-  if (!tls_) return fail(Code::precondition_failed, "the server speaks plain http");
+  if (!tls_) return fail(Code::precondition_failed, "the server does not use TLS");
   GODWIT_TRY(tls_, make_server_tls(own));
   return {};
 }
@@ -211,8 +211,7 @@ asio::awaitable<void> AsioServer::watch(AsioServer& server) {
 
 asio::awaitable<void> AsioServer::answer_all(Wire& wire) {
   while (!stopping_.token().cancelled()) {
-    const bool more = co_await answer_one(wire);
-    if (!more) break;
+    if (!co_await answer_one(wire)) break;
   }
 }
 
@@ -228,7 +227,7 @@ asio::awaitable<bool> AsioServer::answer_one(Wire& wire) {
   co_await exchange.continue_empty_body();
   co_await handler_(exchange);
   if (!exchange.answered()) {
-    Answer missing = options_.refuse(500, "nobody answered the request");
+    Answer missing = options_.refuse(500, "the handler sent no response");
     (void)co_await exchange.respond(std::move(missing));
   }
   co_return co_await exchange.finish();

@@ -71,8 +71,8 @@ Task<std::size_t> Wire::read_more(MonoTime deadline, std::size_t room) {
   error_code error;
   expires = deadline;
   const std::size_t count = co_await stream->read(space, error);
-  if (!had_time(error)) co_return fail(Code::timed_out, "the client sent nothing for too long");
-  if (error) co_return fail(Code::unavailable, "the client has gone: " + error.message());
+  if (!had_time(error)) co_return fail(Code::timed_out, "timed out reading from the client");
+  if (error) co_return fail(Code::unavailable, "the client disconnected: " + error.message());
   end += count;
   co_return count;
 }
@@ -104,8 +104,8 @@ Task<void> Wire::write(ByteSpan bytes) {
   error_code error;
   expires = world.mono_now() + options.idle_timeout;
   co_await stream->write(bytes, error);
-  if (!had_time(error)) co_return fail(Code::timed_out, "the client reads nothing");
-  if (error) co_return fail(Code::unavailable, "the client has gone: " + error.message());
+  if (!had_time(error)) co_return fail(Code::timed_out, "timed out writing to the client");
+  if (error) co_return fail(Code::unavailable, "the client disconnected: " + error.message());
   co_return Result<void>();
 }
 
@@ -166,7 +166,7 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
     if (*used > 0) continue;
     // The parser buffers a whole chunk-size line or trailer, so limit their size.
     if (wire_.unread().size() > wire_.options.max_head) {
-      co_return fail(Code::invalid_argument, "the line of a chunk, or the trailer, is too long");
+      co_return fail(Code::invalid_argument, "a chunk header or the trailer is too long");
     }
     const auto room = static_cast<std::size_t>(
         std::clamp<Bytes>(parser_.length().value_or(kReadSize), kHeadRoom, kReadSize));
@@ -191,7 +191,7 @@ Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
   if (is_awaited) GODWIT_CO_CHECK(co_await send_continue());
   Result<std::size_t> count = 0;
   if (!refused_) count = co_await read_piece(into, wire_.options.idle_timeout);
-  if (refused_) co_return fail(Code::cancelled, "the body is not wanted any more");
+  if (refused_) co_return fail(Code::cancelled, "reading of the body was cancelled");
   co_return count;
 }
 

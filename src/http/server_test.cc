@@ -27,7 +27,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// What a client of a test sends, byte by byte as it is, and all that comes back until the end.
+/// A raw TCP client that sends bytes unchanged and reads the server's output.
 class RawClient {
  public:
   explicit RawClient(std::uint16_t port) : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
@@ -84,7 +84,7 @@ asio::awaitable<void> echo(Exchange& exchange) {
   (void)co_await exchange.respond(std::move(answer));
 }
 
-/// Works until nobody waits for the answer. That to "/late" is due at once.
+/// Runs until the request is abandoned. The deadline for "/late" expires immediately.
 asio::awaitable<void> tell_when_unwanted(World& world, Exchange& exchange, std::latch& told) {
   if (exchange.head().target == "/late") exchange.answer_by(world.mono_now());
   (void)co_await world.sleep_until(kNoDeadline, exchange.unwanted());
@@ -93,7 +93,7 @@ asio::awaitable<void> tell_when_unwanted(World& world, Exchange& exchange, std::
   (void)co_await exchange.respond(std::move(answer));
 }
 
-/// A server on a thread of its own.
+/// Runs a server on a separate thread.
 class ServerTest : public testing::Test {
  protected:
   void TearDown() override { stop(); }
@@ -238,7 +238,7 @@ TEST_F(ServerTest, bad_requests_are_answered_without_the_handler) {
   EXPECT_TRUE(responds("GET / HTTP/1.1\r\nSlow: ", "HTTP/1.1 408 "));
 }
 
-/// What was asked of a server that would run the body as a request of its own.
+/// Request smuggling: the body must never be executed as a separate request.
 TEST_F(ServerTest, a_body_whose_end_can_be_read_in_two_ways_is_refused_and_the_connection_ends) {
   std::atomic<int> calls = 0;
   start({.idle_timeout = 100ms}, [&calls](Exchange& exchange) {
@@ -307,7 +307,7 @@ TEST_F(ServerTest, who_asks_for_nothing_is_sent_away) {
       test::eventually([&] { return ask("GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a "); }));
 }
 
-/// Answers `/known` in two parts, the second when it has a byte of the body, to who is known.
+/// Authenticates `/known` and responds in two parts, the second after one byte of the body.
 asio::awaitable<void> serve_known(Exchange& exchange) {
   if (exchange.head().target != "/known") co_return co_await echo(exchange);
   exchange.keep_place();
@@ -331,7 +331,8 @@ TEST_F(ServerTest, silent_connections_take_no_place_from_those_who_ask) {
   }
   EXPECT_TRUE(ask("GET /a HTTP/1.0\r\n\r\n").starts_with("HTTP/1.1 200 "));
   known.send("x");
-  EXPECT_NE(known.read_until("0\r\n\r\n").find("0\r\n"), std::string::npos) << "it was cut off";
+  EXPECT_NE(known.read_until(
+      "0\r\n\r\n").find("0\r\n"), std::string::npos) << "the response was truncated";
 }
 
 TEST_F(ServerTest, a_first_request_does_not_take_as_long_as_a_pause_between_two) {
@@ -436,7 +437,7 @@ TEST_F(ServerTest, a_port_that_is_taken_is_named) {
   EXPECT_FALSE(listen(world_, {.certificate_file = "/nonexistent"}, echo));
 }
 
-/// Over https, with certificates in a directory of its own.
+/// Runs an HTTPS server with certificates in a temporary directory.
 class TlsServerTest : public ServerTest {
  protected:
   TlsServerTest() { EXPECT_NE(::mkdtemp(directory_.data()), nullptr); }
@@ -447,11 +448,11 @@ class TlsServerTest : public ServerTest {
     test::write_pem(path, identity);
     return path;
   }
-  /// A client that trusts nobody else.
+  /// A client that trusts only the given CA.
   std::unique_ptr<Client> client_of(const std::string& authority) {
     return make_client(their_world_, {.tls = {.ca_file = authority}});
   }
-  /// What is answered, or why nothing is.
+  /// Returns the response body, or the error message.
   std::string put(Client& client, const std::string& text) {
     ViewBody body(as_bytes(text));
     Request request{.method = "PUT",
@@ -493,10 +494,10 @@ TEST_F(TlsServerTest, shows_a_renewed_certificate_to_those_who_come_then) {
   const auto mixed = renew({.certificate_file = fresh, .key_file = old});
   ASSERT_FALSE(mixed);
   EXPECT_NE(mixed.error().message().find(old), std::string::npos) << mixed.error().to_string();
-  EXPECT_NE(put(*after, "2"), "PUT /t 2") << "the old one stays";
+  EXPECT_NE(put(*after, "2"), "PUT /t 2") << "the old certificate stays in use";
   ASSERT_TRUE(renew({.certificate_file = fresh}));
   EXPECT_EQ(put(*after, "3"), "PUT /t 3");
-  EXPECT_EQ(put(*before, "4"), "PUT /t 4") << "a connection from before goes on";
+  EXPECT_EQ(put(*before, "4"), "PUT /t 4") << "an existing connection stays usable";
   close(*before);
   close(*after);
 }

@@ -11,7 +11,7 @@ namespace {
 
 using Pairs = std::vector<std::pair<std::string_view, std::string_view>>;
 
-/// Text between separators; empty pieces count.
+/// Splits text at a separator, keeping empty pieces.
 std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> pieces(1);
   for (const char c : text) {
@@ -24,7 +24,7 @@ std::vector<std::string> split(std::string_view text, char separator) {
   return pieces;
 }
 
-/// As a caller sends it: '=' and '&' stand, all else is encoded once.
+/// Encodes a target as a client does: keeps '=' and '&', and encodes the rest once.
 std::string encode_query(const std::string& raw) {
   std::string encoded;
   for (const std::string& item : split(raw, '&')) {

@@ -93,11 +93,11 @@ const char* hint_for(long verified) {
   switch (verified) {
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
-      return "the certificate was made for other names: use one of them in the endpoint's URL";
+      return "the certificate was issued for other names: use one of them in the endpoint's URL";
     case X509_V_ERR_CERT_HAS_EXPIRED:
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "renew the server's certificate, or set this machine's clock";
-    default: return "if you trust its authority, name it with --ca-file";
+    default: return "if you trust the issuing CA, pass its certificate with --ca-file";
   }
 }
 
@@ -142,7 +142,7 @@ class AsioTlsStream final : public AsioStream<asio::ssl::stream<tcp::socket>, Tl
     if (!is_tls_error(error)) co_return fail(std::move(failure));
     co_return fail(std::move(failure)
                        .with(Retry::never)
-                       .with_hint("does the server speak TLS 1.2 or later at this port, and not "
+                       .with_hint("does the server use TLS 1.2 or later on this port, and not "
                                   "plain http?"));
   }
 
@@ -190,7 +190,7 @@ class AsioServerTlsStream final : public AsioStream<asio::ssl::stream<tcp::socke
 
 std::unexpected<Error> bad_file(const std::string& path, const error_code& error) {
   return fail(Error(Code::invalid_argument, "TLS file " + path + ": " + error.message())
-                  .with_hint("it must be a readable PEM file"));
+                  .with_hint("expected a readable PEM file"));
 }
 
 Result<void> trust(asio::ssl::context& tls, const TlsOptions& options) {
@@ -203,8 +203,9 @@ Result<void> trust(asio::ssl::context& tls, const TlsOptions& options) {
   // OpenSSL reads the directory lazily and reports no error if it is missing.
   if (!std::filesystem::is_directory(options.ca_directory)) {
     return fail(
-        Error(Code::invalid_argument, "TLS directory " + options.ca_directory + " is no directory")
-            .with_hint("it must hold PEM files named by `openssl rehash`"));
+        Error(Code::invalid_argument,
+            "TLS directory " + options.ca_directory + " is not a directory")
+            .with_hint("the directory must hold PEM files named by `openssl rehash`"));
   }
   tls.add_verify_path(options.ca_directory, error);
   return {};
@@ -222,8 +223,8 @@ Result<void> show(asio::ssl::context& tls, const TlsOptions& options) {
   // OpenSSL silently drops a key that does not match the certificate.
   if (SSL_CTX_check_private_key(tls.native_handle()) == 1) return {};
   return fail(Error(Code::invalid_argument,
-                    "TLS file " + key + ": it is not the key of " + options.certificate_file)
-                  .with_hint("name the key that the certificate was made for"));
+                    "TLS file " + key + ": the key does not match " + options.certificate_file)
+                  .with_hint("use the certificate's own private key"));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// TLS and proxies, against servers whose certificates are made here.
+// Tests of TLS and proxies, against servers with generated certificates.
 #include <gtest/gtest.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -180,7 +180,7 @@ TEST_F(TlsTest, a_request_may_have_authorities_and_a_certificate_of_its_own) {
   Request request = request_to(server.port());
   request.tls = &own_options;
   send(request);
-  EXPECT_EQ(failure(), "") << "what the request leaves empty is the client's";
+  EXPECT_EQ(failure(), "") << "unset request options default to the client's";
   options.tls.ca_file.clear();
   send(request);
   EXPECT_NE(failure(), "");
@@ -288,7 +288,7 @@ TEST_F(TlsTest, tls_goes_through_a_tunnel_that_the_proxy_cannot_see_into) {
 
 TEST_F(TlsTest, a_proxy_that_refuses_or_is_gone_is_named) {
   for (const auto& [answer, says] :
-       {std::pair("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n", "a name and a password"),
+       {std::pair("HTTP/1.1 407 Proxy Authentication Required\r\n\r\n", "requires a login"),
         std::pair("HTTP/1.1 403 Forbidden\r\n\r\n", "403"), std::pair("SOCKS?\r\n\r\n", "not HTTP"),
         std::pair("", "through the proxy")}) {
     PeerServer proxy([answer](Peer& peer, int) {

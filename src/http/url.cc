@@ -37,7 +37,7 @@ Result<void> parse_authority(std::string_view whole, std::string_view authority,
     endpoint.host = authority.substr(1, close - 1);
     colon = close + 1 < authority.size() ? close + 1 : std::string_view::npos;
     if (colon != std::string_view::npos && authority[colon] != ':') {
-      return bad_url(whole, "what follows ']' is no port");
+      return bad_url(whole, "only a port may follow ']'");
     }
   } else {
     endpoint.host = authority.substr(0, colon);
@@ -55,7 +55,7 @@ Result<void> parse_authority(std::string_view whole, std::string_view authority,
   const std::string_view port = authority.substr(colon + 1);
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), endpoint.port);
   if (error != std::errc() || end != port.data() + port.size() || endpoint.port == 0) {
-    return bad_url(whole, "'" + std::string(port) + "' is no port");
+    return bad_url(whole, "'" + std::string(port) + "' is not a valid port");
   }
   return {};
 }
@@ -81,10 +81,10 @@ Result<Url> parse_url(std::string_view text) {
     url.endpoint.scheme = Scheme::https;
     rest.remove_prefix(8);
   } else {
-    return bad_url(text, "it must begin with http:// or https://");
+    return bad_url(text, "the URL must begin with http:// or https://");
   }
   const bool printable = std::ranges::all_of(rest, [](char c) { return c > ' ' && c != 0x7f; });
-  if (!printable) return bad_url("URL", "it has a space or a control character in it");
+  if (!printable) return bad_url("URL", "spaces and control characters are not allowed");
   const std::size_t path = std::min(rest.find_first_of("/?#"), rest.size());
   GODWIT_CHECK(parse_authority(text, rest.substr(0, path), url.endpoint));
   url.target = rest.substr(path, rest.find('#', path) - path);
@@ -98,7 +98,7 @@ std::string uri_encode(std::string_view text, Slash slash) {
 
 Result<std::string> uri_decode(std::string_view text) {
   std::string plain(text);
-  if (!percent_decode(plain)) return bad_url(text, "a '%' that begins no escape");
+  if (!percent_decode(plain)) return bad_url(text, "invalid '%' escape");
   return plain;
 }
 

@@ -13,7 +13,7 @@
 namespace godwit::kv {
 namespace {
 
-/// Engines that must all keep the contract of database.h.
+/// An engine to test against the contract of database.h.
 struct EngineCase {
   std::string name;
   std::function<std::unique_ptr<Engine>()> make;
@@ -151,7 +151,7 @@ TEST_F(SimCrash, a_power_loss_keeps_the_durable_and_a_prefix_of_the_rest) {
     engine_.crash(Crash::power);
     EXPECT_FALSE(database->get("a"));
     engine_.restart();
-    EXPECT_FALSE(database->get("a")) << "it belongs to the process that died";
+    EXPECT_FALSE(database->get("a")) << "the handle belongs to the dead process";
     auto after = engine_.open(directory, {}).value();
     EXPECT_EQ(after->scan({}).value().size(), 1 + draw_);
   }
@@ -166,7 +166,7 @@ TEST_F(SimCrash, a_killed_process_loses_nothing_that_was_written) {
 }
 
 TEST_F(SimCrash, a_write_that_failed_may_come_back_after_a_restart) {
-  draw_ = 0;  // everything strikes
+  draw_ = 0;  // every fault is injected
   auto database = engine_.open("/d", {}).value();
   engine_.faults().write_error = 1;
   const auto failed = database->write(rows({{"a", "1"}}), Durability::now);

@@ -170,7 +170,7 @@ class RocksDatabase final : public Database {
 
   [[nodiscard]] Result<void> check_open() const {
     if (db_) return {};
-    return fail(Code::unavailable, directory_ + " could not be opened again after a write failed");
+    return fail(Code::unavailable, directory_ + " could not be reopened after a write failure");
   }
 
   /// Reopens the database after a failed write. RocksDB rejects all further writes, and its own
@@ -201,7 +201,7 @@ class RocksDatabase final : public Database {
     const rocksdb::Status status = options_.env->GetFreeSpace(directory_, &space);
     const Bytes buffers = options_.write_buffer_manager->buffer_size();
     if (!status.ok() || space >= buffers) return {};
-    return fail(Code::no_space, writing_ + ": less than " + format_bytes(buffers) + " are free");
+    return fail(Code::no_space, writing_ + ": less than " + format_bytes(buffers) + " of disk space is free");
   }
 
   const rocksdb::Options options_;
@@ -241,7 +241,7 @@ Result<void> check_logs(const rocksdb::Options& options, const std::string& dire
   if (survey->damage.empty() || survey->last_sequence == 0) return {};
   GODWIT_TRY(const auto db, open_db(options, directory, Access::read));
   if (db->GetLatestSequenceNumber() >= survey->last_sequence) return {};
-  return fail(damaged(doing, survey->damage + " is no record, but there are records behind it"));
+  return fail(damaged(doing, survey->damage + " is not a valid record, but valid records follow"));
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ Batch one(const std::string& key, const std::string& value) {
   return batch;
 }
 
-/// A directory of its own, and words for what happens to the files in it.
+/// A temporary database directory, with helpers that inspect and damage the files.
 class RocksFiles : public testing::Test {
  protected:
   RocksFiles() { fs::remove_all(root_); }
@@ -47,7 +47,7 @@ class RocksFiles : public testing::Test {
 
   Result<std::unique_ptr<Database>> open() { return engine_.open(directory_, options_); }
 
-  /// Rows 0 to `count`, each in a batch of its own.
+  /// Writes `count` rows, one batch per row.
   void fill(int count, std::size_t size) {
     auto database = open().value();
     for (int i = 0; i < count; ++i) {
@@ -62,7 +62,7 @@ class RocksFiles : public testing::Test {
     return bytes;
   }
 
-  /// That the process has open.
+  /// Returns the number of table files that this process has open.
   static std::size_t open_tables() {
     std::size_t tables = 0;
     for (const auto& file : fs::directory_iterator("/proc/self/fd")) {
@@ -72,7 +72,7 @@ class RocksFiles : public testing::Test {
     return tables;
   }
 
-  /// The one file of this kind. It is an error when there are others.
+  /// Returns the only file with this extension. Fails the test if there are several.
   [[nodiscard]] fs::path only(const std::string& extension) const {
     std::vector<fs::path> found;
     for (const auto& entry : fs::directory_iterator(directory_)) {
@@ -86,7 +86,7 @@ class RocksFiles : public testing::Test {
     bytes.at(at) = static_cast<char>(bytes[at] ^ 0x10);
     write_all_of(path, bytes);
   }
-  /// How many rows an open finds; they must be the first ones.
+  /// Opens the database and returns the row count. Expects the rows to be a prefix of the writes.
   std::size_t rows_of_prefix(std::size_t size) {
     auto database = open().value();
     const std::vector<Row> rows = database->scan({.most_bytes = kGiB}).value();
@@ -104,7 +104,7 @@ class RocksFiles : public testing::Test {
 };
 
 TEST_F(RocksFiles, a_log_that_a_crash_has_cut_leaves_the_batches_that_are_whole) {
-  fill(3, 50'000);  // each batch reaches over blocks of the log
+  fill(3, 50'000);  // each batch spans several log blocks
   const std::string log = read_all_of(only(".log"));
   const std::string name = only(".log");
   const std::string kept = root_ + "/kept";
@@ -125,7 +125,7 @@ TEST_F(RocksFiles, damage_in_the_midst_of_the_log_is_corrupted_and_changes_nothi
   fill(100, 200);
   const fs::path log = only(".log");
   const std::string whole = read_all_of(log);
-  // In a checksum, a length, a type, and in the bytes of a row.
+  // The offsets hit a checksum, a length, a type and the row data.
   for (const std::size_t at : {0U, 5U, 6U, 100U, 10'000U}) {
     flip(log, at);
     for (int time = 0; time < 2; ++time) {
@@ -149,7 +149,7 @@ TEST_F(RocksFiles, a_last_record_that_is_not_whole_is_a_torn_one) {
 
 TEST_F(RocksFiles, nobody_but_the_owner_can_read_its_files) {
   const mode_t before = ::umask(0);
-  fill(100, 50'000);  // over a write buffer: tables and files of large values too
+  fill(100, 50'000);  // exceeds a write buffer, so tables and blob files are written
   {
     const auto again = open();
   }
@@ -167,7 +167,7 @@ TEST_F(RocksFiles, damage_of_a_table_fails_the_reads_that_meet_it) {
   fill(100, 2'000);
   {
     auto flushed = open();
-  }  // what is in the log goes to a table
+  }  // the log is flushed to a table
   flip(only(".sst"), 50'000);
   auto database = open().value();
   const auto rows = database->scan({});
@@ -185,7 +185,7 @@ TEST_F(RocksFiles, a_reopened_database_has_all_its_tables_open_before_anyone_ask
   for (const auto& file : fs::directory_iterator(directory_)) {
     tables += file.path().extension() == ".sst" ? 1 : 0;
   }
-  EXPECT_GT(tables, 16U) << "so many are opened anyway";
+  EXPECT_GT(tables, 16U) << "RocksDB opens up to 16 tables by default";
   EXPECT_EQ(open_tables(), tables);
 }
 
@@ -209,7 +209,7 @@ TEST_F(RocksFiles, a_table_of_a_newer_rocksdb_is_unsupported) {
   }
   const fs::path table = only(".sst");
   std::string bytes = read_all_of(table);
-  bytes[bytes.size() - 12] = 99;  // the version of the format, before the magic number
+  bytes[bytes.size() - 12] = 99;  // the format version, which precedes the magic number
   write_all_of(table, bytes);
   const auto opened = open();
   ASSERT_FALSE(opened);
@@ -252,7 +252,7 @@ TEST_F(RocksFiles, another_process_that_has_it_open_is_precondition_failed) {
 
 TEST_F(RocksFiles, a_directory_that_may_not_be_written_is_permission_denied) {
   fill(1, 10);
-  // Root may write everywhere, so it becomes somebody else for a moment.
+  // Root can write anywhere, so switch to another user temporarily.
   const bool root = ::geteuid() == 0;
   fs::permissions(directory_, fs::perms::owner_read | fs::perms::owner_exec);
   for (const auto& entry : fs::directory_iterator(directory_)) {
@@ -266,11 +266,11 @@ TEST_F(RocksFiles, a_directory_that_may_not_be_written_is_permission_denied) {
   EXPECT_EQ(opened.error().code(), Code::permission_denied) << opened.error().to_string();
 }
 
-/// A disk that is full, or broken, when a test says so: of what is written half arrives.
+/// Injects a full or broken disk on request. A failing write stores half of the data.
 struct Trouble {
   std::atomic<bool> full = false;
   std::atomic<bool> broken = false;
-  std::atomic<bool> at_sync = false;  ///< all is written, the sync fails
+  std::atomic<bool> at_sync = false;  ///< the write succeeds and the sync fails
 
   [[nodiscard]] rocksdb::IOStatus status() const {
     if (broken) return rocksdb::IOStatus::IOError("Input/output error");
@@ -358,7 +358,7 @@ TEST_F(RocksTrouble, a_full_disk_refuses_writes_until_there_is_space) {
         ASSERT_TRUE(written) << written.error().to_string();
       }
       database.reset();
-      EXPECT_EQ(rows_of_prefix(100), 10U) << "what was refused is not there";
+      EXPECT_EQ(rows_of_prefix(100), 10U) << "rejected writes must be absent";
     }
   }
 }
@@ -406,7 +406,7 @@ TEST_F(RocksTrouble, writers_side_by_side_go_on_after_a_full_disk) {
   EXPECT_EQ(rows_of_prefix(300), 200U);
 }
 
-/// A real file system of a few megabytes. Only root may mount it.
+/// Uses a real file system of a few megabytes. Mounting requires root.
 TEST_F(RocksFiles, a_disk_that_is_really_full_takes_writes_again_once_there_is_space) {
   fs::create_directories(root_);
   if (::mount("none", root_.c_str(), "tmpfs", 0, "size=24m") != 0) {

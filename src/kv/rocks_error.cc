@@ -10,8 +10,8 @@ namespace godwit::kv {
 namespace {
 
 constexpr const char* kRescue =
-    "leave the directory as it is and restore it from a copy; 'ldb repair' (rocksdb-tools) saves "
-    "what is whole";
+    "keep the damaged directory and restore from a backup; 'ldb repair' (rocksdb-tools) recovers "
+    "the intact data";
 
 using Words = std::span<const std::string_view>;
 
@@ -54,13 +54,13 @@ Error error_of(const rocksdb::Status& status, std::string_view doing) {
   if (code == Code::corrupted) return damaged(doing, text);
   Error error(code, std::string(doing) + ": " + text);
   if (code == Code::precondition_failed && says(text, kLockedHere)) {
-    return std::move(error).with_hint("this process has the database open already: close that one");
+    return std::move(error).with_hint("this process already has the database open: close the other handle");
   }
   if (code == Code::precondition_failed) {
-    return std::move(error).with_hint("another process has the database open: end it first");
+    return std::move(error).with_hint("another process has the database open: stop that process first");
   }
   if (code == Code::unsupported) {
-    return std::move(error).with_hint("a newer godwit wrote this: use that one");
+    return std::move(error).with_hint("a newer godwit wrote this database: upgrade godwit");
   }
   return error;
 }

@@ -30,20 +30,20 @@ std::string why_not(const State& state, const Candidate& candidate, const Member
   if (report.state != "running" && report.state != "streaming") {
     return "PostgreSQL is " + report.state;
   }
-  if (!candidate.lag) return "it does not follow the leader yet";
+  if (!candidate.lag) return "not streaming from the leader yet";
   const std::vector<std::string>& synchronous = state.synchronous_standbys;
   if (state.synchronous != Synchronous::off &&
       std::ranges::find(synchronous, candidate.name) == synchronous.end()) {
-    return "it is not synchronous";
+    return "not a synchronous standby";
   }
-  return *candidate.lag > state.max_lag_on_failover ? "it lacks too much" : "";
+  return *candidate.lag > state.max_lag_on_failover ? "lag exceeds maximum_lag_on_failover" : "";
 }
 
 std::string listed(const std::vector<Candidate>& candidates) {
   std::string text;
   for (const Candidate& each : candidates) {
-    text += (text.empty() ? "" : "; ") + each.name + " lacks " +
-            (each.lag ? format_bytes(*each.lag) : "what nobody knows") +
+    text += (text.empty() ? "" : "; ") + each.name + " lags by " +
+            (each.lag ? format_bytes(*each.lag) : "an unknown amount") +
             (each.why_not.empty() ? "" : ": " + each.why_not);
   }
   return text.empty() ? "there is no standby" : text;
@@ -57,7 +57,7 @@ std::vector<Candidate> candidates_of(const State& state, const Reports& reports)
   std::vector<Candidate> candidates;
   for (const Member& member : state.members) {
     if (member.name == state.leader) continue;
-    Candidate candidate{.name = member.name, .why_not = "its Patroni does not answer"};
+    Candidate candidate{.name = member.name, .why_not = "Patroni is unreachable"};
     const auto report = reports.find(member.name);
     if (report != reports.end()) {
       const auto received = position_of(report->second);
@@ -90,13 +90,13 @@ Task<std::vector<Candidate>> ask_candidates(const Context& context, const Member
 
 Result<void> check_candidates(const State& state, const std::vector<Candidate>& candidates,
                               const std::string& to) {
-  if (state.leader.empty()) return fail(Code::precondition_failed, "nobody leads the cluster");
+  if (state.leader.empty()) return fail(Code::precondition_failed, "the cluster has no leader");
   if (state.is_paused) {
-    return fail(Error(Code::precondition_failed, "Patroni is paused: nobody would take over")
+    return fail(Error(Code::precondition_failed, "Patroni is paused: no standby would take over")
                     .with_hint("godwit pg resume"));
   }
   if (!to.empty() && to == state.leader) {
-    return fail(Code::precondition_failed, "'" + to + "' leads already");
+    return fail(Code::precondition_failed, "'" + to + "' is already the leader");
   }
   if (!to.empty() && std::ranges::find(candidates, to, &Candidate::name) == candidates.end()) {
     std::vector<std::string> names;
@@ -112,7 +112,7 @@ Result<void> check_candidates(const State& state, const std::vector<Candidate>& 
       Error(Code::precondition_failed,
             (to.empty() ? "no standby could" : "'" + to + "' could not") + " take over from " +
                 state.leader + ": " + listed(candidates))
-          .with_hint("after a start or a failover Patroni needs some ten seconds: try again then"));
+          .with_hint("Patroni needs about ten seconds after a start or a failover: try again"));
 }
 
 }  // namespace godwit::patroni

@@ -37,14 +37,15 @@ TEST_F(CandidatesTest, are_standbys_that_have_all_commits) {
   EXPECT_EQ(candidates[0].lag, 0U);
   EXPECT_EQ(candidates[0].why_not, "");
   EXPECT_EQ(candidates[1].lag, 1000U);
-  EXPECT_EQ(candidates[1].why_not, "it is not synchronous");
+  EXPECT_EQ(candidates[1].why_not, "not a synchronous standby");
   EXPECT_TRUE(check(""));
   EXPECT_TRUE(check("b"));
-  EXPECT_THAT(check("c").error().message(), HasSubstr("'c' could not take over from a: b lacks 0"));
+  EXPECT_THAT(check(
+      "c").error().message(), HasSubstr("'c' could not take over from a: b lags by 0"));
 }
 
 TEST_F(CandidatesTest, are_members_and_not_the_leader) {
-  EXPECT_EQ(check("a").error().message(), "'a' leads already");
+  EXPECT_EQ(check("a").error().message(), "'a' is already the leader");
   EXPECT_EQ(check("bb").error().message(), "the cluster has no member 'bb'");
 }
 
@@ -52,7 +53,7 @@ TEST_F(CandidatesTest, must_answer_and_run) {
   reports.erase("b");
   EXPECT_THAT(
       check("").error().message(),
-      HasSubstr("b lacks what nobody knows: its Patroni does not answer; c lacks 0.98 KiB"));
+      HasSubstr("b lags by an unknown amount: Patroni is unreachable; c lags by 0.98 KiB"));
   reports["b"] = report("received_location", 5000);
   reports["b"].state = "starting";
   EXPECT_THAT(check("").error().message(), HasSubstr("PostgreSQL is starting"));
@@ -62,7 +63,7 @@ TEST_F(CandidatesTest, follow_on_the_timeline_of_the_leader) {
   reports["a"].told["timeline"] = 2;
   reports["b"].told["timeline"] = 1;
   EXPECT_THAT(check("b").error().message(),
-              HasSubstr("b lacks what nobody knows: it does not follow the leader yet"));
+              HasSubstr("b lags by an unknown amount: not streaming from the leader yet"));
   reports["b"].told["timeline"] = 2;
   EXPECT_TRUE(check("b"));
 }
@@ -71,7 +72,7 @@ TEST_F(CandidatesTest, may_lack_a_little_where_replication_is_asynchronous) {
   state.synchronous = Synchronous::off;
   EXPECT_TRUE(check("c"));
   state.max_lag_on_failover = 999;
-  EXPECT_THAT(check("c").error().message(), HasSubstr("it lacks too much"));
+  EXPECT_THAT(check("c").error().message(), HasSubstr("lag exceeds maximum_lag_on_failover"));
 }
 
 TEST_F(CandidatesTest, do_not_help_while_patroni_is_paused) {

@@ -37,8 +37,8 @@ Result<void> check(const ClusterConfig& config) {
   const ProxyOptions& proxy = config.proxy;
   if (!proxy.read_write.empty() && proxy.read_write == proxy.read_only) {
     return fail(Error(Code::invalid_argument,
-                      "read_only: the read-write port is " + proxy.read_only + " already")
-                    .with_hint("give each a port of its own"));
+                      "read_only: " + proxy.read_only + " is already used by read_write")
+                    .with_hint("use two different ports"));
   }
   return {};
 }

@@ -100,25 +100,25 @@ std::string trimmed(std::string text) {
 Task<std::string> run_command(const Context& context, const std::string& command,
                               const std::vector<std::string>& arguments) {
   std::array<int, 2> pipe{};
-  if (::pipe2(pipe.data(), O_CLOEXEC) != 0) co_return fail(Code::internal, "no pipe is left");
+  if (::pipe2(pipe.data(), O_CLOEXEC) != 0) co_return fail(Code::internal, "cannot create a pipe");
   ::fcntl(pipe[0], F_SETFL, O_NONBLOCK);
   Process process(pipe[0]);
   std::vector<std::string> words{"/bin/sh", "-c", command + " \"$@\"", "sh"};
   words.insert(words.end(), arguments.begin(), arguments.end());
   const bool is_begun = process.spawn(words, pipe[1]);
   ::close(pipe[1]);
-  if (!is_begun) co_return fail(Code::unavailable, "/bin/sh cannot be run");
+  if (!is_begun) co_return fail(Code::unavailable, "cannot run /bin/sh");
   for (;;) {
     const std::optional<int> status = process.look();
     if (status == 0) co_return process.printed();
     const std::string printed = trimmed(process.printed());
     if (status && WIFEXITED(*status)) {
       const std::string code = std::to_string(WEXITSTATUS(*status));
-      co_return fail(Code::unavailable, "it has ended with exit code " + code + printed);
+      co_return fail(Code::unavailable, "failed with exit code " + code + printed);
     }
-    if (status) co_return fail(Code::unavailable, "it was killed" + printed);
+    if (status) co_return fail(Code::unavailable, "killed by a signal" + printed);
     const Result<void> slept = co_await context.sleep(kPoll);
-    if (!slept) co_return fail(slept.error().code(), "it has not ended in time" + printed);
+    if (!slept) co_return fail(slept.error().code(), "did not finish in time" + printed);
   }
 }
 

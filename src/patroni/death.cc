@@ -4,18 +4,20 @@ namespace godwit::patroni {
 
 std::string what_speaks_for_life(const Evidence& evidence) {
   if (evidence.is_paused) return "Patroni is paused";
-  if (evidence.postgres == Port::open) return "its PostgreSQL takes connections";
-  if (evidence.postgres == Port::silent) return "its machine is silent, which proves nothing";
-  if (evidence.patroni == Port::silent) return "its Patroni is silent, which proves nothing";
+  if (evidence.postgres == Port::open) return "the leader's PostgreSQL accepts connections";
+  if (evidence.postgres == Port::silent) return
+      "the leader's machine is unreachable but may be running";
+  if (evidence.patroni == Port::silent) return
+      "the leader's Patroni is unreachable but may be running";
   if (evidence.patroni == Port::open && !evidence.patroni_says_stopped) {
-    return "its Patroni does not say that PostgreSQL has stopped";
+    return "the leader's Patroni does not report that PostgreSQL has stopped";
   }
   if (evidence.streaming > 0) {
-    return std::to_string(evidence.streaming) + " standbys still get WAL from it";
+    return std::to_string(evidence.streaming) + " standbys still receive WAL from the leader";
   }
   if (evidence.answering * 2 <= evidence.others) {
     return "only " + std::to_string(evidence.answering) + " of the " +
-           std::to_string(evidence.others) + " other members answer";
+           std::to_string(evidence.others) + " other members respond";
   }
   return "";
 }

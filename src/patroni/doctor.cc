@@ -32,13 +32,13 @@ struct Wanted {
 };
 constexpr Wanted kWanted[] = {
     {"/failsafe_mode", Severity::warning,
-     "while etcd is away, the leader steps down, and nobody takes writes"},
+     "while etcd is unreachable, the leader steps down and no server accepts writes"},
     {"/primary_start_timeout", Severity::advice,
-     "a leader whose PostgreSQL has died may first try for minutes to bring it back"},
+     "Patroni may spend minutes restarting a crashed leader before it fails over"},
     {"/postgresql/use_pg_rewind", Severity::warning,
-     "a former leader that has more than the new one is copied anew as a whole"},
+     "a former leader that has diverged needs a full copy"},
     {"/postgresql/parameters/wal_retrieve_retry_interval", Severity::advice,
-     "standbys look for the new leader every 5s only, and commits wait for them"}};
+     "standbys try to connect to the new leader only every 5s, which delays commits"}};
 
 /// Returns Patroni's default for a setting.
 json fallback_of(const std::string& place) {
@@ -76,14 +76,14 @@ void check_leader(const State& state, Findings& findings) {
   add(findings, state.leader.empty(),
       {.id = "leader",
        .severity = Severity::problem,
-       .what = "nobody leads",
-       .why = "no server takes writes",
+       .what = "the cluster has no leader",
+       .why = "no server accepts writes",
        .todo = "see Patroni's log on each server"});
   add(findings, state.is_paused,
       {.id = "pause",
        .severity = Severity::warning,
        .what = "Patroni is paused",
-       .why = "when the leader dies, nobody takes over",
+       .why = "if the leader fails, no standby takes over",
        .todo = "godwit pg resume, when the work is done"});
 }
 
@@ -96,10 +96,10 @@ void check_loss(const State& state, Findings& findings) {
        .what = "a failover may lose " + loss,
        .why = is_asynchronous ? "replication is asynchronous: commits are acknowledged before a "
                                 "standby has them"
-                              : "no standby follows synchronously now, and commits do not wait",
+                              : "there is currently no synchronous standby, so commits do not wait",
        .todo = is_asynchronous ? "patronictl edit-config --set synchronous_mode=true; with Patroni "
                                  "4: quorum"
-                               : "bring back the standbys: godwit pg status"});
+                               : "restore the standbys: godwit pg status"});
 }
 
 void check_drill(const json& settings, WallTime now, Findings& findings) {
@@ -108,10 +108,10 @@ void check_drill(const json& settings, WallTime now, Findings& findings) {
   add(findings, is_old,
       {.id = "drill",
        .severity = Severity::warning,
-       .what = drills.empty() ? "there was no failover drill yet"
+       .what = drills.empty() ? "no failover drill has been run yet"
                               : "the last failover drill was " +
                                     format_duration(now - drills.back().when) + " ago",
-       .why = "a failover that is not tried fails when it is needed",
+       .why = "an untested failover may fail when it is needed",
        .todo = "godwit pg drill, at a quiet hour"});
 }
 
@@ -119,10 +119,11 @@ void check_drill(const json& settings, WallTime now, Findings& findings) {
 
 std::string possible_loss(const State& state) {
   if (state.synchronous == Synchronous::off) {
-    return "up to " + format_bytes(state.max_lag_on_failover) + ", and what is written in " +
+    return "up to " + format_bytes(state.max_lag_on_failover) + ", plus the writes of the last " +
            format_duration(state.loop_wait);
   }
-  return state.synchronous_standbys.empty() ? "all commits since the last standby was there" : "";
+  return state.synchronous_standbys.empty() ?
+      "all commits since the last standby disconnected" : "";
 }
 
 std::vector<Finding> judge(const State& state, WallTime now) {

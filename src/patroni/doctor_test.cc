@@ -16,7 +16,7 @@ using testing::HasSubstr;
 
 constexpr WallTime kNow{std::chrono::days(20'000)};
 
-/// A cluster with nothing to find fault with.
+/// A cluster that passes every check.
 class PatroniDoctorTest : public testing::Test {
  protected:
   PatroniDoctorTest() {
@@ -31,12 +31,12 @@ class PatroniDoctorTest : public testing::Test {
     state.settings = settings.dump();
     return judge(state, kNow);
   }
-  /// The worst that is said of `id`.
+  /// Returns the most severe finding with this `id`.
   Finding of(const std::string& id) {
     for (Finding& each : findings()) {
       if (each.id == id) return std::move(each);
     }
-    ADD_FAILURE() << "nothing is said of " << id;
+    ADD_FAILURE() << "no finding with ID " << id;
     return {};
   }
 
@@ -53,7 +53,7 @@ TEST_F(PatroniDoctorTest, finds_nothing_in_what_godwit_sets_up) {
 TEST_F(PatroniDoctorTest, says_how_much_an_asynchronous_failover_may_lose) {
   state.synchronous = Synchronous::off;
   EXPECT_EQ(of("loss").severity, Severity::warning);
-  EXPECT_THAT(of("loss").what, HasSubstr("up to 1 MiB, and what is written in 10.0s"));
+  EXPECT_THAT(of("loss").what, HasSubstr("up to 1 MiB, plus the writes of the last 10.0s"));
   state.synchronous = Synchronous::quorum;
   state.synchronous_standbys.clear();
   EXPECT_EQ(of("loss").severity, Severity::warning);

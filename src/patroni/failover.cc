@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr int kProofs = 2;
-const std::string kDead = "its PostgreSQL does not run";
+const std::string kDead = "PostgreSQL is not running";
 constexpr Duration kBetweenProofs = 50ms;
 constexpr Duration kLook = 500ms;  ///< timeout for one round of probes
 /// Initial and maximum delay between probes of a leader that is unhealthy but not proven dead.
@@ -127,12 +127,13 @@ void Failover::note_next_leader() {
   const std::string former = std::exchange(ended_, std::nullopt)->member.name;
   const Duration took = world_.mono_now() - proven_;
   if (leader->name == former) {
-    tell(EventType::primary_healthy, former, "it lives, and has taken its key back");
+    tell(EventType::primary_healthy, former,
+        "the leader is alive and has reacquired the leader key");
     return;
   }
   counts_.last_failover = took;
   tell(EventType::primary_moved, leader->name,
-       "it leads in place of " + former + ", " + seconds_of(took) + " after that was proven dead");
+       "took over from " + former + ", " + seconds_of(took) + " after the failure was confirmed");
 }
 
 asio::awaitable<void> Failover::guard(const Context& context, const Leader& leader) {
@@ -186,7 +187,7 @@ asio::awaitable<void> Failover::check_permission(Context context, std::int64_t s
   if (!may_end && !is_refused) co_return;
   next_check_ = world_.mono_now() + kBetweenChecks;
   const std::string trouble =
-      is_refused ? "a dead leader's session cannot be ended, so that Patroni's lease decides: " +
+      is_refused ? "cannot revoke etcd leases, so a failover waits for lease expiry: " +
                        may_end.error().to_string()
                  : "";
   if (std::exchange(counts_.trouble, trouble) == trouble || trouble.empty()) co_return;
@@ -246,9 +247,10 @@ asio::awaitable<void> Failover::examine(const Context& context, const Leader& le
 Task<Evidence> Failover::look(const Context& context, const Leader& leader) {
   const Context limited = context.with_timeout(kLook);
   Result<etcd::Snapshot> snapshot = co_await etcd_.list(limited, options_.prefix);
-  if (!snapshot) co_return fail(std::move(snapshot).error().because_of("etcd does not answer"));
+  if (!snapshot) co_return fail(std::move(snapshot).error().because_of("etcd is unreachable"));
   GODWIT_CO_TRY(const State state, parse_state(*snapshot, options_.prefix));
-  if (state.session != leader.session) co_return fail(Code::precondition_failed, "it lost its key");
+  if (state.session != leader.session) co_return fail(Code::precondition_failed,
+      "the leader lost the leader key");
   Evidence evidence{.is_paused = state.is_paused};
   TaskGroup looks(world_.executor());
   looks.spawn(look_at_postgres(limited, leader.member, evidence));
@@ -308,7 +310,7 @@ asio::awaitable<bool> Failover::fence(const Context& context, const Leader& lead
   if (fenced) co_return true;
   if (!context.cancel().cancelled()) {
     tell(EventType::failover_failed, leader.member.name,
-         "fence_command: " + fenced.error().message() + "; Patroni's lease decides");
+         "fence_command: " + fenced.error().message() + "; waiting for Patroni's lease to expire");
   }
   co_return false;
 }
@@ -325,14 +327,14 @@ asio::awaitable<void> Failover::end_session(const Leader& leader) {
     proven_ = proven;
     spared_until_ = proven + kCooldown;
     tell(EventType::failover_triggered, leader.member.name,
-         kDead + ": its session in etcd was ended");
+         kDead + ": revoked the leader's etcd lease");
     note_next_leader();
     co_return;
   }
   // Another node has already revoked the lease.
   if (ended.error().code() == Code::not_found) co_return;
   spared_until_ = proven + kLongestPause;
-  const std::string why = ended.error().to_string() + "; Patroni's lease decides";
+  const std::string why = ended.error().to_string() + "; waiting for Patroni's lease to expire";
   if (std::exchange(told_, why) != why) tell(EventType::failover_failed, leader.member.name, why);
 }
 

@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 
 const std::string kPrefix = "/service/orders/";
 
-/// `a` leads, and dies when the test says so.
+/// A cluster whose leader `a` fails on demand.
 class FailoverTest : public testing::Test {
  public:
   FailoverTest() {
@@ -96,7 +96,7 @@ TEST_F(FailoverTest, evidence_that_changes_between_two_looks_is_no_proof) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
     int asked = 0;
-    // Both standbys are asked in each look: every other look finds WAL that streams.
+    // Each check polls both standbys, and every second check finds WAL streaming.
     test.machines.on_ask = [&] {
       test.machines.wal = asked++ / 2 % 2 == 0 ? WalStream::ended : WalStream::runs;
     };
@@ -172,7 +172,7 @@ TEST_F(FailoverTest, a_server_that_stops_gets_no_new_clients) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     const auto leads = [&] { return test.watch.leader() != nullptr; };
     test.patroni_says = R"({"role": "master", "state": "restarting"})";
-    // PostgreSQL may end those that say nothing after some seconds.
+    // PostgreSQL may close silent connections after a few seconds.
     co_await test.end_connection();
     EXPECT_TRUE(leads());
     test.patroni_says = R"({"role": "master", "state": "running"})";
@@ -220,7 +220,7 @@ TEST_F(FailoverTest, a_leader_that_lives_after_all_takes_its_key_back) {
     test.etcd.grant(8, 30s);
     test.etcd.put(kPrefix + "leader", "a", 8);
     co_await test.pass(5s);
-    // Patroni decides whether it may stay: its session is not ended again soon.
+    // Patroni decides whether the leader stays: its lease is not revoked again soon.
     EXPECT_EQ(test.etcd.revoked, std::vector<std::int64_t>{7});
     EXPECT_EQ(test.count(EventType::primary_moved), 0);
   });
@@ -280,7 +280,7 @@ TEST_F(FailoverTest, a_silent_machine_that_a_standby_hears_is_not_fenced) {
 TEST_F(FailoverTest, a_fence_command_that_fails_proves_nothing) {
   const Failover::Options options{
       .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
-  machines.fence_result = fail(Code::unavailable, "it has ended with exit code 3: no such machine");
+  machines.fence_result = fail(Code::unavailable, "failed with exit code 3: no such machine");
   play(
       [](FailoverTest& test) -> asio::awaitable<void> {
         test.machines.postgres = Port::silent;

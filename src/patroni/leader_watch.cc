@@ -197,7 +197,7 @@ void LeaderWatch::accept(State state, MonoTime until) {
 asio::awaitable<void> LeaderWatch::watch_key() {
   while (!is_stopped()) {
     const std::int64_t revision = state_ ? state_->revision : 0;
-    Result<void> seen = fail(Code::unavailable, "etcd has not answered yet");
+    Result<void> seen = fail(Code::unavailable, "etcd has not responded yet");
     const Context context = context_.with_timeout(kLongestWatch);
     if (revision != 0)
       seen = co_await sources_.etcd->wait(context, sources_.prefix + "leader", revision);
@@ -251,7 +251,7 @@ asio::awaitable<void> LeaderWatch::ask_members() {
   }
   co_await looks.join();
   const bool is_silent = std::ranges::count(keys, Key::unknown) == std::ssize(keys);
-  if (sources_.etcd == nullptr) trouble_ = is_silent ? "no Patroni answers" : "";
+  if (sources_.etcd == nullptr) trouble_ = is_silent ? "no Patroni member is reachable" : "";
   // Discard the result if etcd has responded meanwhile, since etcd is authoritative.
   if (is_silent || is_stopped() || changes != changes_ || heard != heard_) co_return;
   MonoTime until = certain_until_;

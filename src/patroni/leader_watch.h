@@ -80,7 +80,7 @@ class LeaderWatch final : public Leadership {
   const Sources sources_;
 
   std::optional<State> state_;
-  std::string trouble_ = "etcd has not answered yet";
+  std::string trouble_ = "etcd has not responded yet";
   std::optional<ServerAddress> leader_;
   MonoTime certain_until_ = MonoTime::min();
   MonoTime session_end_ = MonoTime::min();  ///< earliest expiry of the leader's lease

@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 
 const std::string kOrders = "/service/orders/";
 
-/// `a` leads; each test changes what it is about.
+/// A cluster with the leader `a`. Each test changes one aspect.
 class LeaderWatchTest : public testing::Test {
  public:
   LeaderWatchTest() { test::fill(etcd, kOrders); }
@@ -30,7 +30,7 @@ class LeaderWatchTest : public testing::Test {
   asio::awaitable<void> pass(Duration time) {
     (void)co_await world.sleep_until(world.mono_now() + time, CancelToken());
   }
-  /// Whether somebody else than `a` leads at any time, or nobody.
+  /// Returns true if `a` stops being the leader at any time.
   asio::awaitable<void> notice_others(bool& noticed, CancelToken until) {
     while (!until.cancelled()) {
       noticed = noticed || leader() != "a";
@@ -48,7 +48,7 @@ class LeaderWatchTest : public testing::Test {
 
   test::StallingWorld world;
   test::FakeEtcd etcd{world};
-  std::string with_key = "10.0.0.1";  ///< where `patroni_says` is the answer
+  std::string with_key = "10.0.0.1";  ///< the host that responds with `patroni_says`
   test::Said patroni_says{.status = 0, .headers = {}, .body = ""};
   test::ScriptedTransport transport{world,
                                     [this](const test::Asked& asked) { return answer(asked); }};
@@ -103,7 +103,7 @@ TEST_F(LeaderWatchTest, without_etcd_a_leader_stays_while_its_patroni_has_the_ke
   });
 }
 
-/// Etcd is back after the sessions of `a` have ended, while its Patroni has led on.
+/// etcd returns after the leases of `a` have expired, while `a` has remained the leader.
 asio::awaitable<void> outlive_session(LeaderWatchTest& test) {
   test.etcd.put(kOrders + "members/a", test::member_json("a", "master"), 7);
   test.etcd.is_away = true;

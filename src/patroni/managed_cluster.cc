@@ -60,8 +60,8 @@ Task<void> compare_servers(const Context& context, Parts& parts, const State& st
   }
   if (missing.empty()) co_return Result<void>();
   co_return fail(
-      Error(Code::invalid_argument, "`servers` lacks what Patroni looks after: " + missing)
-          .with_hint("name the same servers, as Patroni's `connect_address` does"));
+      Error(Code::invalid_argument, "Patroni members are missing from `servers`: " + missing)
+          .with_hint("list every member by its `connect_address` in Patroni"));
 }
 
 /// Checks that etcd and the config describe the same cluster. Succeeds if etcd is unreachable.

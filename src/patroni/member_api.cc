@@ -23,7 +23,7 @@ Error refusal_of(const Member& member, unsigned status, std::string words) {
     return Error(Code::precondition_failed, std::move(words)).at(where);
   }
   return Error(Code::permission_denied, std::move(words))
-      .with_hint("it wants the user and password of `restapi.authentication` in its config")
+      .with_hint("Patroni requires the user and password from `restapi.authentication`")
       .at(where);
 }
 
@@ -72,7 +72,7 @@ Task<MemberReport> MemberApi::look(const Context& context, const Member& member)
 Task<void> MemberApi::switch_over(const Context& context, const State& state,
                                   const std::string& to) const {
   const Member* leader = state.leading();
-  if (leader == nullptr) co_return fail(Code::precondition_failed, "nobody leads the cluster");
+  if (leader == nullptr) co_return fail(Code::precondition_failed, "the cluster has no leader");
   Question question{.method = "POST", .path = "/switchover", .body = {{"leader", leader->name}}};
   if (!to.empty()) question.body["candidate"] = to;
   GODWIT_CO_TRY(const Answer answer, co_await ask(context, *leader, question));
@@ -91,7 +91,7 @@ Task<void> MemberApi::configure(const Context& context, const State& state,
     error = answer.error();
   }
   if (error) co_return fail(*std::move(error));
-  co_return fail(Code::precondition_failed, "the cluster has no member");
+  co_return fail(Code::precondition_failed, "the cluster has no members");
 }
 
 }  // namespace godwit::patroni

@@ -18,7 +18,7 @@ Result<Names::Addresses> ask_system(const std::string& host) {
   addrinfo* raw = nullptr;
   const int result = ::getaddrinfo(host.c_str(), nullptr, &hints, &raw);
   if (result != 0) {
-    return fail(Code::unavailable, "look up '" + host + "': " + ::gai_strerror(result));
+    return fail(Code::unavailable, "cannot resolve '" + host + "': " + ::gai_strerror(result));
   }
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> list(raw, &::freeaddrinfo);
   Names::Addresses found;

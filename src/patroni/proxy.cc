@@ -160,7 +160,7 @@ Task<void> PostgresProxy::begin(Socket& client, Access access) {
   GODWIT_CO_TRY(std::string greeting, co_await read_greeting(context, client));
   if (greeting_of(greeting) != Greeting::cancel) {
     if (sessions_.count() + beginning_ > options_.max_sessions) {
-      std::string full = refusal("53300", "godwit has no room for another session",
+      std::string full = refusal("53300", "godwit has reached its session limit",
                                  "raise max_sessions, or the process's limit of open files");
       co_return co_await refuse(client, std::move(greeting), std::move(full));
     }
@@ -210,7 +210,7 @@ void PostgresProxy::wake_waiting() {
 }
 
 Task<Found> PostgresProxy::connect_to_one(const Context& context, Access access) {
-  Result<Found> found = fail(Error(Code::unavailable, "no server leads now")
+  Result<Found> found = fail(Error(Code::unavailable, "the cluster currently has no leader")
                                  .with_hint("try again; 'godwit pg status' shows the servers"));
   const std::vector<ServerAddress> servers = servers_for(access);
   for (const ServerAddress& address : servers) {
@@ -260,7 +260,8 @@ Task<std::string> PostgresProxy::ask_for_encryption(const Socket& client, const 
                                                     std::string greeting) {
   const Context context = until_closed().with_timeout(kGreetingLimit);
   while (greeting_of(greeting) == Greeting::encryption) {
-    if (!sessions_.may_pass(*found.server)) co_return fail(Code::unavailable, "it leads no more");
+    if (!sessions_.may_pass(*found.server)) co_return fail(Code::unavailable,
+        "the server is no longer the leader");
     tell(found.socket, greeting);
     std::string answer;
     GODWIT_CO_CHECK(co_await read_exactly(context, found.socket, 1, answer));

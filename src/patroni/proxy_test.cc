@@ -32,7 +32,7 @@ sockaddr_in loopback(std::uint16_t port) {
   return address;
 }
 
-/// One end of a connection; blocks, but not for ever.
+/// One end of a connection. Calls block, with a timeout.
 class Peer {
  public:
   explicit Peer(int socket) : socket_(socket) {
@@ -65,14 +65,14 @@ class Peer {
       text.remove_prefix(static_cast<std::size_t>(count));
     }
   }
-  /// Less only when the other side has ended.
+  /// Returns fewer bytes only if the peer has closed the connection.
   [[nodiscard]] std::string read(std::size_t size) const {
     std::string all(size, '\0');
     std::size_t have = 0;
     while (have < size) {
       const auto count = ::recv(socket_, all.data() + have, size - have, 0);
       if (count <= 0) {
-        EXPECT_NE(errno, EAGAIN) << "nothing came";
+        EXPECT_NE(errno, EAGAIN) << "no data received";
         break;
       }
       have += static_cast<std::size_t>(count);
@@ -93,7 +93,7 @@ class Peer {
   int socket_;
 };
 
-/// Takes connections, and does with them what the test says.
+/// A fake server that accepts connections and hands them to the test.
 class FakeServer {
  public:
   explicit FakeServer(std::string name) : listener_(::socket(AF_INET, SOCK_STREAM, 0)) {
@@ -140,7 +140,7 @@ class FakeLeadership final : public Leadership {
   Signal changed_;
 };
 
-/// The proxy on a thread of its own; the test is its clients and its servers.
+/// Runs the proxy on a separate thread. The test acts as the clients and the servers.
 class ProxyTest : public testing::Test {
  protected:
   void TearDown() override { stop(); }
@@ -163,7 +163,7 @@ class ProxyTest : public testing::Test {
     (void)co_await Context(test.world_).with_cancel(test.stop_.token()).sleep(1h);
     co_await test.proxy_->close();
   }
-  /// On the proxy's thread; returns when it is done.
+  /// Runs a function on the proxy's thread and waits for it to finish.
   template <class Action>
   auto there(Action action) {
     std::packaged_task<std::invoke_result_t<Action>()> task(std::move(action));
@@ -177,7 +177,7 @@ class ProxyTest : public testing::Test {
       leadership_.tell();
     });
   }
-  /// A session that the server has taken, with both ends of it.
+  /// Both ends of a session that the server has accepted.
   std::pair<Peer, Peer> begin(std::uint16_t port, const FakeServer& server) {
     Peer client = Peer::connect(port);
     client.send(kStart);
@@ -276,7 +276,7 @@ TEST_F(ProxyTest, says_why_it_refuses_a_session_in_the_clients_protocol) {
   const std::string answer = client.read_all();
   EXPECT_TRUE(answer.starts_with("E")) << answer;
   EXPECT_NE(answer.find("C57P03"), std::string::npos) << answer;
-  EXPECT_NE(answer.find("no server leads"), std::string::npos) << answer;
+  EXPECT_NE(answer.find("has no leader"), std::string::npos) << answer;
 }
 
 TEST_F(ProxyTest, passes_a_request_to_cancel_to_the_leader_or_to_all) {
@@ -314,7 +314,7 @@ TEST_F(ProxyTest, passes_on_why_the_server_has_ended_the_session) {
   leadership_.leads = a_.address();
   start();
   std::pair<Peer, Peer> session = begin(read_write_, a_);
-  // Nothing of this is seen before all of it is there.
+  // The proxy does not run until all of these steps are complete.
   there([&session] {
     session.first.send("a query that the server does not read");
     session.second.send("I go");

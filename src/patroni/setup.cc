@@ -78,9 +78,7 @@ std::string etcd_file(const Plan& plan, std::size_t machine) {
       << "ETCD_ADVERTISE_CLIENT_URLS=\"" << url(own, kEtcdPort) << "\"\n"
       << "ETCD_INITIAL_CLUSTER=\"" << members << "\"\n"
       << "ETCD_INITIAL_CLUSTER_TOKEN=\"" << plan.scope << "\"\n"
-      << "# Patroni writes every few seconds. Without this all of that would be kept, until etcd "
-         "is "
-         "full.\n"
+      << "# Patroni writes every few seconds. Without compaction, etcd would fill up.\n"
       << "ETCD_AUTO_COMPACTION_RETENTION=\"1\"\n";
   return out.str();
 }
@@ -126,7 +124,7 @@ Json patroni_config(const Plan& plan, std::size_t machine, const Passwords& pass
 std::string patroni_file(const Plan& plan, std::size_t machine, const Passwords& passwords) {
   std::ostringstream out;
   out << kHead
-      << "# What stands below bootstrap.dcs is read once, when the cluster is made. Later:\n"
+      << "# bootstrap.dcs is read once, when the cluster is created. To change it later:\n"
          "#   patronictl -c /etc/patroni/config.yml edit-config\n";
   add_yaml(out, patroni_config(plan, machine, passwords), "");
   return out.str();
@@ -135,7 +133,8 @@ std::string patroni_file(const Plan& plan, std::size_t machine, const Passwords&
 /// Returns the SQL for the monitoring role, which Patroni does not create.
 std::string roles_file(const Passwords& passwords) {
   const std::string role = kMonitor;
-  return "-- Written by godwit pg setup; run once, when the cluster is made.\ncreate role " + role +
+  return
+      "-- Written by godwit pg setup; run once, when the cluster is created.\ncreate role " + role +
          " login password '" + passwords.at(role) + "' in role pg_monitor;\n" +
          "grant select on pg_hba_file_rules to " + role +
          ";\ngrant execute on function pg_hba_file_rules() to " + role + ";\n";
@@ -151,20 +150,21 @@ Result<void> check(const Plan& plan) {
                          return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-';
                        });
   if (!is_name) {
-    return fail(Code::invalid_argument, "'" + plan.scope + "' is no name: a-z, 0-9 and -");
+    return fail(Code::invalid_argument,
+        "'" + plan.scope + "' is not a valid name: use a-z, 0-9 and -");
   }
   for (const std::string& machine : plan.machines) {
     if (is_address(machine)) continue;
-    return fail(Error(Code::invalid_argument, "'" + machine + "' is no IP address")
-                    .with_hint("etcd listens at addresses only; getent hosts " + machine));
+    return fail(Error(Code::invalid_argument, "'" + machine + "' is not an IP address")
+                    .with_hint("etcd requires IP addresses; try getent hosts " + machine));
   }
   const std::size_t count = std::set(plan.machines.begin(), plan.machines.end()).size();
   if (count != plan.machines.size()) {
     return fail(Code::invalid_argument, "an address is given twice");
   }
   if (count == 3 || count == 5) return {};
-  return fail(Error(Code::invalid_argument, "it takes 3 machines, or 5")
-                  .with_hint("etcd goes on while more than half of them are there"));
+  return fail(Error(Code::invalid_argument, "a cluster needs 3 or 5 machines")
+                  .with_hint("etcd is available while a majority of the machines is running"));
 }
 
 Passwords make_passwords(World& world) {
@@ -194,7 +194,7 @@ Result<Passwords> parse_passwords(const std::string& text) {
   }
   for (const char* const role : {kSuperuser, kReplicator, kMonitor}) {
     if (passwords[role].empty()) {
-      return fail(Code::corrupted, std::string("it has no password of the role ") + role);
+      return fail(Code::corrupted, std::string("no password for the role ") + role);
     }
   }
   return passwords;

@@ -19,7 +19,7 @@ TEST(Setup, takes_three_addresses) {
   plan.machines.emplace_back("10.0.0.1");
   EXPECT_THAT(check(plan).error().message(), HasSubstr("twice"));
   plan.machines.back() = "db3";
-  EXPECT_THAT(check(plan).error().message(), HasSubstr("'db3' is no IP address"));
+  EXPECT_THAT(check(plan).error().message(), HasSubstr("'db3' is not an IP address"));
   plan = sample();
   plan.scope = "a b";
   EXPECT_FALSE(check(plan));

@@ -70,9 +70,9 @@ std::optional<SocketAddress> outside_address(const SocketAddress& like) {
 std::unexpected<Error> only_loopback(const std::string& server) {
   return fail(Error(Code::unavailable, "cannot connect to " + server +
                                            ": this machine has only loopback addresses, from "
-                                           "which PostgreSQL may trust everybody")
+                                           "which PostgreSQL may trust any client")
                   .with(Retry::never)
-                  .with_hint("give PostgreSQL's network address, not that of loopback"));
+                  .with_hint("give PostgreSQL's network address, not a loopback address"));
 }
 
 std::string name_of(const SocketAddress& address) {
@@ -119,8 +119,8 @@ Result<SocketAddress> parse_socket_address(const std::string& text) {
   boost::system::error_code not_an_address;
   const auto address = asio::ip::make_address(host, not_an_address);
   if (not_an_address || not_a_port != std::errc() || rest != end || port == 0) {
-    return fail(Error(Code::invalid_argument, "'" + text + "' is no address with a port")
-                    .with_hint("such as 0.0.0.0:5000 or [::]:5000"));
+    return fail(Error(Code::invalid_argument, "'" + text + "' is not an IP address with a port")
+                    .with_hint("for example 0.0.0.0:5000 or [::]:5000"));
   }
   return SocketAddress(address, port);
 }
@@ -135,12 +135,13 @@ Result<Socket> listen_at(const SocketAddress& address) {
   const int error = errno;
   const std::string what = "cannot listen on " + name_of(address) + ": " + message_of(error);
   if (error == EADDRINUSE) {
-    return fail(Error(Code::precondition_failed, what).with_hint("does it run already?"));
+    return fail(Error(Code::precondition_failed, what).with_hint("is godwit already running?"));
   }
   if (error == EACCES) {
-    return fail(Error(Code::permission_denied, what).with_hint("ports below 1024 are for root"));
+    return fail(Error(Code::permission_denied, what).with_hint("ports below 1024 require root"));
   }
-  return fail(Error(Code::invalid_argument, what).with_hint("is it an address of this machine?"));
+  return fail(Error(Code::invalid_argument, what).with_hint(
+      "does the address belong to this machine?"));
 }
 
 Task<Socket> connect_from_outside(const Context& context, const SocketAddress& server) {
@@ -188,7 +189,7 @@ Task<void> read_exactly(const Context& context, const Socket& socket, std::size_
     } else if (count < 0 && errno == EAGAIN) {
       GODWIT_CO_CHECK(co_await wait_for(context, socket, Ready::to_read));
     } else {
-      co_return fail(Code::unavailable, "the client has gone");
+      co_return fail(Code::unavailable, "the client disconnected");
     }
   }
   co_return Result<void>();

@@ -21,7 +21,7 @@ constexpr std::string_view kMembers = "members/";
 Result<json> parse(const etcd::KeyValue& key) {
   json parsed = json::parse(key.value, nullptr, false);
   if (!parsed.is_discarded()) return parsed;
-  return fail(Error(Code::corrupted, "Patroni does not write this").at({.key = key.key}));
+  return fail(Error(Code::corrupted, "the value is not valid Patroni data").at({.key = key.key}));
 }
 
 /// Parses a URL such as "postgres://10.0.0.1:5432/postgres". IPv6 addresses are in brackets.
@@ -174,10 +174,11 @@ Task<State> read_state(const Context& context, etcd::Client& etcd, const std::st
   }
   std::string names;
   for (const std::string& each : scopes) names += (names.empty() ? "" : ", ") + each;
-  co_return fail(Error(Code::not_found, "Patroni keeps no cluster '" + scope + "' below " + root)
+  co_return fail(Error(Code::not_found, "there is no Patroni cluster '" + scope + "' under " + root)
                      .with_hint(names.empty()
-                                    ? "there is none: does Patroni use this etcd, with `etcd3:`?"
-                                    : "there are: " + names));
+                                    ? "no clusters found: does Patroni use this etcd, with "
+                                      "`etcd3:`?"
+                                    : "known clusters: " + names));
 }
 
 }  // namespace godwit::patroni

@@ -31,7 +31,7 @@ Task<std::vector<ListEntry>> list_page(const Context& context, replica::Replica&
                                        const std::string& arguments) {
   GODWIT_CO_TRY(const ListOptions range, decode<ListOptions>(arguments));
   if (replica.verifier().lacks_objects()) {
-    co_return fail(Code::unavailable, replica.name() + " is being filled");
+    co_return fail(Code::unavailable, replica.name() + " is still in initial sync");
   }
   const std::unique_ptr<Listing> listing = replica.store().list(range);
   co_return co_await listing->next(context);
@@ -115,13 +115,14 @@ Task<void> PeerServer::recognize(const Context& context, const http::RequestHead
     // With a primary, reject an unknown node: no node waits for it, and it could promote itself.
     if (served_.with_primary == nullptr) co_return Result<void>();
     co_return fail(
-        Error(Code::invalid_argument, "its config does not name '" + from.substr(0, space) + "'")
-            .with_hint("add it to `targets` on all nodes, and restart them"));
+        Error(Code::invalid_argument,
+            "the remote node's config does not list '" + from.substr(0, space) + "'")
+            .with_hint("add the store to `targets` on all nodes, and restart the nodes"));
   }
   // A node with different settings must change nothing here. It learns of the mismatch from `self`.
   const auto& refusal = (*caller)->refusal();
   if (is_counted_on && refusal && refusal->code() == Code::invalid_argument) {
-    co_return fail(Code::unavailable, "the nodes have other settings");
+    co_return fail(Code::unavailable, "the nodes have different settings");
   }
   auto recognized = co_await (*caller)->recognize(context, from.substr(space + 1));
   const bool is_duplicate = !recognized && recognized.error().code() == Code::precondition_failed;
@@ -181,7 +182,7 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
     GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, key));
     co_return pack(Shown{info, replica.store().capabilities().etag_is_md5});
   }
-  if (call != "recheck") co_return fail(Code::unsupported, "there is no call '" + call + "'");
+  if (call != "recheck") co_return fail(Code::unsupported, "unknown peer call '" + call + "'");
   replica.recheck(key);
   co_return "";
 }

@@ -66,7 +66,7 @@ Task<std::string> answer_question(const Context& context, PrimaryReplica& group,
   if (name == "head") co_return packed(co_await group.head(context, call.key, call.read));
   if (name == "newest") co_return packed(co_await group.newest(context, call.key));
   if (name == "move") co_return packed(co_await group.move_primary(context, call.move));
-  if (name != "list") co_return fail(Code::unsupported, "there is no call '" + name + "'");
+  if (name != "list") co_return fail(Code::unsupported, "unknown peer call '" + name + "'");
   const std::unique_ptr<Listing> listing = group.list(call.list, call.read);
   co_return packed(co_await listing->next(context));
 }

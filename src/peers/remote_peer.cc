@@ -53,7 +53,8 @@ Result<Known> RemotePeer::check(Result<Known> heard) {
   const std::string differs = difference(own_.settings, heard->node.settings);
   if (differs.empty()) return heard;
   refusal_ = Error(Code::invalid_argument, differs)
-                 .with_hint("all nodes of a group need the same: correct the config of one");
+                 .with_hint(
+                     "these settings must match on all nodes of a group: correct the config");
   return fail(Error(*refusal_));
 }
 
@@ -68,9 +69,10 @@ Task<void> RemotePeer::recognize(const Context& context, const std::string& proc
   const std::string url = options_.node.endpoint.to_string();
   co_return fail(
       Error(Code::precondition_failed, "another process serves '" + name() + "', at " + url +
-                                           ": this one may run on a clone of its machine")
-          .with_hint("end it, or start it with an empty data_dir, an empty store and "
-                     "another name"));
+                                           ": this process may be running on a cloned machine")
+          .with_hint(
+              "stop this process, or restart it with an empty data_dir, an empty store and a new "
+              "name"));
 }
 
 bool RemotePeer::has_duplicate() const {
@@ -121,7 +123,7 @@ Task<catalog::Page> RemotePeer::read_feed(const Context& context, catalog::FeedP
 
 Task<catalog::Offer> RemotePeer::read_key(const Context& context, const std::string& key) {
   // Fail fast, because the caller may hold the key's lock and so block writes of the key.
-  if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
+  if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
   co_return co_await call<catalog::Offer>(context, "key", pack(key));
 }
 

@@ -86,7 +86,7 @@ class RemotePeer final : public replica::RemoteReplica {
   World& world_;
   Known known_;
   catalog::ReplicaState self_;
-  std::string trouble_ = "it has not answered yet";
+  std::string trouble_ = "the node has not responded yet";
   std::optional<Error> refusal_;
   std::string process_;  ///< the ID of the process at the node's URL
   std::optional<MonoTime> duplicate_seen_;

@@ -8,7 +8,7 @@ namespace godwit::peers {
 namespace {
 
 std::unexpected<Error> read_only() {
-  return fail(Code::unsupported, "another node writes to this store");
+  return fail(Code::unsupported, "only the node that serves this store can write to it");
 }
 
 /// Marks read errors as not applied. Reads are POSTs, so the transport reports an unknown outcome,
@@ -56,14 +56,14 @@ class RemoteStore final : public Store {
   [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
+    if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
     auto shown = co_await ask<Shown>(context, caller_, "head", pack(key));
     if (!shown) co_return failed(std::move(shown).error(), "head", key);
     co_return learn(*std::move(shown));
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is silent");
+    if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
     const std::string arguments = pack(key, options);
     auto answer = co_await caller_.begin(context, "get", arguments);
     if (!answer) co_return failed(std::move(answer).error(), "get", key);

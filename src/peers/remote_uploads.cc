@@ -33,12 +33,12 @@ class RemoteUploads final : public Multipart {
 
   Task<PartInfo> copy_part(const Context& /*context*/, const UploadId& /*upload*/,
                            PartPlace /*place*/, const CopySource& /*source*/) override {
-    co_return fail(Code::unsupported, "another node copies no parts");
+    co_return fail(Code::unsupported, "parts cannot be copied through another node");
   }
   Task<PutResult> complete(const Context& /*context*/, const UploadId& /*upload*/,
                            std::span<const PartInfo> /*parts*/,
                            const PutOptions& /*options*/) override {
-    co_return fail(Code::unsupported, "an upload is completed by a write of the group");
+    co_return fail(Code::unsupported, "an upload must be completed through a write to the group");
   }
 
  private:
@@ -78,7 +78,7 @@ Task<std::string> answer_upload_call(const Context& context, topology::ReplicaGr
   if (name == "parts") co_return packed(co_await uploads.parts(context, call.upload));
   if (name == "abort") co_return packed(co_await uploads.abort(context, call.upload));
   if (name == "list") co_return packed(co_await uploads.list(context, call.upload.key));
-  co_return fail(Code::unsupported, "there is no call 'uploads/" + name + "'");
+  co_return fail(Code::unsupported, "unknown peer call 'uploads/" + name + "'");
 }
 
 }  // namespace godwit::peers

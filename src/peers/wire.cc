@@ -31,7 +31,7 @@ std::string difference(const Settings& here, const Settings& there) {
 
 Result<Known> decode_known(std::string_view text) {
   if (Unpacker(text).number() == kProtocol) return decode<Known>(text);
-  return fail(Error(Code::unsupported, "the node speaks another protocol")
+  return fail(Error(Code::unsupported, "the node uses a different protocol version")
                   .with_hint("run the same release of godwit on all nodes"));
 }
 

@@ -141,7 +141,7 @@ template <class T>
 template <class... T>
 [[nodiscard]] Result<void> decode_into(std::string_view text, T&... values) {
   if (unpack(text, values...)) return {};
-  return fail(Code::corrupted, "a node has sent what this one cannot read");
+  return fail(Code::corrupted, "cannot decode a message from another node");
 }
 template <class T>
 [[nodiscard]] Result<T> decode(std::string_view text) {

@@ -40,9 +40,10 @@ TEST(Wire, refuses_what_is_cut_off_goes_on_or_is_out_of_range) {
   }
   EXPECT_FALSE(decode<WriteResult>(text + "x"));
   ++text.back();
-  EXPECT_FALSE(decode<WriteResult>(text)) << "there is no such Ack";
+  EXPECT_FALSE(decode<WriteResult>(text)) << "the Ack value is out of range";
   EXPECT_FALSE(decode<std::uint32_t>(pack(std::uint64_t{1} << 32U)));
-  EXPECT_FALSE(decode<std::vector<ListEntry>>(pack(~std::uint64_t{0}))) << "and takes no memory";
+  EXPECT_FALSE(decode<std::vector<ListEntry>>(pack(~std::uint64_t{0}))) <<
+      "a huge count must not allocate memory";
   EXPECT_EQ(decode_known(pack(Known{.protocol = 3})).error().code(), Code::unsupported);
 }
 

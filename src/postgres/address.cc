@@ -33,8 +33,8 @@ Result<Settings> parse(const std::string& text) {
     PQfreemem(complaint);
     while (why.ends_with('\n')) why.pop_back();
     return fail(
-        Error(Code::invalid_argument, "this is no connection string: " + why)
-            .with_hint("such as \"host=a port=5432 dbname=orders\" or postgres://a/orders"));
+        Error(Code::invalid_argument, "invalid connection string: " + why)
+            .with_hint("for example \"host=a port=5432 dbname=orders\" or postgres://a/orders"));
   }
   Settings settings;
   for (const PQconninfoOption* option = options.get(); option->keyword != nullptr; ++option) {

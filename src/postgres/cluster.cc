@@ -89,13 +89,14 @@ Cluster::~Cluster() = default;
 
 Result<std::unique_ptr<Cluster>> Cluster::open(const ClusterOptions& options) {
   GODWIT_TRY(std::vector<Address> addresses, parse_servers(options.servers));
-  if (addresses.empty()) return fail(Code::invalid_argument, "no server is named");
+  if (addresses.empty()) return fail(Code::invalid_argument, "no servers are configured");
   if (addresses.size() > kMostServers) {
     return fail(Code::invalid_argument,
                 "more than " + std::to_string(kMostServers) + " servers in one cluster");
   }
   if (options.max_connections == 0 || options.check_interval <= Duration::zero()) {
-    return fail(Code::invalid_argument, "max_connections and check_interval must be more than 0");
+    return fail(Code::invalid_argument,
+        "max_connections and check_interval must be greater than 0");
   }
   auto impl = std::make_unique<Impl>(options, std::move(addresses));
   impl->start();

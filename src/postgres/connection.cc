@@ -83,7 +83,7 @@ Result<void> Connection::finish_opening(const Patience& patience, Reached& reach
 
 Result<void> Connection::greet(Use use, const Patience& patience) {
   PQsetNoticeReceiver(raw_, &Connection::take_notice, this);
-  if (PQenterPipelineMode(raw_) != 1) return lost("no pipeline");
+  if (PQenterPipelineMode(raw_) != 1) return lost("cannot enter pipeline mode");
   // Enable warnings, because one of them reports that a commit may be lost.
   const std::string greeting =
       "select pg_is_in_recovery()::int, system_identifier, bytes_per_wal_segment, "
@@ -125,7 +125,7 @@ std::vector<Result<Rows>> Connection::exchange(const std::vector<Statement>& sta
     ++sent;
   }
   for (std::size_t i = 0; i < statements.size(); ++i) {
-    answers.push_back(i < sent ? take_answer(patience) : lost("the connection is lost"));
+    answers.push_back(i < sent ? take_answer(patience) : lost("the connection was lost"));
   }
   return answers;
 }
@@ -138,7 +138,7 @@ Result<Rows> Connection::take_answer(const Patience& patience) {
   std::optional<Error> error;
   Rows rows;
   for (int gaps = 0; gaps <= kMostGaps;) {
-    if (is_broken_) return lost("the connection is lost");
+    if (is_broken_) return lost("the connection was lost");
     GODWIT_CHECK(await_result(patience));
     const std::shared_ptr<PGresult> result(PQgetResult(raw_), &PQclear);
     if (!result) {
@@ -155,7 +155,8 @@ Result<Rows> Connection::take_answer(const Patience& patience) {
       case PGRES_COPY_OUT:
       case PGRES_COPY_BOTH:
         is_broken_ = true;
-        return fail(Code::unsupported, "COPY needs a connection of your own");
+        return fail(Code::unsupported,
+            "COPY is not supported: use a direct connection to the server");
       case PGRES_EMPTY_QUERY:
         error = Error(Code::invalid_argument, "the statement is empty");
         break;
@@ -164,7 +165,7 @@ Result<Rows> Connection::take_answer(const Patience& patience) {
         if (!error) error = error_of(result.get());
     }
   }
-  return lost("the connection is lost");
+  return lost("the connection was lost");
 }
 
 Result<void> Connection::await_result(const Patience& patience) {
@@ -184,9 +185,9 @@ Result<void> Connection::await_result(const Patience& patience) {
 Result<void> Connection::await_socket(short events, const Patience& patience) {
   for (;;) {
     Duration wait = patience.deadline - real_mono_now();
-    if (wait <= Duration::zero()) return fail(Code::timed_out, "no answer in time");
+    if (wait <= Duration::zero()) return fail(Code::timed_out, "timed out waiting for the server");
     if (patience.is_hopeless) {
-      if (patience.is_hopeless()) return fail(Code::unavailable, "the server has fallen silent");
+      if (patience.is_hopeless()) return fail(Code::unavailable, "the server stopped responding");
       wait = std::min(wait, kSlice);
     }
     if (poll_for(PQsocket(raw_), events, std::min<Duration>(wait, std::chrono::hours(1))))

@@ -74,17 +74,18 @@ void check_servers(const ClusterStatus& status, Findings& findings) {
     findings.push_back({.id = "primaries",
                         .severity = Severity::problem,
                         .what = alarm,
-                        .why = "what is written to one of them is missing at the other",
-                        .todo = "stop the one that nobody shall write to, and pg_rewind it"});
+                        .why = "writes to one primary are missing on the other",
+                        .todo =
+                            "stop the server that should not be primary, and run pg_rewind on it"});
   }
   for (const ServerStatus& server : status.servers) {
     add(findings, server.health != Health::healthy,
         {.id = "server",
          .severity = Severity::problem,
          .about = server.name,
-         .what = server.why.empty() ? "nothing was heard of it" : server.why,
-         .why = "it answers no reads, and cannot take over",
-         .todo = "look into its log"});
+         .what = server.why.empty() ? "no response received" : server.why,
+         .why = "the server serves no reads and cannot take over",
+         .todo = "check the server's log"});
   }
 }
 
@@ -97,7 +98,7 @@ void check_copies(const ClusterStatus& status, const std::vector<ServerFacts>& s
        .severity = copies < 2 ? Severity::problem : Severity::warning,
        .what = copies == 1 ? "there is one copy of the data"
                            : "there are " + std::to_string(copies) + " copies of the data",
-       .why = "while one server is repaired, the next fault must not be the last",
+       .why = "a second failure while a server is being repaired can lose the data",
        .todo = "godwit pg add-replica"});
   std::set<std::string> addresses;
   std::set<std::string> networks;
@@ -112,9 +113,9 @@ void check_copies(const ClusterStatus& status, const std::vector<ServerFacts>& s
       {.id = "zone",
        .severity = one_machine ? Severity::warning : Severity::advice,
        .what = one_machine ? "all servers are on one machine"
-                           : "all servers are in one network, which often is one zone",
-       .why = "a fire, a flood or a cut cable takes all copies at once",
-       .todo = "put each copy into another zone"});
+                           : "all servers are in one network, which often means one zone",
+       .why = "an outage of one site affects all copies",
+       .todo = "put each copy in a different zone"});
 }
 
 void check_slots(const ServerFacts& server, Findings& findings) {
@@ -123,8 +124,8 @@ void check_slots(const ServerFacts& server, Findings& findings) {
         {.id = "own_slot",
          .severity = Severity::warning,
          .about = server.name,
-         .what = "it follows without a slot",
-         .why = "when it was away for long, the primary has thrown away what it needs",
+         .what = "the standby has no replication slot",
+         .why = "during a long outage, the primary removes WAL that the standby needs",
          .todo = "select pg_create_physical_replication_slot('NAME', true) on the primary, and set "
                  "primary_slot_name"});
     return;
@@ -134,7 +135,7 @@ void check_slots(const ServerFacts& server, Findings& findings) {
        .severity = Severity::warning,
        .about = server.name,
        .what = "max_slot_wal_keep_size is not set",
-       .why = "for a standby that is away the primary keeps WAL until its disk is full",
+       .why = "the primary retains WAL for an unreachable standby until the disk is full",
        .todo = "alter system set max_slot_wal_keep_size = '10GB'; select pg_reload_conf()"});
   for (const Json& slot : server.told["slots"]) {
     const std::string name = slot.value("name", "");
@@ -144,13 +145,13 @@ void check_slots(const ServerFacts& server, Findings& findings) {
         .id = "slot",
         .severity = is_lost ? Severity::problem : Severity::warning,
         .about = server.name,
-        .what = "nobody reads the slot '" + name + "'; it keeps " + format_bytes(kept),
-        .why = "that grows until the standby is back, or the disk is full",
+        .what = "the slot '" + name + "' is inactive and retains " + format_bytes(kept),
+        .why = "the retained WAL grows until the standby returns or the disk is full",
         .todo = "start the standby, or select pg_drop_replication_slot('" + name + "')"};
     if (is_lost) {
       finding.what = "the slot '" + name + "' is lost";
-      finding.why = "its standby was away for too long, and cannot follow any more";
-      finding.todo = "drop the slot, and copy the standby anew: godwit pg add-replica";
+      finding.why = "the standby was unreachable for too long and can no longer catch up";
+      finding.todo = "drop the slot, and recreate the standby: godwit pg add-replica";
     }
     add(findings, is_lost || !slot.value("is_active", false), std::move(finding));
   }
@@ -164,7 +165,7 @@ void check_durability(const ServerFacts& server, Findings& findings) {
        .severity = Severity::problem,
        .about = server.name,
        .what = "fsync or full_page_writes is off",
-       .why = "a power cut damages the database, and a standby may copy the damage",
+       .why = "a power failure can corrupt the database, and standbys may copy the damage",
        .todo = "turn both on"});
   add(findings,
       setting(server, "wal_log_hints") == "off" && setting(server, "data_checksums") == "off",
@@ -172,8 +173,8 @@ void check_durability(const ServerFacts& server, Findings& findings) {
        .severity = Severity::warning,
        .about = server.name,
        .what = "wal_log_hints and data checksums are off",
-       .why = "pg_rewind cannot bring it back after a failover: all of it is copied anew",
-       .todo = "set wal_log_hints = on, and restart it"});
+       .why = "pg_rewind cannot run after a failover, so the server needs a full copy",
+       .todo = "set wal_log_hints = on, and restart the server"});
 }
 
 void check_commits(const ServerFacts& server, Findings& findings) {
@@ -185,22 +186,22 @@ void check_commits(const ServerFacts& server, Findings& findings) {
       {.id = "synchronous_commit",
        .severity = is_sync ? Severity::warning : Severity::advice,
        .about = server.name,
-       .what = "commits wait for less: " + who,
-       .why = "what was acknowledged there can be lost, though others are told that it cannot",
-       .todo = "alter role ... reset synchronous_commit, unless that is what you want"});
+       .what = "synchronous_commit is lowered: " + who,
+       .why = "these commits can be lost in a failover, even with synchronous replication",
+       .todo = "alter role ... reset synchronous_commit, unless the setting is intended"});
 }
 
 void check_readers(const ServerFacts& server, Findings& findings) {
   constexpr long kLong = 5000;  // ms
   const long delay = number(server, "max_standby_streaming_delay");
   const std::string how_long =
-      delay < 0 ? "for ever" : "for " + format_duration(std::chrono::milliseconds(delay));
+      delay < 0 ? "indefinitely" : "for " + format_duration(std::chrono::milliseconds(delay));
   add(findings, delay < 0 || delay > kLong,
       {.id = "readers",
        .severity = delay < 0 ? Severity::warning : Severity::advice,
        .about = server.name,
-       .what = "a reader can hold up replay " + how_long + " (max_standby_streaming_delay)",
-       .why = "a failover to this server waits for that long too",
+       .what = "a query can delay replay " + how_long + " (max_standby_streaming_delay)",
+       .why = "a failover to this server can be delayed just as long",
        .todo = "alter system set max_standby_streaming_delay = '5s'; select pg_reload_conf()"});
 }
 
@@ -210,8 +211,8 @@ void check_manager(const std::vector<ServerFacts>& servers, Findings& findings) 
   add(findings, !is_managed,
       {.id = "manager",
        .severity = Severity::warning,
-       .what = "no failover manager is seen",
-       .why = "when the primary is lost, somebody has to get up and promote a standby",
+       .what = "no failover manager was detected",
+       .why = "if the primary fails, an operator must promote a standby manually",
        .todo = "run Patroni, and test a failover each month"});
   const auto blind = std::ranges::find_if(
       servers, [](const ServerFacts& server) { return !server.told.value("sees_all", false); });
@@ -219,9 +220,9 @@ void check_manager(const std::vector<ServerFacts>& servers, Findings& findings) 
       {.id = "monitor",
        .severity = Severity::advice,
        .about = blind == servers.end() ? "" : blind->name,
-       .what = "this role is no member of pg_monitor",
-       .why = "for minutes after a failover, nobody can tell which timeline a standby follows, and "
-              "the primary answers in its place",
+       .what = "this role is not a member of pg_monitor",
+       .why = "for minutes after a failover, the standbys' timelines are unknown, so "
+              "the primary serves all reads",
        .todo = "grant pg_monitor to the role that the application uses"});
 }
 
@@ -247,7 +248,7 @@ void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
                           .severity = Severity::advice,
                           .about = server.name,
                           .what = "this role may not read pg_hba.conf",
-                          .why = "nobody knows whom it lets in without a password",
+                          .why = "rules that allow access without a password cannot be checked",
                           .todo = "grant select on pg_hba_file_rules, and execute on function "
                                   "pg_hba_file_rules(), to this role"});
       continue;
@@ -260,9 +261,9 @@ void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
         {.id = "trust",
          .severity = Severity::warning,
          .about = server.name,
-         .what = "pg_hba.conf lets in a proxy without a password: " + lines,
-         .why = "then everybody gets in who can connect to the proxy",
-         .todo = "write scram-sha-256 in place of trust, then select pg_reload_conf()"});
+         .what = "pg_hba.conf admits a proxy without a password: " + lines,
+         .why = "anyone who can connect to the proxy can log in",
+         .todo = "replace trust with scram-sha-256, then select pg_reload_conf()"});
   }
 }
 

@@ -8,7 +8,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-/// A cluster of three servers with nothing to find fault with.
+/// A cluster of three servers that passes every check.
 class DoctorTest : public testing::Test {
  protected:
   DoctorTest() {
@@ -39,12 +39,12 @@ class DoctorTest : public testing::Test {
         {{"name", "b"}, {"is_active", true}, {"status", "reserved"}, {"kept", 100}});
   }
 
-  /// The worst that is said of `id`.
+  /// Returns the highest severity of the findings with this `id`.
   Severity of(const std::string& id) {
     for (const Finding& each : judge(status, servers)) {
       if (each.id == id) return each.severity;
     }
-    ADD_FAILURE() << "nothing is said of " << id;
+    ADD_FAILURE() << "no finding with ID " << id;
     return Severity::ok;
   }
   Json& setting(std::size_t server, const char* name) {
@@ -112,7 +112,7 @@ TEST_F(DoctorTest, a_proxy_must_not_get_in_without_a_password) {
   EXPECT_EQ(of("trust"), Severity::warning);
   access[0]["address"] = "10.0.9.0";
   EXPECT_EQ(of("trust"), Severity::ok);
-  // Whoever looks may run a proxy too.
+  // The machine that runs the doctor may also run a proxy.
   servers[1].told["client"] = "10.0.9.9";
   EXPECT_EQ(of("trust"), Severity::warning);
   access = nullptr;

@@ -36,7 +36,7 @@ Result<void> crash(Connection& primary) {
   const Result<Rows>& killed = answers.front();
   if (!killed && killed.error().code() != Code::unavailable) return fail(Error(killed.error()));
   if (!answers.back()) return {};
-  return fail(Code::internal, "the primary was told to end, and goes on");
+  return fail(Code::internal, "the primary is still running after the crash command");
 }
 
 /// Writes commits sequentially and records which were acknowledged.
@@ -80,7 +80,7 @@ class Commits {
 Result<std::unique_ptr<Connection>> reach_primary(const std::vector<Address>& servers,
                                                   const std::string& primary) {
   const auto found = std::ranges::find(servers, primary, &Address::name);
-  if (found == servers.end()) return fail(Code::unavailable, "nobody is primary");
+  if (found == servers.end()) return fail(Code::unavailable, "there is no primary");
   Reached reached{};
   return Connection::open(*found, Connection::Use::write, {.deadline = real_mono_now() + kDying},
                           reached);
@@ -122,7 +122,7 @@ Result<Token> write_through(Commits& commits, Connection& primary, const DrillOp
     }
     if (!added) rest();
     if (real_mono_now() < deadline) continue;
-    return fail(Error(Code::unavailable, "nobody has taken a commit for " +
+    return fail(Error(Code::unavailable, "no server has accepted a commit for " +
                                              format_duration(options.patience) + " since the crash")
                     .with_hint("see Patroni's log on each server, and godwit pg status"));
   }

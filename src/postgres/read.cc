@@ -110,8 +110,8 @@ class Cluster::Reading {
   std::unexpected<Error> nobody(const Result<std::size_t>& primary) {
     if (last_error_) return fail(*std::move(last_error_));
     const std::string who =
-        options_.token ? "no standby has this write yet" : "no standby can answer";
-    if (primary) return fail(Code::unavailable, who + ", nor does the primary");
+        options_.token ? "no standby has this write yet" : "no standby can serve the read";
+    if (primary) return fail(Code::unavailable, who + ", and the primary is unavailable");
     return fail(Code::unavailable, who + ", and " + primary.error().message());
   }
 
@@ -169,7 +169,7 @@ Result<Rows> Cluster::read(std::string_view sql, const Values& parameters,
   const Statement statement{.sql = sql, .parameters = &parameters};
   Result<Rows> rows = Reading(*impl_, statement, options).run();
   if (rows || !says(rows.error(), "25006")) return rows;
-  return fail(std::move(rows).error().with_hint("what changes something goes to write()"));
+  return fail(std::move(rows).error().with_hint("use write() for statements that modify data"));
 }
 
 }  // namespace godwit::postgres

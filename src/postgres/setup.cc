@@ -29,20 +29,20 @@ constexpr Duration kAnswer = std::chrono::seconds(30);
 constexpr std::size_t kLongestName = 63;
 
 constexpr std::string_view kForPrimary =
-    R"(# postgresql.conf of every server, for each may be primary one day.
+    R"(# postgresql.conf for every server, because any server may become the primary.
 wal_level = replica
-max_wal_senders = 10              # one for each standby, two more while one is copied
+max_wal_senders = 10              # one for each standby, plus two during a base backup
 max_replication_slots = 10        # one for each standby
-max_slot_wal_keep_size = 10GB     # a standby that is away may fill so much of the disk, and no more
-wal_log_hints = on                # so that pg_rewind can bring back a former primary
-hot_standby = on                  # standbys answer reads
-max_standby_streaming_delay = 5s  # so long a reader may hold up replay, and with it a failover
+max_slot_wal_keep_size = 10GB     # maximum WAL retained for an unreachable standby
+wal_log_hints = on                # required to run pg_rewind on a former primary
+hot_standby = on                  # standbys serve reads
+max_standby_streaming_delay = 5s  # maximum time that a query can delay replay and a failover
 
 # pg_hba.conf, for each standby:
 #   host replication replicator ADDRESS/32 scram-sha-256
 # Once, in SQL:
 #   create role replicator login replication password '...';
-#   grant pg_monitor to APPLICATION;   -- whose reads shall find the standbys after a failover
+#   grant pg_monitor to APPLICATION;   -- lets reads use the standbys after a failover
 )";
 
 /// Runs a query and returns its first value, or "".
@@ -70,13 +70,13 @@ Result<void> run_program(const std::string& program, const std::vector<std::stri
   const int error =
       ::posix_spawn(&child, program.c_str(), &files, nullptr, words.data(), variables.data());
   ::posix_spawn_file_actions_destroy(&files);
-  if (error != 0) return fail(Code::unavailable, program + " cannot be run");
+  if (error != 0) return fail(Code::unavailable, "cannot run " + program);
   int status = 0;
   while (::waitpid(child, &status, 0) < 0) {
     if (errno != EINTR) return fail(Code::internal, "waitpid failed");
   }
   if (status == 0) return {};
-  return fail(Code::unavailable, fs::path(program).filename().string() + " has failed");
+  return fail(Code::unavailable, fs::path(program).filename().string() + " failed");
 }
 
 /// Returns "15" if `program --version` prints "pg_ctl (PostgreSQL) 15.4", or "" on any failure.
@@ -140,7 +140,7 @@ Result<void> check_port(const NewReplica& replica, Connection& primary) {
   ::close(probe);
   if (!is_taken) return {};
   return fail(Error(Code::precondition_failed, "port " + std::to_string(port) + " is in use here")
-                  .with_hint("nothing was written; take another --port"));
+                  .with_hint("nothing was written; choose another --port"));
 }
 
 Result<void> check_directory(const NewReplica& replica) {
@@ -150,7 +150,7 @@ Result<void> check_directory(const NewReplica& replica) {
     return {};
   }
   return fail(Error(Code::precondition_failed, replica.directory + " is not empty")
-                  .with_hint("nothing was written; name a directory that is new"));
+                  .with_hint("nothing was written; choose a new directory"));
 }
 
 Result<void> check_name(const std::string& name) {
@@ -159,7 +159,8 @@ Result<void> check_name(const std::string& name) {
                          return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
                        });
   if (is_fine) return {};
-  return fail(Code::invalid_argument, "'" + name + "' is no name of a slot: a-z, 0-9 and _");
+  return fail(Code::invalid_argument,
+      "'" + name + "' is not a valid slot name: use a-z, 0-9 and _");
 }
 
 Result<void> check_room(const NewReplica& replica, Connection& primary) {
@@ -172,23 +173,24 @@ Result<void> check_room(const NewReplica& replica, Connection& primary) {
   while (!fs::exists(place, error) && place.has_relative_path()) place = place.parent_path();
   const fs::space_info space = fs::space(place, error);
   if (error || space.available >= needed) return {};
-  return fail(Error(Code::no_space, "the copy needs " + format_bytes(needed) + ", and there are " +
-                                        format_bytes(space.available) + " at " + place.string())
+  return fail(Error(Code::no_space, "the copy needs " + format_bytes(needed) + ", but only " +
+                                        format_bytes(space.available) +
+                                            " is free at " + place.string())
                   .with_hint("nothing was written"));
 }
 
 Result<void> check_primary(const NewReplica& replica, Connection& primary) {
   if (primary.greeting().is_standby) {
     return fail(Error(Code::invalid_argument, "this server is a standby")
-                    .with_hint("slots live on the primary: name that one"));
+                    .with_hint("give the address of the primary, which holds the slots"));
   }
   GODWIT_TRY(
       const std::string slot,
       ask(primary, "select 1 from pg_replication_slots where slot_name = $1", {replica.name}));
   if (slot.empty()) return {};
   return fail(
-      Error(Code::precondition_failed, "the primary has a slot '" + replica.name + "' already")
-          .with_hint("take another --name, or drop it when its standby is gone for good"));
+      Error(Code::precondition_failed, "the primary already has a slot '" + replica.name + "'")
+          .with_hint("choose another --name, or drop the slot if its standby was removed"));
 }
 
 /// Lists the operator's remaining steps. Call before `complete_settings` creates the missing files.
@@ -199,9 +201,9 @@ Result<std::vector<std::string>> advice_for(const NewReplica& replica, Connectio
       !fs::exists(replica.directory + "/pg_hba.conf", error)) {
     advice.push_back(
         "Only this machine can connect to the copy: the primary keeps its settings outside its "
-        "data.\n"
-        "  For others, set listen_addresses and ssl in postgresql.conf, add them to pg_hba.conf, "
-        "and restart it.\n"
+        "data directory.\n"
+        "  For remote clients, set listen_addresses and ssl in postgresql.conf, edit pg_hba.conf, "
+        "and restart the server.\n"
         "  Both files are in " +
         replica.directory);
   }
@@ -209,7 +211,7 @@ Result<std::vector<std::string>> advice_for(const NewReplica& replica, Connectio
              ask(primary, "select current_setting('max_slot_wal_keep_size', true)"));
   if (limit == "-1") {
     advice.emplace_back(
-        "While the copy is away, its slot can fill the primary's disk. Set a limit on the "
+        "While the copy is offline, its slot can fill the primary's disk. Set a limit on the "
         "primary:\n"
         "  psql -c \"alter system set max_slot_wal_keep_size = '10GB'\" -c \"select "
         "pg_reload_conf()\"");
@@ -242,7 +244,7 @@ Result<void> complete_settings(const NewReplica& replica, Connection& primary) {
   if (replica.port) last << "port = " << *replica.port << "\n";
   last << "max_slot_wal_keep_size = '10GB'\n";
   last.close();
-  return last ? Result<void>() : fail(Code::unavailable, "the settings could not be written");
+  return last ? Result<void>() : fail(Code::unavailable, "cannot write postgresql.auto.conf");
 }
 
 Result<void> start(const NewReplica& replica, const std::string& programs, Connection& primary) {
@@ -258,14 +260,14 @@ Result<void> start(const NewReplica& replica, const std::string& programs, Conne
                    {replica.name}));
     if (follows == "1") return {};
   }
-  return fail(Code::unavailable, "it has started, and does not follow the primary");
+  return fail(Code::unavailable, "the standby started but is not streaming from the primary");
 }
 
 /// The copy may have taken hours, so it is kept if the standby fails to start.
 std::string hint_after_failed_start(const NewReplica& replica) {
   return "see " + replica.directory +
-         "/startup.log. The copy and its slot are kept: mend it and "
-         "start it with pg_ctl, or remove it and run on the primary: select "
+         "/startup.log. The copy and its slot are kept: fix the problem and "
+         "start the copy with pg_ctl, or remove the copy and run on the primary: select "
          "pg_drop_replication_slot('" +
          replica.name + "')";
 }
@@ -275,12 +277,12 @@ std::string hint_after_failed_start(const NewReplica& replica) {
 std::string settings_for(ServerRole role, const Link& link) {
   if (role != ServerRole::standby) return std::string(kForPrimary);
   return "# postgresql.conf of the standby '" + link.name +
-         "', beside what `godwit pg config primary` prints. An empty\n"
-         "# file standby.signal in its data directory makes it one.\n"
+         "', in addition to `godwit pg config primary`. An empty\n"
+         "# file standby.signal in the data directory makes the server a standby.\n"
          "primary_conninfo = 'host=" +
          link.primary + " port=5432 user=replicator application_name=" + link.name + "'\n" +
          "primary_slot_name = '" + link.name + "'\n\n" +
-         "# The slot is made on the primary, once, before the standby starts:\n"
+         "# Create the slot once, on the primary, before the standby starts:\n"
          "#   select pg_create_physical_replication_slot('" +
          link.name + "', true);\n";
 }
@@ -289,11 +291,12 @@ Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
   GODWIT_CHECK(check_name(replica.name));
   GODWIT_CHECK(check_directory(replica));
   if (::geteuid() == 0) {
-    return fail(Error(Code::precondition_failed, "PostgreSQL does not run as root")
+    return fail(Error(Code::precondition_failed, "PostgreSQL cannot run as root")
                     .with_hint("sudo -u postgres godwit pg add-replica ..."));
   }
   GODWIT_TRY(const std::vector<Address> servers, parse_servers({replica.primary}));
-  if (servers.size() != 1) return fail(Code::invalid_argument, "name one server: the primary");
+  if (servers.size() != 1) return fail(Code::invalid_argument,
+      "give exactly one server: the primary");
   Address source = with_local_socket(servers.front());
   // libpq defaults to the role's name, but a replication role has no database of that name.
   if (!is_given(source, "dbname")) source.set("dbname", "postgres");

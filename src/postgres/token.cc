@@ -51,8 +51,8 @@ Result<Token> Token::parse(std::string_view text) {
   }
   constexpr std::size_t kShown = 60;
   return fail(Error(Code::invalid_argument,
-                    "'" + std::string(text.substr(0, kShown)) + "' is no token of a write")
-                  .with_hint("a write returns one, such as 7722298771963005989-1-40262a8"));
+                    "'" + std::string(text.substr(0, kShown)) + "' is not a valid write token")
+                  .with_hint("write() returns tokens such as 7722298771963005989-1-40262a8"));
 }
 
 }  // namespace godwit::postgres

@@ -130,12 +130,13 @@ Result<std::size_t> View::primary(MonoTime now) const {
     // Probably one server under two names. A cloned machine looks the same, so refuse writes.
     if (found && server.sight->started &&
         server.sight->started == servers_[*found].sight->started) {
-      return fail(Error(Code::precondition_failed, "the primary seems to be named twice: " + claims)
-                      .with_hint("name each server once"));
+      return fail(Error(Code::precondition_failed,
+          "the primary seems to be listed twice: " + claims)
+                      .with_hint("list each server once"));
     }
     if (found) {
       return fail(Error(Code::precondition_failed, "two servers are primary: " + claims)
-                      .with_hint("nothing is written until one of them is stopped"));
+                      .with_hint("writes are refused until one of the two is stopped"));
     }
     found = i;
   }
@@ -166,23 +167,24 @@ std::optional<Duration> View::lag(std::size_t server, MonoTime now) const {
 
 Result<void> View::check(const Token& token) const {
   if (cluster_ != 0 && token.cluster != cluster_) {
-    return fail(Code::invalid_argument, "the token is of cluster " + std::to_string(token.cluster) +
-                                            ", and this is " + std::to_string(cluster_));
+    return fail(Code::invalid_argument,
+        "the token belongs to cluster " + std::to_string(token.cluster) +
+                                            ", but this is cluster " + std::to_string(cluster_));
   }
   if (token.timeline >= timeline_) return {};
   const auto end = ends_.find(token.timeline);
   const std::string from = "timeline " + std::to_string(token.timeline);
   if (end == ends_.end()) {
     return fail(Error(Code::precondition_failed,
-                      "nobody can tell whether this write has outlived the failover from " + from)
-                    .with_hint("read without its token, and look"));
+                      "cannot determine whether this write survived the failover from " + from)
+                    .with_hint("read without the token to check"));
   }
   if (token.position <= end->second) return {};
   // The write may still have survived: a token can be later than its commit.
   return fail(Error(Code::precondition_failed,
                     "lost: the failover from " + from +
-                        " went on from a point before this token, so the write may be undone")
-                  .with_hint("read without its token, and write it again if it is gone"));
+                        " resumed before this token, so the write may have been rolled back")
+                  .with_hint("read without the token, and repeat the write if it is missing"));
 }
 
 bool View::has(const Token& token, std::uint32_t timeline, std::uint64_t position) const {
@@ -211,7 +213,7 @@ Result<void> View::check_one_cluster() const {
     if (!server.sight) continue;
     if (first == nullptr) first = &server;
     if (server.sight->cluster == first->sight->cluster) continue;
-    return fail(Code::invalid_argument, "these are servers of different clusters: " + first->name +
+    return fail(Code::invalid_argument, "the servers belong to different clusters: " + first->name +
                                             " of " + std::to_string(first->sight->cluster) + ", " +
                                             server.name + " of " +
                                             std::to_string(server.sight->cluster));
@@ -221,7 +223,7 @@ Result<void> View::check_one_cluster() const {
 
 std::string View::describe(const Server& server, MonoTime now) const {
   if (server.error) return server.name + ": " + server.error->message();
-  if (!is_heard(server, now)) return server.name + " does not answer";
+  if (!is_heard(server, now)) return server.name + " is unreachable";
   if (server.sight->is_standby) return server.name + " is a standby";
   return server.name + " is a former primary" + timeline_of(*server.sight);
 }
@@ -243,19 +245,19 @@ ServerStatus View::status_of(std::size_t server, MonoTime now) const {
     status.why = one.error->message();
     if (one.reached == Reached::nobody) status.health = Health::unhealthy;
   } else if (is_silent(server, now)) {
-    status.why = "it has not answered for " + format_duration(now - *one.asked);
+    status.why = "no response for " + format_duration(now - *one.asked);
     status.health = Health::unhealthy;
   } else if (!one.sight) {
     status.health = Health::unknown;
   } else if (one.sight->cluster != cluster_) {
-    status.why = "it belongs to another cluster, " + std::to_string(one.sight->cluster);
+    status.why = "belongs to another cluster, " + std::to_string(one.sight->cluster);
   } else if (is_diverged(one) || (!one.sight->is_standby && one.sight->timeline < timeline_)) {
-    status.why = "it has gone on with timeline " + std::to_string(one.sight->timeline) +
-                 ", which the others have left: pg_rewind it, or copy it anew";
+    status.why = "diverged on timeline " + std::to_string(one.sight->timeline) +
+                 ", which the cluster has left: run pg_rewind or take a new base backup";
   } else if (one.sight->is_standby && one.is_behind) {
-    status.why = "it lags more than " + format_duration(max_lag_);
+    status.why = "lags more than " + format_duration(max_lag_);
   } else if (!status.lag && status.lag_bytes.value_or(0) > 0) {
-    status.why = "it is behind, and has replayed no commit since it started";
+    status.why = "lagging, and has replayed no commit since startup";
   } else {
     status.health = Health::healthy;
   }
@@ -270,7 +272,7 @@ Bytes View::missing(std::uint64_t position) const {
 ServerStatus View::status_of(const Follower& follower, const Server& primary) const {
   ServerStatus status{.name = follower.name, .role = ServerRole::standby};
   status.health = follower.is_streaming ? Health::healthy : Health::unhealthy;
-  if (!follower.is_streaming) status.why = "it does not follow " + primary.name;
+  if (!follower.is_streaming) status.why = "not streaming from " + primary.name;
   status.timeline = primary.sight->timeline;
   if (!follower.position) return status;
   status.position = *follower.position;

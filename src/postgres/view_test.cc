@@ -242,7 +242,7 @@ TEST_F(ViewTest, servers_of_different_clusters_are_named) {
   primary(0, seconds(0), 500);
   view.answered(1, {.is_standby = true, .cluster = 8});
   EXPECT_EQ(view.check_one_cluster().error().message(),
-            "these are servers of different clusters: a of 7, b of 8");
+            "the servers belong to different clusters: a of 7, b of 8");
   EXPECT_FALSE(view.is_usable(1, at(seconds(0))));
 }
 

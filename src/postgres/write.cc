@@ -20,10 +20,10 @@ constexpr Statement kWhere{
 Result<Token> token_of(const Connection& connection, const Result<Rows>& where) {
   if (connection.was_sync_wait_cancelled()) {
     return fail(Error(Code::cancelled,
-                      "the wait for a synchronous standby was cancelled: the write is committed at "
-                      "the primary alone, and a failover may undo it")
+                      "the wait for a synchronous standby was cancelled: the write is committed "
+                      "only on the primary, and a failover may undo it")
                     .with(Outcome::unknown)
-                    .with_hint("read what is there before you write it again"));
+                    .with_hint("check the data before repeating the write"));
   }
   if (!where) return fail(Error(where.error()).with(Outcome::applied));
   const Connection::Greeting& server = connection.greeting();
@@ -79,8 +79,9 @@ Result<Written> Cluster::write(std::string_view sql, const Values& parameters,
   if (!answers[0]) return std::unexpected(std::move(answers[0]).error());
   if (lease->is_in_transaction()) {
     return fail(
-        Error(Code::invalid_argument, "a write is a transaction of its own: nothing is done")
-            .with_hint("for several statements there is transaction()"));
+        Error(Code::invalid_argument,
+            "write() cannot leave a transaction open; nothing was committed")
+            .with_hint("use transaction() for several statements"));
   }
   GODWIT_TRY(const Token token, token_of(*lease, answers[1]));
   return Written{.rows = *std::move(answers[0]), .token = token};
@@ -110,7 +111,7 @@ class Transaction::Session {
     if (has_begun_ && !answers.front()) return std::unexpected(answers.front().error());
     if (has_begun_ && answers.front()->command() != "COMMIT") {
       return fail(Code::precondition_failed,
-                  "a statement of the transaction had failed, so that all of it is undone");
+                  "the transaction was rolled back because one of its statements failed");
     }
     return token_of(*lease_, answers.back());
   }

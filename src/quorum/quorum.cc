@@ -128,7 +128,7 @@ Task<Newest> find_newest(const Context& context, const Question& question) {
   GODWIT_CO_CHECK(context.check());
   if (poll.votes() < quorum && poll.replies.size() < question.order.size()) {
     const std::string answers =
-        std::to_string(poll.votes()) + " of " + std::to_string(quorum) + " stores have answered";
+        std::to_string(poll.votes()) + " of " + std::to_string(quorum) + " stores responded";
     const std::string reason = poll.error ? ": " + poll.error->to_string() : "";
     co_return fail(Error(Code::unavailable, "no quorum: " + answers + reason).with(Retry::later));
   }

@@ -27,7 +27,7 @@ Task<ObjectInfo> find(const Context& context, Store& store, const std::string& n
   const std::string place = place_of_name(name);
   GODWIT_CO_TRY(auto kept, co_await look(context, store, place));
   if (kept) co_return *std::move(kept);
-  co_return fail(Code::not_found, "nothing is kept as '" + name + "'");
+  co_return fail(Code::not_found, "the archive has no entry '" + name + "'");
 }
 
 Archived shown(const ObjectInfo& kept) {

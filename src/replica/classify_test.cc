@@ -30,14 +30,16 @@ TEST(Classify, says_what_an_unexpected_object_is) {
   using enum Finding;
   const std::vector<Row> rows = {
       {"the expected write, another token", kExpected, 3, kBefore, true, external, recorded},
-      {"the same, of another size", kExpected, 4, kBefore, true, external, possibly_recorded},
+      {
+       "the expected write, another size",
+       kExpected, 4, kBefore, true, external, possibly_recorded},
       {"an older write", kReplaced, 3, kBefore, true, replaced_write, replaced_write},
       {"a write of a removed key", kReplaced, 3, kBefore, false, replaced_write, replaced_write},
       {"a later write", kUnheard, 3, kBefore, true, unheard_write, unheard_write},
       {"no stamp", {}, 3, kBefore, true, external, possibly_recorded},
       {"no stamp, after the copy", {}, 3, kAfter, true, external, possibly_recorded},
       {"an unknown key, no stamp", {}, 3, kBefore, false, external, removed},
-      {"the same, after the copy", {}, 3, kAfter, false, external, external},
+      {"an unknown key, no stamp, after the copy", {}, 3, kAfter, false, external, external},
   };
   for (const Row& row : rows) {
     FoundObject object{.stamp = {}, .size = row.size, .modified = row.modified};
@@ -54,11 +56,14 @@ TEST(Classify, takes_an_old_stamp_for_the_work_of_others_only_where_that_is_like
   FoundObject object{.stamp = Stamp{.dot = kReplaced}, .size = 3, .modified = kAfter};
   KeyRecord record{.expected = catalog::Version{kExpected, HybridTime::at(kCopied)}};
   record.seen.raise(kExpected);
-  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write) << "it may be late";
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write) <<
+      "the write may have been applied late";
   record.has_late_writes = false;
-  EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp) << "it was edited";
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp) <<
+      "the object was edited";
   object.modified = kBefore;
-  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write) << "of a backup";
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write) <<
+      "the object comes from a backup";
   record.others_write = true;
   EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp);
   EXPECT_EQ(classify(object, record, StoreCopy{kCopied}), Finding::replaced_write);

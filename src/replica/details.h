@@ -36,7 +36,7 @@ inline Result<HybridTime> later_than_known(const catalog::Changes& changes, cons
 }
 
 inline std::unexpected<Error> write_in_doubt(const Store& store, const std::string& key) {
-  return fail(Error(Code::unavailable, "an earlier write of the key may land yet")
+  return fail(Error(Code::unavailable, "an earlier write of the key is still in doubt")
                   .at(location_of(store, "put", key)));
 }
 

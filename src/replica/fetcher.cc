@@ -25,7 +25,7 @@ bool can_check(const Store& store, Condition condition) {
 /// Converts a peer's error to unavailable, so that it is not mistaken for a missing object.
 Error not_heard(const Peer& peer, const Error& why) {
   return Error(Code::unavailable,
-               peer.name() + " may have the object, and does not answer: " + why.message());
+               peer.name() + " may hold the object but is unreachable: " + why.message());
 }
 
 /// Checks a precondition with a HEAD, for stores without conditional writes.
@@ -36,7 +36,7 @@ Task<void> check_replaced(const Context& context, Store& store, const std::strin
   const std::string etag = there ? there->etag : "";
   if (etag == replaced.etag) co_return Result<void>();
   co_return fail(
-      Error(Code::precondition_failed, "the object is not the one that was to be replaced")
+      Error(Code::precondition_failed, "the object changed before it could be replaced")
           .at(location_of(store, "put", key)));
 }
 
@@ -140,7 +140,7 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Want
   const bool is_stamped = stamp && stamp->dot == wanted.version.dot;
   // If the ETag is unknown or unreliable, fall back to the stamp.
   const bool is_it = etag.empty() || is_doubtful(there.etag) ? is_stamped : there.etag == etag;
-  if (!is_it) co_return fail(Code::not_found, "the store shows another version");
+  if (!is_it) co_return fail(Code::not_found, "the store holds a different version");
   const Source own{&own_, row_of(there)};
   co_return co_await copy(context, own, wanted);
 }
@@ -194,7 +194,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
   if (!is_other) co_return copied;
   // If the mismatch was detected too late, the store now holds the wrong version.
   const bool is_harmless = !copied && copied.error().outcome() == Outcome::not_applied;
-  if (is_harmless) co_return fail(Code::not_found, "the store shows another version");
+  if (is_harmless) co_return fail(Code::not_found, "the store holds a different version");
   co_return fail(
       Error(Code::unavailable, "the object changed while it was copied").with(Outcome::applied));
 }

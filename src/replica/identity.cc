@@ -64,8 +64,8 @@ Task<Continuity> Identity::check(const Context& context) {
   const bool is_of_others = is_marked_ && writer_ != self_ && known && there_ >= known->sent;
   if (!is_of_others) co_return continuity;
   co_return fail(Error(Code::precondition_failed,
-                       store_.identity().url + " is served by another process since")
-                     .with_hint("end one of them, and start the other one anew"));
+                       store_.identity().url + " is now served by another process")
+                     .with_hint("stop one of the two processes and restart the other"));
 }
 
 Task<bool> Identity::is_whole(const Context& context) const {
@@ -101,9 +101,10 @@ Task<bool> Identity::is_elsewhere(const Context& context) {
   }
   const std::string url = store_.identity().url;
   co_return fail(
-      Error(Code::unavailable, url + " leads to another directory than it did, or to none")
-          .with_hint("mount its disk, or put back what was there; if that is lost for good, the "
-                     "runbook says how to replace the store, or to begin with a new data_dir"));
+      Error(Code::unavailable, url + " is missing or points to another directory")
+          .with_hint(
+              "mount the disk or restore the directory; if the data is lost, see the runbook to "
+              "replace the store or start with a new data_dir"));
 }
 
 /// Reads the store's marker and returns its number, or 0 if there is no marker.
@@ -122,7 +123,7 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   if (!is_marker || !json["group"].is_string() || !json["target"].is_string()) {
     co_return fail(Error(Code::corrupted, "the store's marker cannot be read")
                        .at(location_of(store_, "get", kMarkerKey))
-                       .with_hint("remove it, if nobody else uses the store"));
+                       .with_hint("delete the marker if no other group uses the store"));
   }
   const std::string group = json["group"];
   const std::string name = json["target"];
@@ -134,8 +135,8 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   co_return fail(
       Error(Code::precondition_failed,
             store_.identity().url + " belongs to the group '" + group + "', as '" + name + "'")
-          .with_hint("take another bucket or prefix, or remove '" + kMarkerKey +
-                     "' there, if that is no more"));
+          .with_hint("use another bucket or prefix, or delete '" + kMarkerKey +
+                     "' from the store if that group no longer exists"));
 }
 
 Task<void> Identity::mark(const Context& context, const std::optional<StoreCopy>& copy) {

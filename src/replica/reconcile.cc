@@ -220,7 +220,7 @@ Task<ExternalChange> Replica::reconcile_object(const Context& context, const Obj
   if (finding == Finding::external || finding == Finding::stray) {
     const Duration age = world_.wall_now() - there.modified;
     if (stance.waits_for_rest && !external_.is_ready(key, age, world_.mono_now())) {
-      co_return fail(Error(Code::unavailable, "the object has only just been written")
+      co_return fail(Error(Code::unavailable, "the object was modified too recently to import")
                          .at(location_of(*store_, "head", key)));
     }
     GODWIT_CO_CHECK(co_await import_external(there, time_of_external(there)));
@@ -307,10 +307,11 @@ Task<void> Replica::accept_removal(const Context& context, const std::string& ke
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
-  if (there) co_return fail(Code::precondition_failed, "'" + key + "' was written anew");
+  if (there) co_return fail(Code::precondition_failed, "'" + key + "' was written again");
   GODWIT_CO_TRY(const bool is_whole, co_await verifier_.is_whole(context));
   if (!is_whole) {
-    co_return fail(Code::precondition_failed, name() + " was emptied or set back, and is refilled");
+    co_return fail(Code::precondition_failed, name() +
+        " was emptied or rolled back, and is being refilled");
   }
   GODWIT_CO_CHECK(co_await record_removal(key));
   GODWIT_CO_CHECK(co_await catalog_->read_key(key));  // syncs the catalog

@@ -79,7 +79,8 @@ Task<void> Replica::fill_gap(const Context& context, const std::string& key, cat
   GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
   if (!is_resolved) co_return write_in_doubt(*store_, key);
   GODWIT_CO_TRY(const catalog::Entry known, co_await catalog_->find_latest(key));
-  if (known.stored.gap != gap) co_return fail(Code::not_found, "'" + key + "' waits for nobody");
+  if (known.stored.gap != gap) co_return fail(Code::not_found, "'" + key +
+      "' is not awaiting review");
   const auto wanted = copy_of(chosen(options_.policy, known.record.versions));
   GODWIT_CO_CHECK(co_await restore_expected(context, key, wanted, nullptr, kAnybody));
   GODWIT_CO_CHECK(co_await catalog_->find_latest(key));
@@ -99,7 +100,7 @@ Task<void> Replica::check_refusal(const std::string& key) const {
   if (known.stored.gap != catalog::Gap::refused) co_return Result<void>();
   co_return fail(
       Error(Code::unsupported, "the store cannot hold the object: " + known.stored.refusal)
-          .with_hint("read it in another region, or write it under another name")
+          .with_hint("read the object in another region, or write it under another key")
           .at(location_of(*store_, "get", key)));
 }
 

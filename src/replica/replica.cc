@@ -175,7 +175,7 @@ std::uint32_t Replica::epoch_of_writes() const {
 Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::string& key,
                                             transfer::BegunBody& body, Metadata& metadata) {
   if (!options_.joiner) {
-    co_return fail(Error(Code::unsupported, "the group merges nothing")
+    co_return fail(Error(Code::unsupported, "merging is not enabled for this group")
                        .with_hint("set conflict_resolution = \"merge\""));
   }
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
@@ -375,7 +375,8 @@ Task<void> Replica::prepare_write(const Context& context, const std::string& key
   }
   const bool is_as_expected = there.has_value() == expected->version.has_value();
   if (is_as_expected && version == expected->version) co_return Result<void>();
-  co_return fail(Error(Code::precondition_failed, "the object is not what the write expects")
+  co_return fail(Error(Code::precondition_failed,
+      "the object does not match the write's precondition")
                      .at(location_of(*store_, "put", key)));
 }
 

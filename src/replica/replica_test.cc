@@ -1,4 +1,4 @@
-// Stores that are emptied, set back, restored with other tools or moved to another disk.
+// Tests stores that are emptied, rolled back, restored with other tools or moved to another disk.
 #include "replica/replica.h"
 
 #include <gtest/gtest.h>
@@ -15,7 +15,7 @@ namespace {
 
 constexpr const char* kMarker = ".godwit/group";
 
-/// A replica as others see it over a network: now and then it says nothing.
+/// A remote replica that can be made unresponsive.
 class QuietPeer final : public Peer {
  public:
   explicit QuietPeer(Replica& replica) : replica_(replica) {}
@@ -44,7 +44,7 @@ class QuietPeer final : public Peer {
                                      catalog::FeedPosition position) override {
     return replica_.note_read(context, reader, position);
   }
-  /// It answers again by the time when it is asked for an object.
+  /// Object requests always succeed, as if the peer had recovered by then.
   [[nodiscard]] Store& store() override { return replica_.store(); }
   void note_failure() override { replica_.note_failure(); }
   void recheck(const std::string& key) override { replica_.recheck(key); }
@@ -53,8 +53,8 @@ class QuietPeer final : public Peer {
   Replica& replica_;
 };
 
-/// Knows no condition for what is replaced, as directories do not. Somebody may empty it once,
-/// right after its marker was read.
+/// A store without conditional writes, like a directory. The store can be emptied once, right after
+/// its marker is read.
 class SweptStore final : public ForwardingStore {
  public:
   SweptStore(std::unique_ptr<Store> inner, bool& is_due)
@@ -78,11 +78,11 @@ class SweptStore final : public ForwardingStore {
   Capabilities can_;
 };
 
-/// A region: its disks, and the process that serves it.
+/// A region's disks and the process that serves the region.
 struct Region {
   std::string name;
   std::string data_dir;
-  std::uint64_t disk = 1;  ///< of the store
+  std::uint64_t disk = 1;  ///< identifies the store's disk
   std::unique_ptr<LastMarkers> markers = {};
   std::unique_ptr<Replica> replica = {};
   std::unique_ptr<QuietPeer> peer = {};
@@ -133,7 +133,7 @@ class ReplicaTest : public testing::Test {
   void verify_store(Region& region) {
     EXPECT_TRUE(run(region.replica->verifier().verify(context_)));
   }
-  /// As often as it takes to be sure of a store that was set back.
+  /// Repeats the exchange until a store that was rolled back is trusted again.
   void meet_until_whole(Region& region) {
     for (int i = 0; i < 3; ++i) verify_store(region);
     EXPECT_EQ(region.replica->verifier().incomplete(), "");
@@ -149,7 +149,7 @@ class ReplicaTest : public testing::Test {
   void remove(Region& region, const std::string& key) {
     EXPECT_TRUE(run(region.replica->remove(context_, key, std::nullopt)));
   }
-  /// Has one region take what the other one knows of a key.
+  /// Applies the record of `key` from `source` to `region`.
   void follow(Region& region, Region& source, const std::string& key) {
     const catalog::Offer offer = run(source.replica->read_key(context_, key)).value();
     EXPECT_TRUE(run(region.replica->apply(context_, *source.peer, offer)));
@@ -165,10 +165,10 @@ class ReplicaTest : public testing::Test {
     if (!got) return std::string(to_string(got.error().code()));
     return run(read_all(*got->object.body, kMiB)).value();
   }
-  /// What both show of a key: "1|1".
+  /// Returns both regions' bodies of `key`, such as "1|1".
   std::string shown(const std::string& key) { return read(a_, key) + "|" + read(b_, key); }
 
-  /// Behind the back of the replica.
+  /// Deletes from the store directly, bypassing the replica.
   void empty(Region& region, const std::string& key) {
     EXPECT_TRUE(run(remove_one(context_, *open(region.name), key)));
   }
@@ -209,7 +209,7 @@ class ReplicaTest : public testing::Test {
   HybridClock clock_{std::chrono::minutes(1), {}};
   const Roles roles_ = {};
   Duration late_write_window_ = {};
-  bool is_emptied_ = false;  ///< whichever store is looked at next
+  bool is_emptied_ = false;  ///< empties the next store that is checked
   Region a_{.name = "a", .data_dir = "/a"};
   Region b_{.name = "b", .data_dir = "/b"};
 };
@@ -218,7 +218,7 @@ TEST_F(ReplicaTest, a_store_that_is_emptied_right_after_a_look_at_it_is_filled_a
   put_everywhere("k", "1");
   is_emptied_ = true;
   EXPECT_FALSE(run(a_.replica->verifier().verify(context_)))
-      << "it has got the marker of a whole store";
+      << "the emptied store has the marker of an intact store";
   meet_until_whole(a_);
   EXPECT_TRUE(run(open("a")->head(context_, "k")));
 }
@@ -230,7 +230,7 @@ TEST_F(ReplicaTest, what_a_peer_may_have_that_does_not_answer_is_not_removed) {
   b_.peer->is_quiet = true;
   verify_store(a_);
   verify_store(a_);
-  EXPECT_NE(a_.replica->verifier().incomplete(), "") << "nobody knows whether it has everything";
+  EXPECT_NE(a_.replica->verifier().incomplete(), "") << "the store is not known to be complete";
   EXPECT_EQ(shown("k"), "unavailable|1");
   b_.peer->is_quiet = false;
   meet_until_whole(a_);
@@ -268,7 +268,7 @@ TEST_F(ReplicaTest, restored_catalogs_bring_no_loser_of_a_conflict_back_in_place
     follow(b_, a_, key);
   }
   follow(a_, b_, "settled");
-  // Both keys were removed, and the catalogs are of before that.
+  // Both keys were deleted, and the catalogs predate the deletes.
   for (Region* const region : {&a_, &b_}) {
     for (const char* key : {"settled", "open"}) empty(*region, key);
     ASSERT_TRUE(run(region->replica->verifier().renew(Outdated::yes)));
@@ -327,7 +327,7 @@ TEST_F(ReplicaTest, a_store_is_not_whole_while_somebody_goes_on_to_remove_its_ob
     EXPECT_NE(a_.replica->verifier().incomplete(), "") << key;
     empty(a_, key);
   }
-  stop(a_);  // a restart makes it no better
+  stop(a_);  // a restart does not clear the condition
   start(a_);
   meet_each_other();
   verify_store(a_);
@@ -391,7 +391,7 @@ TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_store_is_restored_without_i
   EXPECT_EQ(shown("kept"), "1|1");
   EXPECT_EQ(shown("changed"), "2|2");
   EXPECT_EQ(shown("gone"), "not_found|not_found");
-  EXPECT_EQ(archived("a"), 2) << "what was taken away is kept: an old version, and a removed one";
+  EXPECT_EQ(archived("a"), 2) << "both the old version and the deleted version are archived";
 }
 
 }  // namespace

@@ -109,7 +109,7 @@ Task<void> Verifier::verify(const Context& context) {
 Task<bool> Verifier::compare_copy(const Context& context, Continuity continuity) {
   const bool is_set_back = continuity == Continuity::set_back;
   if (is_set_back) {
-    incomplete_ = "it was emptied or set back to an old copy, and is compared with its catalog";
+    incomplete_ = "the store was emptied or rolled back, and is being compared with its catalog";
     lacks_objects_ = true;
     const Context marking = context.with_timeout(options_.probe_timeout);
     const std::optional<StoreCopy> copy = copy_;
@@ -145,7 +145,8 @@ Task<void> Verifier::until(const Context& context, const bool& is_ready) {
                          .with_hint(unanswered_->hint())
                          .at(location_of(store_, "open", "")));
     }
-    co_return fail(Error(Code::unavailable, "the store has not answered yet, or is being compared")
+    co_return fail(Error(Code::unavailable,
+        "the store has not responded yet, or is being compared with its catalog")
                        .at(location_of(store_, "open", "")));
   }
   co_return Result<void>();
@@ -205,7 +206,7 @@ Task<void> Verifier::begin_to_vote() {
   const std::string missing = missing_for_vote();
   if (!missing.empty()) {
     co_return fail(Code::unavailable,
-                   options_.name + " is being filled, and does not vote yet: " + missing);
+                   options_.name + " is in initial sync and does not vote yet: " + missing);
   }
   co_return co_await catalog_.set(&ReplicaState::may_vote, true, kv::Durability::now);
 }

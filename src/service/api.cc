@@ -84,7 +84,9 @@ Hook check_hook(Service& service, const http::RequestHead& head, const Found& fo
 
 Reply no_token(const Route& route, const std::string& id) {
   const bool hook = route.access == Access::hook;
-  Error error(Code::permission_denied, hook ? "the hook's secret is needed" : "a token is needed");
+  Error error(Code::permission_denied, hook ?
+      "the webhook secret is required" :
+      "a valid token is required");
   Reply reply = refusal(401, std::move(error).with_hint("Authorization: Bearer TOKEN"), id);
   reply.headers.set("WWW-Authenticate", hook ? "Basic realm=\"godwit\"" : "Bearer");
   return reply;
@@ -93,8 +95,10 @@ Reply no_token(const Route& route, const std::string& id) {
 std::optional<Reply> check_access(const Service& service, const http::RequestHead& head,
                                   const Route& route, const std::string& id) {
   if (is_foreign_page(service, head)) {
-    Error error(Code::permission_denied, "not for pages of other hosts or ports");
-    return refusal(403, std::move(error).with_hint("ask for 127.0.0.1, or set a token"), id);
+    Error error(Code::permission_denied,
+        "requests from web pages of other hosts or ports are not allowed");
+    return refusal(403, std::move(error).with_hint(
+        "connect to 127.0.0.1, or configure a token"), id);
   }
   if (route.access == Access::open) return std::nullopt;
   const ApiConfig& api = service.config().api;
@@ -102,7 +106,8 @@ std::optional<Reply> check_access(const Service& service, const http::RequestHea
       access_of(head.headers.find("Authorization").value_or(""), api.read_token, api.operate_token);
   if (!access) return no_token(route, id);
   if (*access == Access::operate || route.access == Access::read) return std::nullopt;
-  return refusal(403, Error(Code::permission_denied, "this takes the operate token"), id);
+  return refusal(403, Error(Code::permission_denied,
+      "this operation requires the operate token"), id);
 }
 
 /// Health checks, metrics and other open routes must stay available when a client floods the API.
@@ -129,8 +134,8 @@ std::optional<Reply> check_rate(Service& service, const http::RequestHead& head,
   const auto pause = wrong ? service.wrong_tokens().take(head.peer, now)
                            : service.rate_limit().take(caller_of(service, head), now);
   if (!pause) return std::nullopt;
-  Error error(Code::limit_exceeded, wrong ? "too many calls without a token that is known"
-                                          : "more calls than api.rate_limit allows");
+  Error error(Code::limit_exceeded, wrong ? "too many requests without a valid token"
+                                          : "the request rate exceeds api.rate_limit");
   return error_reply(std::move(error)
                          .with(Retry::later)
                          .with_retry_after(std::chrono::ceil<std::chrono::milliseconds>(*pause)),
@@ -154,12 +159,13 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
   auto found = find_route(head.method, asked->path);
   if (!found) co_return error_reply(found.error(), id);
   if (found->route == nullptr && found->other_methods.empty()) {
-    Error error(Code::not_found, "there is nothing at " + asked->path);
+    Error error(Code::not_found, "no API route matches " + asked->path);
     co_return error_reply(std::move(error).with_hint("see /api/v1/openapi.json"), id);
   }
   if (found->route == nullptr) {
     Reply reply = refusal(
-        405, Error(Code::invalid_argument, asked->path + " does not know " + head.method), id);
+        405, Error(Code::invalid_argument, asked->path +
+            " does not support the method " + head.method), id);
     reply.headers.set("Allow", found->other_methods);
     co_return reply;
   }

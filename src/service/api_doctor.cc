@@ -89,18 +89,18 @@ Task<Reply> look_and_probe(Call& call) { co_return co_await answer(call, Probing
 }  // namespace
 
 std::vector<Route> doctor_routes() {
-  const std::vector<Argument> query = {{.name = "group", .help = "of this one only"}};
+  const std::vector<Argument> query = {{.name = "group", .help = "check only this group"}};
   return {{.method = "GET",
            .path = "/api/v1/doctor",
            .work = look,
-           .summary = "What experience says of this setup, and how it stands; the worst first",
+           .summary = "Checks the configuration and current state; most severe findings first",
            .answer = "Diagnosis",
            .query = query},
           {.method = "POST",
            .path = "/api/v1/doctor",
            .access = Access::operate,
            .work = look_and_probe,
-           .summary = "The same, and every store is tried with a small object under .godwit/",
+           .summary = "Runs the checks and probes each store with a small object under .godwit/",
            .answer = "Diagnosis",
            .query = query}};
 }

@@ -110,7 +110,7 @@ Task<Reply> move(Call& call, MoveOptions options) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   if (!options.dry_run) {
     const std::array fields{LogField{"to", options.to}, LogField{"request_id", call.id}};
-    call.service.log().line(LogLevel::warning, "a move of the primary was asked for",
+    call.service.log().line(LogLevel::warning, "primary change requested",
                             group->config->name, fields);
   }
   auto work = [store = group->store.get(), options] { return store->move_primary(options); };
@@ -190,8 +190,8 @@ std::vector<Argument> move_fields(const char* to) {
   if (to != nullptr) fields.push_back({.name = "to", .help = to});
   fields.push_back({.name = "dry_run",
                     .type = Type::truth,
-                    .help = "true, which is the default: change nothing, say what would happen"});
-  fields.push_back({.name = "patience", .help = "that it waits for the new primary, such as 30s"});
+                    .help = "true (default): report the plan without changing anything"});
+  fields.push_back({.name = "patience", .help = "timeout for the new primary, such as 30s"});
   return fields;
 }
 
@@ -208,28 +208,28 @@ Route move_route(std::string path, Work work, std::string summary, const char* t
 
 /// Routes that report or change the primary.
 std::vector<Route> primary_routes(const std::string& base) {
-  const char* to = "the target that becomes primary (default: the best)";
+  const char* to = "the target to promote (default: the best candidate)";
   return {move_route(base + "/failover", failover,
-                     "Makes a target primary though the primary does not answer", to),
+                     "Promotes a target even if the primary is unreachable", to),
           move_route(base + "/switchover", switchover,
-                     "Makes a target primary once it has everything", to),
+                     "Promotes a target after it has caught up", to),
           move_route(base + "/failback", failback,
-                     "Switches back to the primary that the config names", nullptr),
+                     "Switches back to the configured primary", nullptr),
           {.method = "POST",
            .path = base + "/failover/pause",
            .access = Access::operate,
            .work = pause_failover,
-           .summary = "From now on the primary moves only when somebody asks for it"},
+           .summary = "Pauses automatic failover"},
           {.method = "POST",
            .path = base + "/failover/resume",
            .access = Access::operate,
            .work = resume_failover,
-           .summary = "From now on it moves by itself again, if the config says so"},
+           .summary = "Resumes automatic failover, if enabled in the config"},
           {.method = "GET",
            .path = "/primary/{group}/{target}",
            .access = Access::open,
            .work = store_role,
-           .summary = "Whether a store takes writes now (200) or not (503), for load balancers",
+           .summary = "Returns 200 if the store accepts writes, otherwise 503; for load balancers",
            .answer = "StoreRole",
            .fails_alike = 503}};
 }
@@ -238,55 +238,56 @@ std::vector<Route> primary_routes(const std::string& base) {
 
 std::vector<Route> group_routes() {
   const std::string base = "/api/v1/groups/{group}";
-  const Argument key{.name = "key", .required = true, .help = "of the primary's object"};
+  const Argument key{.name = "key", .required = true, .help = "key of the object on the primary"};
   const Argument priority{.name = "priority", .help = "urgent or normal"};
-  const Argument after{.name = "after", .type = Type::count, .help = "the last number known"};
+  const Argument after{.name = "after", .type = Type::count, .help =
+      "return only entries with a higher number"};
   const Argument writes{.name = "writes",
                         .type = Type::truth,
-                        .help = "false: all but write_replicated, which comes for each write"};
+                        .help = "false: omit write_replicated events (one per write)"};
   std::vector<Route> routes = {
       {.method = "GET",
        .path = "/api/v1/groups",
        .work = list_groups,
-       .summary = "All groups and how they stand",
+       .summary = "Lists all groups with their status",
        .answer = "Groups"},
       {.method = "GET",
        .path = base,
        .work = group_status,
-       .summary = "How a group stands",
+       .summary = "Returns the status of a group",
        .answer = "Group"},
       {.method = "GET",
        .path = base + "/metrics",
        .work = group_metrics,
-       .summary = "What a group has done since it was opened",
+       .summary = "Returns the counters of a group since it was opened",
        .answer = "Metrics"},
       {.method = "GET",
        .path = base + "/replication",
        .work = group_replication,
-       .summary = "Queue, workers and lag of all targets together",
+       .summary = "Returns the queue, workers and lag of all targets combined",
        .answer = "Replication"},
       {.method = "GET",
        .path = base + "/kpis",
        .work = group_kpis,
-       .summary = "Lag, success, queue and throughput against their limits",
+       .summary = "Returns lag, success rate, queue length and throughput, with their limits",
        .answer = "Kpis"},
       {.method = "GET",
        .path = base + "/history",
        .work = group_history,
-       .summary = "Lag, queue and throughput of each target, every 5 s of the last hour",
+       .summary = "Returns lag, queue and throughput per target for the last hour (5 s samples)",
        .answer = "History",
        .query = {after}},
       {.method = "GET",
        .path = base + "/events",
        .work = group_events,
-       .summary = "The last events",
+       .summary = "Lists recent events",
        .answer = "Events",
        .query = {after, writes}},
       {.method = "POST",
        .path = base + "/replicate",
        .access = Access::operate,
        .work = replicate,
-       .summary = "Brings an object of the primary to all targets, whoever wrote it",
+       .summary = "Replicates an object from the primary to all targets, including external writes",
        .answer = "Requested",
        .input = Input::json,
        .fields = {key, priority}}};

@@ -60,19 +60,19 @@ Result<void> sort(const DetectConfig& detect, const std::string& primary, const 
   if (!known) {
     return fail(Error(Code::invalid_argument,
                       "no store of this group is in the bucket '" + event.bucket + "'")
-                    .with_hint("send its events to the group that it belongs to"));
+                    .with_hint("send the bucket's events to the group that uses the bucket"));
   }
   if (!event.changes) {
-    sorted.ignored.push_back(passed_over(event, "it changes no object"));
+    sorted.ignored.push_back(passed_over(event, "the event changes no object"));
     return {};
   }
-  std::string why = "it is not below the prefix of a store";
+  std::string why = "the key is outside the prefix of every store";
   bool taken = false;
   for (const Holder& holder : holders) {
     if (holder.key.starts_with(".godwit/")) {
-      why = "it is an object of godwit's own";
+      why = "the object is internal to godwit";
     } else if (!primary.empty() && holder.name != primary) {
-      why = "'" + holder.name + "' is a target: what others write there is left alone";
+      why = "'" + holder.name + "' is a target: external changes to targets are ignored";
     } else {
       sorted.changes.push_back(change_of(event, holder.key));
       taken = true;
@@ -87,22 +87,24 @@ Reply subscription(Call& call, const S3Notification& notification) {
   const std::array fields{LogField{"topic", notification.topic},
                           LogField{"link", notification.link}};
   call.service.log().line(LogLevel::warning,
-                          "SNS asks to confirm a subscription: open the link, if it is yours",
+                          "SNS requests a subscription confirmation: open the link if you expect "
+                          "the request",
                           call.path["group"], fields);
   Reply reply;
   reply.body = {{"queued", 0},
                 {"subscription",
                  {{"topic", notification.topic},
                   {"confirm", notification.link},
-                  {"what_to_do", "open the link: godwit calls no addresses that it is sent"}}}};
+                  {"what_to_do",
+                      "open the link to confirm; godwit never requests URLs that it receives"}}}};
   return reply;
 }
 
 Task<Reply> s3_hook(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   if (!group->changes || !group->detect.webhook) {
-    co_return fail(Error(Code::precondition_failed, "this group takes no webhooks")
-                       .with_hint("add detect_changes = \"webhook\" to it"));
+    co_return fail(Error(Code::precondition_failed, "webhooks are not enabled for this group")
+                       .with_hint("add detect_changes = \"webhook\" to the group"));
   }
   GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMostNotification));
   GODWIT_CO_TRY(const S3Notification notification, parse_s3_notification(body));
@@ -130,11 +132,10 @@ std::vector<Route> hook_routes() {
        .path = "/api/v1/groups/{group}/hooks/s3",
        .access = Access::hook,
        .work = s3_hook,
-       .summary = "What an S3 service (AWS, SNS, MinIO, Ceph RGW) says of a bucket of the group",
+       .summary = "Receives S3 event notifications (AWS, SNS, MinIO, Ceph RGW) for the group",
        .answer = "Heard",
        .query = {{.name = "secret",
-                  .help = "the group's hook_secret, for senders that can "
-                          "send no header"}},
+                  .help = "the group's hook_secret, for senders that cannot set a header"}},
        .input = Input::bytes}};
 }
 

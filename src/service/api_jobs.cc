@@ -26,10 +26,11 @@ Result<JobOrder> order_of(const Call& call) {
     return fail(Code::invalid_argument, "'target' is missing");
   }
   if (!compares && !order.prefix.empty()) {
-    return fail(Code::invalid_argument, "'prefix' is of verify and repair");
+    return fail(Code::invalid_argument, "'prefix' applies only to verify and repair");
   }
   if (is_drill && !order.target.empty()) {
-    return fail(Code::invalid_argument, "'target': a drill is of all stores");
+    return fail(Code::invalid_argument,
+        "'target' does not apply to a drill, which tests all stores");
   }
   return order;
 }
@@ -44,7 +45,8 @@ Task<void> check_target(Call& call, const ServedGroup& group, const std::string&
     if (std::ranges::find(names, target) != names.end()) return {};
     return fail(
         Error(Code::not_found, "there is no target '" + target + "'")
-            .with_hint(target == status.primary ? "it is the primary" : suggest(target, names)));
+            .with_hint(target == status.primary ?
+                "that store is the primary" : suggest(target, names)));
   };
   GODWIT_CO_CHECK(co_await call.service.calls().quick(std::move(ask)));
   co_return Result<void>();
@@ -74,7 +76,7 @@ Result<std::uint64_t> number_of(const Call& call) {
   const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
   if (read.ec == std::errc() && read.ptr == text.data() + text.size()) return number;
   return fail(Error(Code::not_found, "there is no job '" + text + "'")
-                  .with_hint("a job is named by its number; godwit jobs lists them"));
+                  .with_hint("use a job number, as listed by godwit jobs"));
 }
 
 Task<Reply> get_job(Call& call) {
@@ -99,36 +101,41 @@ std::vector<Route> job_routes() {
            .path = "/api/v1/groups/{group}/jobs",
            .access = Access::operate,
            .work = start_job,
-           .summary = "Begins a sync, a verify, a repair or a drill; follow it at Location",
+           .summary =
+               "Starts a sync, verify, repair or drill; the Location header has the job's URL",
            .answer = "Job",
            .input = Input::json,
            .fields = {{.name = "kind", .required = true, .help = "sync, verify, repair or drill"},
-                      {.name = "target", .help = "which (default: all, of a sync only)"},
-                      {.name = "prefix", .help = "of the keys that a verify or a repair is about"},
+                      {.name = "target", .help =
+                          "target name; optional for a sync (default: all targets)"},
+                      {.name = "prefix", .help = "verify or repair only the keys with this prefix"},
                       {.name = "level", .help = "listing, checksum or content"},
-                      {.name = "extra", .help = "of a repair: keep or remove"},
+                      {.name = "extra", .help =
+                          "how a repair handles extra objects: keep or remove"},
                       {.name = "max_delete",
                        .type = Type::count,
-                       .help = "with extra=remove: nothing is removed if it would be more "
-                               "(default: half of what the target holds)"},
+                       .help =
+                           "with extra=remove: remove nothing if there are more extra objects "
+                           "(default: half of the target's objects)"},
                       {.name = "timeout",
-                       .help = "such as 1h, the default; of a drill: that the object has to "
-                               "arrive, and its removal again (5m)"}}},
+                       .help =
+                           "default: 1h; for a drill, the timeout for replicating the object "
+                           "and again for its removal (default: 5m)"}}},
           {.method = "GET",
            .path = "/api/v1/jobs",
            .work = list_jobs,
-           .summary = "Jobs, the newest first",
+           .summary = "Lists jobs, newest first",
            .answer = "Jobs"},
           {.method = "GET",
            .path = "/api/v1/jobs/{job}",
            .work = get_job,
-           .summary = "A job and what it has found; of findings the first 1000",
+           .summary = "Returns a job with its first 1000 findings",
            .answer = "Job"},
           {.method = "DELETE",
            .path = "/api/v1/jobs/{job}",
            .access = Access::operate,
            .work = cancel_job,
-           .summary = "Asks a job to end; what it has begun at the stores is finished",
+           .summary = "Cancels a job; store operations in flight are completed",
            .answer = "Job"}};
 }
 

@@ -42,9 +42,9 @@ Result<std::string> expected_by(const Call& call) {
   if (headers.find("If-Match") || headers.find("If-Unmodified-Since") ||
       (!absent.empty() && absent != "*")) {
     return fail(
-        Error(Code::unsupported, "of the headers for conditions only 'If-None-Match: *'")
+        Error(Code::unsupported, "the only supported conditional header is 'If-None-Match: *'")
             .with_hint(
-                "?expected=VERSION, as a receipt, or the header X-Godwit-Version, tells it"));
+                "use ?expected=VERSION with the version from a receipt or from X-Godwit-Version"));
   }
   return absent.empty() ? call.argument("expected") : "absent";
 }
@@ -166,7 +166,7 @@ Task<FoundObject> look_and_open(api::ObjectCalls& objects, const std::string& ke
     const bool is_same = opened && opened->head.info.size == size;
     if (!is_same && looks < kMostLooks) continue;
     if (!opened) co_return std::unexpected(opened.error());
-    if (!is_same) co_return fail(Code::unavailable, "the object changes all the time");
+    if (!is_same) co_return fail(Code::unavailable, "the object keeps changing during the read");
     found.object = *std::move(opened);
     co_return found;
   }
@@ -190,7 +190,7 @@ Task<FoundObject> open_object(api::ObjectCalls& objects, const std::string& key,
 
 Reply no_byte_in_range(const Call& call, Bytes size) {
   Reply reply =
-      error_reply(Error(Code::invalid_argument, "no byte of it is in that range"), call.id);
+      error_reply(Error(Code::invalid_argument, "the range is outside the object"), call.id);
   reply.status = 416;
   reply.headers.set("Content-Range", "bytes */" + std::to_string(size));
   return reply;
@@ -234,7 +234,7 @@ Task<Reply> get_object(Call& call) {
   const auto asked = range_of(call.exchange.head().headers.find("Range").value_or(""));
   auto opened = co_await open_object(objects, call.path["key"], options, asked);
   if (!opened && call.exchange.unwanted().cancelled()) {
-    co_return fail(Code::timed_out, "no store has answered within api.request_timeout");
+    co_return fail(Code::timed_out, "no store responded within api.request_timeout");
   }
   if (!opened) co_return std::unexpected(opened.error());
   FoundObject& found = *opened;
@@ -366,50 +366,51 @@ std::vector<Route> object_routes() {
   const Argument timeout{.name = "timeout", .help = "such as 10s"};
   const std::vector<Argument> from_where = {
       {.name = "preference", .help = "primary, secondary, nearest, any or secondary_only"},
-      {.name = "from", .help = "a store by its name: it alone, though it may be old"},
-      {.name = "region", .help = "the reader's, for nearest"},
+      {.name = "from", .help = "read only from this store, even if its data is stale"},
+      {.name = "region", .help = "the client's region, for preference=nearest"},
       timeout};
   std::vector<Argument> reads = from_where;
   reads.push_back(
-      {.name = "at_least", .help = "a version, of a receipt: an older object is no answer"});
+      {.name = "at_least", .help = "minimum version to return, from a write's receipt"});
   std::vector<Argument> lists = from_where;
-  lists.push_back({.name = "prefix", .help = "of keys"});
-  lists.push_back({.name = "start_after", .help = "a key; exclusive"});
+  lists.push_back({.name = "prefix", .help = "list only the keys with this prefix"});
+  lists.push_back({.name = "start_after", .help = "list only the keys after this key"});
   lists.push_back({.name = "limit", .type = Type::count, .help = "1 to 1000"});
   const std::vector<Argument> writes = {
       {.name = "mode", .help = "sync, semi_sync or async"},
-      {.name = "region", .help = "of several primaries: whose store takes it"},
+      {.name = "region", .help = "with several primaries: the region whose store takes the write"},
       {.name = "expected",
        .help =
-           "absent (as the header 'If-None-Match: *'), or the version that the store must hold"},
+           "absent (same as 'If-None-Match: *'), or the version that the store must hold"},
       timeout};
   std::vector<Argument> puts = writes;
   puts.push_back(
       {.name = "merge",
        .type = Type::truth,
-       .help = "with what is there, instead of replacing it: where conflicts are merged"});
+       .help =
+           "merge with the current object instead of replacing it, if the group merges conflicts"});
   return {{.method = "GET",
            .path = all,
            .work = list_objects,
-           .summary = "Objects, in the order of their keys",
+           .summary = "Lists objects in key order",
            .answer = "Objects",
            .query = lists},
           {.method = "GET",
            .path = one,
            .work = get_object,
-           .summary = "An object; one range of bytes by the header Range",
+           .summary = "Reads an object, or one byte range given in the Range header",
            .answer = "*/*",
            .query = reads},
           {.method = "HEAD",
            .path = one,
            .work = look_at_object,
-           .summary = "What is known of an object",
+           .summary = "Returns the metadata of an object",
            .query = reads},
           {.method = "PUT",
            .path = one,
            .access = Access::operate,
            .work = put_object,
-           .summary = "Stores an object; headers X-Godwit-Meta-NAME are its metadata",
+           .summary = "Writes an object, with metadata from the X-Godwit-Meta-NAME headers",
            .answer = "Receipt",
            .query = puts,
            .input = Input::bytes},
@@ -417,7 +418,7 @@ std::vector<Route> object_routes() {
            .path = one,
            .access = Access::operate,
            .work = remove_object,
-           .summary = "Removes an object everywhere",
+           .summary = "Removes an object from all stores",
            .answer = "Receipt",
            .query = writes}};
 }

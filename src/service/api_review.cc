@@ -46,25 +46,26 @@ std::vector<Route> review_routes() {
       {.method = "GET",
        .path = path,
        .work = list_review,
-       .summary = "Objects that a person should look at: conflicts, dead letters, held removals",
+       .summary = "Lists items that need manual review: conflicts, dead letters, held removals",
        .answer = "ReviewPage",
        .query = {{.name = "kind", .help = "conflict, dead_letter or removal (default: all)"},
                  {.name = "store",
-                  .help = "of this one only (default: all that this daemon serves)"},
-                 {.name = "start_after", .help = "the last id known"},
+                  .help = "only this store (default: all stores that this daemon serves)"},
+                 {.name = "start_after", .help = "the last id of the previous page"},
                  {.name = "limit", .type = Type::count, .help = "1 to 1000 (default: 100)"}}},
       {.method = "POST",
        .path = path + "/resolve",
        .access = Access::operate,
        .work = resolve_item,
-       .summary = "Takes one item off that list",
+       .summary = "Resolves one review item",
        .input = Input::json,
-       .fields = {{.name = "id", .required = true, .help = "as the list has it"},
+       .fields = {{.name = "id", .required = true, .help = "the item's id in the review list"},
                   {.name = "action",
                    .required = true,
-                   .help = "of a dead letter: retry. Of a conflict: restore makes the loser a new "
-                           "write, drop removes it. Of a removal: restore puts the object back, "
-                           "drop removes it from all stores"}}}};
+                   .help =
+                       "dead letter: retry. Conflict: restore rewrites the losing version, "
+                       "drop deletes it. Removal: restore puts the object back, drop removes "
+                       "it from all stores"}}}};
 }
 
 }  // namespace godwit::service

@@ -16,7 +16,7 @@ Task<Reply> acted(Call& call, const ServedGroup& group, Result<void> result) {
   const std::array fields{
       LogField{"target", call.path["target"]}, LogField{"method", call.exchange.head().method},
       LogField{"path", call.exchange.head().target}, LogField{"request_id", call.id}};
-  call.service.log().line(LogLevel::info, "an operator acted", group.config->name, fields);
+  call.service.log().line(LogLevel::info, "operator action", group.config->name, fields);
   co_return Reply{.status = 204};
 }
 
@@ -65,16 +65,19 @@ Result<StoreSpec> store_of(const Call& call, const Config& written) {
     for (const auto& [each, spec] : stores) known.push_back(each);
     return fail(Error(Code::invalid_argument, "'store': there is no [stores." + name + "]")
                     .with_hint(written.stores.contains(name)
-                                   ? "it is new in the config: reload that first"
+                                   ? "the store is new in the config: reload the config first"
                                    : suggest(name, known)));
   }
   const auto now = written.stores.find(name);
   const std::string url = store->second.to_url();
   if (now == written.stores.end() || now->second.to_url() == url) return store->second;
-  return fail(Error(Code::precondition_failed, "the config names another place for [stores." +
-                                                   name + "] than the daemon has started with, " +
+  return fail(Error(Code::precondition_failed, "the location of [stores." +
+                                                   name +
+                                                       "] has changed since the daemon started "
+                                                       "with " +
                                                    url)
-                  .with_hint("restart the daemon, then ask `godwit status` what is left to do"));
+                  .with_hint(
+                      "restart the daemon, then run `godwit status` for the remaining steps"));
 }
 
 /// Returns the config entry for the store at `url`, whether a target or the initial primary.
@@ -113,8 +116,8 @@ Task<Reply> add_target(Call& call) {
   GODWIT_CO_TRY(const StoreSpec store, store_of(call, written));
   const auto entry = entry_of(written, group->config->name, store.to_url());
   GODWIT_CO_CHECK(co_await call.service.groups().add_target(*group, target_of(call, store, entry)));
-  std::string note = "it is being filled; godwit status says how far it is";
-  if (!entry) note += "\nname it in the config too, for the next start";
+  std::string note = "initial sync started; godwit status shows the progress";
+  if (!entry) note += "\nalso add the target to the config, so that it remains after a restart";
   Reply reply{.status = 201};
   reply.body = {{"note", std::move(note)}};
   co_return reply;
@@ -131,36 +134,36 @@ std::vector<Route> target_routes() {
        .path = all,
        .access = operate,
        .work = add_target,
-       .summary = "A target more, which is filled; what the body leaves out is as the config says",
+       .summary = "Adds a target and starts its initial sync; omitted fields come from the config",
        .answer = "Added",
        .input = Input::json,
-       .fields = {{.name = "store", .required = true, .help = "of [stores] in the config"},
+       .fields = {{.name = "store", .required = true, .help = "a name from [stores] in the config"},
                   {.name = "name", .help = "unique in the group"},
-                  {.name = "region", .help = "where it is"},
-                  {.name = "priority", .type = Type::count, .help = "lower first"},
+                  {.name = "region", .help = "the target's region"},
+                  {.name = "priority", .type = Type::count, .help = "failover order, lowest first"},
                   {.name = "is_read_replica",
                    .type = Type::truth,
-                   .help = "it never becomes primary"}}},
+                   .help = "true: never promote this target"}}},
       {.method = "DELETE",
        .path = one,
        .access = operate,
        .work = remove_target,
-       .summary = "A target less: what waits for it is forgotten, its objects stay"},
+       .summary = "Removes a target and discards its queue; the store keeps its objects"},
       {.method = "POST",
        .path = one + "/pause",
        .access = operate,
        .work = pause,
-       .summary = "Nothing is sent to it, also after a restart; what it misses waits"},
+       .summary = "Pauses replication to a target, also across restarts; writes are queued"},
       {.method = "POST",
        .path = one + "/resume",
        .access = operate,
        .work = resume,
-       .summary = "Ends a pause"},
+       .summary = "Resumes replication to a target"},
       {.method = "PUT",
        .path = one + "/workers",
        .access = operate,
        .work = set_workers,
-       .summary = "So many copies at once, until the next start",
+       .summary = "Sets the maximum number of concurrent copies, until the next restart",
        .input = Input::json,
        .fields = {{.name = "workers", .type = Type::count, .required = true, .help = "1 to 128"}}}};
 }

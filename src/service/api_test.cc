@@ -108,7 +108,7 @@ TEST_F(ApiTest, a_key_that_is_written_all_the_time_is_always_read_whole) {
 }
 
 Task<unsigned> send_half(http::Client& client, Context context, http::Request& request) {
-  // The body ends before its size: the client breaks off.
+  // The client disconnects before it has sent the whole body.
   const auto response = co_await client.send(context, request);
   co_return response ? response->status : 0U;
 }
@@ -138,7 +138,7 @@ TEST_F(ApiTest, a_write_can_depend_on_what_is_there) {
   EXPECT_EQ(ask("PUT", key + "?expected=" + version, "3").status, 200U);
   EXPECT_EQ(ask("PUT", key + "?expected=" + version, "4").status, 412U);
   EXPECT_EQ(ask("PUT", key, "4", {{"If-None-Match", "*"}}).status, 412U);
-  // What is not known must not be taken for no condition.
+  // An unsupported condition must not be treated as an unconditional write.
   EXPECT_TRUE(is_error(ask("PUT", key, "4", {{"If-Match", "\"x\""}}), 501, "unsupported"));
   EXPECT_EQ(ask("GET", key).body, "3");
 }
@@ -178,7 +178,7 @@ TEST_F(ApiTest, a_paused_target_waits_and_catches_up_when_resumed) {
   EXPECT_EQ(ask("POST", target + "/resume").status, 204U);
   EXPECT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "1");
-  EXPECT_EQ(ask("POST", target + "/resume").status, 204U) << "it is so already";
+  EXPECT_EQ(ask("POST", target + "/resume").status, 204U) << "resume is idempotent";
   const Answered unknown = ask("POST", kGroup + "/targets/d/pause");
   EXPECT_TRUE(is_error(unknown, 404, "not_found"));
   EXPECT_EQ(ask("PUT", target + "/workers", R"({"workers": 3})").status, 204U);
@@ -362,7 +362,7 @@ TEST_F(ApiTest, events_are_followed_as_they_happen_and_the_last_can_be_asked_for
   const Json recent = ask("GET", kGroup + "/events").json()["events"];
   ASSERT_FALSE(recent.empty());
   const std::string after = recent.back()["number"].dump();
-  // More may have happened since.
+  // More events may have occurred since.
   const Json later = ask("GET", kGroup + "/events?after=" + after).json()["events"];
   for (const Json& newer : later) {
     EXPECT_GT(newer["number"], recent.back()["number"]);
@@ -378,7 +378,7 @@ TEST_F(ApiTest, who_stops_following_events_leaves_no_warning) {
       .method = "GET", .endpoint = service_->endpoint(), .target = "/api/v1/events"};
   const Context context = Context(world_).with_timeout(test::kHangLimit);
   ASSERT_TRUE(test::run_task(world_, follow(*client_, context, events, "following")));
-  // It is found out when there is something to tell.
+  // The server notices the disconnect when it sends the next event.
   const std::string line = " target=/api/v1/events status=";
   ASSERT_TRUE(eventually_responds("/healthz", [&](const Json&) {
     EXPECT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
@@ -414,7 +414,8 @@ TEST_F(ApiTest, figures_have_prometheus_form_and_the_names_of_the_guide_when_ask
       if (name.ends_with(suffix) && types[stem] == "histogram") name = stem;
     }
     EXPECT_TRUE(types.contains(name)) << line;
-    EXPECT_TRUE(series.insert(line.substr(0, line.rfind(' '))).second) << "twice: " << line;
+    EXPECT_TRUE(series.insert(line.substr(0, line.rfind(' '))).second)
+        << "duplicate series: " << line;
     if (types[name] == "counter" && name.starts_with("godwit_")) {
       EXPECT_TRUE(name.ends_with("_total")) << name;
     }
@@ -472,7 +473,7 @@ TEST_F(ApiTest, what_needs_attention_is_said_in_words) {
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause").status, 204U);
   const Json listed = ask("GET", "/api/v1/groups").json()["groups"][0];
   EXPECT_EQ(listed["attention"], Json::array({{{"kind", "paused"},
-                                               {"message", "paused by an operator; 0 writes wait"},
+                                               {"message", "paused by an operator; 0 writes pending"},
                                                {"target", "b"},
                                                {"todo", "godwit targets resume b --group g"}}}));
 }
@@ -492,7 +493,7 @@ TEST_F(ApiTest, the_last_hour_is_known_from_the_start_on) {
 TEST_F(ApiTest, more_calls_than_a_group_takes_may_be_made_later) {
   group = "max_pending_calls = 1\n";
   open();
-  // It asks the group too, but only now and then.
+  // The history sampler also calls the group, but only periodically.
   ASSERT_TRUE(
       eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
   std::promise<void> begun;
@@ -587,14 +588,14 @@ TEST_F(ApiTest, what_takes_long_is_logged_with_the_id_of_the_request) {
   slow = "1ms";
   open();
   ASSERT_EQ(ask("POST", "/api/v1/doctor", "", {{"X-Request-Id", "mine-2"}}).status, 200U);
-  (void)ask("GET", "/healthz");  // It is logged after it was answered.
+  (void)ask("GET", "/healthz");  // A request is logged after its response is sent.
   EXPECT_NE(log_.str().find(" warning slow request request_id=mine-2 "), std::string::npos)
       << log_.str();
-  EXPECT_NE(log_.str().find("slow call of a store"), std::string::npos);
-  // What a request makes the stores do carries its id.
+  EXPECT_NE(log_.str().find("slow store call"), std::string::npos);
+  // Store calls carry the id of the request that caused them.
   const std::string body(12 << 20, 'x');
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", body, {{"X-Request-Id", "mine-3"}}).status, 200U);
-  EXPECT_NE(log_.str().find("slow call of a store group=g request_id=mine-3 operation=put_part"),
+  EXPECT_NE(log_.str().find("slow store call group=g request_id=mine-3 operation=put_part"),
             std::string::npos)
       << log_.str();
 }

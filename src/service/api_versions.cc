@@ -22,7 +22,7 @@ Task<Reply> list_versions(Call& call) {
 Result<RestoreOptions> restore_options(const Call& call) {
   const bool is_prefix = call.body.contains("prefix");
   if (is_prefix == call.body.contains("key")) {
-    return fail(Code::invalid_argument, "name either a 'key' or a 'prefix'");
+    return fail(Code::invalid_argument, "specify either 'key' or 'prefix'");
   }
   RestoreOptions options{
       .key = field(call, is_prefix ? "prefix" : "key"),
@@ -62,33 +62,34 @@ std::vector<Route> version_routes() {
       {.method = "GET",
        .path = group + "/versions",
        .work = list_versions,
-       .summary = "The current version of a key, and the older ones that keep_versions keeps",
+       .summary = "Lists the current version of a key and the older versions under keep_versions",
        .answer = "Versions",
        .query = {{.name = "key", .required = true, .help = "whose"}}},
       {.method = "POST",
        .path = group + "/restore",
        .access = Access::operate,
        .work = restore_versions,
-       .summary = "Makes keys what they were, each by a new write; call it until `next` is empty",
+       .summary = "Restores older versions as new writes; repeat until `next` is empty",
        .answer = "Restored",
        .input = Input::json,
        .fields = {
-           {.name = "key", .help = "this one"},
-           {.name = "prefix", .help = "instead: all keys that begin so; \"\": all"},
+           {.name = "key", .help = "the key to restore"},
+           {.name = "prefix", .help =
+               "instead of `key`: all keys with this prefix; \"\" for all keys"},
            {.name = "at",
             .help =
-                "as they were then: ISO 8601 (UTC unless it names a zone), or an age such as 2h"},
-           {.name = "version", .help = "instead, of one key: the id of that version"},
+                "time to restore to: ISO 8601 (UTC unless a zone is given), or an age such as 2h"},
+           {.name = "version", .help = "instead of `at`, for one key: the version id"},
            {.name = "remove_newer",
             .type = Type::truth,
-            .help = "true: keys that had no object then are removed"},
+            .help = "true: remove keys that did not exist at that time"},
            {.name = "dry_run",
             .type = Type::truth,
-            .help = "true, which is the default: change nothing, say what would happen"},
-           {.name = "start_after", .help = "`next` of the call before"},
+            .help = "true (default): report the plan without changing anything"},
+           {.name = "start_after", .help = "`next` from the previous response"},
            {.name = "limit",
             .type = Type::count,
-            .help = "steps of this call, 1 to 1000 (default: 1000)"}}}};
+            .help = "maximum steps per request, 1 to 1000 (default: 1000)"}}}};
 }
 
 }  // namespace godwit::service

@@ -14,8 +14,8 @@ std::string counted(std::uint64_t count, const char* one, const char* many) {
 }
 
 std::string waiting(const TargetStatus& target) {
-  if (!target.is_known) return "how many writes wait is not known";
-  return counted(target.tasks, "write waits", "writes wait");
+  if (!target.is_known) return "the number of pending writes is unknown";
+  return counted(target.tasks, "write pending", "writes pending");
 }
 
 /// Lists the unreachable stores of other nodes, whose recent writes are unknown: "nyc3, fra1".
@@ -39,10 +39,10 @@ std::optional<Attention> trouble_of(const TargetStatus& target) {
   }
   if (target.health == Health::unhealthy) {
     const std::string what =
-        target.last_error.empty() ? "does not answer" : "fails: " + target.last_error;
+        target.last_error.empty() ? "is unreachable" : "fails: " + target.last_error;
     return found("away", what + "; " + waiting(target));
   }
-  if (target.is_full) return found("full", "has no room; " + waiting(target));
+  if (target.is_full) return found("full", "is out of space; " + waiting(target));
   if (target.dead_letters > 0) {
     return found("dead_letters",
                  "has " + counted(target.dead_letters, "dead letter", "dead letters"));
@@ -71,7 +71,7 @@ std::optional<Attention> difference_of(const TargetStatus& target, const GroupSt
   return Attention{.kind = "extra",
                    .target = target.name,
                    .message = "has " + counted(last.extra, "object", "objects") +
-                              " that others put there, and the group does not have" + found};
+                              " that others put there and that are unknown to the group" + found};
 }
 
 std::optional<Attention> alert_of(const TargetStatus& target, const ReplicationConfig& config) {
@@ -84,13 +84,13 @@ std::optional<Attention> alert_of(const TargetStatus& target, const ReplicationC
         .message = "lags " + format_duration(target.lag) + ", more than " + format_duration(most)};
     if (!target.last_error.empty()) {
       lags.message += ": " + target.last_error;
-      lags.todo = "mend what is named here; then it goes on by itself";
+      lags.todo = "fix this error; replication then resumes automatically";
     }
     // More workers would not help. See `ReplicationConfig::late_write_window`.
     if (target.state == State::syncing || target.in_doubt > 0) {
       lags.todo =
-          "wait a minute or two: it is being compared, or older writes may still land there; then "
-          "godwit queue " +
+          "wait a minute or two for a running comparison or for late writes; then run godwit "
+          "queue " +
           config.name;
     }
     return lags;
@@ -109,8 +109,8 @@ std::optional<Attention> warning_of(const TargetStatus& target) {
   if (target.health == Health::degraded) {
     return Attention{.kind = "warning",
                      .target = target.name,
-                     .message = "has failed its last check: " + target.last_error,
-                     .todo = "nothing yet: it is checked again within seconds"};
+                     .message = "failed its last health check: " + target.last_error,
+                     .todo = "no action yet: the health check is repeated within seconds"};
   }
   if (target.health != Health::healthy || target.last_error.empty()) return std::nullopt;
   return Attention{.kind = "warning", .target = target.name, .message = target.last_error};
@@ -126,7 +126,7 @@ std::optional<Attention> quorum_of(const GroupStatus& status) {
   return Attention{.kind = "no_quorum",
                    .message = std::to_string(there) + " of " +
                               counted(status.targets.size(), "store", "stores") +
-                              " can be used: a write needs " + std::to_string(status.write_quorum) +
+                              " available: a write needs " + std::to_string(status.write_quorum) +
                               ", a read " + std::to_string(status.read_quorum)};
 }
 
@@ -136,7 +136,7 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
   std::vector<Attention> all;
   if (status.primary_health == Health::unhealthy) {
     const std::string why =
-        status.primary_error.empty() ? " does not answer" : " fails: " + status.primary_error;
+        status.primary_error.empty() ? " is unreachable" : " fails: " + status.primary_error;
     all.push_back({.kind = "primary_away", .message = "primary " + status.primary + why});
   } else if (status.refusal) {
     const Refusal& refusal = *status.refusal;
@@ -153,7 +153,7 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
   }
   if (!status.etcd_error.empty()) {
     all.push_back({.kind = "etcd",
-                   .message = "no store takes over if the primary is lost, for etcd fails: " +
+                   .message = "automatic failover is unavailable because etcd fails: " +
                               status.etcd_error});
   }
   if (auto missed = quorum_of(status)) all.push_back(*std::move(missed));
@@ -162,7 +162,7 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
   }
   if (!scan_trouble.empty()) {
     all.push_back(
-        {.kind = "scan", .message = "what others write is not all found: " + scan_trouble});
+        {.kind = "scan", .message = "some external changes may be undetected: " + scan_trouble});
   }
   return all;
 }
@@ -173,28 +173,29 @@ std::vector<Attention> review_of(const GroupStatus& status, const ReplicationCon
   const std::string group = " --group " + config.name;
   if (status.conflicts > 0) {
     all.push_back({.kind = "conflicts",
-                   .message = counted(status.conflicts, "conflict waits", "conflicts wait") +
-                              " for a person; the newer version is read meanwhile",
+                   .message = counted(status.conflicts, "conflict needs", "conflicts need") +
+                              " manual review; until then reads return the newer version",
                    .todo = "godwit review --kind conflict" + group});
   }
   if (status.removals_held > 0) {
     all.push_back({.kind = "removals_held",
                    .message = counted(status.removals_held, "removal is", "removals are") +
-                              " held back: others removed more than " +
+                              " on hold: external clients removed more than " +
                               counted(config.detection.most_removals, "object", "objects") +
                               " in an hour",
                    .todo = "godwit review --kind removal" + group +
-                           "; then `review drop` if they were meant, else `review restore`"});
+                           "; then `review drop` if the removals were intended, otherwise "
+                           "`review restore`"});
   }
   return all;
 }
 
 /// Explains why automatic failover is on hold, and for how long.
 std::string held_back(const FailoverHold& hold, WallTime now) {
-  std::string text = "no other store takes over";
+  std::string text = "automatic failover is blocked";
   if (hold.until)
     text += " for " + format_duration(std::max<Duration>(*hold.until - now, {})) + " more";
-  return text + ": " + hold.why + "; to move it now: ";
+  return text + ": " + hold.why + "; to fail over now: ";
 }
 
 std::string todo_of_group(const std::string& kind, const GroupStatus& status,
@@ -202,26 +203,28 @@ std::string todo_of_group(const std::string& kind, const GroupStatus& status,
   const std::string group = " --group " + config.name;
   const bool has_not_begun = status.epoch == 0 && !status.etcd_error.empty();
   if (has_not_begun && (kind == "primary_away" || kind == "etcd")) {
-    return "start etcd: a new group takes no call until that has answered";
+    return "start etcd: a new group accepts no requests until etcd responds";
   }
   if (kind == "primary_away") {
     std::string failover = "godwit failover" + group;
     if (!config.failover.automatic) return failover;
     if (status.failover_hold) return held_back(*status.failover_hold, status.at) + failover;
-    if (!status.etcd_error.empty()) return "bring back the primary, or etcd";
-    return "another store takes over by itself, within seconds; if none does: " + failover;
+    if (!status.etcd_error.empty()) return "make the primary or etcd reachable again";
+    return "automatic failover should follow within seconds; otherwise run: " + failover;
   }
   if (kind == "writes_refused") {
     std::string mend =
-        "make room there, or let godwit write there; godwit drill " + config.name + " tries it";
+        "free disk space or grant godwit write access; godwit drill " + config.name +
+            " tests the fix";
     if (status.refusal->store.empty()) return mend;
     return mend + "; until then another store can take the writes: godwit switchover" + group;
   }
   if (kind == "failover_paused") return "godwit failover --resume" + group;
-  if (kind == "etcd") return "mend that; until then writes go on while all daemons answer";
-  if (kind == "no_quorum") return "bring back the stores that are named below";
+  if (kind == "etcd") return
+      "restore access to etcd; until then writes continue while all daemons are reachable";
+  if (kind == "no_quorum") return "make the stores listed below available again";
   if (kind == "one_copy") return "godwit targets add STORE" + group;
-  return "let the daemon read what the message names";
+  return "give the daemon read access to the location in the message";
 }
 
 /// Returns the default remedy for a target's problem.
@@ -231,29 +234,32 @@ std::string todo_of(const Attention& attention, const std::string& group) {
   if (kind == "dead_letters") return "godwit review --kind dead_letter --store" + where;
   if (kind == "differs") return "godwit jobs repair" + where;
   if (kind == "extra") {
-    return "to keep them, put them to the group; to move them to the conflict archive: godwit jobs "
-           "repair" +
+    return
+        "to keep these objects, write them through godwit; to move them to the conflict archive: "
+        "godwit jobs repair" +
            where + " --delete";
   }
   if (kind == "paused") return "godwit targets resume" + where;
-  if (kind == "warning") return "wait while it is compared or filled; else mend what is named";
-  if (kind == "full") return "make room there; removals are still carried out";
+  if (kind == "warning") return
+      "wait for the comparison or initial sync to finish; otherwise fix the reported error";
+  if (kind == "full") return "free space on the store; removals are still replicated";
   if (kind == "failed") {
-    return "what the message says; to fill a new store in its place: godwit targets remove" +
+    return "fix the reported error, or replace the store: godwit targets remove" +
            where + " --yes, then godwit targets add" + where;
   }
   if (kind == "lag" || kind == "queue") {
-    return "godwit queue " + group + "; more `workers`, or a nearer or faster store";
+    return "godwit queue " + group + "; raise `workers`, or use a nearer or faster store";
   }
-  return "is the store up, can it be reached, is it the right place? The log says more";
+  return "check that the store is running and reachable and that its URL is correct; see the log";
 }
 
 /// Returns the remedy for a target that another daemon serves.
 std::string todo_elsewhere(const Attention& attention) {
   if (attention.kind == "away") {
-    return "is the daemon of " + attention.target + " up, and can it be reached? Its log says more";
+    return
+        "check that the daemon of " + attention.target + " is running and reachable; see its log";
   }
-  return "ask the daemon of " + attention.target + ": " + attention.todo;
+  return "on the daemon of " + attention.target + ": " + attention.todo;
 }
 
 }  // namespace
@@ -301,16 +307,16 @@ std::string note_of(const TargetStatus& target, const GroupStatus& status) {
   if (target.caught_up) {
     const std::string silent = who_is_silent(status);
     if (silent.empty()) return "has every write made through godwit";
-    return "has every write that it has heard of; what " + silent + " took since is not known";
+    return "has every known write; later writes to " + silent + " are unknown";
   }
-  if (target.state == State::syncing) return "is being compared";
-  if (!target.last_error.empty()) return "catching up, but: " + target.last_error;
+  if (target.state == State::syncing) return "comparison in progress";
+  if (!target.last_error.empty()) return "catching up; last error: " + target.last_error;
   const bool is_alone = status.primary_health == Health::unhealthy && target.tasks == 0;
-  return is_alone ? "waits for a primary" : "catching up";
+  return is_alone ? "waiting for a primary" : "catching up";
 }
 
 std::string comparison_of(const TargetStatus& target, WallTime now) {
-  if (!target.last_comparison) return target.is_remote ? "ask its daemon" : "never";
+  if (!target.last_comparison) return target.is_remote ? "see its daemon" : "never";
   const LastComparison& last = *target.last_comparison;
   std::string text = age_of(last, now);
   if (!last.prefix.empty()) text += " below " + last.prefix;

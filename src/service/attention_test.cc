@@ -34,7 +34,7 @@ TEST(Attention, names_a_store_from_its_first_failed_check_on) {
   status.targets[0].health = Health::degraded;
   status.targets[0].last_error = "refused";
   EXPECT_EQ(lines_of(status),
-            std::vector<std::string>{"warning|b|has failed its last check: refused"});
+            std::vector<std::string>{"warning|b|failed its last health check: refused"});
 }
 
 TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
@@ -43,7 +43,7 @@ TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
   status.etcd_error = "refused";
   EXPECT_TRUE(attention_of(status, {}).front().todo.starts_with("start etcd"));
   status.epoch = 1;
-  EXPECT_EQ(attention_of(status, {}).front().todo, "bring back the primary, or etcd");
+  EXPECT_EQ(attention_of(status, {}).front().todo, "make the primary or etcd reachable again");
 }
 
 TEST(Attention, tells_what_a_comparison_has_found_and_what_helps) {
@@ -60,7 +60,7 @@ TEST(Attention, tells_what_a_comparison_has_found_and_what_helps) {
   EXPECT_EQ(lines_of(status, config),
             (std::vector<std::string>{
                 "differs|b|differs from the primary in 202 objects (found by verify 3h 02m ago)",
-                "extra|c|has 2000 objects that others put there, and the group does not have "
+                "extra|c|has 2000 objects that others put there and that are unknown to the group "
                 "(found by scan 2.0s ago)"}));
   EXPECT_EQ(attention_of(status, config)[0].todo, "godwit jobs repair b --group g");
   EXPECT_EQ(comparison_of(lacking, now), "3h 02m ago: 202 differ, 1 extra");
@@ -75,7 +75,7 @@ TEST(Attention, tells_when_too_few_stores_are_there_for_a_quorum) {
   status.targets[0].health = Health::unhealthy;
   EXPECT_EQ(lines_of(status).size(), 1U);
   status.targets[1].state = State::paused;
-  EXPECT_EQ(lines_of(status)[0], "no_quorum||1 of 3 stores can be used: a write needs 2, a read 2");
+  EXPECT_EQ(lines_of(status)[0], "no_quorum||1 of 3 stores available: a write needs 2, a read 2");
 }
 
 TEST(Attention, says_how_to_keep_what_others_put_to_a_target_before_how_to_remove_it) {
@@ -83,7 +83,7 @@ TEST(Attention, says_how_to_keep_what_others_put_to_a_target_before_how_to_remov
   status.targets = {target("b")};
   status.targets[0].last_comparison = LastComparison{.extra = 5};
   const std::string todo = attention_of(status, {.name = "g"})[0].todo;
-  const std::size_t back = todo.find("to keep them");
+  const std::size_t back = todo.find("to keep these objects");
   const std::size_t gone = todo.find("godwit jobs repair b --group g --delete");
   EXPECT_LT(back, gone) << todo;
   EXPECT_NE(gone, std::string::npos) << todo;
@@ -103,7 +103,7 @@ TEST(Attention, tells_since_when_and_why_writes_are_refused) {
   status.refusal->store = "";
   const Attention own = attention_of(status, {})[0];
   EXPECT_TRUE(own.message.starts_with("the daemon's data_dir has refused writes"));
-  EXPECT_EQ(own.todo.find("switchover"), std::string::npos) << "it would not help";
+  EXPECT_EQ(own.todo.find("switchover"), std::string::npos) << "a switchover would not help";
   status.primary_health = Health::unhealthy;
   EXPECT_EQ(attention_of(status, {})[0].kind, "primary_away");
   EXPECT_EQ(attention_of(status, {}).size(), 1U);
@@ -120,7 +120,7 @@ TEST(Attention, does_not_ask_for_a_failover_that_comes_by_itself) {
   ReplicationConfig config{.name = "g"};
   config.failover.automatic = true;
   EXPECT_TRUE(
-      attention_of(status, config)[0].todo.starts_with("another store takes over by itself"));
+      attention_of(status, config)[0].todo.starts_with("automatic failover should follow"));
   config.failover.automatic = false;
   EXPECT_EQ(attention_of(status, config)[0].todo, "godwit failover --group g");
 }
@@ -133,11 +133,11 @@ TEST(Attention, says_why_no_failover_comes_for_how_long_and_how_to_make_one) {
   status.failover_hold =
       FailoverHold{.why = "the last failover was at 21:00:38", .until = now + 190s};
   EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
-            "no other store takes over for 3m 10s more: the last failover was at 21:00:38; to move "
-            "it now: godwit failover --group g");
+            "automatic failover is blocked for 3m 10s more: the last failover was at 21:00:38; "
+            "to fail over now: godwit failover --group g");
   status.failover_hold = FailoverHold{.why = "no target answers either"};
   EXPECT_TRUE(attention_of(status, {.name = "g"})[0].todo.starts_with(
-      "no other store takes over: no target answers either; "));
+      "automatic failover is blocked: no target answers either; "));
   status = {.primary = "a", .primary_health = Health::healthy, .failover_is_paused = true};
   status.targets = {target("b")};
   EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo, "godwit failover --resume --group g");
@@ -152,15 +152,15 @@ TEST(Attention, of_another_region_tells_what_waits_or_that_nobody_knows_and_whom
   away.tasks = 100;
   status.targets = {target("sgp1"), away};
   EXPECT_EQ(lines_of(status),
-            (std::vector<std::string>{"away|nyc3|fails: connection refused; 100 writes wait"}));
-  EXPECT_TRUE(attention_of(status, {})[0].todo.starts_with("is the daemon of nyc3 up"));
+            (std::vector<std::string>{"away|nyc3|fails: connection refused; 100 writes pending"}));
+  EXPECT_TRUE(attention_of(status, {})[0].todo.starts_with("check that the daemon of nyc3 is"));
   status.targets.back().state = State::paused;
   EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo,
-            "ask the daemon of nyc3: godwit targets resume nyc3 --group g");
+            "on the daemon of nyc3: godwit targets resume nyc3 --group g");
   EXPECT_EQ(note_of(status.targets[0], status),
-            "has every write that it has heard of; what nyc3 took since is not known");
+            "has every known write; later writes to nyc3 are unknown");
   away.is_known = false;
-  EXPECT_EQ(note_of(away), "fails: connection refused; how many writes wait is not known");
+  EXPECT_EQ(note_of(away), "fails: connection refused; the number of pending writes is unknown");
   EXPECT_TRUE(has_store(status));
   status.targets.front().health = Health::unhealthy;
   EXPECT_FALSE(has_store(status));
@@ -175,7 +175,7 @@ TEST(Attention, knows_who_takes_writes_for_load_balancers) {
   status.primary_health = Health::unhealthy;
   EXPECT_EQ(role_of(status, "a"), "away");
   status.primary = "";
-  EXPECT_EQ(role_of(status, "b"), "primary") << "all take writes";
+  EXPECT_EQ(role_of(status, "b"), "primary") << "all stores accept writes";
 }
 
 TEST(Attention, names_the_worst_of_each_target_and_the_primary_first) {
@@ -197,15 +197,15 @@ TEST(Attention, names_the_worst_of_each_target_and_the_primary_first) {
   dead.dead_letters = 2;
   status.targets = {failed, paused, away, full, dead};
   EXPECT_EQ(lines_of(status),
-            (std::vector<std::string>{"primary_away||primary sgp1 does not answer",
+            (std::vector<std::string>{"primary_away||primary sgp1 is unreachable",
                                       "failed|b|failed: its bucket is another one",
-                                      "paused|c|paused by an operator; 1 write waits",
-                                      "away|d|does not answer; 1234 writes wait",
-                                      "full|f|has no room; 2 writes wait",
+                                      "paused|c|paused by an operator; 1 write pending",
+                                      "away|d|is unreachable; 1234 writes pending",
+                                      "full|f|is out of space; 2 writes pending",
                                       "dead_letters|e|has 2 dead letters"}));
-  EXPECT_EQ(note_of(away), "does not answer; 1234 writes wait");
+  EXPECT_EQ(note_of(away), "is unreachable; 1234 writes pending");
   away.last_error = "AccessDenied";
-  EXPECT_EQ(note_of(away), "fails: AccessDenied; 1234 writes wait");
+  EXPECT_EQ(note_of(away), "fails: AccessDenied; 1234 writes pending");
 }
 
 TEST(Attention, tells_what_somebody_should_see_to_though_all_works) {
@@ -232,9 +232,9 @@ TEST(Attention, names_the_review_command_for_each_kind_that_waits_for_a_person) 
   status.targets[0].dead_letters = 3;
   EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{
-                "conflicts||1 conflict waits for a person; the newer version is read meanwhile",
-                "removals_held||2000 removals are held back: others removed more than 1000 objects "
-                "in an hour",
+                "conflicts||1 conflict needs manual review; " "until then reads return the newer version",
+                "removals_held||2000 removals are on hold: external clients removed more than "
+                "1000 objects in an hour",
                 "dead_letters|b|has 3 dead letters"}));
   const auto all = attention_of(status, {.name = "g"});
   EXPECT_EQ(all[0].todo, "godwit review --kind conflict --group g");
@@ -262,17 +262,17 @@ TEST(Attention, tells_what_is_beyond_the_alerts_of_the_config) {
   status.targets = {late, full};
   EXPECT_EQ(lines_of(status, config),
             (std::vector<std::string>{"lag|b|lags 12.0s, more than 5.0s",
-                                      "queue|c|11 writes wait, more than 10"}));
+                                      "queue|c|11 writes pending, more than 10"}));
   EXPECT_EQ(note_of(late), "catching up");
   late.last_error = "'a' is no directory";
-  EXPECT_EQ(note_of(late), "catching up, but: 'a' is no directory");
+  EXPECT_EQ(note_of(late), "catching up; last error: 'a' is no directory");
   EXPECT_NE(attention_of(status, config)[0].todo.find("workers"), std::string::npos);
   status.targets[0].state = State::syncing;
   EXPECT_TRUE(attention_of(status, config)[0].todo.starts_with("wait a minute or two"));
   config.alerts.lag = std::chrono::minutes(1);
   EXPECT_EQ(lines_of(status, config).size(), 1U);
   late.state = State::syncing;
-  EXPECT_EQ(note_of(late), "is being compared");
+  EXPECT_EQ(note_of(late), "comparison in progress");
 }
 
 }  // namespace

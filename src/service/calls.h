@@ -33,7 +33,7 @@ class Calls {
     const Context patient = Context(world_).with_timeout(kLongestTurn);
     while (slow_ >= kMostSlow) {
       const Result<void> slept = co_await patient.sleep(kLookForTurn);
-      if (!slept) co_return too_busy("too many calls wait for stores");
+      if (!slept) co_return too_busy("too many requests are waiting for stores");
     }
     ++slow_;
     auto result = co_await run_blocking(world_, std::move(work));

@@ -9,7 +9,7 @@ Result<void> ChangeQueue::offer(std::span<const Change> changes, Duration in) {
   const std::lock_guard lock(mutex_);
   if (stopped_) return fail(Code::unavailable, "the group is being closed");
   if (keys_.size() + changes.size() > kMost) {
-    return fail(Error(Code::throttled, std::to_string(keys_.size()) + " changes wait already")
+    return fail(Error(Code::throttled, std::to_string(keys_.size()) + " changes are already queued")
                     .with(Retry::later)
                     .with_retry_after(std::chrono::seconds(5)));
   }

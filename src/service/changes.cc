@@ -27,10 +27,10 @@ std::string gap_of(const Result<ScanReport>& report) {
   if (!report) return report.error().to_string();
   if (report->error) return report->error->to_string();
   if (report->failed > 0) {
-    return std::to_string(report->failed) + " objects could not be looked at";
+    return std::to_string(report->failed) + " objects could not be checked";
   }
   const bool has_compared_nothing = report->total == 0 && !report->skipped.empty();
-  return has_compared_nothing ? "no store could be asked for what it has" : "";
+  return has_compared_nothing ? "no store could be listed" : "";
 }
 
 }  // namespace
@@ -126,9 +126,9 @@ void Changes::follow_up(Change change, const Result<ExternalChange>& found) {
   const LogLevel level = found ? LogLevel::debug : LogLevel::warning;
   if (!log_->wants(level)) return;
   if (found) {
-    log_->write(level, "looked at", {{"key", key}, {"change", std::string(to_string(*found))}});
+    log_->write(level, "checked key", {{"key", key}, {"change", std::string(to_string(*found))}});
   } else {
-    log_->write(level, "cannot look at", {{"key", key}, {"error", found.error().to_string()}});
+    log_->write(level, "cannot check key", {{"key", key}, {"error", found.error().to_string()}});
   }
 }
 
@@ -185,13 +185,13 @@ void Changes::log_scan(const Result<ScanReport>& report) const {
     // Warn only on repeated failures: the first scan may start before a target has been compared.
     const LogLevel level = lasts_ ? LogLevel::warning : LogLevel::debug;
     if (is_closing || !log_->wants(level)) return;
-    log_->write(level, "a scan has not found all that others wrote", {{"error", gap}});
+    log_->write(level, "scan may have missed external changes", {{"error", gap}});
     return;
   }
   const bool news = report->written + report->removed + report->held > 0;
   const LogLevel level = news ? LogLevel::info : LogLevel::debug;
   if (!log_->wants(level)) return;
-  log_->write(level, "a scan has ended",
+  log_->write(level, "scan finished",
               {{"keys", report->total},
                {"written", report->written},
                {"removed", report->removed},
@@ -251,8 +251,8 @@ bool Changes::open_watch(Watch& watch) {
   if (!opened) {
     if (opened.error().code() == Code::unavailable) {
       go_blind(watch,
-               "no inotify watches are left: scans find changes instead; raise "
-               "fs.inotify.max_user_watches or max_user_instances");
+               "out of inotify watches, falling back to scans; raise fs.inotify.max_user_watches "
+               "or max_user_instances");
     }
     return false;
   }
@@ -276,7 +276,7 @@ void Changes::heed(Watch& watch, const DirectoryWatch::Changes& seen) {
   if (seen.rescan || !taken) ask_for_scan();
   if (watch.directory->sees_all()) return;
   go_blind(watch,
-           "too few inotify watches for all directories: scans find the rest; raise "
+           "too few inotify watches for all directories, scanning the rest; raise "
            "fs.inotify.max_user_watches");
 }
 

@@ -9,7 +9,7 @@
 namespace godwit::service {
 namespace {
 
-/// Counts the lines of each key, "looked at k", and those of none; and the warnings.
+/// Counts log lines per key ("checked key k"), log lines without a key, and warnings.
 class CountingLog : public LogSink {
  public:
   [[nodiscard]] bool wants(LogLevel /*level*/) const override { return true; }
@@ -42,10 +42,10 @@ class ChangesTest : public ServiceTest {
   bool logged(const std::string& line, std::size_t times) {
     return test::eventually(world_, [&] { return lines_->count(line) >= times; });
   }
-  /// What hears of changes in the group, whose service listens to nobody; its scan is over.
+  /// Returns a standalone change detector for the group, after its initial scan.
   std::unique_ptr<Changes> changes_of(const ServedGroup& served) {
     auto changes = std::make_unique<Changes>(world_, *served.store, DetectConfig(), lines_, kTimes);
-    EXPECT_TRUE(logged("a scan has ended", 1));
+    EXPECT_TRUE(logged("scan finished", 1));
     return changes;
   }
 
@@ -71,7 +71,7 @@ TEST_F(ChangesTest, each_directory_is_watched_where_all_take_writes) {
   topology = "multi_primary";
   group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
   open();
-  // These two may be found by the scans of the start; what follows by the kernel alone.
+  // The initial scans may find these two files; only inotify can find the later ones.
   write("a/one", "at a");
   write("c/two", "at c");
   EXPECT_TRUE(becomes("b/one", "at a"));
@@ -159,7 +159,7 @@ TEST_F(ChangesTest, only_the_second_of_two_scans_that_break_off_is_a_warning) {
   std::filesystem::create_directories(path(too_deep));
   const ServedGroup& served = *service_->groups().find("g").value();
   auto changes = std::make_unique<Changes>(world_, *served.store, DetectConfig(), lines_, kTimes);
-  const std::string line = "a scan has not found all that others wrote";
+  const std::string line = "scan may have missed external changes";
   EXPECT_TRUE(logged("warning: " + line, 1));
   changes.reset();
   EXPECT_EQ(lines_->count("warning: " + line), lines_->count(line) - 1);
@@ -206,7 +206,7 @@ TEST_F(ChangesTest, what_is_reported_before_the_store_shows_it_is_looked_at_once
   ASSERT_TRUE(settled());
   const auto changes = changes_of(*service_->groups().find("g").value());
   ASSERT_TRUE(changes->offer({{.key = "k"}}));
-  ASSERT_TRUE(logged("looked at k", 2));
+  ASSERT_TRUE(logged("checked key k", 2));
   write("a/k", "theirs");
   EXPECT_TRUE(becomes("b/k", "theirs"));
 }
@@ -224,11 +224,11 @@ TEST_F(ChangesTest, what_is_reported_to_be_written_is_no_removal) {
   ASSERT_TRUE(changes->offer({{.key = "k", .absence = Absence::is_no_removal},
                               {.key = "l", .absence = Absence::is_removal}}));
   EXPECT_TRUE(becomes("b/l", ""));
-  ASSERT_TRUE(logged("looked at k", kTimes.size()));
+  ASSERT_TRUE(logged("checked key k", kTimes.size()));
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "old");
-  // Another one would take the absence for a removal, and rightly.
-  EXPECT_EQ(lines_->count("a scan has ended"), 1U);
+  // Another detector would correctly treat the missing key as a removal.
+  EXPECT_EQ(lines_->count("scan finished"), 1U);
 }
 
 TEST(ChangeQueueTest, a_key_waits_once_for_its_time_and_no_more_than_there_is_room_for) {
@@ -280,7 +280,7 @@ TEST(ChangeQueueTest, of_a_write_and_a_removal_in_any_order_the_last_look_tells)
   EXPECT_EQ(queue.take()->absence, Absence::is_so_far);
 }
 
-/// A webhook of a group whose primary is said to be in a bucket. The stores do not answer.
+/// Tests the webhook of a group whose primary is a bucket. The stores are unreachable.
 class HookTest : public ServiceTest {
  protected:
   HookTest() { group = "detect_changes = \"webhook\"\nhook_secret = \"sesame\"\n"; }

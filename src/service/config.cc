@@ -157,7 +157,7 @@ Result<void> Reader::read(const toml::table& root) {
   for (const auto& [key, node] : root) {
     const std::string section(key.str());
     if (std::ranges::find(kSections, section) == kSections.end()) {
-      return at(node, "'" + section + "' is not known here", suggest(section, kSections));
+      return at(node, "'" + section + "' is not a known section", suggest(section, kSections));
     }
   }
   GODWIT_CHECK(read_section(root, "node", node_keys(), config_.node));
@@ -226,8 +226,8 @@ Result<void> Reader::compress(StoreSpec& store, const TargetDraft& draft,
   if (draft.compression.empty()) return {};
   std::string& option = store.options["compression"];
   if (!option.empty() && option != draft.compression) {
-    return at(node, "'compression': [stores." + draft.store + "] says '" + option + "'",
-              "say it in one place");
+    return at(node, "'compression': [stores." + draft.store + "] already sets '" + option + "'",
+              "set compression in one place only");
   }
   option = draft.compression;
   StoreSpec tried = store;
@@ -242,7 +242,8 @@ Result<void> Reader::read_target(const toml::node& node, const std::string& grou
   GODWIT_CHECK(read_table(node, target_keys(), path_of_store(node, group, kTargets), draft));
   if (!draft.target.node.empty() && draft.store.empty()) {
     if (draft.target.name.empty())
-      return at(node, "a target with a 'node' needs a 'name'", "that of its store there");
+      return at(node, "a target with a 'node' needs a 'name'",
+          "use the name of the store on that node");
     if (draft.target.region.empty()) draft.target.region = draft.target.name;
     into.targets.push_back(std::move(draft.target));
     return {};
@@ -373,7 +374,8 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
     return takes_writes && each.second.scheme == "file";
   });
   if (detect.inotify && !writes_to_directory) {
-    return at(*table.get("detect_changes"), "'detect_changes': inotify is for directories",
+    return at(*table.get("detect_changes"),
+        "'detect_changes': inotify works only for directory stores",
               "webhook, scan");
   }
   if (writes_to_directory) detect.settle = std::chrono::seconds(1);
@@ -398,7 +400,7 @@ Result<void> Reader::read_cluster(const std::string& name, const toml::node& nod
   cluster.login.tls.ca_file = config_.node.ca_file;
   GODWIT_CHECK(read_table(node, cluster_keys(), "postgres." + name, cluster));
   if (std::ranges::find(config_.groups, name, &ReplicationConfig::name) != config_.groups.end()) {
-    return at(node, "there is a group '" + name + "' too", "give one of them another name");
+    return at(node, "a group is also named '" + name + "'", "give one of them another name");
   }
   const toml::table& table = *node.as_table();
   const std::string section = "[postgres." + name + "]";
@@ -406,7 +408,7 @@ Result<void> Reader::read_cluster(const std::string& name, const toml::node& nod
     return at(node, section + " has no servers", "servers = [\"host=a\", \"host=b\"]");
   }
   if (!table.contains("etcd")) {
-    return at(node, section + " does not say where etcd is",
+    return at(node, section + " has no 'etcd' key",
               "etcd = [\"http://a:2379\"], or [] where Patroni uses another store");
   }
   const auto valid = patroni::check(cluster);
@@ -431,7 +433,7 @@ Result<void> Reader::read_s3(const toml::table& root) {
   if (s3.keys.empty()) return at(*node, "[s3] has no access key", "add [s3.keys.ID]");
   const std::string& listen = config_.s3->listen;
   if (listen == config_.api.listen && !listen.ends_with(":0")) {
-    return at(*node, "[s3] and [api] both listen on " + listen, "give each a port of its own");
+    return at(*node, "[s3] and [api] both listen on " + listen, "use different ports");
   }
   return {};
 }
@@ -452,12 +454,12 @@ Result<void> Reader::read_bucket(const std::string& name, const toml::node& node
   GODWIT_CHECK(check_group(place.group, node));
   // A client could otherwise create a bucket that overlaps this bucket's keys.
   if (place.group == s3.new_buckets_in) {
-    return at(node, "the group '" + place.group + "' is for the buckets that clients make",
+    return at(node, "the group '" + place.group + "' is reserved for client-created buckets",
               "use [s3.buckets] or new_buckets_in for one group, not both");
   }
   if (place.prefix.empty()) return {};
   if (!place.prefix.ends_with('/') || place.prefix.starts_with('/')) {
-    return at(node, "'prefix' must end in '/', and not begin with it", "such as photos/");
+    return at(node, "'prefix' must end with '/' and must not start with '/'", "such as photos/");
   }
   if (const auto legal = check_user_key(place.prefix); !legal) return at(node, legal.error());
   return {};
@@ -467,7 +469,7 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   gateway::Config& s3 = config_.s3->gateway;
   const std::string section = "[s3.keys." + name + "]";
   if (name.empty() || name.find_first_of("/, =") != std::string::npos) {
-    return at(node, section + ": no client can sign with that id", "use letters, digits and -");
+    return at(node, section + ": invalid access key id", "use letters, digits and -");
   }
   gateway::AccessKey& key = s3.keys.emplace_back(name);
   GODWIT_CHECK(read_table(node, access_key_keys(), "s3.keys." + name, key));
@@ -476,11 +478,12 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   for (const auto* const right : {&key.read, &key.write, &key.remove, &key.list}) {
     named.insert(named.end(), right->begin(), right->end());
   }
-  if (named.empty()) return at(node, section + " may do nothing", "such as read = [\"BUCKET\"]");
+  if (named.empty()) return at(node, section +
+      " has no permissions", "such as read = [\"BUCKET\"]");
   const auto has_path = [](const std::string& pattern) { return pattern.contains('/'); };
   if (std::ranges::any_of(named, has_path)) {
-    return at(node, section + ": rights name whole buckets, and no keys",
-              "leave out the '/' and what follows");
+    return at(node, section + ": permissions apply to whole buckets, not to keys",
+              "remove the '/' and the text after it");
   }
   if (!s3.new_buckets_in.empty()) return {};
   std::vector<std::string> known;
@@ -558,7 +561,8 @@ Result<void> check_reach(const ApiConfig& api) {
   GODWIT_TRY(const ListenAt at, parse_listen(api.listen));
   if (at.is_loopback() || !api.operate_token.empty()) return {};
   return fail(Error(Code::invalid_argument,
-                    "api.listen: others can reach " + api.listen + ", and there is no token")
+                    "api.listen: " + api.listen +
+                        " is reachable from other hosts, but no token is set")
                   .with_hint("set api.operate_token_file, or listen on 127.0.0.1"));
 }
 

@@ -34,7 +34,7 @@ TEST(ServiceConfig, errors_name_file_line_and_nearest_key) {
   EXPECT_TRUE(says(message("[stores.a]\nurl = \"s3://bucket\"\nacess_key = \"x\"\n"),
                    "f.toml:3: 'acess_key' is not a key of stores.a (did you mean 'access_key'?)"));
   EXPECT_TRUE(says(message("[store.a]\n"), "did you mean 'stores'?"));
-  EXPECT_TRUE(says(message("[stores.a]\nurl = 5\n"), "f.toml:2: 'url': must be text"));
+  EXPECT_TRUE(says(message("[stores.a]\nurl = 5\n"), "f.toml:2: 'url': must be a string"));
   EXPECT_TRUE(says(message("[stores.a]\n"), "has no url"));
   EXPECT_TRUE(says(message("[stores.a]\nurl = \"s3:\"\n"), "f.toml:"));
   EXPECT_TRUE(says(message("x = = y"), "f.toml:1"));
@@ -58,17 +58,17 @@ TEST(ServiceConfig, an_s3_endpoint_needs_a_bucket_of_a_group_and_a_key_that_may_
   EXPECT_EQ(message(bucket + "prefix = \"p/\"\n" + key + "read = [\"ph*\"]\n"), "fine");
   EXPECT_TRUE(says(message(""), "[s3] has no bucket"));
   EXPECT_TRUE(says(message(bucket), "[s3] has no access key"));
-  EXPECT_TRUE(says(message(bucket + key), "may do nothing"));
+  EXPECT_TRUE(says(message(bucket + key), "has no permissions"));
   EXPECT_TRUE(says(message("listen = \"127.0.0.1:7070\"\n" + bucket + key + "read = \"*\"\n"),
                    "[s3] and [api] both listen"));
   EXPECT_TRUE(says(message(bucket + "[s3.keys.me]\nread = \"*\"\n"), "has no secret"));
   EXPECT_TRUE(says(message(bucket + key + "list = \"phtos\"\n"), "did you mean 'photos'?"));
   EXPECT_TRUE(says(message("new_buckets_in = \"dosc\"\n"), "f.toml:14: there is no [groups.dosc]"));
-  EXPECT_TRUE(says(message("new_buckets_in = \"docs\"\n" + bucket), "buckets that clients make"));
-  EXPECT_TRUE(says(message(bucket + "prefix = \"p\"\n"), "must end in '/'"));
+  EXPECT_TRUE(says(message("new_buckets_in = \"docs\"\n" + bucket), "client-created buckets"));
+  EXPECT_TRUE(says(message(bucket + "prefix = \"p\"\n"), "must end with '/'"));
   EXPECT_TRUE(says(message(bucket + "prefix = \".godwit/\"\n"), ".godwit/"));
   EXPECT_TRUE(says(message(bucket + key + "read = \"photos/*\"\n"), "whole buckets"));
-  EXPECT_TRUE(says(message("[s3.buckets.Photos]\n"), "no name of a bucket"));
+  EXPECT_TRUE(says(message("[s3.buckets.Photos]\n"), "not a valid bucket name"));
   EXPECT_TRUE(says(message("keys = 1\n" + bucket), "'s3.keys' must be a table"));
 }
 
@@ -88,7 +88,7 @@ TEST(ServiceConfig, a_primary_with_nodes_needs_one_store_here_and_a_port) {
                    "this node serves 2 stores"));
   EXPECT_TRUE(says(message(listen + "primary = \"x\"\ntargets = [" + far), "add primary_node"));
   EXPECT_TRUE(says(message(here + "targets = [{ node = \"http://f\" }]\n"), "needs a 'name'"));
-  EXPECT_TRUE(says(message(here + own + "etcd = [\"http://e\"]\n"), "several nodes uses it"));
+  EXPECT_TRUE(says(message(here + own + "etcd = [\"http://e\"]\n"), "a primary and several nodes"));
   EXPECT_TRUE(says(message(listen + here + "etcd = [\"e\"]\ntargets = [" + far), "etcd: "));
 }
 
@@ -135,7 +135,7 @@ TEST(ServiceConfig, a_secret_that_others_can_read_is_refused_but_for_one_that_sy
     world.write(name, "x");
     std::filesystem::permissions(world.path(name), std::filesystem::perms(0644));
   }
-  const std::string todo = " can be read by others than its owner (chmod 600 ";
+  const std::string todo = " is readable by other users (chmod 600 ";
   EXPECT_TRUE(says(message_of(world, "[api]\nread_token_file = \"" + world.path("token") + "\"\n"),
                    "f.toml:2: 'read_token_file': " + world.path("token") + todo));
   EXPECT_TRUE(says(message_of(world, "[stores.a]\nurl = \"s3://b\"\nsecret_key_file = \"" +
@@ -153,7 +153,7 @@ TEST(ServiceConfig, a_private_key_that_others_can_read_is_refused_wherever_it_is
     std::filesystem::permissions(world.path(name), std::filesystem::perms(0644));
   }
   const std::string key = " = \"" + world.path("key.pem") + "\"\n";
-  const std::string refused = world.path("key.pem") + " can be read by others than its owner";
+  const std::string refused = world.path("key.pem") + " is readable by other users";
   const std::string group =
       "[stores.a]\nurl = \"memory:a\"\n[groups.g]\ntopology = \"multi_primary\"\n"
       "replicas = [{ store = \"a\" }]\n";
@@ -198,8 +198,8 @@ TEST(ServiceConfig, what_a_daemon_could_not_run_with_is_named_at_its_line) {
   FakeWorld world;
   const std::vector<std::pair<std::string, std::string>> wrong = {
       {"[api]\nlisten = \"garbage\"\n", "'listen': 'garbage' has no port"},
-      {"[api]\nlisten = \"127.0.0.1:99999\"\n", "'listen': '99999' is no port"},
-      {"[api]\nlisten = \"example.com:80\"\n", "'listen': 'example.com' is no IP address"},
+      {"[api]\nlisten = \"127.0.0.1:99999\"\n", "'listen': '99999' is not a valid port"},
+      {"[api]\nlisten = \"example.com:80\"\n", "'listen': 'example.com' is not an IP address"},
       {"[api]\nmax_connections = 0\n", "'max_connections': must be at least 1"},
       {"[api]\nmetrics_alias = \"bad alias {\"\n", "'metrics_alias': 'bad alias {'"},
       {"[api]\nmetrics_alias = \"1st_\"\n", "'metrics_alias': '1st_'"},
@@ -225,7 +225,7 @@ TEST(ServiceConfig, how_a_store_is_coded_is_said_in_its_table_and_goes_with_its_
   EXPECT_TRUE(
       says(message_of(world, store + "compression = \"zst\"\n"), "f.toml:3: 'compression'"));
   EXPECT_TRUE(says(message_of(world, store + "compression = \"gzip\"\ncompression_level = 12\n"),
-                   "f.toml:4: 'compression_level': '12' is none of gzip (1 to 9)"));
+                   "f.toml:4: 'compression_level': '12' is not a level of gzip (1 to 9)"));
 }
 
 TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
@@ -279,7 +279,7 @@ TEST(ServiceConfig, what_is_wrong_with_a_group_is_named_at_its_line) {
   EXPECT_TRUE(says(message("primary = \"sgp2\"\n"),
                    "f.toml:11: 'primary': there is no [stores.sgp2] (did you mean 'sgp1'?)"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\nmode = \"semisync\"\n"),
-                   "f.toml:12: 'mode': 'semisync' is not one of its values (did you mean "
+                   "f.toml:12: 'mode': 'semisync' is not an allowed value (did you mean "
                    "'semi_sync'?)"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\ntargets = [{ store = \"nyc\" }]\n"),
                    "f.toml:12: 'store': there is no [stores.nyc] (did you mean 'nyc3'?)"));
@@ -287,7 +287,7 @@ TEST(ServiceConfig, what_is_wrong_with_a_group_is_named_at_its_line) {
                    "did you mean 'store'?"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\ntargets = \"nyc3\"\n"), "array of tables"));
   EXPECT_TRUE(says(message("primary = \"sgp1\"\ntargets = [\"nyc3\"]\n"), "array of tables"));
-  // Found when the group is looked at as a whole, and named at the key it names.
+  // Whole-group validation finds this error and reports it at the offending key.
   EXPECT_TRUE(says(message("primary = \"sgp1\"\nmode = \"semi_sync\"\nmin_sync_replicas = 3\n"
                            "targets = [{ store = \"nyc3\" }]\n"),
                    "f.toml:13: min_sync_replicas"));
@@ -300,20 +300,20 @@ TEST(ServiceConfig, keys_of_earlier_releases_are_refused_with_what_to_do_instead
     return message_of(world, std::string(kTwoStores) + "[groups.g]\nprimary = \"sgp1\"\n" + key);
   };
   EXPECT_TRUE(says(message("rescue_retention = \"1d\""),
-                   "f.toml:12: 'rescue_retention' is no longer a key of groups.g (its name is "
-                   "conflict_retention now)"));
+                   "f.toml:12: 'rescue_retention' is no longer a key of groups.g (rename the "
+                   "key to conflict_retention)"));
   for (const char* rest : {"", "_max_body", "_limit"}) {
     EXPECT_TRUE(says(message(std::string("journal_payload") + rest + " = 1"), "semi_sync"));
   }
   for (const std::string key : {"on_catalog", "max_backlog"}) {
-    EXPECT_TRUE(says(message(key + " = 1"), "(remove it: "));
+    EXPECT_TRUE(says(message(key + " = 1"), "(remove the key: "));
   }
   const auto of_target = [&](const std::string& key) {
     return message("targets = [{ store = \"nyc3\", " + key + " = 1 }]");
   };
-  EXPECT_TRUE(says(of_target("read_weight"), "(remove it: "));
-  EXPECT_TRUE(says(of_target("is_exclusive"), "(remove it: "));
-  EXPECT_TRUE(says(of_target("most_workers"), "(`workers` says"));
+  EXPECT_TRUE(says(of_target("read_weight"), "(remove the key: "));
+  EXPECT_TRUE(says(of_target("is_exclusive"), "(remove the key: "));
+  EXPECT_TRUE(says(of_target("most_workers"), "(use `workers` to"));
 }
 
 TEST(ServiceConfig, a_group_says_how_long_older_versions_and_losers_of_conflicts_are_kept) {
@@ -349,9 +349,9 @@ TEST(ServiceConfig, changes_are_detected_at_each_store_of_this_node_that_may_tak
           "primary = \"fra1\"\nprimary_node = \"http://f\"\nnodes_listen = \"127.0.0.1:7071\"\n",
       "f");
   ASSERT_TRUE(far) << far.error().to_string();
-  EXPECT_TRUE(far->detect.at("g").places.contains("nyc3")) << "it may become the primary";
+  EXPECT_TRUE(far->detect.at("g").places.contains("nyc3")) << "nyc3 may become the primary";
   EXPECT_TRUE(says(message_of(world, head + target + "primary = \"sgp1\"\n"),
-                   "inotify is for directories"));
+                   "inotify works only for directory stores"));
 }
 
 TEST(ServiceConfig, a_group_may_name_its_topology_and_a_target_the_compression_of_its_store) {
@@ -368,11 +368,12 @@ TEST(ServiceConfig, a_group_may_name_its_topology_and_a_target_the_compression_o
   const auto config = parse_config(world, stores + group, "f");
   ASSERT_TRUE(config) << config.error().to_string();
   EXPECT_TRUE(says(config->groups.at(0).targets.at(0).url, "compression=zstd"));
-  EXPECT_EQ(config->stores.at("nyc3").options.at("compression"), "zstd") << "for `nyc3:` too";
+  EXPECT_EQ(config->stores.at("nyc3").options.at("compression"), "zstd")
+      << "also applies to `nyc3:`";
   EXPECT_TRUE(says(message_of(world, stores + "compression = \"gzip\"\n" + group),
                    "'compression': [stores.nyc3] says 'gzip'"));
   EXPECT_TRUE(says(message_of(world, stores + "[groups.g]\ntopology = \"paxos\"\n"),
-                   "'paxos' is not one of its values"));
+                   "'paxos' is not an allowed value"));
 }
 
 TEST(ServiceConfig, a_group_of_several_primaries_names_its_replicas_alone) {
@@ -521,8 +522,8 @@ TEST(Config, has_clusters_of_postgresql) {
   EXPECT_TRUE(parse_config(world, "[postgres.orders]\nservers = \"a\"\netcd = []\n", "f.toml"));
   for (const auto& [text, why] : std::vector<std::pair<std::string, std::string>>{
            {etcd, "has no servers"},
-           {"servers = \"a\"\n", "where etcd is"},
-           {"servers = \"a\"\netcd = 5\n", "'etcd': must be a list of texts"},
+           {"servers = \"a\"\n", "has no 'etcd' key"},
+           {"servers = \"a\"\netcd = 5\n", "'etcd': must be a list of strings"},
            {"servers = \"hots=a\"\n" + etcd, "f.toml:2: servers: "},
            {"servers = \"a\"\netcd = \"a\"\n", "f.toml:3: etcd: "}}) {
     EXPECT_TRUE(says(message_of(world, "[postgres.orders]\n" + text), why)) << text;

@@ -20,7 +20,7 @@ Result<Config> read_config(World& world, const DaemonOptions& options) {
   GODWIT_CHECK(add_group_of_environment(world, config));
   if (!config.groups.empty() || !config.postgres.empty()) return config;
   return fail(
-      Error(Code::invalid_argument, "the config has nothing to run")
+      Error(Code::invalid_argument, "the config defines no group and no PostgreSQL cluster")
           .with_hint(
               "add [groups.NAME] or [postgres.NAME], or set PRIMARY_BUCKET and SECONDARY_BUCKET"));
 }
@@ -86,7 +86,7 @@ asio::awaitable<void> Daemon::reload_when_asked(Daemon& daemon) {
     const Result<ReloadReport> report = co_await daemon.service_.reload();
     if (!report) {
       const std::array fields{LogField{"error", report.error().to_string()}};
-      daemon.service_.log().line(LogLevel::error, "nothing was reloaded", {}, fields);
+      daemon.service_.log().line(LogLevel::error, "config reload failed", {}, fields);
     }
     notify_service_manager(daemon.world_, "READY=1");
   }

@@ -30,7 +30,7 @@ Task<Reply> send_asset(Call& call, std::string_view name) {
   const Asset* asset = find_asset(name);
   if (asset == nullptr) {
     co_return fail(Error(Code::not_found, "the dashboard has no file '" + std::string(name) + "'")
-                       .with_hint("it begins at /"));
+                       .with_hint("open the dashboard at /"));
   }
   http::Answer answer = answer_with(*asset, call.exchange.head().headers);
   answer.headers.set("X-Request-Id", call.id);

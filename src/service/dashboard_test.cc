@@ -82,7 +82,7 @@ TEST(Dashboard, is_whole_small_and_speaks_to_no_other_host) {
       EXPECT_NE(find_asset((*at)[2].str()), nullptr) << (*at)[2] << " of " << asset.name;
       const bool preloaded =
           find_asset("index.html")->bytes.find((*at)[2].str()) != std::string_view::npos;
-      EXPECT_TRUE(preloaded) << (*at)[2] << " is found late";
+      EXPECT_TRUE(preloaded) << (*at)[2] << " is not preloaded";
     }
   }
   EXPECT_LT(size, 150'000U);

@@ -44,22 +44,22 @@ std::string percent(Bytes part, Bytes whole) {
 }
 
 void check_tokens(const NodeFacts& node, Sheet& sheet) {
-  if (node.has_tokens) return sheet.well("tokens", "the API asks for a token");
+  if (node.has_tokens) return sheet.well("tokens", "the API requires a token");
   sheet.wrong(
       {.id = "tokens",
        .severity = Severity::advice,
-       .what = "the API asks for no token",
+       .what = "the API requires no token",
        .why = "every user of this machine can read and remove objects, and move the primary",
        .todo = "set api.read_token_file and api.operate_token_file"});
 }
 
 void check_tls(const NodeFacts& node, Sheet& sheet) {
-  if (node.has_tls) return sheet.well("tls", "the API speaks https");
-  if (!node.reachable) return sheet.well("tls", "the API can be reached from this machine alone");
+  if (node.has_tls) return sheet.well("tls", "the API uses https");
+  if (!node.reachable) return sheet.well("tls", "the API is reachable only from this machine");
   sheet.wrong({.id = "tls",
                .severity = Severity::warning,
-               .what = "the API can be reached by others, over plain http",
-               .why = "who listens on the way has the token, and all that is put and read",
+               .what = "the API is reachable from other hosts over plain http",
+               .why = "an eavesdropper can read the token and all transferred objects",
                .todo = "set api.certificate_file, or listen on 127.0.0.1 behind a proxy"});
 }
 
@@ -67,9 +67,9 @@ void check_disk(const NodeFacts& node, Sheet& sheet) {
   if (!node.space) {
     sheet.wrong({.id = "disk",
                  .severity = Severity::advice,
-                 .what = "nobody knows how much room the data directory has",
-                 .why = "the catalogs need room, or no write is taken",
-                 .todo = "look with df"});
+                 .what = "the free space of the data directory is unknown",
+                 .why = "writes fail if the catalogs run out of space",
+                 .todo = "check the free space with df"});
     return;
   }
   const auto [free, total] = *node.space;
@@ -80,18 +80,19 @@ void check_disk(const NodeFacts& node, Sheet& sheet) {
   sheet.wrong({.id = "disk",
                .severity = full ? Severity::problem : Severity::warning,
                .what = what,
-               .why = "when the disk is full no write is taken any more",
-               .todo = "make room where node.data_dir is, or give it a disk of its own"});
+               .why = "writes fail when the disk is full",
+               .todo = "free space on the disk of node.data_dir, or use a dedicated disk"});
 }
 
 void check_watched(const NodeFacts& node, Sheet& sheet) {
   const Duration unwatched = std::min(node.up, node.since_scrape.value_or(node.up));
-  if (unwatched < kScraped) return sheet.well("alerts", "somebody asks for /metrics");
+  if (unwatched < kScraped) return sheet.well("alerts", "/metrics is being scraped");
   sheet.wrong({.id = "alerts",
                .severity = Severity::advice,
-               .what = "nobody has asked for /metrics for " + format_duration(unwatched),
-               .why = "a lag or a failover at night is seen by nobody",
-               .todo = "let Prometheus scrape it, with the alerts of packaging/prometheus"});
+               .what = "/metrics has not been scraped for " + format_duration(unwatched),
+               .why = "lag and failovers go unnoticed without monitoring",
+               .todo =
+                   "scrape /metrics with Prometheus and load the alerts in packaging/prometheus"});
 }
 
 /// Without a primary, all stores accept writes and are listed in `targets`.
@@ -106,7 +107,7 @@ void check_copies(const GroupFacts& group, Sheet& sheet) {
   sheet.wrong({.id = "copies",
                .severity = Severity::warning,
                .what = what + " of each object, fewer than " + std::to_string(kCopies),
-               .why = "while one store is away, the other is the only one",
+               .why = "while one store is unreachable, there is no redundancy",
                .todo = "add a target in another region"});
 }
 
@@ -127,19 +128,19 @@ void check_regions(const GroupFacts& group, Sheet& sheet) {
     sheet.wrong({.id = "regions",
                  .severity = Severity::warning,
                  .what = all + " are in one region, " + region,
-                 .why = "what takes the region away takes all of them",
-                 .todo = "move one to another region, or correct its `region` in the config"});
+                 .why = "an outage of that region affects all of these stores",
+                 .todo = "move a store to another region, or correct its `region` in the config"});
   }
-  if (apart) sheet.well("regions", "every store is in a region of its own");
+  if (apart) sheet.well("regions", "every store is in a different region");
 }
 
 void check_drill(const NodeFacts& node, const GroupFacts& group, Sheet& sheet) {
   Checked found{.id = "drill",
                 .severity = Severity::warning,
-                .why = "a copy that was never read back is a hope",
+                .why = "only a drill proves that the copies can be read back",
                 .todo = "godwit drill " + sheet.group()};
   if (group.last_drill.is_null()) {
-    found.what = "no drill was ever made";
+    found.what = "no drill has been run";
     return sheet.wrong(std::move(found));
   }
   const WallTime at(std::chrono::milliseconds(group.last_drill.value("at_ms", std::int64_t{0})));
@@ -150,33 +151,33 @@ void check_drill(const NodeFacts& node, const GroupFacts& group, Sheet& sheet) {
     found.what += "has failed";
     found.severity = Severity::problem;
   } else if (result != "proven") {
-    found.what += "could not try every store";
+    found.what += "could not test every store";
   } else if (age > kDrillAge) {
     found.what += "was too long ago";
   } else {
-    return sheet.well("drill", found.what + "has proven every store");
+    return sheet.well("drill", found.what + "verified every store");
   }
   sheet.wrong(std::move(found));
 }
 
 void check_failover(const GroupFacts& group, Sheet& sheet) {
   Checked found{.id = "failover",
-                .why = "when the primary is lost no write is taken until somebody wakes up"};
+                .why = "if the primary is lost, writes fail until an operator intervenes"};
   const auto can_lead = [](const ReplicaTarget& target) { return !target.is_read_replica; };
   if (!group.config.failover.automatic) {
     found.severity = Severity::advice;
     found.what = "automatic failover is off";
-    found.todo = "enable_failover = true, unless you want to decide each time";
+    found.todo = "set enable_failover = true, unless you prefer manual failover";
   } else if (!group.config.remote_stores().empty() && group.config.etcd.endpoints.empty()) {
     found.severity = Severity::advice;
-    found.what = "without etcd no failover happens by itself";
+    found.what = "automatic failover requires etcd";
     found.todo = "etcd = [\"http://HOST:2379\"] on all nodes";
   } else if (std::ranges::none_of(group.config.targets, can_lead)) {
     found.severity = Severity::warning;
     found.what = "no target may become primary: all are read replicas";
-    found.todo = "take is_read_replica from one of them";
+    found.todo = "remove is_read_replica from at least one target";
   } else {
-    return sheet.well("failover", "another store becomes primary by itself");
+    return sheet.well("failover", "automatic failover is on");
   }
   sheet.wrong(std::move(found));
 }
@@ -186,9 +187,11 @@ void check_home(const GroupFacts& group, Sheet& sheet) {
   if (group.status.primary == home) return sheet.well("home", "the primary is " + home);
   sheet.wrong({.id = "home",
                .severity = Severity::advice,
-               .what = "the primary is " + group.status.primary + ", the config says " + home,
-               .why = "writers may be far from it",
-               .todo = "godwit failback --group " + sheet.group() + ", when " + home + " is well"});
+               .what = "the primary is " + group.status.primary +
+                   ", but the configured primary is " + home,
+               .why = "writers may be far from the current primary",
+               .todo = "godwit failback --group " + sheet.group() + ", when " + home +
+                   " is healthy"});
 }
 
 Severity severity_of(const std::string& kind) {
@@ -199,17 +202,18 @@ Severity severity_of(const std::string& kind) {
 
 const char* why_it_matters(const std::string& kind) {
   if (kind == "writes_refused")
-    return "nothing new is taken, and no other store takes over by itself";
-  if (kind == "conflicts") return "the version that is read may not be the one that should stay";
-  if (kind == "removals_held") return "one store lacks objects that the others still keep";
-  if (kind == "extra") return "they are not read, and no other store has them";
-  return "until it is mended there is a copy less than you count on";
+    return "new writes fail, and no automatic failover follows";
+  if (kind == "conflicts") return "reads may return the wrong version of a conflict";
+  if (kind == "removals_held") return
+      "one store is missing objects that the other stores still hold";
+  if (kind == "extra") return "extra objects are not served and not replicated";
+  return "redundancy is reduced until the problem is fixed";
 }
 
 /// Reports the same problems as `godwit status`.
 void check_attention(const GroupFacts& group, Sheet& sheet) {
   const auto all = attention_of(group.status, group.config, group.scan_trouble);
-  if (all.empty()) sheet.well("attention", "nothing of it needs attention");
+  if (all.empty()) sheet.well("attention", "nothing in the group needs attention");
   for (const Attention& each : all) {
     sheet.wrong({.id = each.kind,
                  .severity = severity_of(each.kind),
@@ -223,14 +227,14 @@ void check_attention(const GroupFacts& group, Sheet& sheet) {
 void check_access(const StoreProbe& probe, Sheet& sheet) {
   if (!probe.asked) return;
   if (!probe.error) {
-    return sheet.well("access", "can be written, read and removed from", probe.store);
+    return sheet.well("access", "write, read and remove succeeded", probe.store);
   }
-  std::string todo = "is it up, and can this machine reach it?";
-  if (probe.error->code() == Code::no_space) todo = "make room there";
+  std::string todo = "check that the store is running and reachable from this machine";
+  if (probe.error->code() == Code::no_space) todo = "free space on the store";
   if (probe.error->code() == Code::permission_denied) {
     todo =
-        "of a bucket check the keys and the policy; of a directory its owner, and whether its disk "
-        "is mounted read-only";
+        "for a bucket, check the keys and the policy; for a directory, check the owner and whether "
+        "the disk is mounted read-only";
   }
   sheet.wrong({.id = "access",
                .severity = Severity::problem,
@@ -244,16 +248,18 @@ void check_clock(const GroupFacts& group, const StoreProbe& probe, Sheet& sheet)
   if (!probe.clock_offset) return;
   const Duration offset = *probe.clock_offset;
   const Duration size = offset < Duration::zero() ? -offset : offset;
-  if (size <= kDrift) return sheet.well("clock", "its clock is as ours", probe.store);
+  if (size <= kDrift) return sheet.well("clock",
+      "the store's clock matches the local clock", probe.store);
   const bool ahead = offset > Duration::zero();
   sheet.wrong(
       {.id = "clock",
        .severity = size > group.config.max_clock_drift ? Severity::problem : Severity::warning,
        .about = probe.store,
        .what =
-           "its clock is " + format_duration(size) + (ahead ? " ahead of" : " behind") + " ours",
-       .why = "of what others write there, the wrong one of two may count as newer",
-       .todo = "let NTP keep the clocks, here and there"});
+           "the store's clock is " + format_duration(size) + (ahead ? " ahead of" : " behind") +
+               " the local clock",
+       .why = "the older of two external writes may be treated as the newer",
+       .todo = "synchronize both clocks with NTP"});
 }
 
 /// Only a comparison finds writes that bypassed godwit and objects that a store has lost.
@@ -269,19 +275,20 @@ void check_comparison(const NodeFacts& node, const GroupFacts& group, Sheet& she
                  .severity = Severity::advice,
                  .about = target.name,
                  .what = "last compared with the primary: " + comparison_of(target, node.now),
-                 .why = "what went past godwit, or was lost by a store, is found by that alone",
+                 .why = "only a comparison finds objects that bypassed godwit or that a store lost",
                  .todo = "godwit jobs verify " + target.name + " --group " + sheet.group()});
   }
   if (recent) sheet.well("comparison", "every target was compared with the primary this month");
 }
 
 void check_detection(const GroupFacts& group, Sheet& sheet) {
-  if (group.detects) return sheet.well("detection", "what others write to the primary is found");
+  if (group.detects) return sheet.well("detection", "external changes to the primary are detected");
   sheet.wrong({.id = "detection",
                .severity = Severity::advice,
-               .what = "what others write to the primary is not looked for",
-               .why = "only what is written through godwit is replicated",
-               .todo = "detect_changes = \"webhook, scan\", if others write there"});
+               .what = "external changes to the primary are not detected",
+               .why = "only writes made through godwit are replicated",
+               .todo =
+                   "set detect_changes = \"webhook, scan\" if other tools write to the primary"});
 }
 
 /// Checks whether acknowledged writes survive the loss of the primary.
@@ -291,23 +298,24 @@ void check_promises(const GroupFacts& group, Sheet& sheet) {
   }
   sheet.wrong({.id = "promises",
                .severity = Severity::advice,
-               .what = "the last writes are at the primary alone for a moment (mode async)",
-               .why = "if it is lost for good just then, they are lost",
-               .todo = "mode = \"semi_sync\" for what is critical"});
+               .what = "recent writes exist only on the primary for a short time (mode async)",
+               .why = "these writes are lost if the primary fails permanently",
+               .todo = "set mode = \"semi_sync\" for critical data"});
 }
 
 void check_versions(const GroupFacts& group, Sheet& sheet) {
   const Duration kept = group.config.keep_versions;
   if (kept > Duration::zero()) {
     return sheet.well("versions",
-                      "what is overwritten or removed is kept for " + format_duration(kept));
+                      "overwritten and removed versions are kept for " + format_duration(kept));
   }
   sheet.wrong(
       {.id = "versions",
        .severity = Severity::advice,
        .what = "older versions are not kept",
-       .why = "what somebody overwrites or removes by mistake is gone from every store at once",
-       .todo = "keep_versions = \"30d\"; then godwit restore brings it back"});
+       .why =
+           "an accidental overwrite or removal is replicated to every store and cannot be undone",
+       .todo = "set keep_versions = \"30d\"; godwit restore can then undo mistakes"});
 }
 
 void check_in_doubt(const GroupFacts& group, Sheet& sheet) {
@@ -316,9 +324,10 @@ void check_in_doubt(const GroupFacts& group, Sheet& sheet) {
   sheet.wrong(
       {.id = "in_doubt",
        .severity = Severity::warning,
-       .what = std::to_string(group.status.in_doubt) + " writes of which the answer was lost",
-       .why = "they are settled when the store answers; until then their keys wait",
-       .todo = "see whether it does: godwit status " + sheet.group()});
+       .what = std::to_string(group.status.in_doubt) +
+           " writes are in doubt (no response from the store)",
+       .why = "their keys are blocked until the store responds",
+       .todo = "check that the store is reachable: godwit status " + sheet.group()});
 }
 
 void check_group(const NodeFacts& node, const GroupFacts& group, std::vector<Checked>& all) {
@@ -326,8 +335,8 @@ void check_group(const NodeFacts& node, const GroupFacts& group, std::vector<Che
   if (!group.open) {
     sheet.wrong({.id = "open",
                  .severity = Severity::problem,
-                 .what = "it is not open yet",
-                 .why = "nothing is taken or replicated before",
+                 .what = "the group is not open yet",
+                 .why = "writes and replication start only when the group is open",
                  .todo = "wait, or see the log"});
     return;
   }
@@ -356,8 +365,9 @@ void check_cluster(const NodeFacts& node, const ClusterFacts& cluster, std::vect
         .wrong({.id = "patroni",
                 .severity = Severity::problem,
                 .what = cluster.trouble,
-                .why = "a leader that dies is replaced at Patroni's own pace",
-                .todo = "see whether its etcd answers: godwit pg status " + cluster.name});
+                .why = "failover of a dead leader depends on Patroni's own timeouts",
+                .todo =
+                    "check that the cluster's etcd is reachable: godwit pg status " + cluster.name});
   }
   for (postgres::Finding& each : patroni::judge(*cluster.state, node.now)) {
     all.push_back({.id = std::move(each.id),
@@ -387,10 +397,10 @@ std::vector<Checked> examine(const Facts& facts) {
 
 Shape shape_of(const Checked& check) {
   return {"Check",
-          {{"id", check.id, "stays as it is"},
+          {{"id", check.id, "stable identifier of the check"},
            {"severity", {to_string(check.severity), "ok|advice|warning|problem"}},
            {"group", if_any(check.group)},
-           {"about", if_any(check.about), "a store"},
+           {"about", if_any(check.about), "the store concerned"},
            {"what", check.what},
            {"why", if_any(check.why)},
            {"todo", if_any(check.todo)}}};

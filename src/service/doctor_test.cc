@@ -21,7 +21,7 @@ Json drill_of(const char* result, Duration age) {
   return {{"result", result}, {"at_ms", at.count()}};
 }
 
-/// A cluster of PostgreSQL servers, as godwit sets it up.
+/// Returns the state of a PostgreSQL cluster with godwit's recommended settings.
 patroni::State well_led() {
   patroni::State state{.leader = "a", .synchronous_standbys = {"b"}};
   state.synchronous = patroni::Synchronous::quorum;
@@ -31,7 +31,7 @@ patroni::State well_led() {
   return state;
 }
 
-/// Of a daemon of which nothing bad can be said.
+/// Returns the facts of a daemon that passes every check.
 Facts well() {
   Facts facts;
   facts.node = {.now = kNow,
@@ -66,7 +66,7 @@ Facts well() {
   return facts;
 }
 
-/// The worst of a check; absent: it was not made.
+/// Returns the most severe result of a check, if the check was run.
 std::optional<Checked> found(const Facts& facts, const std::string& id) {
   for (const Checked& each : examine(facts)) {
     if (each.id == id) return each;
@@ -74,7 +74,7 @@ std::optional<Checked> found(const Facts& facts, const std::string& id) {
   return std::nullopt;
 }
 
-/// What makes one check red, and how red.
+/// A change that makes one check fail, and the expected severity.
 struct Case {
   const char* id;
   Severity severity;
@@ -164,7 +164,7 @@ void check(const Case& each) {
   EXPECT_EQ(red->severity, each.severity) << each.id << ": " << red->what;
   EXPECT_EQ(red->about, each.about) << each.id;
   EXPECT_FALSE(red->what.empty() || red->why.empty() || red->todo.empty()) << each.id;
-  EXPECT_EQ(examine(facts).front().severity, each.severity) << each.id << ": the worst is first";
+  EXPECT_EQ(examine(facts).front().severity, each.severity) << each.id << ": most severe first";
 }
 
 TEST(Doctor, each_check_is_green_until_it_is_red_and_says_why_and_what_to_do) {
@@ -216,9 +216,9 @@ TEST(Doctor, what_helps_a_store_that_takes_nothing_depends_on_why_it_does_not) {
     facts.groups[0].probes = {{.store = "nyc3", .error = Error(code, "no")}};
     return found(facts, "access")->todo;
   };
-  EXPECT_EQ(todo_of(Code::no_space), "make room there");
+  EXPECT_EQ(todo_of(Code::no_space), "free space on the store");
   EXPECT_NE(todo_of(Code::permission_denied).find("read-only"), std::string::npos);
-  EXPECT_NE(todo_of(Code::unavailable).find("is it up"), std::string::npos);
+  EXPECT_NE(todo_of(Code::unavailable).find("is running"), std::string::npos);
 }
 
 TEST(Doctor, the_answer_names_the_worst) {
@@ -248,7 +248,7 @@ TEST_F(DoctorOfService, tries_the_stores_when_asked_and_leaves_nothing_there) {
   EXPECT_EQ(looked["probed"], false);
   EXPECT_TRUE(check(looked, "access", "b").is_null());
   EXPECT_EQ(check(looked, "drill")["severity"], "warning");
-  EXPECT_NE(check(looked, "disk")["severity"], "advice") << "the room is known";
+  EXPECT_NE(check(looked, "disk")["severity"], "advice") << "the free space is known";
   const Json tried = ask("POST", "/api/v1/doctor?group=g").json();
   EXPECT_EQ(tried["probed"], true);
   for (const char* name : {"a", "b", "c"}) {

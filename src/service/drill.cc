@@ -151,8 +151,8 @@ class Drill {
 
   [[nodiscard]] std::string hint_of(const TargetStatus& target) const {
     if (target.state == State::paused) return command("targets resume", target.name);
-    if (target.health == Health::unhealthy) return "is the store up, and can it be reached?";
-    return "godwit status says how it stands";
+    if (target.health == Health::unhealthy) return "check that the store is running and reachable";
+    return "see godwit status for details";
   }
 
   Result<void> look_around() {
@@ -210,10 +210,10 @@ class Drill {
     step();
     if (!written) {
       for (StoreDrill* target : targets_to_try()) {
-        target->why = "nothing was written that it could get";
+        target->why = "not tested because the write failed";
       }
       fail_store(primary(), "the write failed: " + written.error().to_string(),
-                 "nothing can be written to the group: see godwit status");
+                 "the group accepts no writes: see godwit status");
       return false;
     }
     primary().written = acknowledged_ - begun;
@@ -249,8 +249,8 @@ class Drill {
   void read_back(StoreDrill& store, const std::string& body) {
     store.verified = body == bytes_;
     if (store.verified) return;
-    fail_store(store, "holds other bytes than were written",
-               "godwit verify and godwit repair; what lies between damages objects");
+    fail_store(store, "returned different bytes than were written",
+               "run godwit verify and godwit repair; the store or the network corrupts objects");
   }
 
   /// Reads the object from `store`. Returns true once the result, good or bad, is final.
@@ -263,12 +263,12 @@ class Drill {
     }
     if (store.takes_write) {
       fail_store(store, "cannot be read: " + found.error().to_string(),
-                 "it took the write; see godwit status");
+                 "the store accepted the write; see godwit status");
       return true;
     }
     const auto refused = arrivals_.refused(store.store);
     if (!refused) return false;
-    fail_store(store, "refused it: " + *refused, command("review --store", store.store));
+    fail_store(store, "rejected the object: " + *refused, command("review --store", store.store));
     return true;
   }
 
@@ -297,7 +297,7 @@ class Drill {
     (void)has_answered(primary());
     const Waiting late = await_all(targets_to_try(), [this](auto& s) { return has_answered(s); });
     if (stop_.stop_requested()) return;
-    for (StoreDrill* store : late) blame(*store, "does not have it");
+    for (StoreDrill* store : late) blame(*store, "does not have the object");
   }
 
   bool is_gone(StoreDrill& store) {
@@ -375,7 +375,7 @@ Shape shape_of(const DrillReport& report) {
           {{"result", report.proof()},
            {"key", report.key},
            {"at", report.began},
-           {"at_ms", since_1970(report.began), "since 1970"},
+           {"at_ms", since_1970(report.began), "Unix time"},
            {"took_ms", report.took},
            {"size", report.size},
            {"cleaned", report.cleaned},
@@ -395,8 +395,8 @@ Result<void> DrillRecord::load() {
   const bool is_drill = json.is_object() && json.contains("result") && json["result"].is_string() &&
                         json.contains("at_ms") && json["at_ms"].is_number();
   if (!is_drill) {
-    return fail(Error(Code::corrupted, path_ + " tells of no drill")
-                    .with_hint("remove the file, or make a drill: it is written anew"));
+    return fail(Error(Code::corrupted, path_ + " is not a valid drill report")
+                    .with_hint("remove the file, or run a drill to overwrite it"));
   }
   const std::lock_guard lock(mutex_);
   last_ = std::move(json);

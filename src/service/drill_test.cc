@@ -13,7 +13,7 @@ bool has_ended(const Json& job) { return job["state"] != "running"; }
 
 class DrillTest : public ServiceTest {
  protected:
-  /// Of the first drill of a service, when it has ended.
+  /// Waits for the service's first drill to finish and returns the job.
   Json drill(const std::string& patience = "1h") {
     begin(patience);
     EXPECT_TRUE(eventually_responds(kJob, has_ended));
@@ -25,7 +25,7 @@ class DrillTest : public ServiceTest {
     EXPECT_EQ(begun.status, 202U) << begun.body;
     EXPECT_EQ(begun.headers.find("Location"), kJob);
   }
-  /// Of the report of a drill.
+  /// Returns the entry for one store in a drill report.
   static Json store(const Json& job, const std::string& name) {
     for (const Json& each : job["report"]["stores"]) {
       if (each["store"] == name) return each;
@@ -79,7 +79,7 @@ TEST_F(DrillTest, a_record_that_is_damaged_is_logged_and_written_anew) {
   write("data/g/drill", "{\"result\": 1}");
   std::filesystem::permissions(path("data/g"), std::filesystem::perms(0700));
   open();
-  EXPECT_NE(log_.str().find("the last drill is not known"), std::string::npos);
+  EXPECT_NE(log_.str().find("cannot load the last drill report"), std::string::npos);
   EXPECT_TRUE(ask("GET", kGroup).json()["last_drill"].is_null());
   (void)drill();
   close();
@@ -90,12 +90,12 @@ TEST_F(DrillTest, a_record_that_is_damaged_is_logged_and_written_anew) {
 TEST_F(DrillTest, a_store_that_damages_what_it_is_given_is_named) {
   open();
   ReplicatedStore& served = *(*service_->groups().find("g"))->store;
-  // Handlers are called in their order: the drill's hears of it after the damage.
+  // Handlers run in registration order, so the drill sees the event after the corruption.
   ASSERT_TRUE(served.on_event([this](const Event& event) {
     if (event.type != EventType::write_replicated || event.target != "c") return;
     const std::string file = path("c/" + event.key);
     if (!std::filesystem::exists(file)) return;
-    // As a disk does it. What changes size or time is an external change, and is mended at once.
+    // Simulates bit rot. A new size or mtime would be an external change and be repaired.
     const auto written = std::filesystem::last_write_time(file);
     std::fstream(file) << "damaged";
     std::filesystem::last_write_time(file, written);
@@ -107,7 +107,7 @@ TEST_F(DrillTest, a_store_that_damages_what_it_is_given_is_named) {
   const Json damaged = store(job, "c");
   EXPECT_EQ(damaged["result"], "failed");
   EXPECT_FALSE(damaged["verified"]);
-  EXPECT_EQ(damaged["why"], "holds other bytes than were written") << damaged;
+  EXPECT_EQ(damaged["why"], "returned different bytes than were written") << damaged;
   EXPECT_TRUE(damaged.contains("hint"));
   EXPECT_TRUE(settled());
   EXPECT_EQ(objects_in("b"), 0U);
@@ -140,7 +140,7 @@ TEST_F(DrillTest, a_target_that_takes_nothing_has_failed_when_the_time_is_over) 
   EXPECT_EQ(store(job, "b")["result"], "proven");
   const Json lost = store(job, "c");
   EXPECT_EQ(lost["result"], "failed");
-  EXPECT_TRUE(std::string(lost["why"]).starts_with("does not have it after 3.0s")) << lost;
+  EXPECT_TRUE(std::string(lost["why"]).starts_with("does not have the object after 3.0s")) << lost;
   EXPECT_FALSE(lost.contains("written_ms"));
   EXPECT_EQ(objects_in("a") + objects_in("b"), 0U);
 }
@@ -154,7 +154,7 @@ TEST_F(DrillTest, a_primary_that_takes_nothing_is_named) {
   EXPECT_FALSE(job["report"]["cleaned"]);
   EXPECT_TRUE(std::string(store(job, "a")["why"]).starts_with("the write failed: "));
   EXPECT_EQ(store(job, "b")["result"], "not_proven");
-  EXPECT_EQ(store(job, "b")["why"], "nothing was written that it could get");
+  EXPECT_EQ(store(job, "b")["why"], "not tested because the write failed");
 }
 
 TEST_F(DrillTest, one_that_is_cancelled_removes_its_object_and_proves_nothing) {
@@ -163,7 +163,8 @@ TEST_F(DrillTest, one_that_is_cancelled_removes_its_object_and_proves_nothing) {
   lose("c");
   begin("1h");
   ASSERT_TRUE(eventually_responds(kJob, [this](const Json&) { return objects_in("b") == 1; }));
-  EXPECT_EQ(ask("POST", kGroup + "/jobs", R"({"kind": "drill"})").status, 409U) << "one at a time";
+  EXPECT_EQ(ask("POST", kGroup + "/jobs", R"({"kind": "drill"})").status, 409U)
+      << "only one drill may run at a time";
   EXPECT_EQ(ask("DELETE", kJob).json()["cancelling"], true);
   ASSERT_TRUE(eventually_responds(kJob, has_ended));
   const Json job = ask("GET", kJob).json();
@@ -172,7 +173,7 @@ TEST_F(DrillTest, one_that_is_cancelled_removes_its_object_and_proves_nothing) {
   EXPECT_TRUE(eventually_responds(
       kJob, [this](const Json&) { return objects_in("a") + objects_in("b") == 0; }));
   EXPECT_TRUE(ask("GET", kGroup).json()["last_drill"].is_null());
-  EXPECT_EQ(ask("DELETE", kJob).status, 409U) << "it has ended";
+  EXPECT_EQ(ask("DELETE", kJob).status, 409U) << "the drill has finished";
 }
 
 TEST_F(DrillTest, what_a_killed_one_has_left_is_removed_and_nothing_of_others) {

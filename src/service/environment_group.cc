@@ -40,7 +40,8 @@ Result<Side> side_of(World& world, const std::string& prefix) {
   const std::string access_key = world.environment("DO_SPACES_KEY").value_or("");
   const std::string secret_key = world.environment("DO_SPACES_SECRET").value_or("");
   if (access_key.empty() != secret_key.empty()) {
-    return fail(Error(Code::invalid_argument, "of $DO_SPACES_KEY and $DO_SPACES_SECRET one is set")
+    return fail(Error(Code::invalid_argument,
+        "only one of $DO_SPACES_KEY and $DO_SPACES_SECRET is set")
                     .with_hint("set both, or neither"));
   }
   if (!access_key.empty()) {
@@ -65,17 +66,19 @@ DetectConfig detection_for(const Config& config, Duration most_lag) {
 const std::vector<KeyInfo>& group_variables() {
   static const std::vector<KeyInfo> variables = {
       {"PRIMARY_REGION", "text", "", "the region of the primary"},
-      {"PRIMARY_ENDPOINT", "text", "", "its URL (default: that of AWS for the region)"},
-      {"PRIMARY_BUCKET", "text", "", "its bucket"},
-      {"SECONDARY_REGION", "text", "", "the same of the target"},
+      {"PRIMARY_ENDPOINT", "text", "",
+          "the endpoint URL of the primary (default: the AWS endpoint of the region)"},
+      {"PRIMARY_BUCKET", "text", "", "the bucket of the primary"},
+      {"SECONDARY_REGION", "text", "", "the region of the target"},
       {"SECONDARY_ENDPOINT", "text", "", ""},
       {"SECONDARY_BUCKET", "text", "", ""},
-      {"DO_SPACES_KEY", "text", "", "the access key of both (default: as any S3 store finds one)"},
-      {"DO_SPACES_SECRET", "text", "", "the secret key of both"},
-      {"REPLICATION_MAX_WORKERS", "number", "5", "copies at once"},
+      {"DO_SPACES_KEY", "text", "",
+          "the access key for both stores (default: the usual S3 credential lookup)"},
+      {"DO_SPACES_SECRET", "text", "", "the secret key for both stores"},
+      {"REPLICATION_MAX_WORKERS", "number", "5", "maximum number of concurrent copies"},
       {"REPLICATION_LAG_THRESHOLD", "number", "300",
-       "seconds of lag after which an event says so; the primary is scanned five times in it"},
-      {"REPLICATION_RETRY_MAX", "number", "3", "attempts, then a write is a dead letter"}};
+       "lag in seconds that triggers an event; the primary is scanned five times per period"},
+      {"REPLICATION_RETRY_MAX", "number", "3", "attempts before a write becomes a dead letter"}};
   return variables;
 }
 
@@ -103,7 +106,8 @@ Result<void> add_group_of_environment(World& world, Config& config) {
                            .secrets = secondary.spec.secrets});
   group.detection.others_write = true;
   auto valid = group.validate();
-  if (!valid) return fail(std::move(valid).error().because_of("the group of the environment"));
+  if (!valid) return fail(std::move(valid).error().because_of(
+      "the group defined by environment variables"));
   ReplicaTarget& target = group.targets.front();
   const auto workers = [&](const Value& value) { return read_value(value, target.workers); };
   const auto attempts = [&](const Value& value) {

@@ -15,7 +15,7 @@ class EventRecordTest : public testing::Test {
   Event event(EventType type, const std::string& key = "") {
     return {.number = ++last_, .type = type, .target = "b", .key = key};
   }
-  /// What a process that begins now knows: "failover_triggered 1".
+  /// Returns the events that a new process would load, as "failover_triggered 1".
   std::vector<std::string> known() {
     EventRecord record(world_, "/data");
     EXPECT_TRUE(record.load());
@@ -38,7 +38,8 @@ TEST_F(EventRecordTest, what_happened_before_a_restart_is_known_after_it) {
   ASSERT_TRUE(record.note(event(EventType::write_replicated, "k")));
   ASSERT_TRUE(record.note(event(EventType::conflict_detected, "k")));
   --last_;
-  ASSERT_TRUE(record.note(event(EventType::conflict_detected, "k"))) << "it is known";
+  ASSERT_TRUE(record.note(event(EventType::conflict_detected, "k")))
+      << "the event is already recorded";
   EXPECT_EQ(known(), (std::vector<std::string>{"failover_triggered 1", "conflict_detected 3"}));
 }
 

@@ -63,7 +63,7 @@ asio::awaitable<void> post_events(Context context, http::Transport& transport, L
       if (posted || !context.check()) continue;
       const std::array fields{LogField{"event", event["event"].get<std::string>()},
                               LogField{"error", posted.error().message()}};
-      log.line(LogLevel::warning, "the webhook did not take an event", webhook.group, fields);
+      log.line(LogLevel::warning, "cannot deliver an event to the webhook", webhook.group, fields);
     }
   }
 }

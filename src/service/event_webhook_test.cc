@@ -42,7 +42,7 @@ TEST_F(EventWebhookTest, posts_each_event_until_it_is_taken) {
   events_->push(
       "g", {.number = 7, .type = EventType::primary_moved, .target = "b", .message = "from a"});
   EXPECT_TRUE(world_.run(post_for(std::chrono::seconds(20))));
-  ASSERT_EQ(transport_.asked.size(), 2U) << "the first was refused";
+  ASSERT_EQ(transport_.asked.size(), 2U) << "the first request was rejected";
   EXPECT_EQ(transport_.asked.back().line(), "POST https://chat/hook?key=secret");
   const Json posted = Json::parse(transport_.asked.back().body);
   EXPECT_EQ(posted["event"], "primary_moved");
@@ -55,7 +55,7 @@ TEST_F(EventWebhookTest, gives_up_after_a_while_and_says_so_without_the_secret) 
   events_->push("g", {.number = 7, .type = EventType::primary_moved});
   EXPECT_TRUE(world_.run(post_for(std::chrono::minutes(5))));
   EXPECT_EQ(transport_.asked.size(), 6U);
-  EXPECT_NE(lines_.str().find("the webhook did not take an event"), std::string::npos);
+  EXPECT_NE(lines_.str().find("cannot deliver an event to the webhook"), std::string::npos);
   EXPECT_EQ(lines_.str().find("secret"), std::string::npos) << lines_.str();
 }
 

@@ -45,12 +45,12 @@ asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
   const std::shared_ptr<const ReplicationConfig> config = group.config;
   auto open = [config, drills = group.drills.get(), record = group.record] {
     if (const auto loaded = record->load(); !loaded) {
-      config->log->write(LogLevel::warning, "events of before are not known",
+      config->log->write(LogLevel::warning, "cannot load earlier events",
                          {{"error", loaded.error().to_string()}});
     }
     auto made = ReplicatedStore::open(*config);
     if (const auto loaded = drills->load(); !loaded) {
-      config->log->write(LogLevel::warning, "the last drill is not known",
+      config->log->write(LogLevel::warning, "cannot load the last drill report",
                          {{"error", loaded.error().to_string()}});
     }
     return made;
@@ -64,7 +64,7 @@ asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
                record = group.record](const Event& event) {
     events->tell(name, event);
     if (const auto noted = record->note(event); !noted) {
-      log->write(LogLevel::warning, "an event will be forgotten at the next start",
+      log->write(LogLevel::warning, "cannot persist an event",
                  {{"error", noted.error().to_string()}});
     }
     const LogLevel level = level_of(event.type);
@@ -133,7 +133,8 @@ Task<void> Groups::open(const Config& config) {
   for (const ReplicationConfig& group : config.groups) {
     for (const std::string& key : idle_keys(config, group)) {
       const std::array fields{LogField{"key", key}};
-      log_.line(LogLevel::warning, "says nothing where all stores take writes", group.name, fields);
+      log_.line(LogLevel::warning,
+          "this setting has no effect in a group where all stores accept writes", group.name, fields);
     }
   }
   co_await close_data_dir();
@@ -249,14 +250,15 @@ Result<ServedGroup*> Groups::find(const std::string& name) {
     std::vector<std::string> names;
     for (const auto& [known, group] : groups_) names.push_back(known);
     return fail(Error(Code::not_found, "there is no group '" + name + "'")
-                    .with_hint(names.empty() ? "the config has none" : suggest(name, names)));
+                    .with_hint(names.empty() ?
+                        "the config defines no groups" : suggest(name, names)));
   }
   const std::optional<Error>& failure = found->second.failure;
   if (failure) {
     return fail(
         Error(Code::unavailable, "group '" + name + "' is not served: " + failure->to_string())
             .with(Retry::never)
-            .with_hint("mend that, then restart the daemon"));
+            .with_hint("fix this error, then restart the daemon"));
   }
   if (found->second.store) return &found->second;
   return fail(Error(Code::unavailable, "group '" + name + "' is not open yet")

@@ -77,10 +77,10 @@ Result<Outcome> drill(const Bench& bench) {
   GODWIT_TRY(const DrillReport report, run_drill(bench.world, *group.store, options, bench.stop));
   const bool proven = report.proof() == Proof::proven;
   LogSink& log = *bench.config.log;
-  log.write(proven ? LogLevel::info : LogLevel::warning, "a drill has ended",
+  log.write(proven ? LogLevel::info : LogLevel::warning, "drill finished",
             {{"result", std::string(enum_name(report.proof()))}});
   if (const auto saved = group.drills->save(report); !saved) {
-    log.write(LogLevel::error, "the drill's result could not be kept",
+    log.write(LogLevel::error, "cannot save the drill report",
               {{"error", saved.error().to_string()}});
   }
   return Outcome{shape_of(report).json(), proven};
@@ -107,11 +107,13 @@ Result<void> Jobs::check_start(const JobOrder& order) const {
     if (order.kind != JobKind::drill || job.order.kind != JobKind::drill) continue;
     if (order.group != job.order.group) continue;
     return fail(Error(Code::precondition_failed,
-                      "drill " + std::to_string(number) + " of the group runs already")
-                    .with_hint("wait for it, or godwit jobs cancel " + std::to_string(number)));
+                      "drill " + std::to_string(number) + " of the group is already running")
+                    .with_hint(
+                        "wait for the drill to finish, or run godwit jobs cancel " + std::to_string(number)));
   }
   if (running < kMostRunning) return {};
-  return fail(Error(Code::limit_exceeded, std::to_string(kMostRunning) + " jobs run already")
+  return fail(Error(Code::limit_exceeded, std::to_string(kMostRunning) +
+      " jobs are already running")
                   .with(Retry::later));
 }
 
@@ -214,7 +216,7 @@ Shape Jobs::shape(std::uint64_t number, const Job& job, WallTime now,
       {{"id", number},
        {"kind", job.order.kind},
        {"group", job.order.group},
-       {"target", job.order.target, "\"\": all"},
+       {"target", job.order.target, "\"\" for all targets"},
        {"state", job.state},
        {"began", job.began},
        {"elapsed_ms", (is_running ? now : job.ended) - job.began},
@@ -225,10 +227,11 @@ Shape Jobs::shape(std::uint64_t number, const Job& job, WallTime now,
        {"total_is_estimate", only_if(progress.total_is_estimate, true)},
        {"percent", progress.percent()},
        {"cancelling", only_if(is_running && job.stop.stop_requested(), true)},
-       {"all_well", only_if(job.state == State::completed, job.complete), "once it is completed"},
+       {"all_well", only_if(job.state == State::completed, job.complete),
+           "present when the job has completed"},
        {"report", only_if(!job.report.is_null(), report)},
        {"error", if_any(job.error)},
-       {"findings", findings, "the first 1000; not in lists of jobs"}}};
+       {"findings", findings, "the first 1000; omitted from job lists"}}};
 }
 
 Shape Jobs::shape() { return shape(0, Job(), WallTime(), std::nullopt); }

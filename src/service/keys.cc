@@ -60,7 +60,7 @@ Key<T> secret_key(const std::string& name, SecretIn where, const Field& field,
 }
 
 constexpr const char* kCredential =
-    "; a name without `/` at its start: of `$CREDENTIALS_DIRECTORY`";
+    "; a relative path is resolved in `$CREDENTIALS_DIRECTORY`";
 
 /// Defines the three forms of a secret: NAME_env, NAME_file and NAME.
 template <class T, class Field>
@@ -71,7 +71,7 @@ void add_secret(Keys<T>& keys, const std::string& name, const Field& field,
   keys.push_back(secret_key<T>(name + "_file", SecretIn::file, field,
                                "a file that holds " + what + kCredential));
   keys.push_back(
-      secret_key<T>(name, SecretIn::value, field, what + ", in the file: keep it private"));
+      secret_key<T>(name, SecretIn::value, field, what + ", inline; keep the config file private"));
 }
 
 /// Adds the validator `judge`, which runs after the key is set.
@@ -106,7 +106,7 @@ Result<void> judge_listen(const T& server) {
 template <class T>
 Result<void> judge_connections(const T& server) {
   if (server.max_connections > 0) return {};
-  return fail(Code::invalid_argument, "must be at least 1: with 0 nobody is answered");
+  return fail(Code::invalid_argument, "must be at least 1");
 }
 
 /// Checks that `metrics_alias` is a valid prefix for Prometheus metric names.
@@ -117,7 +117,7 @@ Result<void> judge_alias(const ApiConfig& api) {
   const std::string& alias = api.metrics_alias;
   const bool has_digit_first = alias.find_first_of("0123456789") == 0;
   if (!has_digit_first && std::ranges::all_of(alias, is_legal)) return {};
-  return fail(Error(Code::invalid_argument, "'" + alias + "' begins no name of a metric")
+  return fail(Error(Code::invalid_argument, "'" + alias + "' is not a valid metric name prefix")
                   .with_hint("letters, digits and _, such as genesis_replication_"));
 }
 
@@ -127,64 +127,66 @@ Keys<NodeConfig> make_node_keys() {
     return key<T>(name, [field](T& t) -> auto& { return t.*field; }, help);
   };
   const auto data_dir =
-      text("data_dir", &T::data_dir, "for catalogs, and for who is primary; one process at a time");
-  return {text("name", &T::name, "of this node, in logs"),
-          text("region", &T::region, "where this node runs, for `read_preference = \"nearest\"`"),
+      text("data_dir", &T::data_dir,
+          "directory for catalogs and group state; used by one process at a time");
+  return {text("name", &T::name, "node name, used in logs"),
+          text("region", &T::region, "region of this node, for `read_preference = \"nearest\"`"),
           judged(data_dir, judge_data_dir),
           text("ca_file", &T::ca_file,
-               "PEM file of further authorities, for stores and other nodes over https"),
+               "PEM file of additional CA certificates, for https to stores and other nodes"),
           key<T>(
               "drain", [](T& t) -> auto& { return t.drain; },
-              "how long a stop waits until every target has everything"),
+              "maximum time that a shutdown waits for the targets to catch up"),
           key<T>(
               "event_loops", [](T& t) -> auto& { return t.event_loops; },
-              "threads that the groups share, beside those for what blocks; 0: one for each CPU")};
+              "event loop threads shared by all groups, excluding threads for blocking calls; 0: "
+              "one per CPU")};
 }
 
 template <class T>
 void add_certificate(Keys<T>& keys) {
   keys.push_back(file_key<T>(
       "certificate_file", [](T& t) -> auto& { return t.certificate_file; },
-      "PEM chain for https (default: plain http); a renewed one can be reloaded"));
+      "PEM certificate chain for https (default: plain http); can be reloaded"));
   keys.push_back(file_key<T>(
       "key_file", [](T& t) -> auto& { return t.key_file; },
-      "PEM key of that (default: it is in the same file); can be reloaded"));
+      "PEM private key (default: read from `certificate_file`); can be reloaded"));
 }
 
 Keys<ApiConfig> make_api_keys() {
   using T = ApiConfig;
   const auto listen = key<T>(
       "listen", [](T& t) -> auto& { return t.listen; },
-      "ADDRESS:PORT; an address that is not of this machine alone needs an operate token");
+      "ADDRESS:PORT; a non-loopback address requires an operate token");
   Keys<T> keys = {judged(listen, judge_listen<T>)};
   add_secret<T>(
       keys, "read_token", [](T& t) -> auto& { return t.read_token; },
-      "the bearer token for those who may look");
+      "the bearer token for read-only access");
   add_secret<T>(
       keys, "operate_token", [](T& t) -> auto& { return t.operate_token; },
-      "the bearer token for those who may change things");
+      "the bearer token for full access");
   add_certificate(keys);
   keys.push_back(size_key<T>(
-      "max_body", [](T& t) -> auto& { return t.max_body; }, "the largest object that can be put"));
+      "max_body", [](T& t) -> auto& { return t.max_body; }, "maximum size of an uploaded object"));
   const auto connections = key<T>(
       "max_connections", [](T& t) -> auto& { return t.max_connections; },
-      "at once; a further one takes the place of one that waits for a request, or whose client has "
-      "shown no token; where there is none it is turned away with 503");
+      "maximum concurrent connections; a new connection replaces an idle or unauthenticated "
+      "connection, or is rejected with 503");
   keys.push_back(judged(connections, judge_connections<T>));
   keys.push_back(key<T>(
       "request_timeout", [](T& t) -> auto& { return t.request_timeout; },
-      "of calls for objects and lists, unless the request names one"));
+      "default timeout of object and list requests"));
   keys.push_back(key<T>(
       "rate_limit", [](T& t) -> auto& { return t.rate_limit; },
-      "calls a second of each token, or without one of each address; more are answered with 429; "
-      "0: as many as they like; can be reloaded"));
+      "maximum requests per second per token, or per address without a token; excess requests "
+      "get 429; 0: unlimited; can be reloaded"));
   keys.push_back(key<T>(
       "rate_burst", [](T& t) -> auto& { return t.rate_burst; },
-      "so many of them at once; 0: those of two seconds; can be reloaded"));
+      "maximum burst of requests; 0: twice `rate_limit`; can be reloaded"));
   const auto alias = key<T>(
       "metrics_alias", [](T& t) -> auto& { return t.metrics_alias; },
-      "a prefix under which `/metrics` has four series more: "
-      "`genesis_replication_` makes the queries of that guide run as printed");
+      "prefix for four additional series in `/metrics`, such as `genesis_replication_`, for "
+      "compatibility with existing queries");
   keys.push_back(judged(alias, judge_alias));
   return keys;
 }
@@ -197,34 +199,39 @@ Keys<S3Config> make_s3_keys() {
   const auto listen = key<T>("listen", [](T& t) -> auto& { return t.listen; }, "ADDRESS:PORT");
   const auto connections = key<T>(
       "max_connections", [](T& t) -> auto& { return t.max_connections; },
-      "at once; a further one takes the place of an idle one, or is turned away with 503");
+      "maximum concurrent connections; a new connection replaces an idle one or is rejected with "
+      "503");
   Keys<T> keys = {
       judged(listen, judge_listen<T>),
-      text("region", &gateway::Config::region, "what clients are told; they may sign for any"),
+      text("region", &gateway::Config::region,
+          "region reported to clients; signatures for any region are accepted"),
       text("domain", &gateway::Config::domain,
-           "with it the host `BUCKET.DOMAIN` names a bucket too (default: only the path does)"),
+           "enables virtual-hosted addressing as `BUCKET.DOMAIN` (default: path style only)"),
       text("new_buckets_in", &gateway::Config::new_buckets_in,
-           "the group in which clients may make buckets, each the prefix `NAME/` (default: they "
-           "may not)"),
+           "the group in which clients may create buckets, each stored under the prefix `NAME/` "
+           "(default: clients cannot create buckets)"),
       judged(connections, judge_connections<T>)};
   add_certificate(keys);
-  keys.push_back({.info = {.name = kAccessKeys, .values = "tables", .help = "by access key id"}});
-  keys.push_back({.info = {.name = kBuckets, .values = "tables", .help = "by name"}});
+  keys.push_back({.info = {.name = kAccessKeys, .values = "tables", .help =
+      "one table per access key id"}});
+  keys.push_back({.info = {.name = kBuckets, .values = "tables", .help =
+      "one table per bucket name"}});
   return keys;
 }
 
 Keys<gateway::AccessKey> make_access_key_keys() {
   using T = gateway::AccessKey;
   Keys<T> keys;
-  add_secret<T>(keys, "secret_key", [](T& t) -> auto& { return t.secret; }, "its secret");
+  add_secret<T>(keys, "secret_key", [](T& t) -> auto& { return t.secret; }, "the secret key");
   const auto add = [&keys](const char* name, std::vector<std::string> T::* field,
                            const char* help) {
     keys.push_back(key<T>(name, [field](T& t) -> auto& { return t.*field; }, help));
   };
-  add("read", &T::read, "buckets whose objects it may get; `*` at the end stands for any rest");
-  add("write", &T::write, "those in which it may put objects, and that it may make");
-  add("delete", &T::remove, "those in which it may delete objects, and that it may delete");
-  add("list", &T::list, "those whose keys it may list");
+  add("read", &T::read,
+      "buckets from which the key may read objects; a trailing `*` matches any suffix");
+  add("write", &T::write, "buckets that the key may create and write objects to");
+  add("delete", &T::remove, "buckets that the key may delete and delete objects from");
+  add("list", &T::list, "buckets whose objects the key may list");
   return keys;
 }
 
@@ -232,13 +239,14 @@ Keys<LogConfig> make_log_keys() {
   using T = LogConfig;
   return {
       key<T>(
-          "level", [](T& t) -> auto& { return t.level; }, "the least that is logged"),
+          "level", [](T& t) -> auto& { return t.level; }, "minimum level to log"),
       key<T>(
-          "format", [](T& t) -> auto& { return t.format; }, "of the lines on standard error"),
+          "format", [](T& t) -> auto& { return t.format; },
+              "format of the log lines on standard error"),
       key<T>(
           "slow", [](T& t) -> auto& { return t.slow; },
-          "a request, or a call of a store, that takes longer is logged as a warning; `0s`: none; "
-          "of stores it takes a restart")};
+          "requests and store calls that take longer are logged as warnings; `0s`: disabled; a "
+          "change applies to store calls only after a restart")};
 }
 
 /// Defines a key for an option that every store URL accepts. The value is validated with the URL.
@@ -267,7 +275,7 @@ Keys<StoreDraft> make_store_keys() {
   using T = StoreDraft;
   Keys<T> keys = {key<T>(
       "url", [](T& t) -> auto& { return t.url; },
-      "required; any [store URL](stores.md); a relative path begins where godwit is started")};
+      "required; any [store URL](stores.md); paths are relative to the working directory")};
   const auto secret = [&keys](const std::string& name, const std::string& what) {
     add_secret<T>(keys, name, [name](T& t) -> auto& { return t.secrets[name]; }, what);
   };
@@ -275,7 +283,7 @@ Keys<StoreDraft> make_store_keys() {
   const auto followed = [&keys, &secret](const std::string& name, const std::string& what) {
     secret(name, what);
     Key<T>& in_file = *std::ranges::find(keys, name + "_file", [](auto& k) { return k.info.name; });
-    in_file.info.help += "; a renewed one is taken by itself";
+    in_file.info.help += "; changes to the file are picked up automatically";
     in_file.take = [take = in_file.take, name](T& into, const Value& given) -> Result<void> {
       GODWIT_CHECK(take(into, given));
       return read_path(given, into.secrets[name + "_file"]);
@@ -284,7 +292,7 @@ Keys<StoreDraft> make_store_keys() {
   followed("access_key", "the access key");
   followed("secret_key", "the secret key");
   followed("session_token", "the session token");
-  secret("password", "the password, of `postgres:` and `redis:`");
+  secret("password", "the password for `postgres:` and `redis:` stores");
   for (const OptionInfo& option : coding::coding_options()) keys.push_back(coding_key(option));
   return keys;
 }
@@ -293,13 +301,13 @@ Keys<GroupDraft> make_quorum_keys() {
   using T = GroupDraft;
   return {key<T>(
               "write_quorum", [](T& t) -> auto& { return t.config.write_quorum; },
-              "of `leaderless`: stores that must have a write; 0: more than half"),
+              "for `leaderless`: number of stores that must hold a write; 0: a majority"),
           key<T>(
               "read_quorum", [](T& t) -> auto& { return t.config.read_quorum; },
-              "of `leaderless`: stores that must answer a read; 0: more than half"),
+              "for `leaderless`: number of stores that must respond to a read; 0: a majority"),
           key<T>(
               "allow_weak_quorum", [](T& t) -> auto& { return t.config.allow_weak_quorum; },
-              "both together may be no more than there are stores: then a read may miss a write")};
+              "allow quorums that do not overlap; a read may then miss a write")};
 }
 
 /// Keys for replication between nodes, including etcd.
@@ -307,30 +315,29 @@ Keys<GroupDraft> make_node_link_keys() {
   using T = GroupDraft;
   Keys<T> keys = {key<T>(
       "nodes_listen", [](T& t) -> auto& { return t.config.nodes.listen; },
-      "ADDRESS:PORT, where other nodes follow the stores that this one serves")};
+      "ADDRESS:PORT on which other nodes connect to follow this node's stores")};
   add_secret<T>(
       keys, "nodes_token", [](T& t) -> auto& { return t.config.nodes.token; },
       "the token that all nodes of the group share");
   keys.push_back(file_key<T>(
       "nodes_certificate", [](T& t) -> auto& { return t.config.nodes.certificate_file; },
-      "PEM file of a certificate chain: then other nodes connect by https; a renewed one can be "
-      "reloaded"));
+      "PEM certificate chain; if set, other nodes connect over https; can be reloaded"));
   keys.push_back(file_key<T>(
       "nodes_key", [](T& t) -> auto& { return t.config.nodes.key_file; },
-      "PEM file of its key (default: in `nodes_certificate`); can be reloaded"));
+      "PEM private key (default: read from `nodes_certificate`); can be reloaded"));
   keys.push_back(key<T>(
       "etcd", [](T& t) -> auto& { return t.config.etcd.endpoints; },
-      "of a group with a primary and several nodes: where etcd answers, as `http://a:2379` "
-      "(default: nowhere, and no failover happens by itself)"));
+      "etcd endpoints, such as `http://a:2379`, for a group with a primary and several nodes "
+      "(default: none, and no automatic failover)"));
   keys.push_back(key<T>(
       "etcd_prefix", [](T& t) -> auto& { return t.config.etcd.prefix; },
-      "the group's key there is PREFIX/NAME/state"));
+      "the group's etcd key is PREFIX/NAME/state"));
   keys.push_back(key<T>(
       "etcd_user", [](T& t) -> auto& { return t.config.etcd.user; },
-      "who may read and write below that prefix (default: etcd asks for none)"));
+      "etcd user with read and write access to the prefix (default: no authentication)"));
   add_secret<T>(
       keys, "etcd_password", [](T& t) -> auto& { return t.config.etcd.password; },
-      "that user's password");
+      "the password of `etcd_user`");
   return keys;
 }
 
@@ -339,45 +346,46 @@ Keys<GroupDraft> make_write_keys() {
   return {
       key<T>(
           "primary", [](T& t) -> auto& { return t.primary; },
-          "of `primary_replica`, required: the store of `[stores]` that takes the writes at first"),
+          "required for `primary_replica`: the store in `[stores]` that is the initial primary"),
       key<T>(
           "primary_node", [](T& t) -> auto& { return t.primary_node; },
-          "if another node serves that store: its URL, as `http://sgp1.example.com:7071`"),
+          "URL of the node that serves the primary, if remote, such as "
+          "`http://sgp1.example.com:7071`"),
       key<T>(
           "primary_region", [](T& t) -> auto& { return t.primary_region; },
-          "the region of that store (default: the store's name)"),
+          "region of the primary (default: the store's name)"),
       key<T>(
           "mode", [](T& t) -> auto& { return t.config.mode; },
-          "when a write is acknowledged: all targets have it, `min_sync_replicas` of them, or "
-          "the primary alone"),
+          "which replicas must hold a write before it is acknowledged: all targets, "
+          "`min_sync_replicas` targets, or only the primary"),
       key<T>(
           "min_sync_replicas", [](T& t) -> auto& { return t.config.min_sync_replicas; },
-          "targets that a write waits for with `semi_sync`"),
+          "number of targets that a `semi_sync` write waits for"),
       key<T>(
           "on_insufficient_acks", [](T& t) -> auto& { return t.config.on_insufficient_acks; },
-          "of a write that too few targets have acknowledged in time; it stays either way, and "
-          "with `degrade` nobody waits for a target that is down"),
+          "result of a write that too few targets acknowledge in time; the write is kept either "
+          "way, and `degrade` does not wait for unreachable targets"),
       key<T>(
           "read_preference", [](T& t) -> auto& { return t.config.read_preference; },
-          "from where reads are answered")};
+          "which stores serve reads")};
 }
 
 Keys<GroupDraft> make_conflict_keys() {
   using T = GroupDraft;
   return {key<T>(
               "conflict_resolution", [](T& t) -> auto& { return t.config.conflict_resolution; },
-              "of two states of a key of which neither writer had seen the other"),
+              "how concurrent writes to the same key are resolved"),
           key<T>(
               "merger", [](T& t) -> auto& { return t.config.merger; },
               "for `merge`: `json`, `join`, `counter`, `set`, `max` or `min`"),
           key<T>(
               "conflict_retention", [](T& t) -> auto& { return t.config.conflict_retention; },
-              "for so long what has lost a conflict is kept for `godwit review`; 0: for ever, as "
-              "with `manual`"),
+              "how long losing versions are kept for `godwit review`; 0: forever, as with "
+              "`manual`"),
           key<T>(
               "keep_versions", [](T& t) -> auto& { return t.config.keep_versions; },
-              "for so long what is overwritten or removed is kept for `godwit restore`, such as "
-              "`30d`; 0: it is not")};
+              "how long overwritten and removed versions are kept for `godwit restore`, such as "
+              "`30d`; 0: not kept")};
 }
 
 /// Keys for health checks, lag and clock tolerances.
@@ -388,23 +396,23 @@ Keys<GroupDraft> make_watch_keys() {
   return {unit_key<T>(
               "max_replication_lag_ms", milliseconds(1),
               [](T& t) -> auto& { return t.config.max_replication_lag; },
-              "a target that lags more is not read"),
+              "maximum lag of a target that serves reads"),
           key<T>(
               "queue_alert", [](T& t) -> auto& { return t.config.alerts.queue; },
-              "when more waits for a target an event says so; can be reloaded"),
+              "queue length of a target above which an event is emitted; can be reloaded"),
           key<T>(
               "max_clock_drift", [](T& t) -> auto& { return t.config.max_clock_drift; },
-              "of other clocks that is believed"),
+              "maximum tolerated offset of other clocks"),
           unit_key<T>(
               "health_check_interval_seconds", seconds(1),
               [](T& t) -> auto& { return t.config.health_check_interval; },
-              "between probes of each store"),
+              "interval between health checks of each store"),
           key<T>(
               "health_check_timeout", [](T& t) -> auto& { return t.config.health_check_timeout; },
-              "of a probe"),
+              "timeout of a health check"),
           key<T>(
               "late_write_window", [](T& t) -> auto& { return t.config.late_write_window; },
-              "for so long a write whose answer was lost may still appear")};
+              "how long a write whose response was lost may still take effect")};
 }
 
 /// Keys for call limits and the lag alert.
@@ -412,14 +420,15 @@ Keys<GroupDraft> make_bound_keys() {
   using T = GroupDraft;
   Keys<T> keys = {key<T>(
                       "call_timeout", [](T& t) -> auto& { return t.config.call_timeout; },
-                      "of calls that name none"),
+                      "default timeout of a call"),
                   key<T>(
                       "max_pending_calls", [](T& t) -> auto& { return t.config.max_pending_calls; },
-                      "further ones are refused")};
+                      "maximum number of pending calls; further calls are rejected")};
   Key<T> lag{.info = {.name = "lag_alert",
                       .values = "duration",
-                      .help = "when a target lags more an event says so (default: "
-                              "`max_replication_lag_ms`); can be reloaded"}};
+                      .help =
+                          "lag of a target above which an event is emitted (default: "
+                          "`max_replication_lag_ms`); can be reloaded"}};
   lag.take = [](T& into, const Value& given) {
     return read_value(given, into.config.alerts.lag.emplace());
   };
@@ -442,7 +451,7 @@ Result<void> read_detectors(const Value& value, DetectConfig& into) {
     } else if (word == "inotify") {
       into.inotify = true;
     } else {
-      return fail(Error(Code::invalid_argument, "'" + word + "' detects no changes")
+      return fail(Error(Code::invalid_argument, "'" + word + "' is not a change detection method")
                       .with_hint(suggest(word, known)));
     }
   }
@@ -455,72 +464,76 @@ void add_detection_keys(Keys<GroupDraft>& keys) {
       .info = {
           .name = "detect_changes",
           .values = "text",
-          .help = "how what others write to the primary, or to any store where all take writes, is "
-                  "found: `webhook`, `inotify` (of a directory), `scan`, or several with commas "
-                  "between; there is one scan at the start too (default: not at all)"}};
+          .help =
+              "how to detect external changes to the stores that accept writes: `webhook`, "
+              "`inotify` (directories only), `scan`, or a comma-separated list; also runs one "
+              "scan at startup (default: no detection)"}};
   detectors.take = [](T& into, const Value& given) { return read_detectors(given, into.detect); };
   keys.push_back(std::move(detectors));
   keys.push_back(key<T>(
       "scan_interval", [](T& t) -> auto& { return t.detect.scan_interval; },
-      "between scans; 0: 15 minutes with `scan`, none without. A file that is written all the time "
-      "is taken after so long, 5 minutes at most"));
+      "interval between scans; 0: 15 minutes with `scan`, otherwise none. A continuously written "
+      "file is imported after this interval, or 5 minutes at most"));
   keys.push_back(key<T>(
       "propagate_removals", [](T& t) -> auto& { return t.config.detection.propagate_removals; },
-      "what others remove at a store that takes writes is removed from all stores"));
+      "replicate external removals from a store that accepts writes to all stores"));
   keys.push_back(key<T>(
       "most_removals", [](T& t) -> auto& { return t.config.detection.most_removals; },
-      "of those that are believed in an hour; more wait for `godwit review`"));
+      "maximum external removals replicated per hour; further removals wait for `godwit review`"));
   add_secret<T>(
       keys, "hook_secret", [](T& t) -> auto& { return t.detect.hook_secret; },
-      "the secret with which senders of webhooks show who they are");
+      "the secret that authenticates webhook senders");
   add_secret<T>(
       keys, "event_webhook", [](T& t) -> auto& { return t.event_webhook; },
-      "a URL to which events are posted as they happen, those of single writes aside");
+      "the URL to which events are posted, except per-write events");
 }
 
 void add_failover_keys(Keys<GroupDraft>& keys) {
   using T = GroupDraft;
   keys.push_back(key<T>(
       "enable_failover", [](T& t) -> auto& { return t.config.failover.automatic; },
-      "the primary moves by itself when it does not answer"));
+      "fail over automatically when the primary is unreachable"));
   keys.push_back(key<T>(
       "failover_check_interval", [](T& t) -> auto& { return t.config.failover.check_interval; },
-      "between looks at the primary; a quarter of it while it is written, or after one that "
-      "failed"));
+      "interval between checks of the primary; a quarter of this during writes or after a "
+      "failure"));
   keys.push_back(key<T>(
       "failover_check_timeout", [](T& t) -> auto& { return t.config.failover.check_timeout; },
-      "of a look: more than one round trip to the primary"));
+      "timeout of a check; must exceed one round trip to the primary"));
   keys.push_back(key<T>(
       "failover_detection_window", [](T& t) -> auto& { return t.config.failover.detection_window; },
-      "silence after which the primary is lost"));
+      "how long the primary must be unreachable to count as lost"));
   keys.push_back(key<T>(
       "failover_cooldown", [](T& t) -> auto& { return t.config.failover.cooldown; },
-      "between two moves that nobody asked for"));
+      "minimum time between automatic failovers"));
   keys.push_back(key<T>(
       "failover_most_per_day", [](T& t) -> auto& { return t.config.failover.most_per_day; },
-      "of such moves, by the UTC day"));
+      "maximum number of automatic failovers per UTC day"));
   keys.push_back({.info = {.name = kTargets,
                            .values = "array of tables",
-                           .help = "the stores that get all writes; their keys are below"}});
+                           .help =
+                               "the stores that receive all writes; see the target keys below"}});
   keys.push_back(
       {.info = {.name = kReplicas,
                 .values = "array of tables",
-                .help = "of the other topologies, in place of `primary` and `targets`: all "
-                        "stores, each with its `store`, `name` and `region`"}});
+                .help =
+                    "for the other topologies, instead of `primary` and `targets`: all stores, "
+                    "each with `store`, `name` and `region`"}});
 }
 
 Keys<ReplicaDraft> make_replica_keys() {
   using T = ReplicaDraft;
   return {
       key<T>(
-          "store", [](T& t) -> auto& { return t.store; }, "the store of `[stores]` that it is"),
+          "store", [](T& t) -> auto& { return t.store; }, "name of a store in `[stores]`"),
       key<T>(
           "node", [](T& t) -> auto& { return t.node; },
-          "instead of `store`: the node that serves it, as `http://nyc3.example.com:7071`"),
+          "instead of `store`: URL of the serving node, such as `http://nyc3.example.com:7071`"),
       key<T>(
           "name", [](T& t) -> auto& { return t.name; },
           "unique in the group, and the same on all nodes (default: the store's name)"),
-      key<T>("region", [](T& t) -> auto& { return t.region; }, "where it is (default: its name)")};
+      key<T>("region", [](T& t) -> auto& { return t.region; },
+          "region of the replica (default: its name)")};
 }
 
 Keys<TargetDraft> make_target_keys() {
@@ -531,37 +544,38 @@ Keys<TargetDraft> make_target_keys() {
           "name", [](T& t) -> auto& { return t.target.name; },
           "unique in the group (default: the store's name)"),
       key<T>(
-          "store", [](T& t) -> auto& { return t.store; }, "the store of `[stores]` that it is"),
+          "store", [](T& t) -> auto& { return t.store; }, "name of a store in `[stores]`"),
       key<T>(
           "node", [](T& t) -> auto& { return t.target.node; },
-          "instead of `store`, with a `name`: the node that serves it"),
+          "instead of `store`: URL of the node that serves the target; requires `name`"),
       key<T>(
           "region", [](T& t) -> auto& { return t.target.region; },
-          "where it is (default: the store's name)"),
+          "region of the target (default: the store's name)"),
       key<T>(
           "compression", [](T& t) -> auto& { return t.compression; },
-          "the same as in `[stores.NAME]` of its store, which may say it instead"),
+          "alternative to `compression` in the store's `[stores.NAME]` table"),
       key<T>(
           "priority", [](T& t) -> auto& { return t.target.priority; },
-          "of candidates in a failover: lower first"),
+          "failover order, lowest first"),
       key<T>(
           "is_read_replica", [](T& t) -> auto& { return t.target.is_read_replica; },
-          "never primary, does not count for `min_sync_replicas`"),
+          "never promoted, and not counted for `min_sync_replicas`"),
       unit_key<T>(
           "sync_timeout_seconds", seconds(1), [](T& t) -> auto& { return t.target.sync_timeout; },
-          "that a write waits for its acknowledgement"),
+          "how long a write waits for this target's acknowledgement"),
       key<T>(
           "max_retry_attempts", [](T& t) -> auto& { return t.target.max_retry_attempts; },
-          "then a write is a dead letter, and is tried again after each `longest_retry_delay`"),
+          "attempts before a write becomes a dead letter, which is retried every "
+          "`longest_retry_delay`"),
       unit_key<T>(
           "retry_delay_seconds", seconds(1), [](T& t) -> auto& { return t.target.retry_delay; },
-          "before the second attempt; doubles with each"),
+          "delay before the first retry; doubles with each attempt"),
       key<T>(
           "longest_retry_delay", [](T& t) -> auto& { return t.target.longest_retry_delay; },
-          "between two attempts"),
+          "maximum delay between attempts"),
       key<T>(
           "workers", [](T& t) -> auto& { return t.target.workers; },
-          "copies at once, 1 to 128; can be reloaded")};
+          "maximum concurrent copies, 1 to 128; can be reloaded")};
 }
 
 /// Keys for the addresses and credentials of a cluster's servers, etcd and Patroni.
@@ -571,28 +585,29 @@ Keys<patroni::ClusterConfig> make_access_keys() {
       key<T>(
           "servers", [](T& t) -> auto& { return t.servers; },
           "required; the cluster's servers, each `HOST:PORT` or a connection string such as "
-          "`host=a user=monitor`: a role of `pg_monitor`"),
+          "`host=a user=monitor`; the user needs the role `pg_monitor`"),
       key<T>(
           "etcd", [](T& t) -> auto& { return t.etcd.endpoints; },
-          "required; where Patroni's etcd answers: `http://a:2379`; `[]` where it uses another "
-          "store: then only Patroni decides when a leader is dead"),
+          "required; Patroni's etcd endpoints, such as `http://a:2379`; `[]` if Patroni uses "
+          "another store, in which case only Patroni detects a dead leader"),
       key<T>(
           "scope", [](T& t) -> auto& { return t.scope; },
           "the cluster's name in Patroni (default: NAME)"),
       key<T>(
           "namespace", [](T& t) -> auto& { return t.name_space; },
-          "Patroni's setting of that name"),
+          "Patroni's `namespace` setting"),
       key<T>(
           "etcd_user", [](T& t) -> auto& { return t.etcd.user; },
-          "who may read the scope and end sessions (default: etcd asks for none)"),
+          "etcd user that may read the scope and end sessions (default: no authentication)"),
       key<T>(
           "patroni_user", [](T& t) -> auto& { return t.login.user; },
-          "of `restapi.authentication` in Patroni's config (default: none)")};
+          "user from `restapi.authentication` in Patroni's config (default: none)")};
   add_secret<T>(
-      keys, "etcd_password", [](T& t) -> auto& { return t.etcd.password; }, "that user's password");
+      keys, "etcd_password", [](T& t) -> auto& { return t.etcd.password; },
+          "the password of `etcd_user`");
   add_secret<T>(
       keys, "patroni_password", [](T& t) -> auto& { return t.login.password; },
-      "that user's password");
+      "the password of `patroni_user`");
   return keys;
 }
 
@@ -603,23 +618,23 @@ Keys<patroni::ClusterConfig> make_cluster_keys() {
       Keys<T>{
           key<T>(
               "read_write", [](T& t) -> auto& { return t.proxy.read_write; },
-              "ADDRESS:PORT where clients are passed on to the leader (default: nowhere)"),
+              "ADDRESS:PORT of the proxy to the leader (default: disabled)"),
           key<T>(
               "read_only", [](T& t) -> auto& { return t.proxy.read_only; },
-              "the same, to the standbys in turn"),
+              "ADDRESS:PORT of the round-robin proxy to the standbys"),
           key<T>(
               "patience", [](T& t) -> auto& { return t.proxy.patience; },
-              "a new session waits so long for a leader"),
+              "how long a new session waits for a leader"),
           key<T>(
               "max_sessions", [](T& t) -> auto& { return t.proxy.max_sessions; },
-              "of both ports together; further ones are refused"),
+              "maximum sessions on both ports combined; further sessions are rejected"),
           key<T>(
               "fence_command", [](T& t) -> auto& { return t.fence_command; },
-              "run where the leader's machine is silent, with its name and host as arguments; exit "
-              "code 0 says that the machine is off (default: Patroni's lease decides)"),
+              "run with the leader's name and host as arguments when its machine is unreachable; "
+              "exit code 0 confirms that the machine is off (default: wait for Patroni's lease)"),
           key<T>(
               "fence_timeout", [](T& t) -> auto& { return t.fence_timeout; },
-              "of that command; then it has proven nothing")},
+              "timeout of `fence_command`; a timeout confirms nothing")},
       std::back_inserter(keys));
   return keys;
 }
@@ -628,17 +643,18 @@ Keys<patroni::ClusterConfig> make_cluster_keys() {
 
 std::optional<std::string> hint_of_gone_key(const std::string& name) {
   const char* const survives =
-      "remove it; with mode = \"semi_sync\" an acknowledged write survives the loss of the primary";
+      "remove the key; with mode = \"semi_sync\" an acknowledged write survives loss of the "
+      "primary";
   static const std::map<std::string, std::string> gone = {
-      {"on_catalog", "remove it: every group stands on the catalog"},
-      {"max_backlog", "remove it: a backlog holds each key once, however long a target is away"},
+      {"on_catalog", "remove the key: every group now uses the catalog"},
+      {"max_backlog", "remove the key: a backlog holds at most one entry per object"},
       {"journal_payload", survives},
       {"journal_payload_max_body", survives},
       {"journal_payload_limit", survives},
-      {"rescue_retention", "its name is conflict_retention now"},
-      {"read_weight", "remove it: targets are read in turn"},
-      {"is_exclusive", "remove it: nothing takes its place"},
-      {"most_workers", "`workers` says how many copies run at once (default: 64)"}};
+      {"rescue_retention", "rename the key to conflict_retention"},
+      {"read_weight", "remove the key: reads use targets in round-robin order"},
+      {"is_exclusive", "remove the key: there is no replacement"},
+      {"most_workers", "use `workers` to set the number of concurrent copies (default: 64)"}};
   const auto found = gone.find(name);
   return found == gone.end() ? std::nullopt : std::optional(found->second);
 }
@@ -667,10 +683,11 @@ const Keys<gateway::BucketPlace>& bucket_keys() {
   using T = gateway::BucketPlace;
   static const Keys<T> keys = {
       key<T>(
-          "group", [](T& t) -> auto& { return t.group; }, "that has its objects"),
+          "group", [](T& t) -> auto& { return t.group; },
+              "the group that holds the bucket's objects"),
       key<T>(
           "prefix", [](T& t) -> auto& { return t.prefix; },
-          "of their keys there; it ends in `/` (default: the bucket is the whole group)")};
+          "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};
   return keys;
 }
 
@@ -688,8 +705,8 @@ const Keys<GroupDraft>& group_keys() {
   static const Keys<GroupDraft> keys = [] {
     Keys<GroupDraft> made = {key<GroupDraft>(
         "topology", [](GroupDraft& t) -> auto& { return t.config.topology; },
-        "one store takes the writes and the others follow, or all take them; with `leaderless` "
-        "several must have each write and answer each read")};
+        "whether one store accepts writes and the others follow, or all stores accept writes; "
+        "with `leaderless`, each write and read needs a quorum")};
     for (const auto make : {make_write_keys, make_quorum_keys, make_node_link_keys,
                             make_conflict_keys, make_watch_keys, make_bound_keys}) {
       std::ranges::move(make(), std::back_inserter(made));

@@ -100,48 +100,49 @@ struct TargetMetric {
 const std::vector<GroupMetric>& group_metrics() {
   using G = const GroupFigures&;
   static const std::vector<GroupMetric> metrics = {
-      {"godwit_writes_total", Kind::counter, "Writes that the primary has taken.",
+      {"godwit_writes_total", Kind::counter, "Writes accepted by the primary.",
        [](G g) { return double(g.metrics.writes_to_primary); }},
       {"godwit_writes_degraded_total", Kind::counter,
-       "Writes that were acknowledged though too few targets had them.",
+       "Writes acknowledged although too few targets held them.",
        [](G g) { return double(g.metrics.writes_degraded); }},
-      {"godwit_conflicts_detected_total", Kind::counter, "Conflicts that were found.",
+      {"godwit_conflicts_detected_total", Kind::counter, "Conflicts detected.",
        [](G g) { return double(g.metrics.conflicts_detected); }},
       {"godwit_conflicts_resolved_total", Kind::counter,
-       "Conflicts that ended, by the policy or a person.",
+       "Conflicts resolved by the policy or by an operator.",
        [](G g) { return double(g.metrics.conflicts_resolved); }},
-      {"godwit_failovers_total", Kind::counter, "Moves of the primary that nobody had planned.",
+      {"godwit_failovers_total", Kind::counter, "Unplanned changes of the primary.",
        [](G g) { return double(g.metrics.failovers); }},
       {"godwit_hedged_reads_total", Kind::counter,
-       "Reads of which a second store was asked, since the first took long.",
+       "Reads also sent to a second store because the first was slow.",
        [](G g) { return double(g.metrics.hedged_reads); }},
       {"godwit_moving_seconds_total", Kind::counter,
-       "Time in which at least one body was on its way to a target.",
+       "Time during which at least one transfer to a target was in flight.",
        [](G g) { return seconds(g.metrics.moving_time); }},
       {"godwit_conflicts", Kind::gauge,
-       "Conflicts that wait for a person, under the policy manual.",
+       "Conflicts awaiting review under the manual policy.",
        [](G g) { return double(g.status.conflicts); }},
       {"godwit_removals_held", Kind::gauge,
-       "Removals by others, beyond most_removals, that wait for a person.",
+       "External removals above most_removals that await review.",
        [](G g) { return double(g.status.removals_held); }},
       {"godwit_in_doubt_writes", Kind::gauge,
-       "Writes whose answer was lost, so that nobody knows yet what became of them.",
+       "Writes with an unknown outcome because the response was lost.",
        [](G g) { return double(g.status.in_doubt); }},
       {"godwit_external_writes_under_way", Kind::gauge,
-       "Objects that others are writing to the primary, and that are not imported yet.",
+       "Objects being written externally to the primary and not yet imported.",
        [](G g) { return double(g.status.being_written); }},
       {"godwit_writes_refused", Kind::gauge,
-       "1: writes are refused, since a disk is full or may not be written to.",
+       "1 if writes are refused because a disk is full or not writable.",
        [](G g) { return double(g.status.refusal.has_value()); }},
       {"godwit_etcd_failing", Kind::gauge,
-       "1: this node cannot use etcd, so that no other store can take the primary's place.",
+       "1 if this node cannot use etcd, which prevents failover.",
        [](G g) { return double(!g.status.etcd_error.empty()); }},
       {"godwit_scan_in_trouble", Kind::gauge,
-       "1: scans of the primary break off, so that not all is found that others write to it.",
+       "1 if scans of the primary fail, so that external changes may be missed.",
        [](G g) { return double(g.scan_in_trouble); }},
-      {"godwit_epoch", Kind::gauge, "Grows by one each time that the primary moves.",
+      {"godwit_epoch", Kind::gauge, "Increases by one with each change of the primary.",
        [](G g) { return double(g.status.epoch); }},
-      {"godwit_events_dropped_total", Kind::counter, "Events that handlers were too slow for.",
+      {"godwit_events_dropped_total", Kind::counter,
+          "Events dropped because handlers were too slow.",
        [](G g) { return double(g.status.events_dropped); }}};
   return metrics;
 }
@@ -150,39 +151,38 @@ const std::vector<TargetMetric>& target_metrics() {
   using T = const TargetStatus&;
   static const std::vector<TargetMetric> metrics = {
       {"godwit_lag_seconds", Kind::gauge,
-       "Age of the oldest acknowledged write that the target lacks; 0 when there is none, and no "
-       "series where nobody knows.",
+       "Age of the oldest acknowledged write missing from the target; 0 if none, absent if "
+       "unknown.",
        [](T t) { return t.is_known ? seconds(t.lag) : kUnknown; }},
       {"godwit_queue_tasks", Kind::gauge,
-       "Writes that wait for the target, or are under way; no series where nobody knows.",
+       "Writes queued or in flight for the target; absent if unknown.",
        [](T t) { return t.is_known ? double(t.tasks) : kUnknown; }},
       {"godwit_dead_letters", Kind::gauge,
-       "Writes that the target does not take; godwit review says why.",
+       "Writes that the target rejects; godwit review shows the reasons.",
        [](T t) { return double(t.dead_letters); }},
       {"godwit_caught_up", Kind::gauge,
-       "1: the target has every write that was made through godwit, for good.",
+       "1 if the target durably holds every write made through godwit.",
        [](T t) { return double(t.caught_up); }},
       {"godwit_differing_objects", Kind::gauge,
-       "Objects that the target lacks, or has otherwise, as its last comparison has found; 0 when "
-       "that is mended.",
+       "Objects missing or different on the target at the last comparison; 0 after a repair.",
        [](T t) { return t.last_comparison ? double(t.last_comparison->differ) : 0; }},
       {"godwit_extra_objects", Kind::gauge,
-       "Objects that others put to the target under keys that the group lacks, as its last "
-       "comparison has found.",
+       "Objects on the target that were unknown to the group at the last comparison.",
        [](T t) { return t.last_comparison ? double(t.last_comparison->extra) : 0; }},
-      {"godwit_workers", Kind::gauge, "Copies that may be under way at once.",
+      {"godwit_workers", Kind::gauge, "Maximum number of concurrent copies.",
        [](T t) { return double(t.workers); }},
-      {"godwit_deliveries_active", Kind::gauge, "Deliveries under way.",
+      {"godwit_deliveries_active", Kind::gauge, "Deliveries in flight.",
        [](T t) { return double(t.active); }},
-      {"godwit_round_trip_seconds", Kind::gauge, "Of a probe, smoothed; 0 before the first.",
+      {"godwit_round_trip_seconds", Kind::gauge,
+          "Smoothed probe round-trip time; 0 before the first.",
        [](T t) { return seconds(t.round_trip); }},
-      {"godwit_replicated_total", Kind::counter, "Writes that arrived, each once.",
+      {"godwit_replicated_total", Kind::counter, "Writes replicated, each counted once.",
        [](T t) { return double(t.counts.replicated); }},
       {"godwit_failed_total", Kind::counter, "Writes that became dead letters.",
        [](T t) { return double(t.counts.failed); }},
-      {"godwit_attempts_total", Kind::counter, "Deliveries that were tried.",
+      {"godwit_attempts_total", Kind::counter, "Delivery attempts.",
        [](T t) { return double(t.counts.attempts); }},
-      {"godwit_replicated_bytes_total", Kind::counter, "Bytes that arrived.",
+      {"godwit_replicated_bytes_total", Kind::counter, "Bytes replicated.",
        [](T t) { return double(t.counts.bytes); }}};
   return metrics;
 }
@@ -218,13 +218,13 @@ void add_states_of_targets(Page& page, const Groups& groups, E TargetStatus::* s
 
 void add_histograms(Page& page, const Groups& groups) {
   page.begin("godwit_write_seconds", Kind::histogram,
-             "From the call to the answer, of writes that succeeded.");
+             "Latency of successful writes.");
   for (const GroupFigures& group : groups) page.value(labels_of(group), group.metrics.write_time);
   page.begin("godwit_read_seconds", Kind::histogram,
-             "From the call to the first byte, of reads that succeeded.");
+             "Time to first byte of successful reads.");
   for (const GroupFigures& group : groups) page.value(labels_of(group), group.metrics.read_time);
   page.begin("godwit_replication_seconds", Kind::histogram,
-             "From the acknowledgement of a write to its arrival at the target.");
+             "Time from the acknowledgement of a write to its arrival at the target.");
   for (const GroupFigures& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
       if (!target.is_remote) page.value(labels_of(group, target), target.counts.replication_time);
@@ -235,12 +235,12 @@ void add_histograms(Page& page, const Groups& groups) {
 /// Omits groups that have never run a drill.
 void add_drills(Page& page, const Groups& groups) {
   page.begin("godwit_last_drill_timestamp_seconds", Kind::gauge,
-             "When the group's last drill began, in seconds since 1970.");
+             "Unix time at which the group's last drill started.");
   for (const GroupFigures& group : groups) {
     if (group.last_drill.is_null()) continue;
     page.value(labels_of(group), group.last_drill.value("at_ms", 0.0) / 1000);
   }
-  page.begin("godwit_last_drill_success", Kind::gauge, "1: it has proven every store.");
+  page.begin("godwit_last_drill_success", Kind::gauge, "1 if the last drill verified every store.");
   for (const GroupFigures& group : groups) {
     if (group.last_drill.is_null()) continue;
     page.value(labels_of(group), group.last_drill.value("result", "") == "proven" ? 1 : 0);
@@ -250,7 +250,7 @@ void add_drills(Page& page, const Groups& groups) {
 /// Omits targets that have never been compared.
 void add_comparisons(Page& page, const Groups& groups) {
   page.begin("godwit_last_comparison_timestamp_seconds", Kind::gauge,
-             "When the target was last compared with the primary, in seconds since 1970.");
+             "Unix time of the target's last comparison with the primary.");
   for (const GroupFigures& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
       if (!target.last_comparison) continue;
@@ -262,13 +262,13 @@ void add_comparisons(Page& page, const Groups& groups) {
 
 void add_alias(Page& page, const Groups& groups, const std::string& alias) {
   const std::vector<TargetMetric> metrics = {
-      {alias + "lag_seconds", Kind::gauge, "As godwit_lag_seconds.",
+      {alias + "lag_seconds", Kind::gauge, "Alias of godwit_lag_seconds.",
        [](const TargetStatus& t) { return t.is_known ? seconds(t.lag) : kUnknown; }},
-      {alias + "queue_size", Kind::gauge, "As godwit_queue_tasks.",
+      {alias + "queue_size", Kind::gauge, "Alias of godwit_queue_tasks.",
        [](const TargetStatus& t) { return t.is_known ? double(t.tasks) : kUnknown; }},
-      {alias + "success", Kind::counter, "As godwit_replicated_total.",
+      {alias + "success", Kind::counter, "Alias of godwit_replicated_total.",
        [](const TargetStatus& t) { return double(t.counts.replicated); }},
-      {alias + "total", Kind::counter, "Writes that ended one way or the other.",
+      {alias + "total", Kind::counter, "Writes that were replicated or failed.",
        [](const TargetStatus& t) { return double(t.counts.replicated + t.counts.failed); }}};
   for (const TargetMetric& metric : metrics) add_target(page, groups, metric);
 }
@@ -283,21 +283,21 @@ struct ClusterMetric {
 const std::vector<ClusterMetric>& cluster_metrics() {
   using S = const patroni::Status&;
   static const std::vector<ClusterMetric> metrics = {
-      {"godwit_postgres_writable", Kind::gauge, "1: a server takes writes.",
+      {"godwit_postgres_writable", Kind::gauge, "1 if a server accepts writes.",
        [](S s) { return s.leader.empty() ? 0.0 : 1.0; }},
       {"godwit_postgres_may_lose_bytes", Kind::gauge,
-       "WAL that no standby has yet; no series where nobody knows.",
+       "WAL bytes that no standby has received; absent if unknown.",
        [](S s) {
          const auto bytes = may_lose(s);
          return bytes ? double(*bytes) : kUnknown;
        }},
-      {"godwit_postgres_sessions", Kind::gauge, "Of clients, through this node.",
+      {"godwit_postgres_sessions", Kind::gauge, "Client sessions through this node.",
        [](S s) { return double(s.proxy.sessions); }},
       {"godwit_postgres_sessions_cut_total", Kind::counter,
-       "Sessions that were ended because their server leads no more.",
+       "Sessions closed because their server is no longer the leader.",
        [](S s) { return double(s.proxy.cut); }},
       {"godwit_postgres_sessions_refused_total", Kind::counter,
-       "Sessions that found no server in time, or no room.",
+       "Sessions refused because no server was available in time, or at max_sessions.",
        [](S s) { return double(s.proxy.refused); }},
       {"godwit_postgres_dead_leaders_total", Kind::counter,
        "Leaders that this node has proven dead.", [](S s) { return double(s.sessions_ended); }}};
@@ -316,7 +316,7 @@ void add_clusters(Page& page, const std::vector<PostgresFigures>& clusters) {
     }
   }
   page.begin("godwit_postgres_lag_seconds", Kind::gauge,
-             "How long ago the primary stood where the standby is; no series where nobody knows.");
+             "Time since the primary was at the standby's WAL position; absent if unknown.");
   for (const PostgresFigures& cluster : clusters) {
     for (const postgres::ServerStatus& server : cluster.status.servers.servers) {
       if (!server.lag) continue;
@@ -333,21 +333,21 @@ std::string metrics_text(const Groups& groups, const std::vector<PostgresFigures
   Page page;
   page.begin("godwit_build_info", Kind::gauge, "Always 1; the version is a label.");
   page.value("version=\"" + escaped(kVersion) + "\"", 1);
-  page.begin("godwit_ready", Kind::gauge, "1: all groups are open.");
+  page.begin("godwit_ready", Kind::gauge, "1 if all groups are open.");
   page.value("", process.ready ? 1 : 0);
   page.begin("godwit_api_connections", Kind::gauge, "Connections to the API.");
   page.value("", double(process.connections));
-  page.begin("godwit_jobs_running", Kind::gauge, "Syncs, verifies, repairs and drills under way.");
+  page.begin("godwit_jobs_running", Kind::gauge, "Running syncs, verifies, repairs and drills.");
   page.value("", double(process.jobs_running));
   for (const GroupMetric& metric : group_metrics()) {
     page.begin(metric.name, metric.kind, metric.help);
     for (const GroupFigures& group : groups) page.value(labels_of(group), metric.value(group));
   }
-  page.begin("godwit_primary", Kind::gauge, "Always 1; the label says who is primary.");
+  page.begin("godwit_primary", Kind::gauge, "Always 1; a label names the primary.");
   for (const GroupFigures& group : groups) {
     page.value(labels_of(group) + ",store=\"" + escaped(group.status.primary) + "\"", 1);
   }
-  page.begin("godwit_primary_health", Kind::gauge, "1 for what is observed of the primary.");
+  page.begin("godwit_primary_health", Kind::gauge, "1 for the primary's current health.");
   for (const GroupFigures& group : groups) {
     const std::string labels =
         labels_of(group) + ",store=\"" + escaped(group.status.primary) + "\"";
@@ -355,9 +355,9 @@ std::string metrics_text(const Groups& groups, const std::vector<PostgresFigures
   }
   for (const TargetMetric& metric : target_metrics()) add_target(page, groups, metric);
   add_comparisons(page, groups);
-  page.begin("godwit_target_health", Kind::gauge, "1 for what is observed of the target.");
+  page.begin("godwit_target_health", Kind::gauge, "1 for the target's current health.");
   add_states_of_targets(page, groups, &TargetStatus::health);
-  page.begin("godwit_target_state", Kind::gauge, "1 for what is done with the target.");
+  page.begin("godwit_target_state", Kind::gauge, "1 for the target's current replication state.");
   add_states_of_targets(page, groups, &TargetStatus::state);
   add_histograms(page, groups);
   add_drills(page, groups);

@@ -13,12 +13,12 @@ namespace {
 
 class ObjectsTest : public ServiceTest {
  protected:
-  /// What the stores were asked for on behalf of a request, one word for each call.
+  /// Returns the store operations that a request caused, one word per call.
   [[nodiscard]] std::string asked_by(const std::string& id) const {
     std::istringstream lines(log_.str());
     std::string found;
     for (std::string line; std::getline(lines, line);) {
-      const bool is_call = line.find("slow call of a store") != std::string::npos;
+      const bool is_call = line.find("slow store call") != std::string::npos;
       if (!is_call || line.find("request_id=" + id + " ") == std::string::npos) continue;
       const std::size_t word = line.find("operation=") + 10;
       found += (found.empty() ? "" : " ") + line.substr(word, line.find(' ', word) - word);
@@ -42,13 +42,13 @@ TEST_F(ObjectsTest, a_read_costs_one_read_of_a_store) {
   EXPECT_EQ(read("part", "bytes=3-"), "3456789");
   EXPECT_EQ(asked_by("part"), "get");
   EXPECT_EQ(read("end", "bytes=-2"), "89");
-  EXPECT_EQ(asked_by("end"), "head get") << "its size says where the end begins";
+  EXPECT_EQ(asked_by("end"), "head get") << "a suffix range needs the size";
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", large).status, 200U);
   EXPECT_TRUE(read("large") == large);
   EXPECT_EQ(asked_by("large"), "get");
 }
 
-/// A body whose first byte comes once all of its kind have been asked for it.
+/// A body that delivers its first byte only after all such bodies are being read.
 class CommonBody final : public Body {
  public:
   struct Start {
@@ -103,7 +103,7 @@ TEST_F(ObjectsTest, more_uploads_go_on_at_once_than_there_are_threads) {
   EXPECT_EQ(statuses, std::vector<unsigned>(kUploads, 200));
 }
 
-/// A body that stops when most of it was sent, and goes on once `store` is closed.
+/// A body that pauses near its end and continues once `store` is closed.
 class PausedBody final : public Body {
  public:
   PausedBody(World& world, ReplicatedStore& store) : world_(world), store_(store) {}
@@ -162,7 +162,7 @@ Task<std::vector<http::Response>> begin_reads(http::Client& client, Context cont
 
 TEST_F(ObjectsTest, who_reads_slowly_keeps_nobody_out) {
   open();
-  // More than lies in the buffers of a connection.
+  // Larger than the socket buffers of a connection.
   std::string large;
   large.resize(20'000'000, 'x');
   ASSERT_EQ(ask("PUT", kGroup + "/objects/large", large).status, 200U);

@@ -32,7 +32,8 @@ Json parameters_of(const Route& route) {
     parameters.push_back({{"name", name},
                           {"in", "path"},
                           {"required", true},
-                          {"description", rest ? "all that follows; '/' may stay" : name},
+                          {"description", rest ?
+                              "the rest of the path; '/' need not be escaped" : name},
                           {"schema", {{"type", "string"}}}});
   }
   for (const Argument& argument : route.query) {
@@ -76,7 +77,7 @@ Json answer_of(const Route& route, const char* description) {
 }
 
 Json operation_of(const Route& route) {
-  const char* role = route.access == Access::open   ? "Open to all."
+  const char* role = route.access == Access::open   ? "No token required."
                      : route.access == Access::read ? "Role: read."
                      : route.access == Access::hook ? "Role: operate, or the group's hook secret."
                                                     : "Role: operate.";
@@ -90,7 +91,7 @@ Json operation_of(const Route& route) {
   Json& responses = operation["responses"];
   responses["2XX"] = answer_of(route, "Done.");
   if (route.fails_alike != 0) {
-    responses[std::to_string(route.fails_alike)] = answer_of(route, "Not now.");
+    responses[std::to_string(route.fails_alike)] = answer_of(route, "Currently unavailable.");
   }
   responses["default"] = {{"$ref", "#/components/responses/Error"}};
   return operation;
@@ -102,7 +103,8 @@ Json components() {
   return {{"securitySchemes", {{"token", {{"type", "http"}, {"scheme", "bearer"}}}}},
           {"schemas", std::move(known)},
           {"responses",
-           {{"Error", {{"description", "What went wrong."}, {"content", content_of("Error")}}}}}};
+           {{"Error", {{"description",
+               "The request failed."}, {"content", content_of("Error")}}}}}};
 }
 
 }  // namespace

@@ -21,14 +21,16 @@ std::vector<Attention> attention_of(const std::string& name, const patroni::Stat
   const bool is_led = !status.leader.empty();
   if (!is_led) {
     all.push_back({.kind = "no_leader",
-                   .message = "no server takes writes",
-                   .todo = "Patroni promotes one within its ttl; if it does not: patronictl list"});
+                   .message = "no server accepts writes",
+                   .todo =
+                       "Patroni promotes a standby within its ttl; otherwise run patronictl list"});
   }
   if (!status.trouble.empty()) {
     all.push_back(
         {.kind = "etcd",
          .message = status.trouble,
-         .todo = is_led ? "clients go on; a failover takes as long as Patroni's ttl" : ""});
+         .todo = is_led ?
+             "clients are unaffected; a failover takes as long as Patroni's ttl" : ""});
   }
   for (const std::string& alarm : status.servers.alarms) {
     all.push_back({.kind = "alarm", .message = alarm});

@@ -24,7 +24,7 @@ asio::awaitable<void> PostgresClusters::open(const Config& config) {
     const auto loaded = co_await run_blocking(world_, std::move(load));
     if (!loaded) {
       const std::array fields{LogField{"error", loaded.error().to_string()}};
-      log_.line(LogLevel::warning, "events of before are not known", each.name, fields);
+      log_.line(LogLevel::warning, "cannot load earlier events", each.name, fields);
     }
     const std::vector<Json> kept = served.record->all();
     if (!kept.empty()) served.last_event = kept.back()["number"].get<std::uint64_t>();
@@ -57,7 +57,7 @@ void PostgresClusters::take_event(const std::string& name, ServedCluster& served
   events_->tell(name, event);
   if (const auto noted = served.record->note(event); !noted) {
     const std::array fields{LogField{"error", noted.error().to_string()}};
-    log_.line(LogLevel::warning, "an event will be forgotten at the next start", name, fields);
+    log_.line(LogLevel::warning, "cannot persist an event", name, fields);
   }
   const std::array fields{LogField{"server", event.target}, LogField{"what", event.message}};
   const bool is_good =

@@ -41,11 +41,11 @@ TEST(RateLimit, ever_new_callers_take_no_more_than_its_memory) {
   for (std::size_t i = 0; i < RateLimit::kMostCallers; ++i) {
     EXPECT_FALSE(limit.take(std::to_string(i), kFirstCall));
   }
-  EXPECT_FALSE(limit.take("one more", kFirstCall)) << "of what the rest shares";
+  EXPECT_FALSE(limit.take("one more", kFirstCall)) << "taken from the shared overflow bucket";
   EXPECT_TRUE(limit.take("yet another", kFirstCall));
   EXPECT_LE(limit.callers(), RateLimit::kMostCallers + 1);
   EXPECT_FALSE(limit.take("yet another", kFirstCall + 1min));
-  EXPECT_LE(limit.callers(), 2U) << "those who were away are forgotten";
+  EXPECT_LE(limit.callers(), 2U) << "idle callers are evicted";
 }
 
 class RateLimitOfService : public ServiceTest {};
@@ -95,7 +95,7 @@ TEST_F(RateLimitOfService, tokens_cannot_be_guessed_quickly) {
   for (int i = 0; i < 1000 && got.status == 401; ++i) got = ask("GET", "/api/v1/role");
   EXPECT_EQ(got.status, 429U);
   token = "act";
-  EXPECT_EQ(ask("GET", "/api/v1/role").status, 200U) << "who knows it is let in";
+  EXPECT_EQ(ask("GET", "/api/v1/role").status, 200U) << "a valid token is still accepted";
 }
 
 }  // namespace

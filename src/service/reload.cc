@@ -66,7 +66,7 @@ asio::awaitable<ReloadReport> Reload::run() {
     co_await take_group(group);
   }
   drop_old_stores();
-  refused("", "takes a restart");
+  refused("", "requires a restart");
   std::ranges::sort(report_.applied);
   std::ranges::sort(report_.refused, {}, &ReloadReport::Refused::key);
   co_return std::move(report_);
@@ -224,7 +224,7 @@ asio::awaitable<void> Reload::take_targets(ServedGroup& group, const Replication
     if (find(*group.config, name) == nullptr) {
       applied(path);  // already removed through the API
     } else if (!missing.empty()) {
-      refused(path, "it stays until '" + missing + "' is a target");
+      refused(path, "the target is kept until '" + missing + "' is a target");
     } else {
       const auto removed = co_await parts_.groups.remove_target(group, name);
       settle(path, removed);
@@ -237,10 +237,10 @@ asio::awaitable<void> Reload::take_target(ServedGroup& group, const ReplicaTarge
   const ReplicaTarget* served = find(*group.config, wanted.name);
   const auto same = std::ranges::find(group.config->targets, wanted.url, &ReplicaTarget::url);
   if (served == nullptr && !wanted.node.empty()) {
-    refused(path, "takes a restart");
+    refused(path, "requires a restart");
   } else if (served == nullptr && same != group.config->targets.end()) {
-    refused(path, "its store is '" + same->name +
-                      "' of this group already (keep that name: name = \"" + same->name + "\")");
+    refused(path, "the store is already in this group as '" + same->name +
+                      "' (keep that name: name = \"" + same->name + "\")");
   } else if (served == nullptr) {
     const auto added = co_await parts_.groups.add_target(group, wanted);
     settle(path, added);

@@ -38,13 +38,13 @@ bool is_count(std::string_view text) {
 
 Result<void> check_type(const Argument& argument, const Json& value) {
   if (argument.type == Type::text && !value.is_string()) {
-    return wrong("'" + argument.name + "' must be text");
+    return wrong("'" + argument.name + "' must be a string");
   }
   if (argument.type == Type::truth && !value.is_boolean()) {
     return wrong("'" + argument.name + "' must be true or false");
   }
   if (argument.type == Type::count && !value.is_number_unsigned()) {
-    return wrong("'" + argument.name + "' must be a whole number from 0");
+    return wrong("'" + argument.name + "' must be a non-negative integer");
   }
   return {};
 }
@@ -116,10 +116,11 @@ Result<void> check_query(const std::map<std::string, std::string>& query,
   for (const auto& [name, value] : query) {
     const auto argument = std::ranges::find(known, name, &Argument::name);
     if (argument == known.end()) {
-      return wrong("'" + name + "' is no argument of this", suggest(name, names_of(known)));
+      return wrong("'" + name +
+          "' is not a query parameter of this route", suggest(name, names_of(known)));
     }
     if (argument->type == Type::count && !is_count(value)) {
-      return wrong("'" + name + "' must be a whole number from 0");
+      return wrong("'" + name + "' must be a non-negative integer");
     }
     if (argument->type == Type::truth && value != "true" && value != "false") {
       return wrong("'" + name + "' must be true or false");
@@ -140,7 +141,8 @@ Result<Json> parse_fields(std::string_view body, const std::vector<Argument>& kn
   for (const auto& [name, value] : json.items()) {
     const auto argument = std::ranges::find(known, name, &Argument::name);
     if (argument == known.end()) {
-      return wrong("'" + name + "' is no field of this", suggest(name, names_of(known)));
+      return wrong("'" + name +
+          "' is not a body field of this route", suggest(name, names_of(known)));
     }
     GODWIT_CHECK(check_type(*argument, value));
   }
@@ -286,11 +288,11 @@ Result<ListenAt> parse_listen(const std::string& text) {
   if (at.address == "localhost") at.address = "127.0.0.1";
   boost::system::error_code no_address;
   (void)asio::ip::make_address(at.address, no_address);
-  if (no_address) return wrong("'" + at.address + "' is no IP address", example);
+  if (no_address) return wrong("'" + at.address + "' is not an IP address", example);
   const std::string port = text.substr(colon + 1);
   const auto read = std::from_chars(port.data(), port.data() + port.size(), at.port);
   if (read.ec != std::errc() || read.ptr != port.data() + port.size()) {
-    return wrong("'" + port + "' is no port", example);
+    return wrong("'" + port + "' is not a valid port", example);
   }
   return at;
 }
@@ -311,13 +313,14 @@ Result<WallTime> parse_past_time(std::string_view text, WallTime now) {
   if (text.ends_with(" ago")) text.remove_suffix(4);
   if (const auto age = parse_duration(text)) time = std::max(now - *age, WallTime());
   if (!time) {
-    return fail(Error(Code::invalid_argument, quoted + " is no time")
+    return fail(Error(Code::invalid_argument, quoted + " is not a valid time")
                     .with_hint("such as 2026-11-21T05:31:10Z, or an age such as 2h"));
   }
   // Allow for a client clock that is slightly ahead.
   if (*time > now + std::chrono::minutes(1)) {
-    return fail(Error(Code::invalid_argument, quoted + " is yet to come")
-                    .with_hint("a time without a zone is UTC; it is " + timestamp(now) + " now"));
+    return fail(Error(Code::invalid_argument, quoted + " is in the future")
+                    .with_hint(
+                        "a time without a zone is UTC; the time is " + timestamp(now) + " now"));
   }
   const WallTime end = std::chrono::floor<milliseconds>(*time) + milliseconds(1) - Duration(1);
   return std::min(end, now);

@@ -61,7 +61,7 @@ TEST(Request, a_token_gives_its_role_and_no_other_does) {
   EXPECT_EQ(access_of("Bearer look", "look", "act"), Access::read);
   EXPECT_EQ(access_of("Bearer act", "look", "act"), Access::operate);
   EXPECT_EQ(access_of("Bearer lookact", "look", "act"), std::nullopt);
-  EXPECT_EQ(access_of("Bearer ", "", "act"), std::nullopt) << "an empty token is none";
+  EXPECT_EQ(access_of("Bearer ", "", "act"), std::nullopt) << "an empty token is invalid";
   EXPECT_EQ(access_of("Basic act", "look", "act"), std::nullopt);
   EXPECT_EQ(access_of("Bearer acta", "", "act"), std::nullopt);
 }
@@ -104,11 +104,12 @@ TEST(Request, a_time_is_iso_8601_or_an_age_and_is_not_yet_to_come) {
   EXPECT_EQ(read("2023-11-14T20:13:20.25Z"), "2023-11-14T20:13:20.250Z");
   for (const char* text : {"", "yesterday", "2023-02-30", "2023-11-14T24:00", "2023-11-14T20",
                            "2023-11-14T20:13 CET", "9999-01-01", "-2h"}) {
-    EXPECT_TRUE(read(text).ends_with("is no time")) << text;
+    EXPECT_TRUE(read(text).ends_with("is not a valid time")) << text;
   }
-  EXPECT_TRUE(read("2023-11-14T23:00").ends_with("is yet to come"));
+  EXPECT_TRUE(read("2023-11-14T23:00").ends_with("is in the future"));
   const WallTime written = now - std::chrono::microseconds(1);
-  EXPECT_GE(parse_past_time(timestamp(written), now).value(), written) << "as versions show it";
+  EXPECT_GE(parse_past_time(timestamp(written), now).value(), written)
+      << "the format of version listings";
 }
 
 }  // namespace

@@ -14,7 +14,7 @@ class ReviewTest : public ServiceTest {
   bool has_metric(const std::string& line) {
     return ask("GET", "/metrics").body.contains("\n" + line + "\n");
   }
-  /// Others have written "theirs" to a target, and we write "ours".
+  /// Writes "theirs" directly to a target, then "ours" through godwit.
   void make_conflict(const std::string& store, const std::string& key) {
     write(store + "/" + key, "theirs");
     ASSERT_EQ(ask("PUT", kGroup + "/objects/" + key + "?mode=sync", "ours").status, 200U);
@@ -64,7 +64,7 @@ TEST_F(ReviewTest, a_dead_letter_says_why_and_is_delivered_by_a_retry) {
   EXPECT_NE(item["reason"], "");
   EXPECT_EQ(attention().at(0)["kind"], "dead_letters");
   EXPECT_TRUE(has_metric("godwit_dead_letters{group=\"g\",target=\"b\",region=\"b\"} 1"));
-  EXPECT_NE(resolve(item, "retry"), 204U) << "it is still in the way";
+  EXPECT_NE(resolve(item, "retry"), 204U) << "the obstacle still exists";
   std::filesystem::remove_all(path("b/k"));
   EXPECT_EQ(resolve(item, "retry"), 204U);
   EXPECT_EQ(contents("b/k"), "ours");
@@ -79,7 +79,7 @@ TEST_F(ReviewTest, a_held_removal_is_undone_or_carried_out) {
   for (const std::string key : {"d/k", "d/l"}) {
     ASSERT_EQ(ask("PUT", kGroup + "/objects/" + key + "?mode=sync", "1").status, 200U);
   }
-  // Both at once, for the next scan.
+  // Remove both together, so that the same scan finds both.
   close();
   std::filesystem::remove_all(path("a/d"));
   open();

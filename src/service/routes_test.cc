@@ -8,14 +8,14 @@
 namespace godwit::service {
 namespace {
 
-/// A value that an argument or a name in a path cannot have, and how it is refused.
+/// An invalid value of an argument or path parameter, and the expected rejection.
 struct Wrong {
   Json value;
   unsigned status;
 };
 
-/// By name, wherever it stands: in a path, a query or a body. Whoever adds a name says here, or in
-/// kFree, what is wrong for it.
+/// Invalid values by name, whether in a path, a query or a body. Every new parameter must be
+/// listed here or in kFree.
 const std::map<std::string, Wrong> kWrong = {{"after", {"x", 400}},
                                              {"action", {"x", 400}},
                                              {"at", {"x", 400}},
@@ -47,10 +47,10 @@ const std::map<std::string, Wrong> kWrong = {{"after", {"x", 400}},
                                              {"to", {"nobody", 404}},
                                              {"workers", {"x", 400}},
                                              {"writes", {"x", 400}}};
-/// Those that may be any text.
+/// Parameters that accept any string.
 const std::set<std::string> kFree = {"name",   "prefix",      "region",
                                      "secret", "start_after", "version"};
-/// What the rest of a call has, so that just one thing of it is wrong.
+/// Valid values for the other parameters, so that a request has exactly one error.
 const Json kRight = {{"cluster", "p"}, {"file", "index.html"}, {"group", "g"},
                      {"job", "1"},     {"action", "retry"},    {"id", "dead_letter/b/k"},
                      {"key", "k"},     {"kind", "sync"},       {"workers", 1},
@@ -66,7 +66,7 @@ const char* code_of(unsigned status) {
   }
 }
 
-/// One operation of the document.
+/// One operation of the OpenAPI document.
 struct Operation {
   std::string method;
   std::string path;
@@ -80,12 +80,12 @@ struct Operation {
     }
     return found;
   }
-  /// Of its JSON body; null where it takes none.
+  /// The schema of the JSON body; null if the operation takes no JSON body.
   [[nodiscard]] Json schema() const {
     const Json::json_pointer at("/requestBody/content/application~1json/schema");
     return about.contains(at) ? about[at] : Json();
   }
-  /// With what is right for every name but one.
+  /// Uses valid values for all parameters but one.
   [[nodiscard]] std::string target(const std::string& but = "",
                                    const std::string& value = "") const {
     std::string filled = path;
@@ -102,13 +102,13 @@ struct Operation {
     Json right = Json::object();
     for (const std::string name : known.value("required", Json::array()))
       right[name] = kRight[name];
-    // Each of these is asked for, or another one in its place.
+    // Each of these fields, or an alternative to it, is required.
     if (known["properties"].contains("at")) right.update({{"key", "k"}, {"at", "0s"}});
     return right.dump();
   }
 };
 
-/// A call that is refused.
+/// A request that must be rejected.
 struct Refused {
   std::string why;
   std::string target;
@@ -119,18 +119,18 @@ struct Refused {
 using Table = std::vector<Refused>;
 
 void add_callers(const Operation& operation, Table& table) {
-  if (operation.role() == "Open to all.") return;
+  if (operation.role() == "No token required.") return;
   const std::string target = operation.target();
   table.push_back({"no token", target, operation.body(), 401, ""});
   table.push_back({"a wrong token", target, operation.body(), 401, "wrong"});
   if (operation.role() == "Role: read.") return;
-  table.push_back({"a token that may only look", target, operation.body(), 403, "look"});
+  table.push_back({"a read-only token", target, operation.body(), 403, "look"});
 }
 
 void add_names(const Operation& operation, Table& table) {
   for (const std::string name : operation.parameters("path")) {
     table.push_back({"bad escape in " + name, operation.target(name, "%zz"), operation.body()});
-    // What is not there yet is made by a put, and gone already for a removal.
+    // A PUT creates a missing key, and a DELETE of a missing key succeeds.
     if (name == "key" && (operation.method == "PUT" || operation.method == "DELETE")) continue;
     const Wrong& wrong = kWrong.at(name);
     const std::string query = operation.parameters("query") == Json::array({"key"}) ? "?key=k" : "";
@@ -143,10 +143,10 @@ void add_queries(const Operation& operation, Table& table) {
   table.push_back({"unknown argument", operation.target() + "?no_such=1", operation.body()});
   for (const std::string name : operation.parameters("query")) {
     if (kFree.contains(name)) continue;
-    // A key without versions has an empty list of them.
+    // An unknown key has an empty version list.
     if (name == "key") continue;
     Wrong wrong = kWrong.at(name);
-    // Of the group here, not of the config.
+    // Here the name refers to a store of the group, not of the config.
     if (name == "store") wrong.status = 404;
     table.push_back({"wrong " + name,
                      operation.target() + "?" + name + "=" + wrong.value.get<std::string>(),
@@ -222,10 +222,10 @@ TEST_F(RoutesTest, every_route_of_the_document_refuses_wrong_callers_names_argum
     expect_refusal(any, {"unknown method", any.target(), "", 405});
   }
   EXPECT_EQ(operations, routes().size());
-  EXPECT_EQ(ask("GET", "/api/v1/jobs").json()["jobs"].size(), 0U) << "nothing was begun";
+  EXPECT_EQ(ask("GET", "/api/v1/jobs").json()["jobs"].size(), 0U) << "no job was started";
 }
 
-/// Calls that succeed. What they are answered ServiceTest holds against the document.
+/// Sends valid requests. ServiceTest validates each response against the OpenAPI document.
 class AnswersTest : public ServiceTest {
  protected:
   Answered succeed(const std::string& method, const std::string& path,
@@ -246,7 +246,7 @@ class AnswersTest : public ServiceTest {
   void look(const std::string& below, const std::vector<std::string>& paths) {
     for (const std::string& path : paths) succeed("GET", below + path);
   }
-  /// One of each kind, to its end.
+  /// Runs one job of each kind to completion.
   void do_jobs() {
     const auto ended = [](const Json& json) { return json["state"] != "running"; };
     const std::vector<std::string> orders = {
@@ -260,7 +260,7 @@ class AnswersTest : public ServiceTest {
     }
     look("/api/v1/jobs", {"", "/1"});
   }
-  /// One that does not end by itself, since a store is gone.
+  /// Uses a job that cannot finish because a store is unreachable.
   void cancel_job() {
     lose("b");
     const Answered begun = succeed("POST", at + "/jobs", R"({"kind": "drill", "timeout": "1h"})");
@@ -302,7 +302,7 @@ TEST_F(AnswersTest, every_route_answers_what_the_document_says) {
   do_jobs();
   look("/primary/g", {"/a"});
   look("/api/v1/postgres", {"", "/p", "/p/events"});
-  // Nobody is there.
+  // No server listens at this address.
   for (const std::string port : {"read-write", "read-only"}) refuse_clients(port);
   succeed("POST", at + "/failover/pause");
   succeed("POST", at + "/failover/resume");
@@ -311,14 +311,15 @@ TEST_F(AnswersTest, every_route_answers_what_the_document_says) {
   succeed("POST", at + "/failback", R"({"dry_run": false})");
   cancel_job();
   for (const Route& route : routes()) {
-    // One that never ends has a test of its own.
+    // The endless event stream has its own test.
     const bool streams = route.answer == "text/event-stream";
     EXPECT_TRUE(streams || succeeded_.contains(&route)) << route.method << " " << route.path;
   }
   const std::string document = openapi();
   for (const Schema& schema : schemas()) {
     const std::string named = "/schemas/" + std::string(schema.name) + "\"";
-    EXPECT_NE(document.find(named), std::string::npos) << "nobody answers a " << schema.name;
+    EXPECT_NE(document.find(named), std::string::npos)
+        << "no route returns the schema " << schema.name;
   }
 }
 

@@ -18,8 +18,8 @@ using namespace std::string_view_literals;
 
 std::unexpected<Error> strange(const std::string& what) {
   return fail(
-      Error(Code::invalid_argument, "no notification of S3: " + what)
-          .with_hint("the formats of AWS (direct or by SNS), MinIO and Ceph RGW are known"));
+      Error(Code::invalid_argument, "invalid S3 event notification: " + what)
+          .with_hint("the supported formats are AWS (direct or through SNS), MinIO and Ceph RGW"));
 }
 
 /// Returns a string member, or nullopt if it is missing or not a string.
@@ -60,7 +60,7 @@ S3Event event_of(std::string name) {
 }
 
 Result<S3Event> read_record(const Json& record) {
-  if (!record.is_object()) return strange("a record is no object");
+  if (!record.is_object()) return strange("a record is not an object");
   auto name = text_of(record, "eventName");
   if (!name) return strange("a record has no 'eventName'");
   S3Event event = event_of(*std::move(name));
@@ -84,8 +84,8 @@ Result<S3Event> read_record(const Json& record) {
 }
 
 Result<S3Notification> read_records(const Json& records) {
-  if (!records.is_array()) return strange("'Records' is no list");
-  if (records.size() > kMostS3Events) return strange("it has too many records");
+  if (!records.is_array()) return strange("'Records' is not an array");
+  if (records.size() > kMostS3Events) return strange("too many records");
   S3Notification notification;
   for (const Json& record : records) {
     GODWIT_TRY(notification.events.emplace_back(), read_record(record));
@@ -102,7 +102,7 @@ Result<Json> read_json(std::string_view text) {
     return !deep;
   };
   Json json = Json::parse(text, shallow, false);
-  if (deep || !json.is_object()) return strange("it is no JSON object");
+  if (deep || !json.is_object()) return strange("the message is not a JSON object");
   return json;
 }
 
@@ -116,7 +116,7 @@ Result<S3Notification> read_message(const Json& json) {
   }
   auto name = text_of(json, "EventName");
   const auto path = text_of(json, "Key");
-  if (!name || !path) return strange("it has no 'Records'");
+  if (!name || !path) return strange("the message has no 'Records'");
   const std::size_t slash = path->find('/');
   if (slash == 0 || slash == std::string::npos || slash + 1 == path->size()) {
     return strange("'Key' is not BUCKET/KEY");
@@ -141,9 +141,9 @@ Result<S3Notification> parse_s3_notification(std::string_view text) {
                           .link = text_of(json, "SubscribeURL").value_or(""),
                           .topic = topic};
   }
-  if (*type != "Notification") return strange("'" + *type + "' is no type of SNS");
+  if (*type != "Notification") return strange("'" + *type + "' is not an SNS message type");
   const auto message = text_of(json, "Message");
-  if (!message) return strange("it has no 'Message'");
+  if (!message) return strange("the SNS message has no 'Message'");
   GODWIT_TRY(const Json inner, read_json(*message));
   GODWIT_TRY(S3Notification notification, read_message(inner));
   notification.topic = topic;

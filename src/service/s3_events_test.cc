@@ -9,7 +9,7 @@
 namespace godwit::service {
 namespace {
 
-/// A message as a sender sends it: of the corpus of the fuzzer.
+/// Reads a real sender's message from the fuzzer corpus.
 std::string example(const std::string& name) {
   const std::filesystem::path corpus(GODWIT_SOURCE_DIR "/tests/fuzz/corpus/s3_events");
   std::ifstream file(corpus / name);

@@ -21,23 +21,24 @@ constexpr Rate kWrongTokens{.per_second = 10, .burst = 100};
 void tell_closing(LineLog& log, const GroupClosing& closing) {
   if (!closing.report) {
     const std::array fields{LogField{"error", closing.report.error().to_string()}};
-    log.line(LogLevel::error, "group did not close well", closing.name, fields);
+    log.line(LogLevel::error, "group did not close cleanly", closing.name, fields);
     return;
   }
   const CloseReport& report = *closing.report;
   if (report.drained) {
-    log.line(LogLevel::info, "group is closed; every target has everything", closing.name, {});
+    log.line(LogLevel::info, "group is closed; all targets are caught up", closing.name, {});
     return;
   }
   for (const TargetBacklog& backlog : report.backlogs) {
     const std::array fields{LogField{"target", backlog.target}, LogField{"tasks", backlog.tasks},
                             LogField{"dead_letters", backlog.dead_letters}};
-    log.line(LogLevel::warning, "not delivered yet; goes on at the next start", closing.name,
+    log.line(LogLevel::warning,
+        "undelivered writes remain; replication resumes at the next start", closing.name,
              fields);
   }
   if (report.in_doubt == 0) return;
   const std::array fields{LogField{"writes", report.in_doubt}};
-  log.line(LogLevel::warning, "writes whose answer was lost are settled at the next start",
+  log.line(LogLevel::warning, "in-doubt writes remain and are resolved at the next start",
            closing.name, fields);
 }
 
@@ -69,7 +70,7 @@ Result<void> Service::listen() {
   GODWIT_CHECK(check_reach(api));
   GODWIT_TRY(const ListenAt at, parse_listen(api.listen));
   if (!at.is_loopback() && api.certificate_file.empty()) {
-    log_.line(LogLevel::warning, "others can read tokens on their way: no certificate_file", {},
+    log_.line(LogLevel::warning, "tokens are sent unencrypted: no certificate_file is set", {},
               {});
   }
   http::ServerOptions options{.address = at.address,

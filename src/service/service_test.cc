@@ -102,7 +102,7 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
   EXPECT_EQ(short_of.json()["receipt"]["targets"][0]["ack"], "pending") << short_of.body;
   close();
   EXPECT_EQ(log_.str().find("HIDDEN"), std::string::npos);
-  EXPECT_NE(log_.str().find("not delivered yet"), std::string::npos) << log_.str();
+  EXPECT_NE(log_.str().find("undelivered writes remain"), std::string::npos) << log_.str();
 }
 
 TEST_F(ServiceTest, a_target_that_was_away_at_the_start_gets_everything_once_it_is_back) {
@@ -125,12 +125,12 @@ TEST_F(ServiceTest, what_a_paused_target_missed_is_delivered_after_a_restart_and
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause").status, 204U);
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   close();
-  EXPECT_NE(log_.str().find("not delivered yet; goes on at the next start group=g target=b "
+  EXPECT_NE(log_.str().find("undelivered writes remain; replication resumes at the next start " "group=g target=b "
                             "tasks=1"),
             std::string::npos)
       << log_.str();
   open();
-  EXPECT_EQ(contents("b/k"), "") << "it is paused still";
+  EXPECT_EQ(contents("b/k"), "") << "the target is still paused";
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/resume").status, 204U);
   EXPECT_TRUE(settled());
   EXPECT_EQ(contents("b/k"), "1");
@@ -158,7 +158,7 @@ TEST_F(ServiceTest, a_reload_takes_what_it_can_and_says_what_it_cannot) {
 
 TEST_F(ServiceTest, nobody_else_can_read_what_the_daemon_keeps_whatever_the_umask) {
   namespace fs = std::filesystem;
-  // As one that an earlier version has made, and one that an administrator has.
+  // Simulates directories created by an earlier version and by an administrator.
   fs::create_directories(path("data/g/coordinator"));
   for (const char* name : {"data", "data/g"}) fs::permissions(path(name), fs::perms(0755));
   const mode_t before = ::umask(0);
@@ -179,11 +179,11 @@ TEST_F(ServiceTest, nobody_else_can_read_what_the_daemon_keeps_whatever_the_umas
     EXPECT_FALSE(open_to_others(entry) && !was_there) << entry.path();
   }
   EXPECT_GT(files, 5);
-  EXPECT_TRUE(open_to_others(path("a/k"))) << "objects are as the umask says";
+  EXPECT_TRUE(open_to_others(path("a/k"))) << "objects follow the umask";
 }
 
 TEST_F(ServiceTest, a_data_dir_and_a_store_that_share_files_are_refused_under_whatever_names) {
-  const std::string todo = "name two directories of which none is inside the other";
+  const std::string todo = "use two directories that are not nested";
   const auto refused = [&] {
     const auto opened = try_open();
     close();
@@ -192,18 +192,19 @@ TEST_F(ServiceTest, a_data_dir_and_a_store_that_share_files_are_refused_under_wh
   std::filesystem::create_directories(path("b"));
   std::filesystem::create_directory_symlink(path("b"), path("data"));
   stores = {"a", "b", "c"};
-  EXPECT_NE(refused().find("data_dir " + path("data") + " is the store 'b'"), std::string::npos)
+  EXPECT_NE(refused().find("data_dir " + path("data") + " is the same directory as the store 'b'"),
+            std::string::npos)
       << refused();
   EXPECT_NE(refused().find(todo), std::string::npos);
   std::filesystem::remove(path("data"));
   std::filesystem::create_directories(path("c/deep"));
   std::filesystem::create_directory_symlink(path("c/deep"), path("data"));
-  EXPECT_NE(refused().find("lies inside the store 'c'"), std::string::npos) << refused();
+  EXPECT_NE(refused().find("is inside the store 'c'"), std::string::npos) << refused();
   std::filesystem::remove(path("data"));
   std::filesystem::remove(path("b"));
   std::filesystem::create_directories(path("data/store"));
   std::filesystem::create_directory_symlink(path("data/store"), path("b"));
-  EXPECT_NE(refused().find("lies inside data_dir " + path("data")), std::string::npos) << refused();
+  EXPECT_NE(refused().find("is inside data_dir " + path("data")), std::string::npos) << refused();
 }
 
 TEST_F(ServiceTest, a_target_that_holds_the_data_dir_is_refused_when_it_is_added) {
@@ -217,7 +218,7 @@ TEST_F(ServiceTest, a_target_that_holds_the_data_dir_is_refused_when_it_is_added
 }
 
 TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take_over_again) {
-  // A store that was filled is `syncing` until its next check.
+  // After its initial sync, a store stays `syncing` until the next health check.
   group = "health_check_interval_seconds = 0.2\n";
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
@@ -227,11 +228,12 @@ TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take
   std::filesystem::remove(path("a"));
   const Answered added = ask("POST", kGroup + "/targets", R"({"store": "a"})");
   ASSERT_EQ(added.status, 201U) << added.body;
-  EXPECT_EQ(added.body.find("config"), std::string::npos) << "it is named there: " << added.body;
+  EXPECT_EQ(added.body.find("config"), std::string::npos)
+      << "already in the config: " << added.body;
   ASSERT_TRUE(settled());
   EXPECT_EQ(contents("a/k"), "1");
   EXPECT_TRUE(
-      is_refused(ask("POST", kGroup + "/targets", R"({"store": "a"})"), "is there already"));
+      is_refused(ask("POST", kGroup + "/targets", R"({"store": "a"})"), "is already in the group"));
   const Answered back = ask("POST", kGroup + "/failback", R"({"dry_run": false})");
   EXPECT_EQ(back.status, 200U) << back.body;
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "a");
@@ -298,7 +300,7 @@ TEST_F(ServiceTest, a_reload_never_lets_others_in_without_a_token) {
   api = "";
   const Answered removed = ask("POST", "/api/v1/reload");
   EXPECT_EQ(removed.json()["refused"][0]["key"], "api.operate_token_file") << removed.body;
-  EXPECT_TRUE(is_refused(removed, "others can reach 0.0.0.0:0")) << removed.body;
+  EXPECT_TRUE(is_refused(removed, "0.0.0.0:0 is reachable from other hosts")) << removed.body;
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
   token = "";
   EXPECT_EQ(ask("GET", kGroup).status, 401U);
@@ -349,14 +351,14 @@ TEST_F(ServiceTest, a_store_inside_of_another_groups_is_refused_before_any_group
   const auto refused = try_open();
   ASSERT_FALSE(refused);
   EXPECT_TRUE(
-      refused.error().message().starts_with("'inner' of h and 'b' of g: one lies inside the other"))
+      refused.error().message().starts_with("'inner' of h and 'b' of g: the locations overlap"))
       << refused.error().message();
-  EXPECT_FALSE(std::filesystem::exists(path("a"))) << "a sync of the one empties the other";
+  EXPECT_FALSE(std::filesystem::exists(path("a"))) << "syncing one store would empty the other";
   close();
   api = inner + other + "targets = [{ store = \"e\" }]\n";
   open();
   const Answered added = ask("POST", "/api/v1/groups/h/targets", R"({"store": "inner"})");
-  EXPECT_TRUE(is_refused(added, "one lies inside the other")) << added.body;
+  EXPECT_TRUE(is_refused(added, "the locations overlap")) << added.body;
 }
 
 TEST_F(ServiceTest, a_reload_finds_done_what_an_operator_did_before) {
@@ -397,8 +399,8 @@ TEST_F(ServiceTest, a_reload_keeps_the_copy_whose_store_has_another_name_now) {
   targets = R"({ store = "nyc3" }, { store = "c" })";
   const Answered renamed = ask("POST", "/api/v1/reload");
   ASSERT_EQ(renamed.json()["refused"].size(), 2U) << renamed.body;
-  EXPECT_TRUE(is_refused(renamed, "its store is 'b' of this group already")) << renamed.body;
-  EXPECT_TRUE(is_refused(renamed, "it stays until 'nyc3' is a target")) << renamed.body;
+  EXPECT_TRUE(is_refused(renamed, "the store is already in this group as 'b'")) << renamed.body;
+  EXPECT_TRUE(is_refused(renamed, "the target is kept until 'nyc3' is a target")) << renamed.body;
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 2U);
   close();
   open();
@@ -425,7 +427,7 @@ TEST_F(ServiceTest, a_reload_keeps_a_target_that_is_primary_or_needed) {
   ASSERT_EQ(ask("POST", kGroup + "/switchover", R"({"to": "c", "dry_run": false})").status, 200U);
   targets = R"({ store = "b" })";
   got = ask("POST", "/api/v1/reload");
-  EXPECT_TRUE(is_refused(got, "it is the primary")) << got.body;
+  EXPECT_TRUE(is_refused(got, "is the primary, not a target")) << got.body;
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "c");
 }
 
@@ -459,7 +461,7 @@ TEST_F(ServiceTest, each_line_of_a_json_log_has_its_time_at) {
     const Json json = Json::parse(line);
     EXPECT_TRUE(json["at"].get<std::string>().starts_with("20")) << line;
     if (json["message"] == "listening") found += json["address"];
-    if (json["message"] == "an operator acted")
+    if (json["message"] == "operator action")
       found += " " + json["request_id"].get<std::string>();
   }
   EXPECT_EQ(found, service_->endpoint().to_string() + " mine");

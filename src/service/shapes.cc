@@ -12,13 +12,13 @@ Shape shape_of(const Attention& attention) {
           {{"kind", attention.kind},
            {"message", attention.message},
            {"target", if_any(attention.target)},
-           {"todo", if_any(attention.todo), "what helps"}}};
+           {"todo", if_any(attention.todo), "suggested action"}}};
 }
 
 Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
-  return shape_of(target).with({{"note", note_of(target, status), "how it stands, in words"},
+  return shape_of(target).with({{"note", note_of(target, status), "the target's status as text"},
                                 {"compared", comparison_of(target, status.at),
-                                 "when it was last compared, and what differs, in words"}});
+                                 "time and result of the last comparison as text"}});
 }
 
 Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
@@ -30,28 +30,28 @@ Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
       {{"targets", JsonValue::list_of(status.targets, in_words)},
        {"configured_primary", config.primary.name},
        {"primary_remote", is_remote, "another node serves the primary"},
-       {"attention", attention_of(status, config, scan_trouble), "what a person should look at"},
+       {"attention", attention_of(status, config, scan_trouble), "problems that need an operator"},
        {"open", true},
        {"last_drill", {last_drill, "Drill?"}}});
 }
 
 Shape shape_of(const patroni::Promotion& promotion) {
   return {"PostgresPromotion",
-          {{"timeline", promotion.timeline, "that has ended"},
+          {{"timeline", promotion.timeline, "the timeline that ended"},
            {"position", promotion.position, "where"},
            {"when", promotion.when},
-           {"leader", promotion.leader, "of the next one; \"\": it was not noted"},
+           {"leader", promotion.leader, "leader of the next timeline; \"\" if not recorded"},
            {"why", promotion.why}}};
 }
 
 Shape shape_of(const patroni::ProxyCounts& counts) {
   return {"PostgresProxy",
           {{"sessions", counts.sessions, "now"},
-           {"waiting", counts.waiting, "of them: for a leader"},
+           {"waiting", counts.waiting, "sessions waiting for a leader"},
            {"begun", counts.begun},
-           {"cut", counts.cut, "that were with a former leader"},
+           {"cut", counts.cut, "sessions closed because the leader changed"},
            {"refused", counts.refused},
-           {"bytes", counts.bytes, "both ways"}}};
+           {"bytes", counts.bytes, "in both directions"}}};
 }
 
 Shape shape_of(const std::string& name, const patroni::Status& status) {
@@ -61,21 +61,23 @@ Shape shape_of(const std::string& name, const patroni::Status& status) {
   return {"PostgresCluster",
           {{"name", name},
            {"open", true},
-           {"leader", state.leader, "as Patroni has it; \"\": nobody"},
-           {"failover_paused", state.is_paused, "Patroni lets the leader stay where it is"},
+           {"leader", state.leader, "according to Patroni; \"\" if none"},
+           {"failover_paused", state.is_paused, "true if Patroni's automatic failover is paused"},
            {"cluster", {seen["cluster"], "string"}, "PostgreSQL's system identifier"},
-           {"primary", status.servers.primary, "the server that takes writes, as it says itself"},
+           {"primary", status.servers.primary, "the server that reports itself as writable"},
            {"alarms", status.servers.alarms},
            {"servers", {seen["servers"], "[PostgresServer]"}},
            {"synchronous",
             {status.state ? to_string(state.synchronous) : "unknown", "unknown|off|on|quorum"}},
            {"may_lose_bytes", or_null(may_lose(status)),
-            "of the WAL, if the leader were lost now; null: nobody knows"},
-           {"history", JsonValue::list_of(state.history, promotion), "the oldest first"},
+            "WAL at risk if the leader were lost now; null if unknown"},
+           {"history", JsonValue::list_of(state.history, promotion), "oldest first"},
            {"proxy", shape_of(status.proxy)},
-           {"sessions_ended", status.sessions_ended, "of leaders that this node has proven dead"},
-           {"last_failover_ms", or_null(status.last_failover), "from the proof to the next leader"},
-           {"attention", attention_of(name, status), "what a person should look at"}}};
+           {"sessions_ended", status.sessions_ended,
+               "number of leaders that this node has proven dead"},
+           {"last_failover_ms", or_null(status.last_failover),
+               "time from proving the leader dead to having a new leader"},
+           {"attention", attention_of(name, status), "problems that need an operator"}}};
 }
 
 Shape shape_of_closed(const std::string& name, const std::optional<Error>& failure) {
@@ -88,14 +90,14 @@ Shape shape_of_error(const Error& error) {
   return {"ErrorDetail",
           {{"code", std::string(to_string(error.code()))},
            {"message", error.message()},
-           {"retry", error.retry() == Retry::later, "the same call may succeed later"},
+           {"retry", error.retry() == Retry::later, "true if the same request may succeed later"},
            {"outcome",
             {to_string(error.outcome()), "not_applied|applied|unknown"},
             "whether the write took effect"},
-           {"hint", if_any(error.hint()), "what to do"},
+           {"hint", if_any(error.hint()), "suggested action"},
            {"region", if_any(error.where().region)},
            {"store", if_any(error.where().store)},
-           {"operation", if_any(error.where().operation), "of the store"},
+           {"operation", if_any(error.where().operation), "the store operation that failed"},
            {"key", if_any(error.where().key)}}};
 }
 

@@ -44,7 +44,7 @@ template <class E>
   if (const auto found = parse_enum<E>(name, text)) return *found;
   std::string known;
   for (const std::string& word : enum_names<E>()) known += (known.empty() ? "" : ", ") + word;
-  return fail(Code::invalid_argument, "'" + name + "' is one of " + known);
+  return fail(Code::invalid_argument, "'" + name + "' must be one of " + known);
 }
 
 }  // namespace godwit::service

@@ -49,13 +49,14 @@ Result<double> read_fraction(const Value& value) {
 /// An empty secret is an error because it would disable authentication.
 std::unexpected<Error> is_empty(const std::string& place) {
   return fail(Error(Code::invalid_argument, place + " is empty")
-                  .with_hint("put the secret there, or remove the key"));
+                  .with_hint("store the secret there, or remove the key"));
 }
 
 Result<std::string> secret_of_variable(World& world, const std::string& name) {
   auto found = world.environment(name);
   if (!found) {
-    return fail(Error(Code::invalid_argument, "$" + name + " is not set").with_hint("set it"));
+    return fail(Error(Code::invalid_argument, "$" + name + " is not set").with_hint(
+        "set the variable"));
   }
   if (found->empty()) return is_empty("$" + name);
   return *std::move(found);
@@ -66,8 +67,8 @@ Result<std::string> path_of_file(World& world, const std::string& name) {
   if (name.starts_with('/')) return name;
   const auto directory = world.environment("CREDENTIALS_DIRECTORY");
   if (directory && directory->starts_with('/')) return *directory + "/" + name;
-  return fail(Error(Code::invalid_argument, name + " is no absolute path")
-                  .with_hint("other names are of $CREDENTIALS_DIRECTORY, which is not set"));
+  return fail(Error(Code::invalid_argument, name + " is not an absolute path")
+                  .with_hint("relative paths require $CREDENTIALS_DIRECTORY, which is not set"));
 }
 
 std::unexpected<Error> does_not_exist(const std::string& path) {
@@ -90,7 +91,7 @@ Result<std::string> secret_of_file(World& world, const std::string& name) {
 Result<void> read_value(const Value& value, std::string& into) {
   const auto* text = std::get_if<std::string>(&value.any);
   if (text == nullptr) {
-    return fail(Error(Code::invalid_argument, "must be text").with_hint("write it in quotes"));
+    return fail(Error(Code::invalid_argument, "must be a string").with_hint("put the value in quotes"));
   }
   into = *text;
   return {};
@@ -102,7 +103,7 @@ Result<void> read_value(const Value& value, std::vector<std::string>& into) {
     return {};
   }
   const auto* text = std::get_if<std::string>(&value.any);
-  if (text == nullptr) return must_be("a list of texts, such as [\"a\", \"b\"]");
+  if (text == nullptr) return must_be("a list of strings, such as [\"a\", \"b\"]");
   into = {*text};
   return {};
 }
@@ -127,17 +128,17 @@ Result<void> read_value(const Value& value, Duration& into) {
 }
 
 Result<void> read_value(const Value& value, int& into) {
-  GODWIT_TRY(into, read_number<int>(value, "a whole number"));
+  GODWIT_TRY(into, read_number<int>(value, "an integer"));
   return {};
 }
 
 Result<void> read_value(const Value& value, std::uint32_t& into) {
-  GODWIT_TRY(into, read_number<std::uint32_t>(value, "a whole number from 0"));
+  GODWIT_TRY(into, read_number<std::uint32_t>(value, "a non-negative integer"));
   return {};
 }
 
 Result<void> read_value(const Value& value, std::uint64_t& into) {
-  GODWIT_TRY(into, read_number<std::uint64_t>(value, "a whole number from 0"));
+  GODWIT_TRY(into, read_number<std::uint64_t>(value, "a non-negative integer"));
   return {};
 }
 
@@ -152,7 +153,8 @@ Result<void> read_size(const Value& value, Bytes& into) {
 Result<void> read_units(const Value& value, Duration unit, Duration& into) {
   GODWIT_TRY(const double number, read_fraction(value));
   const double seconds = number * std::chrono::duration<double>(unit).count();
-  if (!(seconds >= 0 && seconds <= kMostSeconds)) return must_be("a number from 0, of some years");
+  if (!(seconds >= 0 && seconds <= kMostSeconds)) return must_be(
+      "a non-negative number within the supported range");
   into = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
   return {};
 }

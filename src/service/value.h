@@ -36,8 +36,8 @@ template <class E>
   const std::string* text = std::get_if<std::string>(&value.any);
   auto found = parse_enum<E>("value", text == nullptr ? "" : *text);
   if (!found) {
-    const std::string given = text == nullptr ? std::string("that") : "'" + *text + "'";
-    return fail(Error(Code::invalid_argument, given + " is not one of its values")
+    const std::string given = text == nullptr ? std::string("the value") : "'" + *text + "'";
+    return fail(Error(Code::invalid_argument, given + " is not an allowed value")
                     .with_hint(found.error().hint()));
   }
   into = *found;

@@ -19,7 +19,7 @@ class VersionsTest : public ServiceTest {
     return ask("GET", kGroup + "/versions?key=" + key).json()["versions"];
   }
   Answered restore(const Json& order) { return ask("POST", kGroup + "/restore", order.dump()); }
-  /// A time after all writes so far, and before the next one.
+  /// Returns a time after all previous writes and before the next write.
   std::string moment() {
     const auto await_next_millisecond = [this] {
       const WallTime next = world_.wall_now() + std::chrono::milliseconds(1);
@@ -81,7 +81,7 @@ TEST_F(VersionsTest, a_prefix_is_restored_page_by_page) {
 TEST_F(VersionsTest, what_a_restore_cannot_mean_is_refused) {
   open();
   put("k", "1");
-  EXPECT_EQ(restore({{"at", "1s"}}).status, 400U) << "nothing is not everything";
+  EXPECT_EQ(restore({{"at", "1s"}}).status, 400U) << "a key or a prefix is required";
   EXPECT_EQ(restore({{"key", "k"}, {"prefix", "k"}, {"at", "1s"}}).status, 400U);
   EXPECT_EQ(restore({{"key", "k"}}).status, 400U);
   EXPECT_EQ(restore({{"key", "k"}, {"at", "2199-01-01"}}).status, 400U);

@@ -36,7 +36,7 @@ ListEntry row_of(const ObjectInfo& info) {
 Result<void> check_user_key(std::string_view key) {
   GODWIT_CHECK(check_key(key));
   if (key.starts_with(kOwnKeys)) {
-    return fail(Code::invalid_argument, "keys under '.godwit/' are godwit's own");
+    return fail(Code::invalid_argument, "keys under '.godwit/' are reserved for godwit");
   }
   return {};
 }

@@ -6,7 +6,7 @@ namespace godwit {
 
 std::unexpected<Error> wrong_length(Upload upload) {
   return fail(Code::corrupted,
-              "the body is not as long as its " + std::to_string(upload.size) + " bytes");
+              "the body's length is not the declared " + std::to_string(upload.size) + " bytes");
 }
 
 Task<std::string> read_piece(Upload upload, std::size_t size) {

@@ -14,7 +14,7 @@ Result<std::unique_ptr<Store>> StoreRegistry::open(World& world, const StoreSpec
   if (found == schemes_.end()) {
     std::vector<std::string> known;
     for (const SchemeInfo& info : schemes_) known.push_back(info.scheme);
-    return fail(Error(Code::invalid_argument, "'" + spec.scheme + ":' is not a kind of store")
+    return fail(Error(Code::invalid_argument, "'" + spec.scheme + ":' is not a known store type")
                     .with_hint(suggest(spec.scheme, known)));
   }
   GODWIT_CHECK(OptionReader(spec, found->options).check());

@@ -104,7 +104,7 @@ Result<void> parse_options(std::string_view whole, std::string_view query, Store
     }
     const std::string name(item.substr(0, equals));
     if (is_secret(name)) {
-      return fail(Error(Code::invalid_argument, "a URL must not carry '" + name + "'")
+      return fail(Error(Code::invalid_argument, "a URL must not contain '" + name + "'")
                       .with_hint("use the environment (AWS_ACCESS_KEY_ID, "
                                  "AWS_SECRET_ACCESS_KEY), a profile or godwit.toml"));
     }
@@ -155,7 +155,7 @@ Result<StoreSpec> parse_database(std::string_view text, std::string_view rest, S
   const std::size_t at = rest.substr(0, server).rfind('@');
   const bool has_user = at != std::string_view::npos;
   if (has_user && rest.substr(0, at).find(':') != std::string_view::npos) {
-    return bad_url(text, "a password does not belong here: name it in godwit.toml");
+    return bad_url(text, "passwords are not allowed in a URL: use godwit.toml");
   }
   if (server == (has_user ? at + 1 : 0)) return bad_url(text, "the server is missing");
   const std::size_t database = std::min(rest.find('/', server + 1), rest.size());
@@ -173,7 +173,7 @@ Result<StoreSpec> parse_bucket(std::string_view text, std::string_view rest, Sto
   // Reject USER:SECRET@BUCKET, where the secret may contain '/'.
   const bool has_colon = spec.name.find(':') != std::string::npos;
   if ((has_colon ? rest : spec.name).find('@') != std::string_view::npos) {
-    return bad_url(text, "secrets do not belong here");
+    return bad_url(text, "secrets are not allowed in a URL");
   }
   return spec;
 }
@@ -211,9 +211,9 @@ Result<std::string> parse_plain_name(std::string_view text) {
   if (!needs_closing(text)) return std::string(text);
   if (text.ends_with('?')) return std::string(text.substr(0, text.size() - 1));
   return fail(Error(Code::invalid_argument,
-                    "'" + printable(text) + "' takes no options, but ends as if it had some")
-                  .with_hint("only URLs have options (file:///DIR?OPTION=VALUE), and the stores of "
-                             "godwit.toml; a name that does end so is closed by one more '?'"));
+                    "'" + printable(text) + "' ends in options, but only URLs accept options")
+                  .with_hint("use a URL (file:///DIR?OPTION=VALUE) or a store in "
+                             "godwit.toml; if the name really ends this way, append '?'"));
 }
 
 std::string StoreSpec::to_url() const {
@@ -228,7 +228,7 @@ std::string StoreSpec::to_url() const {
 }
 
 Result<StoreSpec> parse_store_url(std::string_view text, std::string_view working_directory) {
-  if (text.empty()) return bad_url(text, "it is empty");
+  if (text.empty()) return bad_url(text, "the text is empty");
   StoreSpec spec;
   if (!is_store_url(text)) {
     spec.scheme = "file";

@@ -10,22 +10,22 @@ namespace godwit {
 namespace {
 
 std::unexpected<Error> no_key(const char* why) {
-  return fail(Code::invalid_argument, std::string("this cannot be a key: ") + why);
+  return fail(Code::invalid_argument, std::string("invalid key: ") + why);
 }
 
 }  // namespace
 
 Result<void> check_key(std::string_view key) {
-  if (key.empty() || key.size() > kLongestKey) return no_key("it must have 1 to 1024 bytes");
-  if (!is_utf8(key)) return no_key("it is not UTF-8");
-  if (key.find('\0') != std::string_view::npos) return no_key("it has a NUL in it");
+  if (key.empty() || key.size() > kLongestKey) return no_key("the length must be 1 to 1024 bytes");
+  if (!is_utf8(key)) return no_key("not UTF-8");
+  if (key.find('\0') != std::string_view::npos) return no_key("contains a NUL byte");
   return {};
 }
 
 Result<void> check_parts(std::span<const PartInfo> parts) {
   const bool rising = std::ranges::is_sorted(parts, std::ranges::less_equal(), &PartInfo::number);
   if (!parts.empty() && rising) return {};
-  return fail(Code::invalid_argument, "an upload is completed of parts, each once and in order");
+  return fail(Code::invalid_argument, "the part list must be non-empty and strictly ascending");
 }
 
 PutOptions completed_like_s3(PutOptions options, Metadata created,
@@ -50,7 +50,7 @@ Result<ByteRange> resolve_range(const GetOptions& options, Bytes size) {
   if (!options.range) return ByteRange{0, size};
   const ByteRange range = *options.range;
   if (range.size == 0 || range.offset >= size) {
-    return fail(Code::invalid_argument, "the range begins behind the object's end");
+    return fail(Code::invalid_argument, "the range starts past the end of the object");
   }
   return ByteRange{range.offset, std::min(range.size, size - range.offset)};
 }

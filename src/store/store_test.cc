@@ -163,9 +163,9 @@ TEST(Permissions, of_a_new_version_are_those_that_it_finds_but_no_wider_than_its
   };
   for (const auto& [replaced, source, wanted] : {Case{0644, 0644, 0644},
                                                  {0600, 0644, 0600},  // made private by hand
-                                                 {0644, 0600, 0600},  // private by now
+                                                 {0644, 0600, 0600},  // the source became private
                                                  {0640, 0644, 0640},
-                                                 {0644, 0755, 0755},  // a program by now
+                                                 {0644, 0755, 0755},  // now executable
                                                  {0600, 0755, 0700},
                                                  {0755, 0644, 0644},
                                                  {0711, 0711, 0711},
@@ -175,7 +175,7 @@ TEST(Permissions, of_a_new_version_are_those_that_it_finds_but_no_wider_than_its
     EXPECT_EQ(given.mode, wanted) << std::oct << replaced << " " << source;
     EXPECT_EQ(given.owner, 1);
     EXPECT_EQ(given.group, 2);
-    EXPECT_EQ(replacing(given, {.mode = source}).mode, given.mode) << "and it stays so";
+    EXPECT_EQ(replacing(given, {.mode = source}).mode, given.mode) << "the mode is stable";
   }
 }
 

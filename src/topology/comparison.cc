@@ -300,8 +300,8 @@ Task<void> Examiner::remove_extras() {
     co_return fail(Error(Code::limit_exceeded,
                          "nothing was removed: " + count + " of the " +
                              std::to_string(report_.found.target_count) + " objects of '" + name +
-                             "' would go, and only " + std::to_string(most) + " may")
-                       .with_hint("if they are to go: `godwit jobs repair " + name +
+                             "' would be deleted, but the limit is " + std::to_string(most))
+                       .with_hint("to delete these objects, run `godwit jobs repair " + name +
                                   " --delete --max-delete " + count + "`"));
   }
   while (true) {
@@ -345,20 +345,21 @@ Task<MultiPrimary::Pair> pair_to_compare(const Context& context, MultiPrimary& s
   // A store whose catalog was lost still has all its objects.
   if (is_whole || verifier.is_renewed()) co_return pair;
   co_return fail(Error(Code::precondition_failed,
-                       pair.source.name() + " was emptied or set back, and is being filled")
-                     .with_hint("wait until that has ended; see `godwit status`"));
+                       pair.source.name() + " was emptied or rolled back, and is being refilled")
+                     .with_hint("wait for the refill to finish; see `godwit status`"));
 }
 
 }  // namespace
 
 Result<void> check_takes_copies(const Member& target) {
   const std::string name = "'" + target.name() + "'";
-  if (target.is_removed) return fail(Code::not_found, name + " is no target any more");
+  if (target.is_removed) return fail(Code::not_found, name + " is no longer a target");
   if (target.is_paused()) {
-    return fail(Error(Code::precondition_failed, name + " is paused").with_hint("resume it first"));
+    return fail(Error(Code::precondition_failed, name + " is paused").with_hint(
+        "resume the target first"));
   }
   if (target.health.health() != Health::unhealthy) return {};
-  return fail(Code::unavailable, name + " does not answer: " + target.health.last_error());
+  return fail(Code::unavailable, name + " is unreachable: " + target.health.last_error());
 }
 
 Task<RepairReport> verify(const Context& context, MultiPrimary& stores, std::string target,
@@ -374,8 +375,8 @@ Task<RepairReport> repair(const Context& context, MultiPrimary& stores, std::str
   GODWIT_CO_CHECK(check_takes_copies(pair.target));
   if (options.extra == Extra::remove && stores.options().topology != Topology::primary_replica) {
     co_return fail(
-        Error(Code::unsupported, "without a primary no store says which objects are extra")
-            .with_hint("repair without --delete; `godwit review` has held removals"));
+        Error(Code::unsupported, "extra objects cannot be identified in a group without a primary")
+            .with_hint("repair without --delete; `godwit review` lists held removals"));
   }
   const VerifyOptions how{
       .level = options.level, .prefix = options.prefix, .progress = options.progress};

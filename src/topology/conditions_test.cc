@@ -1,4 +1,4 @@
-// Writes that take effect only where the object is still the one that their writer has seen.
+// Tests conditional writes, which apply only if the object is still the version that was read.
 #include <gtest/gtest.h>
 
 #include "kv/sim_engine.h"
@@ -11,7 +11,7 @@
 namespace godwit::topology {
 namespace {
 
-/// Takes its time, now more, now less.
+/// A store with varying latency.
 class SlowStore final : public ForwardingStore {
  public:
   explicit SlowStore(std::unique_ptr<Store> inner) : ForwardingStore(std::move(inner)) {}
@@ -61,7 +61,7 @@ class Conditions : public testing::TestWithParam<Topology> {
     const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
     co_return co_await group_->put(context_, "k", incoming, options);
   }
-  /// "RESETS:ADDED"
+  /// Returns the body, formatted as "RESETS:ADDED", and its version.
   Task<std::pair<std::string, Version>> read(std::string region) {
     const ReadOptions options{.region = region};
     GODWIT_CO_TRY(Answer got, co_await group_->get(context_, "k", options));
@@ -80,7 +80,7 @@ class Conditions : public testing::TestWithParam<Topology> {
       const auto written = co_await put(seen->first.substr(0, colon + 1) + more, options);
       if (!written) continue;
       ++added_;
-      EXPECT_GE(seen_resets, resets) << "it has replaced what it had not seen";
+      EXPECT_GE(seen_resets, resets) << "a write replaced a version that its writer had not read";
     }
   }
   asio::awaitable<void> reset(std::string region) {
@@ -115,14 +115,14 @@ TEST_P(Conditions, of_several_writes_that_have_seen_the_same_one_wins) {
   TaskGroup tasks(world_.executor());
   for (const std::string& region : regions_) tasks.spawn(add(region));
   ASSERT_TRUE(test::run_task(world_, join(tasks)));
-  EXPECT_GE(added_, kTimes) << "one of those that had seen the same";
+  EXPECT_GE(added_, kTimes) << "one writer wins among those that read the same version";
   (void)test::run_task(world_, context_.sleep(std::chrono::seconds(1)));
   const auto last = test::run_task(world_, read("fra1"));
   EXPECT_EQ(last->first, "0:" + std::to_string(added_));
   added_ = 0;
   for (const std::string& region : regions_) tasks.spawn(remove(region, last->second));
   ASSERT_TRUE(test::run_task(world_, join(tasks)));
-  EXPECT_EQ(added_, 1) << "removals too";
+  EXPECT_EQ(added_, 1) << "the same holds for deletes";
 }
 
 TEST_P(Conditions, no_write_without_a_condition_is_overlooked_by_one_that_has_one) {

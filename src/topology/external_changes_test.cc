@@ -1,4 +1,4 @@
-// What others write and remove in the stores of a group.
+// Tests external writes and deletes in the stores of a group.
 #include "support/primary_fixture.h"
 #include "topology/comparison.h"
 
@@ -120,7 +120,7 @@ TEST_F(ExternalChanges, by_default_what_others_remove_stays_away_there_and_stays
   reopen();
   requests_["sgp1"] = {};
   scan();
-  EXPECT_EQ(requests_["sgp1"].heads, 0U) << "it is known";
+  EXPECT_EQ(requests_["sgp1"].heads, 0U) << "the catalog already has the object";
   EXPECT_EQ(held("k0"), "-|1|1");
   EXPECT_THAT(review(), IsEmpty());
   scribble("sgp1", "k0", "2");
@@ -146,7 +146,7 @@ TEST_F(ExternalChanges, removals_are_propagated_up_to_the_limit_and_the_rest_wai
   open();
   fill(4);
   for (const char* key : {"k0", "k1", "k2", "k3"}) erase("sgp1", key);
-  EXPECT_EQ(import("k0", {.may_be_removed = false}), "kept") << "a write was heard of";
+  EXPECT_EQ(import("k0", {.may_be_removed = false}), "kept") << "the notification was for a write";
   for (const char* key : {"k0", "k1"}) EXPECT_EQ(import(key), "removed");
   for (const char* key : {"k2", "k3"}) EXPECT_EQ(import(key), "held");
   wait(2s);
@@ -256,7 +256,7 @@ TEST_F(ExternalChanges, a_full_primary_takes_calls_while_it_is_imported) {
   EXPECT_THAT(list(), HasSubstr("k0k1"));
   wait(2min);
   EXPECT_EQ(held("k0") + held("k998") + held("k997"), "old|old|oldnew|new|new-|-|-");
-  EXPECT_LT(requests_["sgp1"].heads, 1200U) << "one for each object";
+  EXPECT_LT(requests_["sgp1"].heads, 1200U) << "one HEAD per object";
 }
 
 TEST_F(ExternalChanges, a_repair_removes_what_only_a_target_has_only_when_asked_and_not_too_much) {
@@ -271,7 +271,7 @@ TEST_F(ExternalChanges, a_repair_removes_what_only_a_target_has_only_when_asked_
   EXPECT_TRUE(repair_all("nyc3", {.extra = Extra::remove}).is_complete());
   wait(1s);
   EXPECT_EQ(held("k0") + held("stray"), "-|-|--|-|-");
-  EXPECT_EQ(review().at(0).key, "stray") << "it is kept";
+  EXPECT_EQ(review().at(0).key, "stray") << "the object is archived";
   EXPECT_TRUE(status("nyc3").last_comparison->found_nothing());
 }
 

@@ -153,7 +153,8 @@ void Follower::note_failure(const Window::Turn& turn, const Error& error, Fault 
   events_.emit({.type = EventType::write_failed,
                 .target = member_.name(),
                 .key = turn.offer.key,
-                .message = "it is a dead letter, and is tried again: " + error.to_string()});
+                .message =
+                    "the write is now a dead letter and will be retried: " + error.to_string()});
 }
 
 bool Follower::has_all() const {
@@ -292,7 +293,8 @@ Task<void> Follower::save(const Context& context) {
 
 Task<void> Follower::replicate_now(const Context& context, const catalog::Offer& known) {
   if (urgent_ >= kMostUrgent) {
-    co_return fail(Code::limit_exceeded, member_.name() + " takes in too many writes already");
+    co_return fail(Code::limit_exceeded, member_.name() +
+        " already has too many urgent writes queued");
   }
   ++urgent_;
   auto taken = co_await apply(context, known);
@@ -309,7 +311,8 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::Offer&
   --urgent_;
   if (!is_gone(taken)) co_return taken;
   // A reader would take not_found to mean that the object does not exist.
-  co_return fail(Code::unavailable, "replaced while it was copied: " + taken.error().to_string());
+  co_return fail(Code::unavailable,
+      "the object was replaced while it was copied: " + taken.error().to_string());
 }
 
 Task<void> Follower::apply(const Context& context, const catalog::Offer& offer) {
@@ -335,14 +338,14 @@ void Follower::note_applied(const catalog::Offer& offer, const replica::Applied&
     events_.emit({.type = EventType::conflict_detected,
                   .target = member_.name(),
                   .key = offer.key,
-                  .message = "its write has lost; `godwit review` has it"});
+                  .message = "this store's write lost a conflict; see `godwit review`"});
   }
   if (!applied.refusal.empty()) {
     ++member_.counts.failed;
     events_.emit({.type = EventType::write_failed,
                   .target = member_.name(),
                   .key = offer.key,
-                  .message = "the store cannot hold it: " + applied.refusal});
+                  .message = "the store cannot hold the object: " + applied.refusal});
   }
   if (!applied.is_shown) return;
   member_.counts.bytes += applied.bytes;

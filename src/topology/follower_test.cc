@@ -16,11 +16,11 @@ using namespace std::chrono_literals;
 
 constexpr Bytes kPart = 8;
 
-/// The way out of the stores, for objects whose names begin with "large".
+/// Simulates the link for reads of objects whose keys begin with "large".
 struct Way {
-  Duration pause{};  ///< before each answer
+  Duration pause{};  ///< delay before each response
   std::size_t gets = 0;
-  std::size_t most = 10'000;  ///< gets, then it is cut off
+  std::size_t most = 10'000;  ///< number of gets before the link fails
 };
 
 class FarStore final : public ForwardingStore {
@@ -29,7 +29,7 @@ class FarStore final : public ForwardingStore {
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
     if (key.starts_with("large")) {
-      if (way_.gets >= way_.most) co_return fail(Code::unavailable, "the way is cut off");
+      if (way_.gets >= way_.most) co_return fail(Code::unavailable, "the link is down");
       ++way_.gets;
       GODWIT_CO_CHECK(co_await context.sleep(way_.pause));
     }
@@ -73,7 +73,7 @@ class FollowerTest : public testing::Test {
     if (!got) co_return std::string(to_string(got.error().code()));
     co_return co_await read_all(*got->object.body, kMiB);
   }
-  /// What the other region has.
+  /// Returns the other region's body of `key`.
   std::string copy_of(const std::string& key) { return test::run_task(world_, read(key)).value(); }
   TargetStatus there() { return group_->status().targets.back(); }
 
@@ -87,7 +87,7 @@ class FollowerTest : public testing::Test {
 
 TEST_F(FollowerTest, a_large_object_on_a_slow_way_arrives_and_holds_up_no_small_one) {
   way_.pause = 42s;
-  constexpr std::size_t kParts = 80;  // four at once
+  constexpr std::size_t kParts = 80;  // four are copied concurrently
   constexpr std::size_t kObjects = 20;
   for (std::size_t i = 0; i < kObjects; ++i) {
     put("large" + std::to_string(i), std::string(kParts * kPart, 'a'));
@@ -101,7 +101,7 @@ TEST_F(FollowerTest, a_large_object_on_a_slow_way_arrives_and_holds_up_no_small_
   wait(1h);
   EXPECT_TRUE(there().caught_up);
   EXPECT_EQ(there().lag, 0s);
-  // Patience ends once for each, or twice, and costs no more than the parts that are under way.
+  // Each copy times out once or twice, and a timeout wastes only the parts in flight.
   EXPECT_LE(way_.gets, kObjects * (kParts + 16));
 }
 
@@ -128,7 +128,7 @@ TEST_F(FollowerTest, lag_is_the_age_of_what_is_missing_and_not_of_what_came_last
   put("large", "a body of two parts");
   wait(2s);
   EXPECT_EQ(std::chrono::floor<std::chrono::seconds>(there().lag), 2s);
-  // The same as the other one's node knows it.
+  // Compute the same lag from the other node's point of view.
   const auto& members = group_->members();
   const auto& missing = members.front()->replica->self().missing;
   ASSERT_TRUE(missing.contains(members.back()->replica->self().id));

@@ -32,7 +32,7 @@ Task<std::uint64_t> Jobs::begin(const Context& context, const std::string& key, 
   replica::Replica& source = *stores_.home().replica;
   if (source.is_target()) {
     co_return fail(Error(Code::precondition_failed, "another node serves the primary")
-                       .with_hint("ask its daemon"));
+                       .with_hint("send the request to the primary's daemon"));
   }
   const Context patient = context.with_timeout(stores_.options().health_check_timeout);
   GODWIT_CO_TRY(const Head head, co_await source.head(patient, key));
@@ -55,7 +55,8 @@ Result<void> Jobs::make_room() {
   const auto ended =
       std::ranges::find_if(jobs_, [](const auto& each) { return has_ended(each.second.state); });
   if (ended == jobs_.end()) {
-    return fail(Error(Code::limit_exceeded, std::to_string(kMost) + " jobs have not ended")
+    return fail(Error(Code::limit_exceeded, std::to_string(kMost) +
+        " jobs are unfinished, which is the limit")
                     .with(Retry::later));
   }
   jobs_.erase(ended);
@@ -109,7 +110,7 @@ Task<bool> Jobs::has_arrived(const Context& context, Part& part, std::uint32_t& 
 
 Result<JobStatus> Jobs::status(std::uint64_t number) const {
   const auto found = jobs_.find(number);
-  if (found == jobs_.end()) return fail(Code::not_found, "the job is forgotten");
+  if (found == jobs_.end()) return fail(Code::not_found, "the job is no longer tracked");
   return found->second;
 }
 
@@ -123,13 +124,14 @@ Task<JobStatus> Jobs::wait(const Context& context, std::uint64_t number) const {
     }
     const auto waited = co_await context.sleep(kLook);
     if (waited) continue;
-    std::string why = "'" + job.key + "' is not everywhere yet";
+    std::string why = "'" + job.key + "' has not reached all targets yet";
     const GroupStatus group = stores_.status();
     for (const TargetStatus& each : group.targets) {
       if (each.state == State::paused) why += "; " + each.name + " is paused";
       if (!each.last_error.empty()) why += "; " + each.name + ": " + each.last_error;
     }
-    co_return fail(Error(waited.error().code(), why).with_hint("it goes on by itself"));
+    co_return fail(Error(waited.error().code(), why).with_hint(
+        "replication continues in the background"));
   }
 }
 

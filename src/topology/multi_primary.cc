@@ -20,7 +20,7 @@ Result<void> check_beside(const ReplicaStore& one, const std::string& name, cons
 
 Result<void> check_metadata(const ReplicaStore& one) {
   if (one.store->capabilities().user_metadata) return {};
-  return fail(Code::invalid_argument, one.name + ": the store keeps no metadata of objects");
+  return fail(Code::invalid_argument, one.name + ": the store does not support object metadata");
 }
 
 Result<void> check_stores(const std::vector<ReplicaStore>& stores) {
@@ -113,7 +113,7 @@ Context MultiPrimary::background() const {
 
 Task<void> MultiPrimary::add(const Context& context, ReplicaStore store, TargetRole role) {
   const std::string name = store.name;
-  if (find(name)) co_return fail(Code::invalid_argument, "'" + name + "' is there already");
+  if (find(name)) co_return fail(Code::invalid_argument, "'" + name + "' is already in the group");
   GODWIT_CO_CHECK(check_metadata(store));
   for (Member* const each : members_) {
     GODWIT_CO_CHECK(check_beside(store, each->name(), each->replica->store()));
@@ -127,8 +127,10 @@ Task<void> MultiPrimary::add(const Context& context, ReplicaStore store, TargetR
     const bool is_same = member->replica->store().identity().url == store.store->identity().url;
     (void)co_await store.store->close();
     if (!is_same) {
-      co_return fail(Error(Code::precondition_failed, "'" + name + "' has had another URL")
-                         .with_hint("give it another name, or restart with it in the config"));
+      co_return fail(Error(Code::precondition_failed, "'" + name +
+          "' was previously used with a different URL")
+                         .with_hint(
+                             "choose another name, or add the target to the config and restart"));
     }
   }
   // An unreachable store is checked later.
@@ -255,8 +257,9 @@ Task<void> MultiPrimary::take_over(const Context& context,
   if (is_taken) {
     co_return fail(
         Error(Code::precondition_failed, "the group is served by another node")
-            .with_hint("one process serves a store, and others go through it (`godwit run` "
-                       "serves many): call that one; to serve the group here, stop it first"));
+            .with_hint(
+                "only one process serves a store: send requests to that process (such as `godwit "
+                "run`), or stop it first"));
   }
   // If a claim fails, the store is marked after its comparison.
   const Context patient = context.with_timeout(options_.health_check_timeout);
@@ -344,7 +347,7 @@ Member& MultiPrimary::home() const {
 
 Result<MultiPrimary::Pair> MultiPrimary::pair_of(const std::string& target) const {
   if (target == roles_.primary) {
-    return fail(Code::not_found, "'" + target + "' is no target: it is the primary");
+    return fail(Code::not_found, "'" + target + "' is the primary, not a target");
   }
   const auto member = find(target);
   const std::vector<replica::Peer*> all = peers();
@@ -386,7 +389,7 @@ Result<Member*> MultiPrimary::find(const std::string& store) const {
   if (found != members_.end()) return *found;
   if (std::ranges::find(options_.remote, store, &replica::Peer::name) != options_.remote.end()) {
     return fail(Error(Code::not_found, "another node serves the store '" + store + "'")
-                    .with_hint("ask the daemon of " + store));
+                    .with_hint("send the request to the daemon of " + store));
   }
   std::vector<std::string> names;
   for (const replica::Peer* const each : peers()) names.push_back(each->name());

@@ -71,7 +71,8 @@ Task<std::vector<Member*>> MultiPrimary::holders(const Context& context, const s
   if (!own.empty()) co_return own;
   order = among(std::move(order), newest.answered);
   if (order.empty()) {
-    co_return fail(Error(Code::unavailable, "no store of this node answers").with(Retry::later));
+    co_return fail(Error(Code::unavailable,
+        "no store of this node is reachable").with(Retry::later));
   }
   order.resize(1);
   GODWIT_CO_CHECK(co_await replicate_newest(context, key, newest, *order.front()));
@@ -165,7 +166,7 @@ class MultiPrimary::Walk final : public Listing {
     auto page = co_await listing_->next(context);
     if (!replica.verifier().lacks_objects()) co_return page;
     co_return fail(Code::unavailable,
-                   replica.name() + " is being filled, and cannot be listed yet");
+                   replica.name() + " is in initial sync and cannot be listed yet");
   }
 
   Result<std::vector<Member*>> order_;

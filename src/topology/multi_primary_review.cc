@@ -43,8 +43,8 @@ Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& qu
   for (const catalog::Row& row : rows) {
     const catalog::Entry& entry = row.entry;
     ReviewItem item = item_of(kind, member, {row.key, entry.record, entry.position, entry.stored});
-    item.reason = is_removal ? "others have removed it there, and too many besides"
-                             : "the store cannot hold it: " + entry.stored.refusal;
+    item.reason = is_removal ? "deleted externally from this store after most_removals was reached"
+                             : "the store cannot hold the object: " + entry.stored.refusal;
     item.since = std::max(row.gap_since, HybridTime{entry.position}).wall();
     item.tries = is_removal ? 0 : 1;
     page.items.push_back(std::move(item));
@@ -56,9 +56,9 @@ Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& qu
 bool is_of_others(const replica::Archived& kept) { return kept.version.time.value <= 1; }
 
 std::string reason_of(const replica::Archived& kept) {
-  if (replica::is_resolved(kept.name)) return "a restore or a repair has replaced it";
-  if (is_of_others(kept)) return "others have written it, and the group's version has replaced it";
-  return "another version has taken its place";
+  if (replica::is_resolved(kept.name)) return "replaced by a restore or a repair";
+  if (is_of_others(kept)) return "written externally, then replaced by the group's version";
+  return "superseded by another version";
 }
 
 /// Returns true if the archive entry is an object that the store rejected, not a conflict loser.
@@ -79,7 +79,8 @@ Task<bool> is_dead_letter(const Context& context, const Member& member, const st
 /// Pings a store before a long operation, because it may have hung since its last health check.
 Task<void> check_answers(const Context& context, Member& member) {
   constexpr Duration kPatience = std::chrono::seconds(2);
-  if (member.health.health() == Health::unhealthy) co_return fail(Code::unavailable, "it is away");
+  if (member.health.health() == Health::unhealthy) co_return fail(Code::unavailable,
+      "the store is unreachable");
   co_return co_await ping(context, member, kPatience);
 }
 
@@ -122,8 +123,8 @@ asio::awaitable<void> add_conflicts(const Context& context, Member& member,
 }
 
 std::unexpected<Error> not_listed(const std::string& id) {
-  return fail(Error(Code::not_found, "'" + id + "' waits for nobody")
-                  .with_hint("`godwit review` lists what does"));
+  return fail(Error(Code::not_found, "'" + id + "' is not awaiting review")
+                  .with_hint("`godwit review` lists the open items"));
 }
 
 }  // namespace
@@ -182,8 +183,8 @@ Task<void> MultiPrimary::resolve(const Context& context, const std::string& id,
   const bool is_retried = *kind == ReviewKind::dead_letter;
   if (is_retried != (action == ReviewAction::retry)) {
     co_return fail(Error(Code::invalid_argument, "'" + std::string(to_string(action)) +
-                                                     "' is not for a " + id.substr(0, first))
-                       .with_hint(is_retried ? "retry it" : "restore it, or drop it"));
+                                                     "' does not apply to a " + id.substr(0, first))
+                       .with_hint(is_retried ? "use retry" : "use restore or drop"));
   }
   if (*kind == ReviewKind::conflict) {
     const std::string name = id.substr(first + 1);
@@ -244,8 +245,9 @@ Task<void> MultiPrimary::restore_conflict(const Context& context, Member& keeper
   const auto writer = roles_.has_primary ? find(roles_.primary) : &keeper;
   if (!writer) {
     co_return fail(
-        Error(Code::unsupported, "only the primary's daemon restores")
-            .with_hint("ask that of " + roles_.primary + ", whose store keeps losers too"));
+        Error(Code::unsupported, "only the primary's daemon can restore a conflict")
+            .with_hint("send the request to the daemon of " + roles_.primary +
+                ", whose store also keeps the losing versions"));
   }
   GODWIT_CO_TRY(WriteTurns::Turn turn, co_await turns_.beside_others(context, key));
   GODWIT_CO_TRY(const catalog::Clock known, co_await known_of(context, key));

@@ -9,10 +9,10 @@
 namespace godwit::topology {
 namespace {
 
-const std::string kBeingFilled = "is being filled, and does not vote yet";
+const std::string kBeingFilled = "is in initial sync and does not vote yet";
 const std::string kDuplicate =
-    " has met two processes that call themselves so, as a cloned machine and its original do, and "
-    "refuses one: end that, or start it with an empty data_dir, an empty store and another name";
+    " sees two processes with this name (a cloned machine?) and rejects one: stop the clone, or "
+    "give it an empty data_dir, an empty store and a new name";
 
 }  // namespace
 

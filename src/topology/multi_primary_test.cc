@@ -15,8 +15,8 @@ namespace {
 
 const std::vector<std::string> kRegions = {"sgp1", "nyc3", "fra1"};
 
-/// Takes no object "locked" while it is `locked`. Its marker and "hot" are slow to read, "late"
-/// is slow to write.
+/// Rejects puts of the key "locked" while `locked` is set. The marker and "hot" are slow to read,
+/// and "late" is slow to write.
 class LockedStore final : public ForwardingStore {
  public:
   LockedStore(std::unique_ptr<Store> inner, const bool& locked)
@@ -73,7 +73,7 @@ class MultiPrimaryTest : public testing::Test {
     return static_cast<std::size_t>(std::ranges::count_if(
         events, [&](const Event& event) { return event.type == type && event.target == store; }));
   }
-  /// What each region shows of a key: "1|1|not_found".
+  /// Returns each region's body of `key`, such as "1|1|not_found".
   std::string shown(const std::string& key) {
     std::string all;
     for (const std::string& region : kRegions) {
@@ -216,7 +216,7 @@ TEST_F(MultiPrimaryTest, what_a_store_has_lost_is_not_absent_for_a_conditional_w
 TEST_F(MultiPrimaryTest, a_write_that_waited_in_vain_for_its_store_to_be_put_right_has_no_effect) {
   open();
   EXPECT_TRUE(
-      test::run_task(world_, group_->set_paused("nyc3", true)));  // so that only Frankfurt has it
+      test::run_task(world_, group_->set_paused("nyc3", true)));  // only fra1 gets the write
   (void)put("fra1", "hot", "1");
   wait(std::chrono::seconds(1));
   Store& emptied = group_->members().front()->replica->store();

@@ -28,7 +28,7 @@ Duration patience_for(Duration probe, const ClientWrite& write) {
 Result<void> check_time(const std::optional<WallTime>& time, WallTime latest) {
   if (!time || *time <= latest) return {};
   return fail(Error(Code::invalid_argument, "the time of the write is in the future")
-                  .with_hint("it counts from 1970, and may be ahead by max_clock_drift"));
+                  .with_hint("the time is Unix time and may be ahead by at most max_clock_drift"));
 }
 
 /// Replicates a write in the background. If that fails, the feed delivers the write.
@@ -87,8 +87,8 @@ Task<Receipt> MultiPrimary::put(const Context& context, const std::string& key,
 Task<Receipt> MultiPrimary::remove(const Context& context, const std::string& key,
                                    const WriteOptions& options) {
   if (options.time) {
-    co_return fail(Error(Code::unsupported, "a removal is of the time when it is made")
-                       .with_hint("leave out the time"));
+    co_return fail(Error(Code::unsupported, "a delete cannot have an explicit time")
+                       .with_hint("omit the time"));
   }
   GODWIT_CO_TRY(const std::vector<Member*> order, writers(options));
   ClientWrite removal{.key = key, .body = nullptr, .options = options};
@@ -151,7 +151,7 @@ Task<WriteTurns::Turn> MultiPrimary::take_turn(const Context& context, const std
       options_.remote.empty() || options_.topology == Topology::primary_replica;
   if (is_only_writer) co_return co_await turns_.alone(context, key);
   co_return fail(Error(Code::unsupported,
-                       "a write with a condition needs one winner, and several nodes take writes")
+                       "conditional writes are not supported when several nodes accept writes")
                      .with_hint("keep such keys in a group with a primary"));
 }
 
@@ -203,7 +203,7 @@ Task<void> MultiPrimary::replicate_from(const Context& context, const Member& fr
   if (from.is_paused() || to.is_paused()) {
     const std::string& paused = (from.is_paused() ? from : to).name();
     co_return fail(Error(Code::unavailable, paused + " is paused, and the stores differ")
-                       .with_hint("resume it before you write with a condition"));
+                       .with_hint("resume the store before a conditional write"));
   }
   GODWIT_CO_TRY(const catalog::Offer known, co_await from.replica->read_resolved_key(context, key));
   co_return co_await follower(to, *from.replica).replicate_now(context, known);
@@ -310,7 +310,9 @@ Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& wr
   co_return fail(Error(code, "insufficient_acks: " + have + reason)
                      .with(Retry::never)
                      .with(Outcome::applied)
-                     .with_hint("it stays, and the others get it when they answer"));
+                     .with_hint(
+                         "the write is kept and will be replicated when the other stores are "
+                        "reachable"));
 }
 
 /// Returns the stores that can acknowledge a write of `writer` and that count for `mode`.
@@ -351,7 +353,7 @@ Task<void> MultiPrimary::take(const Context& context, const std::string& store,
     const bool is_asked = &follower->member() == member && follower->peer().name() == from;
     if (is_asked) co_return co_await follower->replicate_now(context, known);
   }
-  co_return fail(Code::not_found, store + " follows no store '" + from + "'");
+  co_return fail(Code::not_found, store + " does not replicate from the store '" + from + "'");
 }
 
 }  // namespace godwit::topology

@@ -192,14 +192,16 @@ Task<void> PrimaryLease::replace_primary(const Context& context, const std::stri
     if (!held && held.error().code() != Code::not_found) co_return held;
     if (held && !is_certain) {
       co_return fail(
-          Error(Code::precondition_failed, "it keeps its lease: this node is cut off from it")
+          Error(Code::precondition_failed,
+              "the primary still holds its lease: this node is partitioned from the primary")
               .with(silence() < 2 * ttl_ ? Retry::later : Retry::never));
     }
     world_.mark(is_certain ? "the lease of a primary is revoked"
                            : "the lease of a primary runs out");
   }
   if (options.automatic && !is_primary_lost()) {
-    co_return fail(Error(Code::precondition_failed, "it is back").with(Retry::later));
+    co_return fail(Error(Code::precondition_failed,
+        "the primary is reachable again").with(Retry::later));
   }
   replaced_ = from;
   co_return co_await role_.move(patient, from, to, MoveKind::failover);

@@ -59,7 +59,7 @@ class PrimaryLease {
     OtherNode* node = nullptr;
     Heartbeat heard = {};  ///< the last heartbeat response
     /// The error of the last exchange, if it failed.
-    std::optional<Error> failure = Error(Code::unavailable, "it has not answered yet");
+    std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
     MonoTime answers_until{};  ///< the node counts as reachable until this time
     MonoTime follows_until{};  ///< end of its promise not to fail over, in the epoch of `heard`
     int refusals = 0;  ///< consecutive refused connections

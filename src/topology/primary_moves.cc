@@ -21,11 +21,13 @@ std::string story_of(const MoveReport& report) {
   std::string story = "from " + report.from;
   if (report.at_risk.empty()) {
     return report.exact ? story
-                        : story + "; what no target had acknowledged is at risk until it is back";
+                        : story +
+                            "; writes that no target acknowledged are at risk until the old "
+                            "primary returns";
   }
   const std::size_t count = report.at_risk.size();
-  story += "; at risk until it is back: " +
-           (count == 1 ? "a write of " : std::to_string(count) + " writes, of ");
+  story += "; at risk until the old primary returns: " +
+           (count == 1 ? "a write to " : std::to_string(count) + " writes, to ");
   for (std::size_t i = 0; i < std::min(count, kMostNames); ++i) {
     story += (i == 0 ? "'" : ", '") + report.at_risk[i].key + "'";
   }
@@ -46,7 +48,7 @@ Task<void> until_caught_up(const Context& context, replica::Peer& primary,
     co_return fail(Error(waited.error().code(), "'" + target.name() + "' has not caught up (" +
                                                     std::to_string(waiting) +
                                                     " writes): nothing was changed")
-                       .with_hint("try again when its lag is small, or give more time"));
+                       .with_hint("try again when the target's lag is small, or allow more time"));
   }
 }
 
@@ -112,7 +114,7 @@ std::string PrimaryReplica::why_not(const replica::Peer& target,
   if (target.name() == role_.primary()) return "is the primary already";
   if (stores_->role_of(target.name()).is_read_replica) return "is a read replica";
   if (target.self().is_paused) return "is paused";
-  if (silent.contains(target.name())) return "does not answer";
+  if (silent.contains(target.name())) return "is unreachable";
   if (const auto member = stores_->find(target.name())) {
     return (*member)->health.health() == Health::unhealthy ? "is not healthy" : "";
   }
@@ -153,14 +155,14 @@ Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
 /// the new primary which writes it has acknowledged.
 Result<void> PrimaryReplica::check_enough_answer(const std::set<std::string>& silent) const {
   const std::size_t targets = stores_->peers().size() - 1;
-  if (silent.size() == targets) return fail(Code::unavailable, "no target answers either");
+  if (silent.size() == targets) return fail(Code::unavailable, "no target is reachable either");
   if (!lease_) return {};
   const MultiPrimaryOptions& group = stores_->options();
   const bool may_hide = group.mode == Mode::semi_sync && silent.size() >= group.min_sync_replicas;
   if (2 * silent.size() < targets && !may_hide) return {};
   return fail(
       Code::unavailable,
-      *silent.begin() + " does not answer either, and may have writes that no other store has");
+      *silent.begin() + " is also unreachable and may hold writes that no other store has");
 }
 
 // Changing the primary.
@@ -211,8 +213,8 @@ Task<void> PrimaryReplica::drain_to(const Context& context, const MoveOptions& o
                                     const replica::Peer& to) {
   replica::Peer& primary = primary_peer();
   const auto under_way = [](const Error& error) {
-    return fail(Error(error.code(), "a write is still under way: nothing was changed")
-                    .with_hint("try again, or give more time"));
+    return fail(Error(error.code(), "a write is still in flight: nothing was changed")
+                    .with_hint("try again, or allow more time"));
   };
   // Large uploads and the backlog can take a long time, so do not block other calls yet.
   Context patient = context.with_timeout(options.patience);
@@ -239,7 +241,8 @@ Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
                     .automatic = options.automatic};
   const auto check_unmoved = [&]() -> Result<void> {
     if (role_.epoch() + 1 == report.epoch) return {};
-    return fail(Code::precondition_failed, "'" + role_.primary() + "' has taken over meanwhile");
+    return fail(Code::precondition_failed, "'" + role_.primary() +
+        "' has become primary in the meantime");
   };
   std::set<std::string> silent;
   if (is_failover || options.to.empty() || lease_) {
@@ -293,15 +296,16 @@ Task<MoveReport> PrimaryReplica::move_primary(const Context& context, const Move
     }
     if (options.kind == MoveKind::switchover) {
       co_return fail(
-          std::move(answers).error().with_hint("`godwit failover` moves the primary without it"));
+          std::move(answers).error().with_hint(
+              "`godwit failover` does not need the current primary"));
     }
   }
   if (options.dry_run) co_return co_await move_from_here(context, options);
   if (options_.has_etcd && lease_->trouble()) {
-    co_return fail(Code::unavailable, "etcd does not answer: " + lease_->trouble()->to_string());
+    co_return fail(Code::unavailable, "etcd is unreachable: " + lease_->trouble()->to_string());
   }
   if (std::exchange(is_moving_, true)) {
-    co_return fail(Code::precondition_failed, "another move of the primary is under way");
+    co_return fail(Code::precondition_failed, "another switchover or failover is in progress");
   }
   auto moved = co_await move_from_here(context, options);
   is_moving_ = false;
@@ -321,7 +325,9 @@ asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
     if (!moved) {
       events().emit({.type = EventType::failover_failed,
                      .target = role_.primary(),
-                     .message = "it stops, and could not hand over: " + moved.error().message()});
+                     .message =
+                         "the primary is stopping, and the switchover failed: " +
+                        moved.error().message()});
     }
     co_await lease_->exchange_all(context);
     // Requests that other nodes forwarded before they learned of the change are still in flight.
@@ -332,12 +338,12 @@ asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
 
 Result<void> PrimaryReplica::check_may_change() const {
   if (lease_) {
-    return fail(Error(Code::unsupported, "each store of this group has a daemon of its own")
+    return fail(Error(Code::unsupported, "each store of this group is served by its own daemon")
                     .with_hint("to add or remove a target, change all configs and restart"));
   }
   if (!is_moving_) return {};
   return fail(Code::precondition_failed,
-              "the primary is being moved, or a target added or removed");
+              "a switchover, a failover or a change of targets is in progress");
 }
 
 Task<void> PrimaryReplica::add_target(const Context& context, ReplicaStore store,

@@ -8,7 +8,7 @@ namespace godwit::topology {
 namespace {
 
 std::unexpected<Error> no_target() {
-  return fail(Error(Code::unavailable, "no target can answer now").with(Retry::later));
+  return fail(Error(Code::unavailable, "no target can serve the read now").with(Retry::later));
 }
 
 /// Returns how long to wait for one store before also querying the next.
@@ -75,8 +75,7 @@ Task<T> PrimaryReplica::at_leaseholder(const Context& context, const Here& here,
     const CancelScope until_given_up(context, role_.given_up());
     Result<T> got = co_await there(until_given_up.context(), *primary.there);
     if (is_final(got)) co_return got;
-    const bool is_repeated = co_await is_worth_retrying(context, got.error(), epoch);
-    if (!is_repeated) co_return fail(std::move(got).error().with(Outcome::not_applied));
+    if (!co_await is_worth_retrying(context, got.error(), epoch)) co_return fail(std::move(got).error().with(Outcome::not_applied));
   }
 }
 
@@ -107,7 +106,8 @@ Result<std::vector<Member*>> PrimaryReplica::named(const std::string& store) con
   }
   if (!(*from)->is_paused()) return std::vector{*from};
   return fail(
-      Error(Code::precondition_failed, "'" + store + "' is paused").with_hint("resume it first"));
+      Error(Code::precondition_failed, "'" + store + "' is paused").with_hint(
+          "resume the store first"));
 }
 
 /// Returns the local stores that the read preference allows, in order of preference. Returns an

@@ -8,16 +8,17 @@ namespace {
 
 Result<void> check_options(const WriteOptions& options) {
   if (!options.region.empty()) {
-    return fail(Error(Code::unsupported, "the primary takes all writes, whatever their region")
-                    .with_hint("leave out the region, or choose the topology multi_primary"));
+    return fail(Error(Code::unsupported,
+        "the primary accepts all writes, so a write cannot name a region")
+                    .with_hint("omit the region, or use the multi_primary topology"));
   }
   if (options.time) {
-    return fail(Error(Code::unsupported, "the primary itself says when a write was made")
-                    .with_hint("leave out the time, or choose the topology multi_primary"));
+    return fail(Error(Code::unsupported, "the primary assigns the time of each write")
+                    .with_hint("omit the time, or use the multi_primary topology"));
   }
   if (options.merge) {
-    return fail(Error(Code::unsupported, "a put replaces what the primary has")
-                    .with_hint("leave out merge, or choose a topology without a primary"));
+    return fail(Error(Code::unsupported, "a group with a primary does not support merging puts")
+                    .with_hint("omit merge, or use a topology without a primary"));
   }
   return {};
 }
@@ -113,9 +114,9 @@ Result<void> PrimaryReplica::check_serving() const {
   if (role_.epoch() == 0) {
     why = "no node knows yet which store is the primary";
   } else if (other != nullptr) {
-    why += " does not answer: " + other->failure->message();
+    why += " is unreachable: " + other->failure->message();
   } else {
-    why += " has no lease, and not all other nodes answer it";
+    why += " has no lease and cannot reach all other nodes";
   }
   if (lease_->trouble()) why += "; etcd: " + lease_->trouble()->message();
   return fail(Code::unavailable, std::move(why));

@@ -71,7 +71,7 @@ TEST_F(PrimaryReplicaTest, a_lost_primary_is_replaced_and_writes_wait_for_the_ne
     EXPECT_EQ(group_->metrics().failovers, 1U);
     outages_[primary] = Outage::none;
     wait(kUntilGivenUp + 10s);
-    EXPECT_EQ(get("k", {.from = primary}), "2") << "it follows like any other";
+    EXPECT_EQ(get("k", {.from = primary}), "2") << "the old primary replicates like any target";
     ASSERT_TRUE(run(group_->close()));
     group_.reset();
   }
@@ -141,8 +141,8 @@ TEST_F(PrimaryReplicaTest, when_nobody_answers_it_is_we_who_are_cut_off) {
   wait(10s);
   EXPECT_EQ(group_->primary(), "sgp1");
   ASSERT_TRUE(group_->status().failover_hold);
-  EXPECT_EQ(group_->status().failover_hold->why, "no target answers either");
-  EXPECT_FALSE(put("k", "1")) << "it does not wait for a failover that will not come";
+  EXPECT_EQ(group_->status().failover_hold->why, "no target is reachable either");
+  EXPECT_FALSE(put("k", "1")) << "the write does not wait for a failover that is blocked";
   only_fails("");
   wait(3s);
   EXPECT_TRUE(put("k", "1"));
@@ -197,7 +197,7 @@ TEST_F(PrimaryReplicaTest, failovers_have_a_daily_limit_and_can_be_turned_off) {
 TEST_F(PrimaryReplicaTest, a_store_that_is_gone_takes_no_switchover) {
   open();
   only_fails("nyc3");
-  EXPECT_EQ(move({.to = "nyc3"}).error().message(), "'nyc3' does not answer");
+  EXPECT_EQ(move({.to = "nyc3"}).error().message(), "'nyc3' is unreachable");
 }
 
 TEST_F(PrimaryReplicaTest, a_primary_that_is_set_back_to_an_old_copy_rolls_no_target_back) {
@@ -223,7 +223,7 @@ TEST_F(PrimaryReplicaTest, a_second_process_is_refused_while_the_first_one_lives
   ASSERT_FALSE(second);
   EXPECT_THAT(second.error().message(), HasSubstr("served by another node"));
   is_primary_hidden_ = true;
-  EXPECT_FALSE(open_stores("/third")) << "it has asked at the targets alone";
+  EXPECT_FALSE(open_stores("/third")) << "the process checked only the targets";
   is_primary_hidden_ = false;
   wait(1min);
   ASSERT_TRUE(put("k", "2"));
@@ -275,7 +275,7 @@ TEST_F(PrimaryReplicaTest, no_list_is_short_while_an_emptied_primary_is_filled) 
   open();
   for (const char* key : {"a", "b"}) ASSERT_TRUE(put(key, "1"));
   wait(3s);
-  // What it lacks cannot be fetched for a while.
+  // The missing objects cannot be fetched for a while.
   outages_["nyc3"] = outages_["fra1"] = Outage::refuses;
   const auto primary = registry_.open(world_, {.scheme = "memory", .name = "sgp1"}).value();
   for (const char* key : {".godwit/group", "a"})

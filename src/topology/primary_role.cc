@@ -33,7 +33,8 @@ Result<void> PrimaryRole::learn(const GroupState& heard) {
   if (heard.epoch == 0 || rank_of(heard) <= rank_of(state_)) return {};
   if (!options_.stores.contains(heard.primary)) {
     return fail(Error(Code::not_found, "the primary '" + heard.primary + "' is not in the config")
-                    .with_hint("name it there, and move the primary before you take it out"));
+                    .with_hint(
+                        "add the store to the config; switch over before you remove a primary"));
   }
   const GroupState before = std::exchange(state_, heard);
   // Two nodes without etcd promoted different stores. Start a new epoch for the winner.
@@ -77,7 +78,8 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
   const Edit move = [&](GroupState& state) -> Result<void> {
     if (state.epoch == from.epoch + 1 && state.primary == to) return {};
     if (state.epoch != from.epoch || state.lease != from.lease) {
-      return fail(Code::precondition_failed, "'" + state.primary + "' has taken over meanwhile");
+      return fail(Code::precondition_failed, "'" + state.primary +
+          "' has become primary in the meantime");
     }
     if (kind == MoveKind::failover) {
       count(state.failovers, world_.wall_now());

@@ -14,7 +14,7 @@ constexpr int kTicks = 4;
 
 std::unexpected<Error> not_now(std::string why, Duration pause = Duration::zero()) {
   Error error = Error(Code::precondition_failed, std::move(why))
-                    .with_hint("`godwit failover` moves the primary by hand");
+                    .with_hint("run `godwit failover` to fail over manually");
   if (pause == Duration::zero()) return fail(std::move(error));
   const auto rounded = std::chrono::ceil<std::chrono::milliseconds>(pause);
   return fail(std::move(error).with_retry_after(rounded));
@@ -94,7 +94,7 @@ void PrimaryReplica::note_health() {
       well = fail(Code::unavailable, store.last_error());
   } else if (well && !(other->heard.store_answers && other->heard.is_serving)) {
     const std::string why =
-        other->heard.is_serving ? "its store is not healthy" : "it has no lease";
+        other->heard.is_serving ? "the primary's store is not healthy" : "the primary has no lease";
     well = fail(Code::unavailable, why);
   }
   // Ignore failures at first, because nodes need a moment to connect.
@@ -109,7 +109,9 @@ void PrimaryReplica::note_etcd() {
   if (was_away || etcd_health_.health() != Health::unhealthy) return;
   events().emit({.type = EventType::failover_failed,
                  .target = role_.primary(),
-                 .message = "none is possible while etcd fails: " + etcd_health_.last_error()});
+                 .message =
+                     "no failover is possible while etcd is failing: " +
+                     etcd_health_.last_error()});
 }
 
 /// Checks that automatic failover is enabled and within its rate limits.
@@ -120,7 +122,7 @@ Result<void> PrimaryReplica::may_fail_over() const {
   if (lease_ && !options_.has_etcd) return not_now("the group has no etcd");
   // The nodes of a new group start one by one, so the primary may simply not be up yet.
   if (lease_ && role_.epoch() <= 1 && role_.state().lease == 0)
-    return not_now("the group has not begun yet");
+    return not_now("the group has not finished its first start");
   const FailoverCount& count = role_.state().failovers;
   const WallTime now = world_.wall_now();
   const auto today = std::chrono::floor<std::chrono::days>(now.time_since_epoch());

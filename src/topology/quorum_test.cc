@@ -1,4 +1,4 @@
-// Groups where several stores must have a write, and several must answer a read.
+// Tests groups with write and read quorums.
 #include "topology/multi_primary.h"
 
 #include <gtest/gtest.h>
@@ -16,8 +16,8 @@ namespace {
 
 enum class Mood : std::uint8_t {
   well,
-  refuses,  ///< all calls
-  hangs     ///< what it is sent lands, and is not answered
+  refuses,  ///< fails all calls
+  hangs     ///< applies requests but never responds
 };
 
 class MoodyStore final : public ForwardingStore {
@@ -48,13 +48,13 @@ class MoodyStore final : public ForwardingStore {
     if (mood_ == Mood::hangs) co_return co_await no_answer(context);
     co_return Result<void>();
   }
-  /// A transport gives up a request that moves no byte.
+  /// Simulates a transport that times out a stalled request.
   static asio::awaitable<std::unexpected<Error>> no_answer(const Context& context) {
     (void)co_await context.sleep(std::chrono::minutes(1));
     co_return fail(Error(Code::timed_out, "no answer").with(Outcome::unknown));
   }
   static std::unexpected<Error> refusal() {
-    return fail(Error(Code::unavailable, "it is away").with(Retry::later));
+    return fail(Error(Code::unavailable, "unreachable").with(Retry::later));
   }
   const Mood& mood_;
 };
@@ -141,7 +141,7 @@ TEST_F(QuorumTest, one_store_that_is_away_is_noticed_by_nobody) {
     moods_["sgp1"] = Mood::well;
     wait(std::chrono::minutes(3));
     EXPECT_EQ(get({.from = "sgp1"}), "2");
-    EXPECT_EQ(conflicts(), 0U) << "what it took without an answer was replaced, and is none";
+    EXPECT_EQ(conflicts(), 0U) << "the unacknowledged write was replaced and is not a conflict";
   }
 }
 
@@ -169,7 +169,7 @@ TEST_F(QuorumTest, a_write_may_wait_for_all_stores_but_for_no_fewer_than_the_quo
       << all.error().to_string();
   EXPECT_TRUE(put("2", {.mode = Mode::async}));
   moods_["nyc3"] = Mood::refuses;
-  EXPECT_FALSE(put("3", {.mode = Mode::async})) << "a read could miss it";
+  EXPECT_FALSE(put("3", {.mode = Mode::async})) << "a read could miss the write";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Keys that one store of a group cannot hold.
+// Tests keys that one store of a group cannot hold.
 #include <gtest/gtest.h>
 
 #include "kv/sim_engine.h"
@@ -27,7 +27,7 @@ class RefusalsTest : public testing::Test {
   auto run(T task) {
     return test::run_task(world_, std::move(task));
   }
-  /// Regions of these names, each with a store of its scheme.
+  /// Opens a group from pairs of region name and store URL scheme.
   void open(const std::vector<std::pair<std::string, std::string>>& regions) {
     std::vector<ReplicaStore> stores;
     for (const auto& [region, scheme] : regions) {
@@ -94,7 +94,7 @@ TEST_F(RefusalsTest, of_a_file_and_a_folder_with_one_name_the_folder_stays_and_t
     EXPECT_EQ(dead_letters(store.name), Keys{"report"});
     EXPECT_EQ(store.dead_letters, 1U);
     EXPECT_EQ(store.lag, 0s);
-    EXPECT_EQ(to_review(ReviewKind::conflict, store.name), Keys{}) << "it is listed once";
+    EXPECT_EQ(to_review(ReviewKind::conflict, store.name), Keys{}) << "the key is listed only once";
     Store& files = (*group_->find(store.name))->replica->store();
     EXPECT_EQ(run(replica::list_archive(context_, files, "", 10))->at(0).key, "report");
   }
@@ -143,14 +143,14 @@ TEST_F(RefusalsTest, a_directory_lacks_what_no_file_can_be_until_that_is_gone) {
   EXPECT_EQ(dead_letters("files"), (Keys{"a", "docs/", all.back()}));
   for (const std::string& key : all) put("bucket", key);
   wait(5s);
-  EXPECT_EQ(dead_letters("files").size(), 3U) << "though they were written again";
+  EXPECT_EQ(dead_letters("files").size(), 3U) << "rewriting the keys adds no dead letters";
   const TargetStatus files = group_->status().targets.back();
   EXPECT_EQ(files.lag, 0s);
   EXPECT_EQ(files.tasks, 0U);
   const ReadOptions there{.from = "files"};
   const auto read = run(group_->get(context_, "a", there));
   ASSERT_FALSE(read);
-  EXPECT_EQ(read.error().code(), Code::unsupported) << "it is there, but not here";
+  EXPECT_EQ(read.error().code(), Code::unsupported) << "the object exists, but not in this store";
 
   remove("docs/");
   remove(all.back());

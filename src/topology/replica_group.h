@@ -77,8 +77,9 @@ class ReplicaGroup {
 
 /// Returns the error for an upload that was started at `store`, which no longer accepts it.
 [[nodiscard]] inline std::unexpected<Error> upload_elsewhere(const std::string& store) {
-  return fail(Error(Code::not_found, "the upload is at " + store + ", which takes no writes here")
-                  .with_hint("begin it anew"));
+  return fail(Error(Code::not_found, "the upload is at " + store +
+      ", which does not accept writes through this node")
+                  .with_hint("restart the upload"));
 }
 
 }  // namespace godwit::topology

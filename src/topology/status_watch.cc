@@ -33,7 +33,7 @@ void StatusWatch::look(const GroupStatus& status, const StatusLimits& limits) {
     if (seen.queue.rings(store.tasks, limits.queue)) {
       events_.emit({.type = EventType::queue_exceeded,
                     .target = store.name,
-                    .message = std::to_string(store.tasks) + " wait"});
+                    .message = std::to_string(store.tasks) + " writes are queued"});
     }
   }
 }
@@ -44,7 +44,8 @@ void StatusWatch::look_at_health(const TargetStatus& store, WallTime now, Seen& 
   std::string message = store.last_error;
   if (store.health == Health::healthy) {
     const Duration away = std::max<Duration>(now - seen.away_since, Duration::zero());
-    message = seen.away_since == WallTime() ? "" : "it was away for " + format_duration(away);
+    message = seen.away_since == WallTime() ? "" :
+        "the store was unreachable for " + format_duration(away);
     seen.away_since = {};
   } else if (store.health == Health::unhealthy && seen.away_since == WallTime()) {
     seen.away_since = now;
@@ -57,8 +58,9 @@ void StatusWatch::look_at_held(const std::string& store, std::uint64_t held) {
   if (std::exchange(seen_[store].has_held, held > 0) || held == 0) return;
   events_.emit({.type = EventType::removals_held,
                 .target = store,
-                .message = "others removed more than most_removals objects there. The other "
-                           "stores keep the rest: see `godwit review`"});
+                .message =
+                    "more than most_removals objects were deleted externally from this store. "
+                    "The other stores keep the remaining objects: see `godwit review`"});
 }
 
 /// Reports restored objects once their count stops growing, because there may be thousands.
@@ -70,10 +72,10 @@ void StatusWatch::look_at_removals(const TargetStatus& store, WallTime now, Seen
   seen.reported_at = now;
   events_.emit({.type = EventType::removals_undone,
                 .target = store.name,
-                .message = "others, or an expiry rule, removed " + std::to_string(count) +
+                .message = "another program or an expiry rule removed " + std::to_string(count) +
                            (count == 1 ? " object" : " objects") +
-                           " there: put back from another region. Remove through godwit what is "
-                           "to go everywhere"});
+                           ", now restored from another region. To delete an object everywhere, "
+                        "delete it through godwit"});
 }
 
 }  // namespace godwit::topology

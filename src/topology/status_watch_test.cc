@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 
 class StatusWatchTest : public testing::Test {
  protected:
-  /// What a look tells, a second after the last one: "target_unhealthy b refused".
+  /// Advances one second, polls, and returns the events, such as "target_unhealthy b refused".
   std::vector<std::string> look() {
     const std::size_t known = events_.recent().size();
     status_.at += 1s;
@@ -34,7 +34,7 @@ class StatusWatchTest : public testing::Test {
 };
 
 TEST_F(StatusWatchTest, tells_once_when_a_region_goes_and_when_it_comes_back) {
-  EXPECT_EQ(look(), Told{}) << "it was not asked yet";
+  EXPECT_EQ(look(), Told{}) << "the store has not been checked yet";
   store_.health = Health::healthy;
   EXPECT_EQ(look(), Told{"target_healthy b "});
   store_.health = Health::unhealthy;
@@ -42,7 +42,7 @@ TEST_F(StatusWatchTest, tells_once_when_a_region_goes_and_when_it_comes_back) {
   EXPECT_EQ(look(), Told{"target_unhealthy b connection refused"});
   EXPECT_EQ(look(), Told{});
   store_.health = Health::healthy;
-  EXPECT_EQ(look(), Told{"target_healthy b it was away for 2.0s"});
+  EXPECT_EQ(look(), Told{"target_healthy b the store was unreachable for 2.0s"});
 }
 
 TEST_F(StatusWatchTest, tells_when_a_store_is_behind_but_not_when_nobody_knows) {
@@ -51,20 +51,21 @@ TEST_F(StatusWatchTest, tells_when_a_store_is_behind_but_not_when_nobody_knows) 
   store_.tasks = 1000;
   EXPECT_EQ(look(), Told{});
   store_.is_known = true;
-  EXPECT_EQ(look(), (Told{"lag_exceeded b 1h 00m", "queue_exceeded b 1000 wait"}));
+  EXPECT_EQ(look(), (Told{"lag_exceeded b 1h 00m", "queue_exceeded b 1000 writes are queued"}));
   EXPECT_EQ(look(), Told{});
 }
 
 TEST_F(StatusWatchTest, tells_of_removals_that_were_undone_once_they_rest_and_seldom) {
   store_.counts.put_back = 3;
-  EXPECT_EQ(look(), Told{}) << "more may come";
+  EXPECT_EQ(look(), Told{}) << "more removals may follow";
   const Told told = look();
   ASSERT_EQ(told.size(), 1U);
-  EXPECT_TRUE(told[0].starts_with("removals_undone b others, or an expiry rule, removed 3 objects"))
+  EXPECT_TRUE(told[0].starts_with(
+      "removals_undone b another program or an expiry rule removed 3 objects"))
       << told[0];
   store_.counts.put_back = 4;
   EXPECT_EQ(look(), Told{});
-  EXPECT_EQ(look(), Told{}) << "not each second";
+  EXPECT_EQ(look(), Told{}) << "the event is rate-limited";
   status_.at += 10min;
   EXPECT_EQ(look().size(), 1U);
 }

@@ -1,4 +1,4 @@
-// What a group with a primary promises of each target: acks, reads, dead letters, conflicts.
+// Tests the targets of a group with a primary: acks, reads, dead letters and conflicts.
 #include "support/primary_fixture.h"
 #include "topology/jobs.h"
 
@@ -10,8 +10,8 @@ class Targets : public PrimaryReplicaTest {
   std::string reader(const ReadOptions& options) {
     return run(group_->head(context_, "k", options)).value().from;
   }
-  /// The former primary comes back with a write of `k` that nobody had; the next primary has one
-  /// too.
+  /// Creates a conflict: the old primary returns with an unreplicated write of `k`, and the new
+  /// primary has also written `k`.
   void write_at_two_primaries() {
     open();
     set_paused("nyc3", true);
@@ -282,7 +282,7 @@ TEST_F(Targets, a_key_that_fails_again_and_again_is_a_dead_letter_but_an_outage_
   EXPECT_GE(jobs.status(job)->retry_count, 2U);
   only_fails("");
   wait(15s);
-  EXPECT_EQ(held("bad"), "1|1|1") << "it is tried again by itself";
+  EXPECT_EQ(held("bad"), "1|1|1") << "the dead letter is retried automatically";
   EXPECT_THAT(review(), IsEmpty());
   EXPECT_GT(jobs.status(job)->completed_at, jobs.status(job)->started_at);
 }
@@ -398,7 +398,7 @@ TEST_F(Targets, under_manual_the_loser_waits_for_a_person_however_long) {
   ASSERT_TRUE(resolve(review().at(0).id, ReviewAction::restore));
   wait(2s);
   EXPECT_EQ(held("k"), "of sgp1|of sgp1|of sgp1");
-  EXPECT_EQ(group_->status().conflicts, 0U) << "a person has chosen";
+  EXPECT_EQ(group_->status().conflicts, 0U) << "an operator has resolved the conflict";
   EXPECT_EQ(group_->metrics().conflicts_resolved, 1U);
 }
 

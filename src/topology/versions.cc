@@ -35,20 +35,22 @@ Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTim
   const auto wrong = [](const std::string& what) { return fail(Code::invalid_argument, what); };
   if (keep == Duration::zero()) {
     return fail(Error(Code::unsupported, "the group keeps no older versions")
-                    .with_hint("set keep_versions = \"30d\": it counts from then on"));
+                    .with_hint(
+                        "set keep_versions = \"30d\"; only versions replaced after that are kept"));
   }
-  if (options.at.has_value() == !options.version.empty()) return wrong("name a time or a version");
-  if (options.is_prefix && !options.at) return wrong("a prefix is restored to a time");
+  if (options.at.has_value() == !options.version.empty()) return wrong(
+      "specify either a time or a version");
+  if (options.is_prefix && !options.at) return wrong("restoring a prefix requires a time");
   if (!options.is_prefix) GODWIT_CHECK(check_user_key(options.key));
   if (options.start_after.find_first_of("skv") > 0 && !options.start_after.empty()) {
-    return wrong("start_after is the `next` of the call before");
+    return wrong("start_after must be the `next` value of the previous call");
   }
   if (options.most == 0) return wrong("most must be at least 1");
   if (!options.at) return {};
   if (*options.at > now) return wrong(timestamp(*options.at) + " is in the future");
   if (!(options.remove_newer || options.is_prefix) || *options.at >= now - keep) return {};
-  return wrong("versions are kept for " + format_duration(keep) + ": nobody knows any more " +
-               "which keys had an object before " + timestamp(now - keep));
+  return wrong("versions are kept for " + format_duration(keep) + ": the group has no record of " +
+               "which keys existed before " + timestamp(now - keep));
 }
 
 /// Waits until `peer` and the home store have read each other's feeds. If a version was overwritten
@@ -119,7 +121,7 @@ class Restore {
     }
     const std::string which = options_.at ? "of " + timestamp(*options_.at) : options_.version;
     co_return fail(Error(Code::not_found, "'" + key + "' has no version " + which)
-                       .with_hint("`godwit versions` lists those that are kept"));
+                       .with_hint("`godwit versions` lists the retained versions"));
   }
 
   /// Exchanges feeds with each reachable peer, for at most `health_check_timeout` in total.
@@ -200,7 +202,7 @@ class Restore {
     if (entry.record.versions.empty() || !is_since(entry.position)) return;
     if (!is_since(entry.exists_since)) {
       report_.steps.push_back({key, ObjectVersion{.key = key},
-                               Error(Code::not_found, "the object that it had then was not kept")});
+                               Error(Code::not_found, "the version from that time was not kept")});
     } else if (options_.remove_newer) {
       report_.steps.push_back({key, std::nullopt});
     }

@@ -12,7 +12,7 @@ class OlderVersions : public PrimaryReplicaTest {
   std::vector<ObjectVersion> versions(const std::string& key) {
     return run(versions_of(context_, stores(), key)).value();
   }
-  /// What the three stores keep of a key, the newest first.
+  /// Returns the older versions of `key` in each of the three stores, newest first.
   std::vector<std::string> kept(const std::string& key) {
     std::vector<std::string> all;
     for (const ObjectVersion& each : versions(key)) {
@@ -23,7 +23,7 @@ class OlderVersions : public PrimaryReplicaTest {
   Result<RestoreReport> bring_back(const RestoreOptions& options) {
     return run(restore(context_, *group_, stores(), options));
   }
-  /// The keys of all steps; those that are removed with a minus.
+  /// Runs a restore to its end and returns the keys of all steps. Deleted keys get a minus sign.
   std::string bring_back_all(RestoreOptions options) {
     std::string keys;
     do {
@@ -153,7 +153,7 @@ TEST_F(OlderVersions, a_folder_is_made_what_it_was_page_by_page_and_that_can_be_
   EXPECT_EQ(get("d/changed") + get("d/removed") + get("other"), "oldoldworse");
   const auto head = run(group_->head(context_, "d/changed", {}));
   EXPECT_EQ(head->info.metadata, Metadata{.content_type = "text/old"});
-  EXPECT_EQ(bring_back_all(folder), "") << "a second time nothing is left to do";
+  EXPECT_EQ(bring_back_all(folder), "") << "a second restore has nothing to do";
   folder.at = bad;
   bring_back_all(folder);
   EXPECT_EQ(get("d/changed") + get("d/new") + get("d/removed"), "worseworsenot_found");
@@ -223,7 +223,7 @@ TEST_F(OlderVersions, a_restore_that_cannot_be_right_is_refused) {
   EXPECT_EQ(code_of({.key = "k"}), Code::invalid_argument);
   EXPECT_EQ(code_of({.key = "k", .at = before + 1h}), Code::invalid_argument);
   EXPECT_EQ(code_of({.key = "k", .at = before - 2h, .remove_newer = true}), Code::invalid_argument);
-  EXPECT_EQ(bring_back_all({.key = "k", .at = moment()}), "") << "it has not changed";
+  EXPECT_EQ(bring_back_all({.key = "k", .at = moment()}), "") << "the key has not changed";
 }
 
 TEST_F(OlderVersions, a_write_fails_where_what_it_replaces_cannot_be_kept) {

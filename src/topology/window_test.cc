@@ -19,7 +19,7 @@ class WindowTest : public testing::Test {
     window_.add(
         {.key = key, .record = {}, .position = place, .stored = {.size = size, .etag = {}}});
   }
-  /// The keys that begin now, and what they are.
+  /// Starts all entries that are ready, and returns their keys.
   std::vector<std::string> begin() {
     std::vector<std::string> keys;
     while (auto turn = window_.begin(now_)) {
@@ -71,7 +71,8 @@ TEST_F(WindowTest, a_key_that_is_written_again_is_applied_once_more_and_never_tw
   EXPECT_EQ(begin(), Keys{});
   EXPECT_EQ(window_.oldest(), 1);
   end("a");
-  EXPECT_EQ(window_.oldest(), 5) << "else a clock would be taken over that knows of it";
+  EXPECT_EQ(window_.oldest(), 5) <<
+      "otherwise the replica would adopt a clock that covers the unapplied change";
   EXPECT_EQ(begin(), Keys{"a"});
   EXPECT_EQ(turns_["a"].offer.position, 7);
   end("a");
@@ -90,7 +91,7 @@ TEST_F(WindowTest, a_key_that_fails_is_tried_less_and_less_often_and_is_a_dead_l
   }
   EXPECT_EQ(window_.dead(), 1U);
   EXPECT_TRUE(window_.has_failures());
-  add("a", 2);  // perhaps it takes this one
+  add("a", 2);  // the attempt in flight may already copy this version
   EXPECT_EQ(begin(), Keys{"a"});
   EXPECT_TRUE(turns_["a"].has_failed);
   end("a");

@@ -18,7 +18,7 @@ constexpr Duration kBurst = 100ms;
 
 std::unexpected<Error> bad_timetable(std::string_view text) {
   return fail(Error(Code::invalid_argument, "'" + std::string(text) + "' is not a bandwidth limit")
-                  .with_hint("write '10MiB' (a second), 'off', or a timetable such as "
+                  .with_hint("write '10MiB' (per second), 'off', or a timetable such as "
                              "'08:00,1MiB 18:30,10MiB 23:00,off'"));
 }
 
@@ -36,7 +36,7 @@ std::optional<Duration> parse_time_of_day(std::string_view text) {
 Result<std::optional<Bytes>> parse_limit(std::string_view text) {
   if (text == "off") return std::nullopt;
   GODWIT_TRY(const Bytes limit, parse_bytes(text));
-  if (limit == 0) return fail(Code::invalid_argument, "a bandwidth of 0 would never end");
+  if (limit == 0) return fail(Code::invalid_argument, "a bandwidth limit must be greater than 0");
   return limit;
 }
 

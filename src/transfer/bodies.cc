@@ -32,8 +32,8 @@ Task<std::size_t> HashingBody::read(MutableByteSpan into) {
   }
   finish();
   if (!expected_.empty() && etag_ != expected_) {
-    co_return fail(Error(Code::corrupted, "the bytes that arrived have the checksum " + etag_ +
-                                              ", the source promised " + expected_)
+    co_return fail(Error(Code::corrupted, "the received data has the checksum " + etag_ +
+                                              ", but the source reported " + expected_)
                        .with(Retry::later));
   }
   co_return std::size_t{0};

@@ -18,15 +18,15 @@ std::optional<ContentEtag> token_of(const Store& store, const std::string& etag)
 
 Error not_proven(const std::string& wanted, const std::string& got) {
   return Error(Code::corrupted,
-               "the target stored content with the ETag " + got + ", sent was " + wanted)
+               "the target stored content with the ETag " + got + ", expected " + wanted)
       .with(Retry::later)
       .with_hint(
-          "if the target encrypts so that its ETags are not MD5s, say etag=opaque in its "
+          "if the target's ETags are not MD5s, set etag=opaque in the target's "
           "URL");
 }
 
 Error not_wanted(const Store& source, const std::string& key) {
-  return Error(Code::precondition_failed, "the source is not what was to be copied")
+  return Error(Code::precondition_failed, "the source is not the expected version")
       .at(location_of(source, "get", key));
 }
 

@@ -24,7 +24,7 @@ Shortfall shortfall_of(const Context& context, const Result<void>& listed, const
   if (const Result<void> wanted = context.check(); !wanted) {
     run.interrupted = wanted.error();
   } else if (jobs.dropped()) {
-    run.interrupted = Error(Code::timed_out, "no time was left to try again what had failed");
+    run.interrupted = Error(Code::timed_out, "no time was left to retry the failed objects");
   }
   const bool broke_off = !listed && !(run.interrupted && was_stopped(listed.error()));
   if (broke_off) run.listing_error = listed.error();
@@ -49,7 +49,7 @@ void Extras::leave_out(const std::string& key, std::string_view what, const Filt
   if (left_out_.size() > kMostLeftOut || !left_out_.insert(key).second) return;
   if (filter.excludes(key)) return;
   tell(EventKind::note, key, nullptr,
-       std::string(what) + " is left out; what the target has there stays");
+       std::string(what) + " is left out; the target's objects at this path are kept");
 }
 
 /// Returns true if `key` or one of its parents is a link or special file in the source.
@@ -101,22 +101,22 @@ Result<void> Extras::may_go() const {
   if (!source_has_some_ && options_.empty_source == EmptySource::refuse) {
     return fail(Error(Code::precondition_failed,
                       "the source is empty; deleting everything at the target was refused")
-                    .with_hint("if that is what you want: sync --delete --allow-empty-source"));
+                    .with_hint("to delete anyway, use sync --delete --allow-empty-source"));
   }
   if (resources_.progress.failed > 0) {
     return fail(Error(Code::precondition_failed, "nothing was deleted, because copies failed")
-                    .with_hint("mend what failed and run again"));
+                    .with_hint("fix the failures and run again"));
   }
   if (left_out_.size() > kMostLeftOut) {
     return fail(Error(Code::limit_exceeded,
-                      "nothing was deleted: the source has over 100,000 links and the like")
+                      "nothing was deleted: the source has over 100,000 links and special files")
                     .with_hint("follow them with symlinks=follow in the source's URL"));
   }
   if (keys_.size() > options_.max_delete) {
     return fail(Error(Code::limit_exceeded, "nothing was deleted: " + std::to_string(keys_.size()) +
-                                                " objects would go, and at most " +
-                                                std::to_string(options_.max_delete) + " may")
-                    .with_hint("look at --dry-run, then raise --max-delete"));
+                                                " objects would be deleted, and the limit is " +
+                                                std::to_string(options_.max_delete))
+                    .with_hint("check with --dry-run, then raise --max-delete"));
   }
   return {};
 }
@@ -162,7 +162,7 @@ asio::awaitable<void> Extras::ask_source(std::string& key) {
   resources_.slots.release(there || absent ? Ended::well : Ended::badly, 0);
   if (absent) co_return;
   if (there) {
-    tell(EventKind::note, key, nullptr, "the source has it by now: it stays");
+    tell(EventKind::note, key, nullptr, "not deleted: the source now has this key");
   } else if (context_.check()) {
     ++resources_.progress.delete_failed;
     tell(EventKind::failed, key, &there.error(), "delete");

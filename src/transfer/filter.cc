@@ -185,7 +185,7 @@ Result<void> check_classes(std::string_view pattern) {
       const std::size_t close = closing_bracket(pattern, i);
       if (close == kNone) return bad_pattern(pattern, "'[' without ']'");
       if (pattern.substr(i, close - i).contains("[:")) {
-        return bad_pattern(pattern, "classes have no names here: write [a-z] for [[:lower:]]");
+        return bad_pattern(pattern, "named classes are not supported: write [a-z] for [[:lower:]]");
       }
       i = close;
     }
@@ -199,7 +199,7 @@ Result<Glob> Glob::parse(std::string_view pattern) {
   if (pattern.empty() || pattern == "/") return bad_pattern(pattern, "is empty");
   // Reject rclone's regular expression syntax instead of silently matching nothing.
   if (pattern.starts_with("{{") && pattern.ends_with("}}")) {
-    return bad_pattern(pattern, "regular expressions are not understood here");
+    return bad_pattern(pattern, "regular expressions are not supported");
   }
   Glob glob;
   glob.pattern_ = pattern;
@@ -271,7 +271,7 @@ Result<std::vector<FilterRule>> parse_rules(std::string_view text) {
     const bool known = line.size() > 2 && (line[0] == '+' || line[0] == '-') && line[1] == ' ';
     const std::string place = "line " + std::to_string(number);
     if (!known) {
-      return fail(Error(Code::invalid_argument, place + ": '" + std::string(line) + "' is no rule")
+      return fail(Error(Code::invalid_argument, place + ": '" + std::string(line) + "' is not a rule")
                       .with_hint("write '+ GLOB' or '- GLOB'"));
     }
     Result<Glob> glob = Glob::parse(line.substr(2));

@@ -16,9 +16,9 @@ namespace {
 constexpr Duration kPatience = std::chrono::minutes(2);
 
 std::unexpected<Error> wrong_size(const Incoming& incoming) {
-  return fail(Error(Code::invalid_argument, "the body has other than the " +
+  return fail(Error(Code::invalid_argument, "the body's length is not the declared " +
                                                 std::to_string(*incoming.size) +
-                                                " bytes that were announced")
+                                                " bytes")
                   .with(Outcome::not_applied));
 }
 
@@ -29,7 +29,7 @@ Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
   const auto layout = choose_layout(*incoming.size, kHeldBody, store);
   if (layout) return layout->part_size;
   return fail(Error(Code::limit_exceeded,
-                    "a body of " + format_bytes(*incoming.size) + " is larger than the store takes")
+                    "a body of " + format_bytes(*incoming.size) + " exceeds the store's size limit")
                   .with(Outcome::not_applied));
 }
 
@@ -132,9 +132,9 @@ Task<PutResult> put_body(const Context& context, Store& store, const std::string
     co_return co_await put_parts(context, store, key, body, options);
   }
   if (!body.rest.size) {
-    co_return fail(Error(Code::limit_exceeded, "the store must know the size of a large body first")
+    co_return fail(Error(Code::limit_exceeded, "the store needs the size of a large body in advance")
                        .with(Outcome::not_applied)
-                       .with_hint("say its size with the put"));
+                       .with_hint("pass the size with the put"));
   }
   ChainedBody bytes(body);
   const Upload upload{.body = &bytes, .size = *body.rest.size};

@@ -40,7 +40,7 @@ asio::awaitable<void> PartUpload::run() {
   } else {
     error_ = std::move(created).error();
   }
-  if (!error_ && stopped_.token().cancelled()) error_ = Error(Code::cancelled, "it was stopped");
+  if (!error_ && stopped_.token().cancelled()) error_ = Error(Code::cancelled, "the upload was stopped");
   pending_.clear();
   ended_ = true;
   changed();

@@ -49,8 +49,7 @@ class PartsCopy {
   Task<bool> run() {
     Result<bool> done = co_await upload_all();
     if (!done) {
-      const bool freed = co_await was_freed(done.error());
-      if (freed) done = fail(std::move(done).error().with(Retry::later));
+      if (co_await was_freed(done.error())) done = fail(std::move(done).error().with(Retry::later));
     }
     // The target is unchanged until `complete` is called.
     if (!done && !completes_) done = fail(std::move(done).error().with(Outcome::not_applied));
@@ -372,7 +371,7 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
   const std::optional<PartLayout> own = choose_layout(info.size, needs.options.part_size, to);
   if (!own && plans.empty()) {
     return fail(Code::invalid_argument,
-                "an object of " + format_bytes(info.size) + " is larger than the target takes");
+                "an object of " + format_bytes(info.size) + " exceeds the target's size limit");
   }
   if (own) plans.push_back({*own, to.put_tells_md5, false});
   return plans;
@@ -397,7 +396,7 @@ Task<Bytes> copy_in_parts(const Context& context, const PartsCopyNeeds& needs,
     if (*done) co_return moved;
   }
   co_return fail(Error(Code::corrupted,
-                       "the parts that arrived do not compose to the source's "
+                       "the uploaded parts do not match the source's "
                        "ETag " +
                            info.etag)
                      .with(Retry::later));

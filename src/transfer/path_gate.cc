@@ -48,7 +48,7 @@ void PathGate::decide(std::string_view next) {
     const bool has_others = lies_below(next, key);
     if (may_be_followed(next, key) || (has_others && last.at_target)) return;
     if (has_others) {
-      leave_out(key, "there are others below it, such as '" + std::string(next) + "'");
+      leave_out(key, "the key is a prefix of other keys, such as '" + std::string(next) + "'");
     } else if (!last.at_target) {
       copy(std::move(last.entry));
     }

@@ -1,4 +1,4 @@
-// What a directory cannot hold, in runs to a store that has its rules.
+// Tests syncs of keys that a directory cannot hold, to a store with the same restrictions.
 #include "transfer/path_gate.h"
 
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ Result<void> check_path(std::string_view key) {
   return fail(Code::invalid_argument, "no name");
 }
 
-/// Refuses what a directory would.
+/// Rejects the keys that a directory would reject.
 class Paths final : public ForwardingStore {
  public:
   explicit Paths(std::unique_ptr<Store> store)
@@ -63,7 +63,7 @@ class PathGateTest : public testing::Test, public Observer {
     for (const ListEntry& entry : page.value()) all += entry.key + " ";
     return all;
   }
-  /// Nothing fails, and extras go.
+  /// Runs a sync that deletes extra objects, and expects no failure.
   void sync_now() {
     left_out.clear();
     SyncOptions options;
@@ -97,7 +97,7 @@ TEST_F(PathGateTest, an_object_gives_way_to_those_below_its_name) {
   EXPECT_EQ(keys(), "a-b/c a.c a/b/c a0 z \xc3\xa4 ");
   EXPECT_EQ(left_out, (Keys{"a-b", "a", "a/b"}));
   sync_now();
-  EXPECT_EQ(keys(), "a-b/c a.c a/b/c a0 z \xc3\xa4 ") << "a second run agrees";
+  EXPECT_EQ(keys(), "a-b/c a.c a/b/c a0 z \xc3\xa4 ") << "a second run changes nothing";
 }
 
 TEST_F(PathGateTest, an_object_that_the_target_has_stays) {

@@ -49,7 +49,7 @@ TEST(Glob, refuses_what_cannot_be_meant) {
   }
 }
 
-/// What is left of keys by the rules of a file.
+/// Returns the keys that pass the rules of a filter file.
 std::string taken(std::string_view rules, const std::vector<std::string>& keys) {
   Filter filter;
   filter.rules = parse_rules(rules).value();
@@ -76,7 +76,7 @@ TEST(Filter, to_include_a_folder_takes_all_below_it_and_a_name_only_files) {
   EXPECT_EQ(taken("+ docs/", keys), "docs/a.c docs/b/c.h ");
   EXPECT_EQ(taken("+ docs", keys), "docs ");
   EXPECT_EQ(taken("+ /docs/*\n- *", keys), "docs/a.c ");
-  EXPECT_EQ(taken("+ */\n+ *.c\n- *", keys), "docs/a.c a.c ") << "as rsync must be told";
+  EXPECT_EQ(taken("+ */\n+ *.c\n- *", keys), "docs/a.c a.c ") << "the rsync idiom";
 }
 
 TEST(Filter, a_file_of_rules_may_come_from_anywhere) {
@@ -234,7 +234,7 @@ TEST(PartLayout, parts_of_a_body_of_unknown_length_grow_late_and_reach_the_large
     }
   }
   EXPECT_GE(sum, 5 * kTiB);
-  EXPECT_EQ(part_of_unknown_body(kMiB, 1'000'000, Capabilities{}), kMiB) << "any number will do";
+  EXPECT_EQ(part_of_unknown_body(kMiB, 1'000'000, Capabilities{}), kMiB) << "the part count is unlimited";
 }
 
 TEST(ContentType, is_that_of_the_extension) {

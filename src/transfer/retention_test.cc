@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 constexpr WallTime kNoon = std::chrono::sys_days{std::chrono::year(2026) / 11 / 21} + 12h;
 
-/// `count` backups, one each `step`, the newest at `newest`.
+/// Returns `count` backups, `step` apart, the newest at `newest`.
 std::vector<ListEntry> series(std::size_t count, Duration step, WallTime newest = kNoon) {
   std::vector<ListEntry> backups;
   for (std::size_t i = 0; i < count; ++i) {
@@ -24,7 +24,7 @@ std::vector<ListEntry> series(std::size_t count, Duration step, WallTime newest 
   return backups;
 }
 
-/// The keys of those that stay: how many steps before the newest each is.
+/// Returns the keys of the retained backups. A key is the number of steps before the newest backup.
 std::vector<std::string> kept(const Retention& retention, std::vector<ListEntry> backups) {
   std::vector<std::string> keys;
   for (const Retained& each : apply(retention, std::move(backups))) {
@@ -36,7 +36,7 @@ std::vector<std::string> kept(const Retention& retention, std::vector<ListEntry>
 using Keys = std::vector<std::string>;
 
 TEST(Retention, keeps_the_newest_of_each_hour_day_week_month_and_year) {
-  // Each six hours: at 12, 6 and 0 o'clock of the last day, then at 18, 12, 6 and 0.
+  // One backup every six hours: at 12, 6 and 0 o'clock on the last day, then 18, 12, 6 and 0.
   EXPECT_EQ(kept({.daily = 3}, series(100, 6h)), (Keys{"0", "3", "7"}));
   EXPECT_EQ(kept({.hourly = 2}, series(100, 20min)), (Keys{"0", "1"}));
   // The 21st of November 2026 is a Saturday.
@@ -62,7 +62,7 @@ TEST(Retention, the_newest_stays_and_where_no_more_come_no_more_go) {
   for (Retained& each : apply(policy, series(200, 24h))) {
     if (!each.reasons.empty()) left.push_back(std::move(each.backup));
   }
-  EXPECT_EQ(kept(policy, left).size(), left.size()) << "however much later it is applied again";
+  EXPECT_EQ(kept(policy, left).size(), left.size()) << "retention is idempotent";
 }
 
 TEST(Modified, is_read_with_its_fraction_and_what_no_clock_can_tell_is_none) {

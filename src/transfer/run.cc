@@ -36,11 +36,11 @@ Task<std::shared_ptr<void>> lock_pair(const Context& context, const StorePair& s
   };
   Result<std::shared_ptr<void>> held = co_await run_blocking(context.world(), std::move(work));
   if (!held && held.error().code() == Code::precondition_failed) {
-    co_return fail(Error(Code::precondition_failed, "another run of this pair is under way (" +
+    co_return fail(Error(Code::precondition_failed, "another run for this pair is in progress (" +
                                                         stores.source.identity().url + " to " +
                                                         stores.target.identity().url + ")")
-                       .with_hint("wait for it, or end it; a lock of a dead process does not "
-                                  "count"));
+                       .with_hint("wait for that run or stop it; locks of dead processes are "
+                                  "ignored"));
   }
   if (!held) {
     co_return fail(std::move(held).error().with_hint(

@@ -60,8 +60,8 @@ Task<void> KeySpool::spill() {
   if (keys_.size() <= kInMemory) co_return Result<void>();
   if (path_.empty()) {
     if (added_ <= kMostWithoutFile) co_return Result<void>();
-    co_return fail(Error(Code::limit_exceeded, "too many keys to remember in memory")
-                       .with_hint("name a directory for them with --state-dir"));
+    co_return fail(Error(Code::limit_exceeded, "too many keys to hold in memory")
+                       .with_hint("set a directory for temporary files with --state-dir"));
   }
   if (!file_) {
     auto make = [&disk = world_.disk(), directory = directory_, path = path_] {

@@ -1,4 +1,5 @@
-// More keys than memory takes: all of them come back, or an error does.
+// Tests spools that exceed the memory limit: either all keys are read back, or an error is
+// returned.
 #include "transfer/spool.h"
 
 #include <gtest/gtest.h>
@@ -20,7 +21,7 @@ class SpoolTest : public testing::Test {
   Result<T> run(Task<T> task) {
     return test::run_task(world, std::move(task));
   }
-  /// Adds `count` keys, and spills after each share of them, as its users do.
+  /// Adds `count` keys, and spills after each batch as real callers do.
   Result<void> fill(KeySpool& spool, std::size_t count) {
     constexpr std::size_t kShare = 1000;
     for (std::size_t i = 0; i < count; ++i) {
@@ -29,7 +30,7 @@ class SpoolTest : public testing::Test {
     }
     return run(spool.spill());
   }
-  /// All that comes back; `batch` at once, at most.
+  /// Reads all keys back, at most `batch` per call.
   Result<std::multiset<std::string>> drain(KeySpool& spool, std::size_t batch) {
     std::multiset<std::string> all;
     for (;;) {

@@ -107,7 +107,7 @@ Task<StagedPart> read_part(const Context& context, Store& store, std::string key
   Unpacker packed(note);
   StagedPart part{{static_cast<std::uint32_t>(packed.number()), packed.number(), packed.text()},
                   packed.text()};
-  if (!packed.whole()) co_return fail(Code::corrupted, key + " is no note of a part");
+  if (!packed.whole()) co_return fail(Code::corrupted, key + " is not a valid part record");
   co_return part;
 }
 
@@ -152,7 +152,7 @@ class JoinedParts final : public Body {
     GODWIT_CO_TRY(const StagedPart part,
                   co_await read_part(context_, store_, folder_ + "parts/" + number));
     if (part.info.etag != wanted.etag) {
-      co_return fail(Code::invalid_argument, "part " + number + " is not the one that arrived");
+      co_return fail(Code::invalid_argument, "part " + number + " does not match an uploaded part");
     }
     const GetOptions whole;
     GODWIT_CO_TRY(GetResult got, co_await store_.get(context_, part.bytes, whole));
@@ -211,7 +211,7 @@ Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& u
 
 Task<PartInfo> StagedUploads::copy_part(const Context& /*context*/, const UploadId& /*upload*/,
                                         PartPlace /*place*/, const CopySource& /*source*/) {
-  co_return fail(Code::unsupported, "the store copies no parts");
+  co_return fail(Code::unsupported, "the store cannot copy parts");
 }
 
 Task<std::vector<PartInfo>> StagedUploads::parts(const Context& context, const UploadId& upload) {

@@ -37,7 +37,7 @@ class Notes final : public Observer {
   std::vector<std::string> errors;
 };
 
-/// Runs a task to its end on a world of its own.
+/// Runs tasks to completion in a private world.
 class SyncTest : public testing::Test {
  protected:
   SyncTest()
@@ -59,7 +59,7 @@ class SyncTest : public testing::Test {
     put_options.metadata = std::move(metadata);
     ASSERT_TRUE(run(store.put(context, key, {&body, size}, put_options)));
   }
-  /// Three parts, the last one short.
+  /// Uploads an object in three parts; the last part is short.
   void put_in_parts(Store& store, const std::string& key) {
     const PutOptions none;
     const UploadId upload = run(store.multipart()->create(context, key, none)).value();
@@ -99,7 +99,7 @@ class SyncTest : public testing::Test {
   Notes notes;
 };
 
-/// Leaves one object out of its listings, as if it was put after them.
+/// Omits one object from listings, as if the object was put after the listing.
 class ListsTooLittle final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -142,7 +142,7 @@ TEST_F(SyncTest, an_extra_that_the_source_has_by_now_is_none) {
   EXPECT_EQ(get(*target, "late"), "1");
 }
 
-/// Says of each put that something was not found, as a target does whose bucket has gone.
+/// Fails each put with not_found, like a target whose bucket was deleted.
 class GoneTarget final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -259,7 +259,7 @@ TEST_F(SyncTest, a_second_run_of_the_pair_is_refused_while_one_is_under_way) {
   EXPECT_EQ(second.error().code(), Code::precondition_failed);
 }
 
-/// How often each key was seen.
+/// Counts how often each key is reported.
 class Counter final : public DiffSink {
  public:
   explicit Counter(std::map<std::string, int>& counts) : counts_(counts) {}
@@ -332,7 +332,7 @@ TEST_F(SyncTest, verify_tells_every_class_apart_and_repair_mends_just_those) {
   EXPECT_FALSE(after.clean());
 }
 
-/// Tells no MD5s, as a directory does: what is in it must be read.
+/// Reports no MD5s, like a directory, so content must be read to be compared.
 class Tokenless final : public ForwardingStore {
  public:
   explicit Tokenless(std::unique_ptr<Store> inner)
@@ -356,7 +356,7 @@ TEST_F(SyncTest, checksums_are_made_of_what_one_side_holds_when_only_the_other_t
     const VerifySummary found = verify_now(VerifyLevel::checksum);
     EXPECT_EQ(found.same, 1);
     EXPECT_EQ(found.different, 1);
-    EXPECT_EQ(found.bytes_read, 10) << "of the one side that tells nothing";
+    EXPECT_EQ(found.bytes_read, 10) << "only the side without MD5s is read";
     std::swap(source, target);
   }
   source = std::make_unique<Tokenless>(std::move(source));
@@ -380,7 +380,7 @@ TEST_F(SyncTest, a_sync_by_checksum_finds_what_size_and_time_hide) {
   EXPECT_EQ(get(*target, "rotten"), "12345");
 }
 
-/// Calls one object doubtful, as a directory does after a power loss.
+/// Marks one object as in doubt, as a directory does after a power loss.
 class Doubting final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -424,14 +424,14 @@ TEST_F(SyncTest, what_is_in_doubt_is_named_by_a_listing_and_read_beyond_it) {
   EXPECT_TRUE(notes.has("doubtful doubtful"));
   const VerifySummary read = verify_now(VerifyLevel::checksum);
   EXPECT_EQ(read.same, 2);
-  EXPECT_EQ(read.bytes_read, 5) << "its token is not believed";
+  EXPECT_EQ(read.bytes_read, 5) << "an in-doubt ETag is not trusted";
   const RepairOptions mend;
   EXPECT_EQ(run(repair(context, *source, *target, mend, notes))->progress.replicated, 1);
   options.compare = Compare::checksum;
   EXPECT_EQ(sync_now().progress.replicated, 1);
 }
 
-/// Fails so many calls for a passing reason.
+/// Fails a given number of calls with a transient error.
 class Flaky final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -505,7 +505,7 @@ TEST_F(SyncTest, repair_removes_extras_as_carefully_as_sync) {
   EXPECT_EQ(summary.progress.deleted, 1);
 }
 
-/// Asks to come again later than anybody will wait.
+/// Fails with a retry delay that is longer than any caller waits.
 class Busy final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -536,7 +536,7 @@ TEST_F(SyncTest, a_copy_for_which_no_time_was_left_keeps_extras_where_they_are) 
 TEST_F(SyncTest, a_multipart_object_keeps_its_layout_and_its_etag) {
   const std::string key = "big";
   put_in_parts(*source, key);
-  // Two memory stores are one service; a streaming copy is what is to be seen here.
+  // Two memory stores would use a server-side copy, but this test needs a streaming copy.
   EXPECT_EQ(sync_now().progress.failed, 0);
   EXPECT_EQ(run(target->head(context, key))->etag, run(source->head(context, key))->etag);
   EXPECT_EQ(get(*target, key), get(*source, key));
@@ -583,7 +583,7 @@ TEST_F(SyncTest, a_copy_whose_upload_was_freed_meanwhile_begins_a_new_one_in_the
   EXPECT_TRUE(notes.has("resumed big"));
   EXPECT_TRUE(notes.has("retried big"));
   EXPECT_EQ(uploads.created, 2);
-  EXPECT_EQ(uploads.sent, 2 + 1 + 3) << "those of the upload that was freed are sent again";
+  EXPECT_EQ(uploads.sent, 2 + 1 + 3) << "parts of the aborted upload are sent again";
   EXPECT_EQ(get(*target, key), get(*source, key));
   EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
 }

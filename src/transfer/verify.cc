@@ -210,8 +210,7 @@ class Verification final : public DiffSink, public Work {
       Result<Bytes> copied = co_await copier_.copy(context_, job.source, key);
       types_.forget(key);
       if (!copied) {
-        const bool excused = co_await is_excused(job, copied.error());
-        if (excused) co_return Bytes{0};
+        if (co_await is_excused(job, copied.error())) co_return Bytes{0};
         co_return copied;
       }
       moved = *copied;

@@ -19,15 +19,16 @@ using Json = nlohmann::json;
 
 Result<void> check_counts(const std::string& name, const Json& counts) {
   if ((name != "p" && name != "n") || !counts.is_object()) {
-    return fail(Error(Code::invalid_argument, "not a counter: the member '" + name + "'")
+    return fail(Error(Code::invalid_argument, "not a counter: unexpected member '" + name + "'")
                     .with_hint(R"(a counter is {"p": {NODE: COUNT}, "n": {NODE: COUNT}})"));
   }
   for (const auto& [node, count] : counts.items()) {
     if (count.is_number_unsigned()) continue;
     return fail(Error(Code::invalid_argument,
                       "not a count: " + count.dump() + " of the node '" + node + "'")
-                    .with_hint("counts are whole, of 64 bits, and never negative; what is taken "
-                               "away is counted in \"n\""));
+                    .with_hint(
+                        "counts are non-negative 64-bit integers; decrements are counted in "
+                        "\"n\""));
   }
   return {};
 }
@@ -153,7 +154,8 @@ Result<Decimal> read_decimal(std::string_view body) {
   if (has_fraction) fraction.remove_prefix(1);
   if (!all_digits(whole) || (has_fraction && !all_digits(fraction))) {
     return fail(Error(Code::invalid_argument, "not a decimal number")
-                    .with_hint("as -12.50: digits, a point, no exponent"));
+                    .with_hint(
+                        "use digits and a decimal point without an exponent, such as -12.50"));
   }
   whole.remove_prefix(std::min(whole.find_first_not_of('0'), whole.size()));
   decimal.whole = whole;

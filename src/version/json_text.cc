@@ -14,7 +14,7 @@ Result<nlohmann::json> parse_json(std::string_view text) {
   nlohmann::json json = nlohmann::json::parse(text, keep, false);
   if (too_deep) {
     return fail(Code::invalid_argument,
-                "JSON that is nested more than " + std::to_string(kDeepestJson) + " deep");
+                "the JSON is nested more than " + std::to_string(kDeepestJson) + " levels deep");
   }
   if (json.is_discarded()) return fail(Code::invalid_argument, "not JSON");
   return json;

@@ -17,7 +17,7 @@ Result<void> check_size(const std::string& body, std::string_view whose) {
   if (body.size() <= kLargestMergeBody) return {};
   return fail(Code::limit_exceeded, std::string(whose) + " has " + format_bytes(body.size()) +
                                         "; at most " + format_bytes(kLargestMergeBody) +
-                                        " are merged");
+                                        " can be merged");
 }
 
 /// The result of a trial merge. `side` is absent if the merger failed.
@@ -89,12 +89,12 @@ Result<MergeSide> call_merger(const Joiner& merger, const MergeInput& input) {
   // The merger may be user code, so convert its exceptions to errors.
   try {
     GODWIT_TRY(MergeSide merged, merger(input));
-    GODWIT_CHECK(check_size(merged.body, "what was merged"));
+    GODWIT_CHECK(check_size(merged.body, "the merged body"));
     return merged;
   } catch (const std::exception& thrown) {
     return fail(Code::invalid_argument, std::string("the merger threw: ") + thrown.what());
   } catch (...) {
-    return fail(Code::invalid_argument, "the merger threw");
+    return fail(Code::invalid_argument, "the merger threw an exception");
   }
 }
 
@@ -111,13 +111,13 @@ Result<void> Mergers::add(const std::string& name, Merger merger) {
     return fail(Code::invalid_argument, "a merger needs a name and a function");
   }
   if (mergers_.emplace(name, joiner_of(std::move(merger))).second) return {};
-  return fail(Code::precondition_failed, "there is a merger '" + name + "' already");
+  return fail(Code::precondition_failed, "the merger '" + name + "' is already registered");
 }
 
 Result<Joiner> Mergers::find(std::string_view name) const {
   const auto found = mergers_.find(name);
   if (found == mergers_.end()) {
-    return fail(Error(Code::invalid_argument, "'" + std::string(name) + "' is no merger")
+    return fail(Error(Code::invalid_argument, "'" + std::string(name) + "' is not a known merger")
                     .with_hint(suggest(name, names())));
   }
   return [merger = found->second](const MergeInput& input) { return call_merger(merger, input); };

@@ -17,7 +17,7 @@ Version version(std::uint64_t time) { return {1, HybridTime{time}, "a"}; }
 Result<MergeSide> merge(const std::string& name, const MergeSide& ours, const MergeSide& theirs) {
   return Mergers().find(name).value()({ours, theirs, ""});
 }
-/// Ours is the older one.
+/// Merges two bodies with the named merger. `ours` is the older version.
 std::string merged(const std::string& name, const std::string& ours, const std::string& theirs) {
   return merge(name, {ours, version(1)}, {theirs, version(2)}).value().body;
 }
@@ -26,7 +26,7 @@ Code refusal(const std::string& name, const std::string& ours, const std::string
   return result ? Code::internal : result.error().code();
 }
 
-/// Bodies from a seed, of so few values that they often meet.
+/// Generates seeded bodies from a small set of values, so that the values often collide.
 class Bodies {
  public:
   using Draw = std::string (Bodies::*)();
@@ -84,7 +84,7 @@ class Bodies {
     return numbers[below(std::size(numbers))];
   }
 
-  /// Bodies of few versions, and what comes of merging some of them.
+  /// Returns bodies with a few distinct versions, and the results of merging some of these bodies.
   std::vector<MergeSide> samples(const Joiner& merger, Draw draw) {
     std::vector<MergeSide> all;
     while (all.size() < 4) {
@@ -158,10 +158,10 @@ TEST(JsonMerger, knows_the_age_of_values_that_a_merged_body_took_from_its_older_
   const MergeSide third{R"({"x":2})", version(2)};
   EXPECT_EQ(merge("json", both, third)->body, R"({"x":2,"y":1})");
   const MergeSide stored = as_merged({both.body, version(9)}, to_record(both));
-  EXPECT_EQ(merge("json", stored, third)->body, R"({"x":2,"y":1})") << "its write is newer";
+  EXPECT_EQ(merge("json", stored, third)->body, R"({"x":2,"y":1})") << "the third write is newer";
   const MergeSide rewritten = as_merged({R"({"x":1,"y":3})", version(4)}, to_record(both));
   EXPECT_EQ(merge("json", rewritten, third)->body, R"({"x":1,"y":3})")
-      << "the writer of version 4 had chosen all of it";
+      << "version 4 rewrote the whole document";
 }
 
 TEST(JsonMerger, refuses_documents_whose_note_no_object_could_carry) {
@@ -293,7 +293,7 @@ TEST(CheckMerger, tells_the_law_that_a_callback_breaks) {
 }
 
 TEST(CheckMerger, finds_what_only_three_bodies_show) {
-  // Of rock, paper and scissors each pair has a winner, whichever side it is on.
+  // Rock, paper, scissors is commutative: each pair has the same winner in either order.
   const Merger game = [](const MergeInput& in) {
     const std::string pair = in.ours.body + in.theirs.body;
     const bool ours = pair == "rs" || pair == "sp" || pair == "pr";

@@ -55,7 +55,7 @@ Result<void> check_region(std::string_view region) {
   });
   if (legal && !region.empty() && region.size() <= kLongestRegion) return {};
   return fail(Error(Code::invalid_argument, "'" + std::string(region) + "' is not a region's name")
-                  .with_hint("1 to 64 of a-z, 0-9, '-', '_' and '.'"));
+                  .with_hint("use 1 to 64 characters from a-z, 0-9, '-', '_' and '.'"));
 }
 
 Version derived_version(WallTime modified) {

@@ -29,7 +29,7 @@ std::thread::id done_by(BlockingPool& pool) {
   return who;
 }
 
-/// So many works at once: each waits for the others.
+/// Runs `count` tasks concurrently. Each task waits until all have started.
 void crowd(BlockingPool& pool, std::ptrdiff_t count) {
   std::latch all(count);
   std::latch done(count);
@@ -67,7 +67,7 @@ TEST(BlockingPool, works_wait_in_order_once_all_threads_are_busy) {
     EXPECT_EQ(pool.threads(), 1U);
     go.count_down();
   }
-  // Its end did what waited.
+  // The destructor ran the queued tasks.
   ASSERT_EQ(order.size(), 100U);
   EXPECT_TRUE(std::ranges::is_sorted(order));
 }

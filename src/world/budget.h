@@ -50,7 +50,7 @@ class Budget {
     while (true) {
       if (auto share = take_now(size, most)) co_return share;
       const Result<void> slept = co_await patient.sleep(kLookForTurn);
-      if (!slept) co_return too_busy("too many bodies are on their way");
+      if (!slept) co_return too_busy("too many bodies are in flight");
     }
   }
 

@@ -80,7 +80,7 @@ TEST_F(DirectoryWatchTest, a_directory_that_is_moved_within_is_told_of_where_it_
   (void)seen();
   std::filesystem::rename(root() + "/d", root() + "/n");
   const auto moved = seen();
-  EXPECT_TRUE(moved.rescan) << "what was there is gone, and nobody can name it";
+  EXPECT_TRUE(moved.rescan) << "the removed keys are unknown, so a rescan is needed";
   EXPECT_EQ(moved.paths, Paths{"n/e/x"});
   write("n/e/y");
   write("d-b/z");

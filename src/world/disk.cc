@@ -55,7 +55,7 @@ Result<std::optional<std::string>> read_secret_if_there(Disk& disk, const std::s
   // Allow group read, so that a service can read a file owned by root.
   constexpr std::uint32_t kNobodyElse = 037U;
   if ((stat.permissions.mode & kNobodyElse) == 0) return text;
-  return fail(Error(Code::invalid_argument, path + " can be read by others than its owner")
+  return fail(Error(Code::invalid_argument, path + " is readable by other users")
                   .with_hint("chmod 600 " + path));
 }
 
@@ -83,12 +83,12 @@ Result<void> make_private_directory(Disk& disk, const std::string& path,
   GODWIT_CHECK(disk.make_directory(path, Access::owner_only));
   GODWIT_TRY(const FileStat stat, disk.stat(path));
   if (!is_open_to_others(stat.permissions.mode)) return {};
-  const std::string hint = "chmod 700 " + path + ", or name a directory of its own";
+  const std::string hint = "chmod 700 " + path + ", or use a dedicated directory";
   GODWIT_TRY(const auto entries, disk.list(path));
   const auto is_there = [&disk](const std::string& each) { return disk.stat(each).has_value(); };
   if (!entries.empty() && std::ranges::none_of(known, is_there)) {
     return fail(Error(Code::precondition_failed,
-                      path + " can be read by others than its owner, and holds other things")
+                      path + " is readable by other users and contains unrelated files")
                     .with_hint(hint));
   }
   auto closed = disk.close_to_others(path);

@@ -159,7 +159,7 @@ class Disk {
   [[nodiscard]] virtual Result<void> sync_all(const std::string& path) = 0;
   /// Returns the free and total space of the file system that holds `path`.
   [[nodiscard]] virtual Result<DiskSpace> space(const std::string& path) {
-    return fail(Code::unsupported, "nobody knows how much room there is for " + path);
+    return fail(Code::unsupported, "cannot determine the free space of " + path);
   }
   /// Locks a file exclusively, creating it if needed, until the result is destroyed or the process
   /// exits. Errors: precondition_failed if the file is already locked.

@@ -1,4 +1,4 @@
-// The contract of Disk, kept by the machine's disk and by the simulated one alike.
+// Tests the contract of Disk against the real and the simulated disk.
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,7 +13,7 @@
 namespace godwit {
 namespace {
 
-/// One disk with an empty directory to play in.
+/// A disk with an empty scratch directory.
 class Ground {
  public:
   virtual ~Ground() = default;

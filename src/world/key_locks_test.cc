@@ -25,7 +25,7 @@ Task<std::string> take_in_turn(Context context) {
     others.spawn(take(context, locks, 'a', order));
     others.spawn(take(context, locks, 'b', order));
   }
-  // The key is free, and who waits for it has not woken up yet.
+  // The key is unlocked, but the waiter has not resumed yet.
   others.spawn(take(context, locks, 'c', order));
   co_await others.join();
   if (locks.held(kKey)) order += '!';

@@ -21,7 +21,7 @@ using namespace std::chrono_literals;
 
 TEST(ServiceManager, hears_what_it_is_told_and_nobody_else_is_asked_for) {
   test::FakeWorld world;
-  notify_service_manager(world, "READY=1");  // Nobody listens.
+  notify_service_manager(world, "READY=1");  // There is no listener.
   const int socket = ::socket(AF_UNIX, SOCK_DGRAM, 0);
   sockaddr_un address{};
   address.sun_family = AF_UNIX;

@@ -33,7 +33,7 @@ Task<void> SocketWatch::wait(const Context& context, Ready ready) {
   co_await watcher.join();
   if (is_ready) co_return Result<void>();
   GODWIT_CO_CHECK(context.check());
-  co_return fail(Code::timed_out, "the server has not answered in time");
+  co_return fail(Code::timed_out, "the server did not respond in time");
 }
 
 bool SocketWatch::is_closed() {

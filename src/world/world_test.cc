@@ -123,7 +123,7 @@ TEST(Context, the_next_moment_is_a_multiple_of_the_interval_and_yet_to_come) {
   EXPECT_EQ(until_next(world, 500ms), 500ms - world.mono_now().time_since_epoch() % 500ms);
   ASSERT_TRUE(world.run(sleep_until_next(world, 500ms)));
   EXPECT_EQ(world.mono_now().time_since_epoch() % 500ms, 0ms);
-  EXPECT_EQ(until_next(world, 500ms), 500ms) << "not at once again";
+  EXPECT_EQ(until_next(world, 500ms), 500ms) << "the next tick is a full interval later";
 }
 
 class RealDiskTest : public testing::Test {
@@ -153,7 +153,7 @@ TEST_F(RealDiskTest, a_fifo_is_told_apart_and_opening_it_does_not_wait) {
   EXPECT_TRUE(disk_.open(path("fifo"), OpenMode::read));
 }
 
-/// Whether links are followed or not.
+/// The parameter selects whether symbolic links are followed.
 class BoundRoot : public RealDiskTest, public testing::WithParamInterface<Links> {
  protected:
   void SetUp() override {
@@ -162,7 +162,7 @@ class BoundRoot : public RealDiskTest, public testing::WithParamInterface<Links>
     root_ = disk_.root(place_, GetParam());
     root_->bind(root_->name().value());
   }
-  /// As if its disk were not mounted.
+  /// Simulates unmounting the disk.
   void unmount() {
     ASSERT_TRUE(disk_.rename(place_, place_ + ".away", OnExisting::fail));
     ASSERT_TRUE(disk_.make_directory(place_, Access::shared));
@@ -188,10 +188,10 @@ TEST_P(BoundRoot, is_reached_only_where_it_is) {
   EXPECT_EQ(code(disk.list(place_)), Code::unavailable);
   EXPECT_EQ(code(disk.make_directory(place_ + "/e/f", Access::shared)), Code::unavailable);
   EXPECT_EQ(code(disk.remove_file(place_ + "/d/a")), Code::unavailable);
-  EXPECT_TRUE(disk_.list(place_)->empty()) << "nothing was written beneath it";
+  EXPECT_TRUE(disk_.list(place_)->empty()) << "nothing was written to the bare mount point";
   ASSERT_TRUE(disk_.remove_directory(place_));
   EXPECT_EQ(code(disk.make_directory(place_ + "/e", Access::shared)), Code::unavailable);
-  EXPECT_EQ(code(disk_.stat(place_)), Code::not_found) << "it is never made anew";
+  EXPECT_EQ(code(disk_.stat(place_)), Code::not_found) << "the root is never recreated";
   ASSERT_TRUE(disk_.rename(place_ + ".away", place_, OnExisting::fail));
   EXPECT_TRUE(disk.open(place_ + "/d/a", OpenMode::read));
   EXPECT_TRUE(disk.open(place_ + "/b", OpenMode::write_new));
@@ -227,10 +227,10 @@ TEST_F(RealDiskTest, a_directory_of_ours_is_closed_to_others_and_another_one_is_
   ASSERT_TRUE(make_private_directory(disk_, path("d"), known));
   EXPECT_EQ(mode_of(disk_, path("d")), 0700U);
   ASSERT_EQ(::chmod(path("d").c_str(), 0755), 0);
-  ASSERT_TRUE(make_private_directory(disk_, path("d"), known)) << "it is empty";
+  ASSERT_TRUE(make_private_directory(disk_, path("d"), known)) << "the directory is empty";
   EXPECT_EQ(mode_of(disk_, path("d")), 0700U);
   ASSERT_TRUE(disk_.open(path("d/else"), OpenMode::write_new));
-  ASSERT_TRUE(make_private_directory(disk_, path("d"), known)) << "it is closed already";
+  ASSERT_TRUE(make_private_directory(disk_, path("d"), known)) << "the directory is already private";
   ASSERT_EQ(::chmod(path("d").c_str(), 0755), 0);
   const auto refused = make_private_directory(disk_, path("d"), known);
   ASSERT_FALSE(refused);
@@ -246,7 +246,7 @@ TEST_F(RealDiskTest, a_secret_that_others_can_read_is_refused) {
   EXPECT_EQ(read_secret_if_there(disk_, path("token"), 10).value(), "t");
   EXPECT_EQ(read_secret_if_there(disk_, path("none"), 10).value(), std::nullopt);
   ASSERT_EQ(::chmod(path("token").c_str(), 0640), 0);
-  EXPECT_EQ(read_secret_if_there(disk_, path("token"), 10).value(), "t") << "root's, by its group";
+  EXPECT_EQ(read_secret_if_there(disk_, path("token"), 10).value(), "t") << "owned by root and readable by the group";
   for (const mode_t mode : {0644U, 0660U, 0604U}) {
     ASSERT_EQ(::chmod(path("token").c_str(), mode), 0);
     const auto read = read_secret_if_there(disk_, path("token"), 10);

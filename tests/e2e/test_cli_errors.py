@@ -45,10 +45,10 @@ def test_missing_credentials(godwit, source):
 
 
 def test_source_and_target_must_not_overlap(godwit, source, tmp_path):
-    assert_error(godwit("sync", source, source, expect=2), "one place")
-    assert_error(godwit("sync", source, source.url("x/"), expect=2), "inside")
+    assert_error(godwit("sync", source, source, expect=2), "the same location")
+    assert_error(godwit("sync", source, source.url("x/"), expect=2), "locations overlap")
     write_file(tmp_path / "t/x")
-    assert_error(godwit("sync", "t", "t/sub", expect=2), "inside")
+    assert_error(godwit("sync", "t", "t/sub", expect=2), "locations overlap")
 
 
 def test_missing_source_directory_deletes_nothing(godwit, target):
@@ -63,7 +63,7 @@ def test_fifos_are_skipped_and_symlinks_follow_the_policy(godwit, target, tmp_pa
     os.mkfifo(tree / "fifo")
     (tree / "loop").symlink_to("..")
     assert summary(godwit, "sync", "t", target)["total"] == 1
-    assert_error(godwit("sync", f"file://{tree}?symlinks=follow", target, expect=3), "circle")
+    assert_error(godwit("sync", f"file://{tree}?symlinks=follow", target, expect=3), "form a loop")
     assert_error(godwit("ls", f"file://{tree}?symlinks=error", expect=2), "symbolic link")
 
 

@@ -47,6 +47,6 @@ def test_link_explains_why_it_cannot_create_a_url(godwit, source, tmp_path):
     source.put("k")
     assert_error(godwit("link", source.url("k"), "--expires", "8d", expect=2), "seven days")
     assert_error(godwit("link", source.url("none"), expect=4), "none")
-    assert_error(godwit("link", source.url("k") + "&compression=zstd", expect=4), "has no links")
+    assert_error(godwit("link", source.url("k") + "&compression=zstd", expect=4), "does not support presigned links")
     write_file(tmp_path / "t/x")
-    assert_error(godwit("link", "t/x", expect=4), "has no links")
+    assert_error(godwit("link", "t/x", expect=4), "does not support presigned links")

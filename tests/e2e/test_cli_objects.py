@@ -113,7 +113,7 @@ def test_review_restores_and_drops_the_losers_of_conflicts(daemon, tmp_path):
     assert [item["key"] for item in losers()] == ["one"]
     assert "did you mean 'b'?" in cli("review", "--store", "bb", expect=4).stderr
     break_store(tmp_path / "c")
-    assert "c of g does not answer" in cli("review", expect=3).stderr
+    assert "c of g is unreachable" in cli("review", expect=3).stderr
 
 
 def test_restore_brings_back_a_key_by_version_or_by_time(daemon, tmp_path):
@@ -132,7 +132,7 @@ def test_restore_brings_back_a_key_by_version_or_by_time(daemon, tmp_path):
     cli("restore", f"g:{key}", "--at", second["written"])
     assert stored.read_bytes() == b"the second"
     cli("restore", key, "--at", "30m ago", expect=4)
-    assert "is no time" in cli("restore", key, "--at", "noon", expect=2).stderr
+    assert "is not a valid time" in cli("restore", key, "--at", "noon", expect=2).stderr
     cli("versions", "nothing", expect=1)
 
 
@@ -150,7 +150,7 @@ def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
 
     restore = ("restore", "--prefix", "g:reports/", *at, "--delete")
     assert re.search(
-        r"\nwould restore 129 objects .*, would remove 1\nNothing was restored; --yes does it.\n\Z",
+        r"\nwould restore 129 objects .*, would remove 1\nNothing was restored; add --yes to proceed.\n\Z",
         cli(*restore).stdout)
     assert (tmp_path / "a" / keys[2]).read_text() == "damaged"
     done = cli(*restore, "--yes", "--json", "--progress")
@@ -165,6 +165,6 @@ def test_restore_brings_back_a_prefix_in_every_store(daemon, godwit, tmp_path):
 
     assert "restored 0 objects" in cli(*restore, "--yes").stdout, "a restore is idempotent"
     assert "check the prefix and the time" in cli("restore", "--prefix", "report/", *at).stdout
-    assert "with --prefix" in cli("restore", "reports/", *at, expect=4).stderr
+    assert "use --prefix" in cli("restore", "reports/", *at, expect=4).stderr
     assert "'g' is a group" in godwit("ls", "g:reports/", expect=2).stderr
-    assert "all well" in cli("jobs", "verify").stdout
+    assert "no problems" in cli("jobs", "verify").stdout

@@ -39,7 +39,7 @@ def test_status_reports_problems_in_its_output_and_exit_code(daemon):
     cli("targets", "pause", "b")
     daemon.put("k")
     status = cli("status", "g", expect=1).stdout
-    assert "ATTENTION  g: b paused by an operator; 1 write waits" in status
+    assert "ATTENTION  g: b paused by an operator; 1 write pending" in status
     assert json.loads(cli("status", "--json", expect=1).stdout)["name"] == "g"
     cli("lag", "--max", "1ms", expect=1)
     cli("lag", "--max", "1h")
@@ -50,7 +50,7 @@ def test_status_reports_problems_in_its_output_and_exit_code(daemon):
     other_events = cli("events", "--no-writes").stdout
     assert "write_replicated" not in other_events
     assert "target_healthy" in other_events
-    assert cli("review").stdout == "Nothing waits for a person.\n"
+    assert cli("review").stdout == "Nothing needs review.\n"
     assert "did you mean 'b'?" in cli("targets", "pause", "bb", expect=4).stderr
     cli("targets", "remove", "b", expect=2)
     cli("targets", "remove", "b", "--yes")
@@ -97,7 +97,7 @@ def test_drill_proves_each_store_or_names_the_one_that_fails(daemon, tmp_path):
     break_store(tmp_path / "c")
     failed = json.loads(cli("drill", "--within", "1s", "--json", expect=1).stdout)
     assert failed["report"]["result"] == "failed"
-    assert "not all well" in cli("jobs").stdout
+    assert "problems remain" in cli("jobs").stdout
     assert "there is no job 99" in cli("jobs", "cancel", "99", expect=4).stderr
     assert "has ended" in cli("jobs", "cancel", "1", expect=4).stderr
     daemon.stop()
@@ -109,7 +109,7 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     daemon.configure(failover=True, group=settings + SLOW_PRIMARY_TOLERANCE)
     cli = daemon.start().wait_settled().cli
     first = cli("doctor", expect=3).stdout
-    assert "WARNING   g: no drill was ever made  [drill]\n" in first
+    assert "WARNING   g: no drill has been run  [drill]\n" in first
     assert "          do:  godwit drill g\n" in first
     cli("drill")
     cli("jobs", "verify")
@@ -126,7 +126,7 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     break_store(tmp_path / "c")
     assert "PROBLEM   g c: file://" in cli("doctor", expect=1).stdout
     unprobed = cli("doctor", "--no-probe", expect=(0, 3)).stdout
-    assert "The stores were not tried" in unprobed
+    assert "The stores were not probed" in unprobed
     assert "PROBLEM" not in unprobed
     assert "did you mean 'g'?" in cli("doctor", "h", expect=4).stderr
 
@@ -143,7 +143,7 @@ def test_switchover_and_failover_print_a_plan_and_need_yes(daemon):
     assert daemon.status()["primary"] == "a"
     eventually(lambda: daemon.status()["primary_health"] == "healthy")
     plan = cli("failover", "c", "--dry-run", "--yes").stdout
-    assert "failover: a -> c (plan)\n  a answers. A switchover loses nothing; " in plan
+    assert "failover: a -> c (plan)\n  a is reachable. A switchover loses nothing; " in plan
     assert "Nothing has changed" in plan
     assert daemon.status()["primary"] == "a"
     assert "failover: a -> c done" in cli("failover", "c", "--yes").stdout
@@ -159,19 +159,19 @@ def test_a_target_is_added_verified_and_repaired(daemon, tmp_path):
     daemon.put("k?mode=sync")
     cli("targets", "remove", "b", "--yes")
     added = cli("targets", "add", "b", "--region", "far", "--priority", "7")
-    assert "name it in the config too" not in added.stdout
+    assert "also add the target to the config" not in added.stdout
     assert "did you mean 'c'?" in cli("targets", "add", "cc", expect=2).stderr
     daemon.wait_settled()
-    assert "all well" in cli("jobs", "sync").stdout
+    assert "no problems" in cli("jobs", "sync").stdout
     (target / "k").unlink()
     (target / "more").write_text("unmanaged")
     found = cli("jobs", "verify", expect=1).stdout
     assert "missing k\nextra more\nverify of g at b: 2 found, in " in found
-    assert "verify of g at c: all well, in " in found
+    assert "verify of g at c: no problems, in " in found
     plan = cli("jobs", "repair", "b", "--delete", "--dry-run", expect=1).stdout
     assert "Nothing has changed." in plan
     assert sorted(os.listdir(target)) == [".godwit", "more"]
-    assert "1 left as they are\n" in cli("jobs", "repair", "b", expect=3).stdout
+    assert "1 left unchanged\n" in cli("jobs", "repair", "b", expect=3).stdout
     assert sorted(os.listdir(target)) == [".godwit", "k", "more"]
     cli("jobs", "repair", "b", "--delete", "--max-delete", "1")
     assert sorted(os.listdir(target)) == [".godwit", "k"]
@@ -195,7 +195,7 @@ def test_commands_use_https_and_a_token_from_a_file_or_the_environment(daemon, g
                          f'key_file = "{key}"\n').start().wait_settled()
     assert "certificate" in daemon.cli("status", expect=4).stderr
     status = ("--ca-file", certificate, "status")
-    assert "a token is needed (set GODWIT_TOKEN " in daemon.cli(*status, expect=4).stderr
+    assert "a valid token is required (set GODWIT_TOKEN " in daemon.cli(*status, expect=4).stderr
     daemon.cli(*status, "--token-file", write_private(tmp_path / "token", "operator\n"))
     daemon.cli(*status, env={"GODWIT_TOKEN": "operator"})
 
@@ -203,4 +203,4 @@ def test_commands_use_https_and_a_token_from_a_file_or_the_environment(daemon, g
 def test_an_unreachable_daemon_is_reported_with_a_remedy(daemon):
     error = daemon.cli("status", expect=4).stderr
     assert f"127.0.0.1:{daemon.port}" in error
-    assert "does `godwit run` run there?" in error
+    assert "check that `godwit run` is running" in error

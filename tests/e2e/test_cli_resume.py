@@ -90,7 +90,7 @@ def test_sigint_stops_cleanly_and_the_next_run_resumes(godwit, source, target, p
         process.send_signal(signal.SIGINT)
         output, _ = process.communicate(timeout=DEFAULT_TIMEOUT)
     assert process.returncode == 130
-    assert "run it again" in output
+    assert "run the command again" in output
     assert summary(godwit, "sync", source, url)["bytes"] <= 3 * PART_SIZE
 
 
@@ -98,4 +98,4 @@ def test_concurrent_sync_of_the_same_pair_is_refused(godwit, source, target, pro
     source.put_multipart("big", [PART_SIZE] * 3)
     url = target.url(via=proxy)
     with stalled_sync(url, parts=1):
-        assert_error(godwit("sync", source, url, expect=4), "under way")
+        assert_error(godwit("sync", source, url, expect=4), "is in progress")

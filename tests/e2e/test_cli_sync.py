@@ -136,7 +136,7 @@ def test_prune_uses_the_creation_time_and_not_the_upload_time(godwit, target, tm
         os.utime(write_file(tmp_path / f"t/{age}.bak"), (now - age * 86400,) * 2)
     os.utime(write_file(tmp_path / "t/deeper/old"), (0, 0))
     godwit("sync", "t", target)
-    assert_error(godwit("prune", target, "--yes", expect=2), "what is to stay?")
+    assert_error(godwit("prune", target, "--yes", expect=2), "no retention rule specified")
     assert_error(godwit("prune", target, "--keep-daily", "3", expect=2), "--dry-run")
 
     plan = godwit("prune", target, "--keep-daily", "3", "-n", "--json").stdout

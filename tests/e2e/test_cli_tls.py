@@ -101,7 +101,7 @@ def test_server_without_tls(make_fake_s3, ls):
 
 def test_server_that_requires_a_client_certificate(ca, serve, ls, tmp_path):
     server = serve(require_client_certificate=True)
-    ls(server, error=["does it want a client's certificate?"])
+    ls(server, error=["does it require a client certificate?"])
     ls(server, f"&client_cert={ca.issue('client')}")
     ls(server, f"&client_cert={tmp_path}/client.crt&client_key={tmp_path}/client.key")
 

@@ -16,7 +16,7 @@ def test_an_invalid_config_is_rejected_with_file_and_line(daemon, godwit):
     daemon.configure(group='mode = "synchronous"\n')
     line = daemon.config_path.read_text().splitlines().index('mode = "synchronous"') + 1
     assert daemon.launch().wait_exit() == 2
-    assert f"godwit.toml:{line}: 'mode': 'synchronous' is not one of its values" in daemon.log()
+    assert f"godwit.toml:{line}: 'mode': 'synchronous' is not an allowed value" in daemon.log()
     godwit("config", "check", expect=2)
     daemon.configure()
     assert "group g: a = file://" in godwit("config", "check").stdout
@@ -28,7 +28,7 @@ def test_a_port_or_data_dir_in_use_is_named_in_the_error(daemon, make_daemon):
     shutil.copy(daemon.config_path, second.config_path)
     assert second.launch().wait_exit() == 5
     assert f"127.0.0.1:{daemon.port}" in second.log()
-    assert "does it run already?" in second.log()
+    assert "is godwit already running?" in second.log()
     assert second.launch("--set", "api.listen=127.0.0.1:0").wait_exit() == 5
     assert "data_dir" in second.log()
 
@@ -37,7 +37,7 @@ def test_sighup_reloads_settings_and_names_those_that_need_a_restart(daemon):
     daemon.configure().start()
     daemon.configure(api='operate_token = "operator"\n', group='mode = "sync"\n')
     daemon.send_signal(signal.SIGHUP)
-    eventually(lambda: 'not reloaded key=groups.g.mode why="takes a restart"' in daemon.log())
+    eventually(lambda: 'not reloaded key=groups.g.mode why="requires a restart"' in daemon.log())
     eventually(lambda: "reloaded key=api.operate_token" in daemon.log())
     assert daemon.request("GET", GROUP)[0] == 401
 
@@ -66,7 +66,7 @@ def test_a_renewed_certificate_is_served_without_a_restart(daemon, tmp_path):
             install(new, wrong_key)
             [refused] = reload()["refused"]
             assert refused["key"] == "api.certificate_file"
-            assert f"{tmp_path}/api.key: it is not the key of" in refused["why"]
+            assert f"{tmp_path}/api.key: the key does not match" in refused["why"]
         assert daemon.request("GET", "/healthz")[0] == 200, "the old certificate is still served"
 
         install(new, new_key)

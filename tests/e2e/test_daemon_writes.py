@@ -18,7 +18,7 @@ def test_a_sync_write_reaches_every_store(daemon, tmp_path):
         assert (tmp_path / store / "x/y").read_bytes() == b"hello"
     assert daemon.request("GET", f"{GROUP}/objects/x/y?preference=secondary") == (200, b"hello")
     assert daemon.stop() == 0
-    assert "every target has everything" in daemon.log()
+    assert "all targets are caught up" in daemon.log()
 
 
 def test_sigkill_under_load_loses_no_acknowledged_write(daemon, tmp_path):
@@ -66,7 +66,7 @@ def test_a_stop_under_load_replicates_all_acknowledged_writes(daemon, tmp_path):
     for key, bodies in load.update_allowed({}).items():
         for store in "abc":
             assert (tmp_path / store / key).read_bytes() in bodies, key
-    assert "not delivered yet" not in daemon.log()
+    assert "undelivered writes remain" not in daemon.log()
 
 
 def test_a_paused_target_keeps_its_backlog_across_a_restart(daemon, tmp_path):
@@ -75,7 +75,7 @@ def test_a_paused_target_keeps_its_backlog_across_a_restart(daemon, tmp_path):
     for number in range(5):
         daemon.put(number)
     assert daemon.stop(signal.SIGINT) == 0
-    assert "not delivered yet; goes on at the next start group=g target=b tasks=5" in daemon.log()
+    assert "undelivered writes remain; replication resumes at the next start group=g target=b tasks=5" in daemon.log()
     daemon.start()
     assert daemon.status()["targets"][0]["state"] == "paused"
     assert daemon.request("POST", f"{GROUP}/targets/b/resume")[0] == 204
@@ -104,5 +104,5 @@ def test_a_stop_does_not_wait_for_a_write_to_a_hung_store(daemon, tmp_path):
         eventually((tmp_path / "c/k").exists)
         assert not write.done()
         assert daemon.stop() == 0
-    assert "not delivered yet" in daemon.log()
+    assert "undelivered writes remain" in daemon.log()
     assert json.loads(write.result()[1])["error"]["outcome"] == "applied"

@@ -144,10 +144,10 @@ def test_paused_target_shows_growing_lag_and_queue(page, daemon):
     assert "no data yet\ngoal: over 99.9 %" in page.text(".figures li[data-key=Success]")
     page.click("button[data-action=pause][data-target=b]")
     page.wait_text("1 thing needs attention", "h1")
-    page.wait_text("paused by an operator; 0 writes wait", "#attention")
+    page.wait_text("paused by an operator; 0 writes pending", "#attention")
     for i in range(12):
         daemon.put(f"w{i}", BODY)
-    page.wait_text("paused by an operator; 12 writes wait", "#attention")
+    page.wait_text("paused by an operator; 12 writes pending", "#attention")
     card = "li[data-key='target b']"
     page.wait_text("12 writes", card)
     page.wait_text("12\nmisses its goal: under 10", ".figures li.missed[data-key=Queue]")
@@ -174,7 +174,7 @@ def test_differences_are_shown_until_repaired(page, daemon, godwit):
     godwit("jobs", "verify", "b", expect=1)
     page.wait_text("1 thing needs attention", "h1")
     page.wait_text("b differs from the primary in 2 objects (found by verify", "#attention")
-    page.wait_text("What helps: godwit jobs repair b --group g", "#attention")
+    page.wait_text("Suggested action: godwit jobs repair b --group g", "#attention")
     page.wait_text("ago: 2 differ", card)
     assert "2 differ" in page.text(card + " .chips")
     page.screenshot("differs")
@@ -195,7 +195,7 @@ def test_one_group_is_shown_and_all_groups_are_monitored(page, daemon):
     ).start()
     page.visit()
     assert daemon.request("POST", "/api/v1/groups/h-2/targets/e/pause")[0] == 204
-    page.wait_text("h-2: e paused by an operator; 0 writes wait", "#attention")
+    page.wait_text("h-2: e paused by an operator; 0 writes pending", "#attention")
     assert "Regions of g" in page.text()
     page.click("#attention a")
     page.wait_text("Regions of h-2")
@@ -336,7 +336,7 @@ def test_number_formatting_and_history_merging(page, daemon):
 def test_conflict_is_restored_and_dropped_by_keyboard(page, daemon):
     daemon.configure(group=MANUAL).start()
     page.visit()
-    page.wait_text("Nothing waits for a person.", "#review")
+    page.wait_text("Nothing needs review.", "#review")
     make_conflict(daemon)
     page.wait_text("6 B, written ", "#review")
     page.tab_to("Restore k from b")
@@ -355,12 +355,12 @@ def test_conflict_is_restored_and_dropped_by_keyboard(page, daemon):
     assert page.focused() == "To review"
     page.tab_to("Drop k from a")
     page.press(ENTER)
-    page.wait_text("Nothing brings it back.", "dialog[open]")
+    page.wait_text("This cannot be undone.", "dialog[open]")
     page.screenshot("drop")
     assert review_keys(daemon, "conflict") == ["k"]
-    page.tab_to("Drop it for good")
+    page.tab_to("Drop permanently")
     page.press(ENTER)
-    page.wait_text("Nothing waits for a person.", "#review")
+    page.wait_text("Nothing needs review.", "#review")
     assert review_keys(daemon, "conflict") == []
     page.wait_text("All is well", "h1")
     page.check_console()
@@ -378,20 +378,20 @@ def test_dead_letters_are_filtered_and_retried(page, daemon):
     assert page.focused() == "To review"
     page.screenshot("dead-letters")
     page.click("button[aria-label='Retry one at b']")
-    page.wait_text("That did not work", "dialog[open]")
+    page.wait_text("The action failed", "dialog[open]")
     page.press(ESCAPE)
     eventually(lambda: not page.text("#review [aria-busy]"))
     shutil.rmtree(daemon.home / "b/one")
     page.click("button[aria-label='Retry one at b']")
-    page.wait_text("b has taken one.", "#said")
+    page.wait_text("one was delivered to b.", "#said")
     shutil.rmtree(daemon.home / "b/two")
     page.click("button[data-action=retry-all]")
-    page.wait_text("1 of 2 have arrived.", "#said")
+    page.wait_text("1 of 2 were delivered.", "#said")
     assert ((daemon.home / "b/one").read_bytes(), (daemon.home / "b/two").read_bytes()) == (
         BODY,
     ) * 2
     page.select("#review-kind", "removal")
-    page.wait_text("No removal waits for a person.", "#review")
+    page.wait_text("No removal needs review.", "#review")
     page.check_console(allowed=["/review/resolve"])
 
 
@@ -409,7 +409,7 @@ def test_held_deletions_are_restored_or_applied(page, daemon):
     page.wait_text("removal z at a", "#review")
     page.wait_text("Review", "#attention")
     page.click("button[aria-label='Restore y at a']")
-    page.wait_text("y is put back to a.", "#said")
+    page.wait_text("y was restored to a.", "#said")
     assert (daemon.home / "a/y").read_bytes() == BODY
     page.click("button[aria-label='Drop z at a']")
     page.wait_text("Remove this object everywhere?", "dialog[open]")
@@ -427,8 +427,8 @@ def test_long_conflict_list_is_truncated_and_hides_no_dead_letter(page, daemon):
     eventually(lambda: daemon.status()["conflicts"] == 105)
     make_dead_letter(daemon, "stuck")
     page.visit()
-    page.wait_text("105 conflicts wait for a person", "#attention")
-    page.wait_text("The first 100 of a kind; there may be more.", "#review")
+    page.wait_text("105 conflicts need manual review", "#attention")
+    page.wait_text("Showing the first 100 of each kind.", "#review")
     assert page.count("#review li") == 101
     assert "dead letter stuck at b" in page.text("#review li")
     page.check_console()
@@ -483,7 +483,7 @@ def test_prefix_restore_shows_its_plan_and_needs_confirmation(page, daemon):
     page.screenshot("restore")
     assert (daemon.home / "a/db/00").read_bytes() == b"oops"
     page.click("dialog button.danger")
-    page.wait_text("26 keys are as they were.", "dialog[open]")
+    page.wait_text("26 keys were restored.", "dialog[open]")
     assert {(daemon.home / "a" / key).read_bytes() for key in keys} == {b"old"}
     assert ((daemon.home / "a/db/later").exists(), (daemon.home / "a/other").read_bytes()) == (
         False,
@@ -507,8 +507,8 @@ def test_restore_follows_pages_and_lists_failures(page, daemon):
     request_prefix_restore(page, "", time.time())
     page.wait_text("2 keys to restore.", "dialog[open]")
     page.click("dialog button.primary")
-    page.wait_text("Not all is restored", "dialog[open]")
-    for part in ("1 key is as it was.", "1 key has failed:", "b: there is no room"):
+    page.wait_text("Restore incomplete", "dialog[open]")
+    for part in ("1 key was restored.", "1 key has failed:", "b: there is no room"):
         assert part in page.text("dialog")
 
 
@@ -541,8 +541,8 @@ def test_switchover_shows_its_plan_and_needs_confirmation(page, daemon):
     assert daemon.status()["primary"] == "c"
     page.tab_to("Close")
     page.press(ENTER)
-    page.wait_text("The config names a.", "li[data-key=primary]")
-    page.wait_text("c is no target now", "#charts")
+    page.wait_text("The configured primary is a.", "li[data-key=primary]")
+    page.wait_text("c not a target now", "#charts")
     daemon.wait_settled()
     page.click("button[data-kind=failback]")
     page.wait_text("Fail back from c to a?", "dialog[open]")
@@ -562,7 +562,7 @@ def test_failover_warns_if_the_primary_is_reachable(page, daemon):
     page.wait_text("Fail over", "#moves")
     page.select("#to", "b")
     page.click("button[data-kind=failover]")
-    page.wait_text("a answers. A switchover loses nothing", "dialog[open]")
+    page.wait_text("a is reachable. A switchover loses nothing", "dialog[open]")
     assert daemon.status()["primary"] == "a"
     page.click("dialog button.danger")
     page.wait_text("b is the primary now", "dialog[open]")
@@ -596,7 +596,7 @@ def test_failover_plan_lists_writes_at_risk(page, daemon):
     page.wait_text("At risk: 25 writes.", "dialog[open]")
     shown = page.text("dialog")
     for part in (
-        "b lacks now 30 keys; 5 of them could be given by others.",
+        "b is missing 30 keys; 5 of them can be copied from other stores.",
         "<b>0 (removal)",
         "<b>19",
         "and 5 more",
@@ -615,7 +615,7 @@ def test_impossible_switchover_is_explained(page, daemon):
     page.wait_text("Switch over", "#moves")
     page.select("#to", "b")
     page.click("button[data-kind=switchover]")
-    page.wait_text("That did not work", "dialog[open]")
+    page.wait_text("The action failed", "dialog[open]")
     assert "b" in page.text("dialog [role=alert]")
 
 
@@ -625,10 +625,10 @@ def test_job_starts_and_shows_its_result(page, daemon):
     daemon.wait_settled()
     (daemon.home / "b/k").write_text("damaged")
     page.visit()
-    page.wait_text("None since the daemon began.", "#jobs")
+    page.wait_text("No jobs since the daemon started.", "#jobs")
     page.click("#jobs button[type=submit]")
     page.wait_text("verify of b", "#jobs")
-    page.wait_text("not all well", "#jobs")
+    page.wait_text("found problems", "#jobs")
     assert "1 finding;" in page.text("#jobs")
     assert "1 different" in page.text("#jobs")
     page.check_console()
@@ -650,7 +650,7 @@ def test_node_offers_no_action_on_a_remote_region(page, daemon):
 
     assert "Pause b" in panel("targets")
     assert "Pause c" not in panel("targets")
-    assert "ask the daemon of c" in panel("targets")
+    assert "use the daemon of c" in panel("targets")
     assert "Begin" not in panel("jobs")
 
 
@@ -662,9 +662,9 @@ def test_dead_daemon_is_detected_and_the_page_recovers(page, daemon):
     page.visit()
     page.wait_text("All is well", "h1")
     daemon.kill()
-    page.wait_text("The daemon does not answer since", "#connection")
-    assert "it does not answer" not in page.text("#connection"), "detected only by a timeout"
-    assert page.text("h1") == "Nobody knows how things stand"
+    page.wait_text("The daemon has been unreachable since", "#connection")
+    assert "the request timed out" not in page.text("#connection"), "detected only by a timeout"
+    assert page.text("h1") == "Current status unknown"
     assert page.count("[data-action=pause]") == 0
     page.screenshot("unreachable")
     eventually(lambda: any("ERR_CONNECTION_REFUSED" in line for line in page.console_errors()))
@@ -679,14 +679,14 @@ def test_hung_daemon_is_detected(page, daemon):
     page.visit()
     page.wait_text("All is well", "h1")
     with daemon.frozen():
-        page.wait_text("it does not answer", "#connection")
+        page.wait_text("the request timed out", "#connection")
     page.wait_text("All is well", "h1")
     eventually(lambda: page.text("#connection") == "")
 
 
 def test_token_is_requested_and_stays_in_the_tab(page, daemon):
     daemon.configure(api='read_token = "look"\noperate_token = "act"\n').start()
-    page.visit("This daemon wants a token")
+    page.visit("This daemon requires a token")
     assert "Regions" not in page.text()
     page.screenshot("login")
     page.press("wrong", ENTER)
@@ -694,8 +694,8 @@ def test_token_is_requested_and_stays_in_the_tab(page, daemon):
     assert page.run_script("return document.activeElement.id") == "token"
     page.press("look", ENTER)
     page.wait_text("Regions of g")
-    page.wait_text("may only look", "#session")
-    assert "This token may only look" in page.text("#moves")
+    page.wait_text("read-only", "#session")
+    assert "This token is read-only" in page.text("#moves")
     assert (
         page.run_script(
             "return [...document.querySelectorAll('main button')].filter((b) => b.offsetParent)"
@@ -705,7 +705,7 @@ def test_token_is_requested_and_stays_in_the_tab(page, daemon):
     page.browser.refresh()
     page.wait_text("Regions of g")
     page.click("[data-action=logout]")
-    page.wait_text("This daemon wants a token")
+    page.wait_text("This daemon requires a token")
     page.press("act", ENTER)
     page.wait_text("Pause b")
     kept = page.run_script("return [localStorage.length, document.cookie, location.href]")
@@ -728,7 +728,7 @@ def test_postgres_servers_are_shown(page, daemon, postgres_servers):
         )
         page.wait_text("primary\nhealthy", primary)
         page.wait_text("standby\nhealthy\nLag\n0", standby)
-        page.wait_text("orders: no server takes writes", "#attention")  # No Patroni names a leader.
+        page.wait_text("orders: no server accepts writes", "#attention")  # No Patroni names a leader.
         with socket.create_connection(("127.0.0.1", port)):
             page.wait_text("Sessions\n1", "#postgres li[data-key=clients]")
         page.wait_text("Sessions\n0", "#postgres li[data-key=clients]")

@@ -51,4 +51,4 @@ def test_multipart_upload_has_the_same_etag_in_every_store(gateway, daemon):
 def test_prefix_without_a_trailing_slash_is_refused(gateway, godwit):
     gateway.stores = {name: url.rstrip("/") for name, url in gateway.stores.items()}
     gateway.configure(topology="multi_primary")
-    assert "end it with '/'" in godwit("config", "check", expect=None).stderr
+    assert "end the path in the store's url with '/'" in godwit("config", "check", expect=None).stderr

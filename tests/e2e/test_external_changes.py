@@ -113,7 +113,7 @@ def test_a_file_that_keeps_changing_counts_as_lag_and_is_replicated(daemon, tmp_
     writer.start()
     try:
         eventually(lambda: lag_ms() > 1000)
-        eventually(lambda: "others are writing 1 object;"
+        eventually(lambda: "external tools are writing 1 object;"
                    in daemon.cli("status", expect=(0, 1)).stdout)
         eventually((tmp_path / "b/log").exists)
     finally:
@@ -187,7 +187,7 @@ def test_held_removals_are_counted_and_an_operator_applies_them(daemon, tmp_path
         (tmp_path / f"a/k{number}").unlink()
     eventually(lambda: daemon.status()["removals_held"] == 15)
     status = cli("status", expect=1).stdout
-    assert "g: 15 removals are held back: others removed more than 5 objects" in status
+    assert "g: 15 removals are on hold: external clients removed more than 5 objects" in status
     assert "do: godwit review --kind removal --group g" in status
     assert b'godwit_removals_held{group="g"} 15\n' in daemon.request("GET", "/metrics")[1]
     cli("jobs", "sync", expect=(0, 3))

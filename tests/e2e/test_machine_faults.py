@@ -129,7 +129,7 @@ def test_full_target_catches_up_when_space_is_freed(mount_small_disk, daemon):
     for key in keys:
         daemon.put(key, os.urandom(65536))
     eventually(lambda: [each["kind"] for each in daemon.status()["attention"]] == ["full"])
-    eventually(lambda: "has no room; 20 writes wait" in daemon.cli("status", expect=1).stdout)
+    eventually(lambda: "is out of space; 20 writes pending" in daemon.cli("status", expect=1).stdout)
     eventually((daemon.home / "c" / keys[-1]).exists)
 
     filler.unlink()

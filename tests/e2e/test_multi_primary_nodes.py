@@ -95,7 +95,7 @@ def test_a_frozen_node_is_reported_by_all_others_without_any_write(nodes):
             eventually(lambda: "target_unhealthy" in node.daemon.log())
     for node in (sgp1, fra1):
         eventually(lambda: node.view_of("nyc3")["caught_up"])
-        eventually(lambda: "it was away for" in node.daemon.log())
+        eventually(lambda: "was unreachable for" in node.daemon.log())
 
 
 def test_all_nodes_report_a_region_whose_disk_is_not_mounted(nodes, tmp_path):

@@ -105,7 +105,7 @@ def test_a_switchover_waits_for_a_large_upload_but_a_failover_does_not(regions):
         """Requests two switchovers. The rejection of one proves that the other has begun."""
         moves = [pool.submit(regions.cli, "nyc3", "switchover", new, "--yes") for _ in range(2)]
         rejected = next(as_completed(moves))
-        assert "another move of the primary is under way" in rejected.result()
+        assert "another switchover or failover is in progress" in rejected.result()
         moves.remove(rejected)
         return moves[0]
 
@@ -144,7 +144,7 @@ def test_while_etcd_is_down_the_primary_keeps_serving_and_is_not_replaced(region
     metric = b'godwit_etcd_failing{group="documents"} 1'
     eventually(lambda: metric in regions["sgp1"].request("GET", "/metrics")[1])
     regions["sgp1"].kill()
-    eventually(lambda: "no other store takes over" in regions.cli("nyc3", "status"))
+    eventually(lambda: "automatic failover is blocked" in regions.cli("nyc3", "status"))
     assert regions.put("nyc3", "k") == 503
     etcd.start()
     eventually(lambda: regions.put("nyc3", "k") == 200)
@@ -184,7 +184,7 @@ def test_a_node_that_is_missing_from_the_other_configs_is_rejected(regions):
     for region in ("sgp1", "nyc3"):
         regions[region].kill()
         regions.launch(region, lambda config: re.sub(r'.*name = "fra1".*\n', "", config))
-    eventually(lambda: "does not name 'fra1'" in regions.cli("fra1", "status"))
+    eventually(lambda: "does not list 'fra1'" in regions.cli("fra1", "status"))
     eventually(lambda: regions.put("nyc3", "k") == 200)
     assert regions.put("fra1", "k") == 503
 

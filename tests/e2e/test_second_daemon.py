@@ -39,7 +39,7 @@ def test_sigterm_ends_the_wait_for_the_previous_daemon(make_daemon):
     first, second = (configure(make_daemon(name), NEVER_TAKE_OVER) for name in ("first", "second"))
     first.start().kill()
     second.launch()
-    eventually(lambda: "waiting for its answer" in second.log())
+    eventually(lambda: "waiting to detect whether another node" in second.log())
     second.stop()
 
 

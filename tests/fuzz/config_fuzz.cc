@@ -4,8 +4,8 @@
 #include "support/must.h"
 #include "world/sim/sim_world.h"
 
-/// A configuration is read, or refused with the file's name; every store has a scheme, every group
-/// holds together.
+/// Checks that a configuration is parsed, or rejected with the file name. Every parsed store has a
+/// scheme, and every group is consistent.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit;
   static SimWorld world(1);

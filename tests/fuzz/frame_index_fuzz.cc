@@ -8,7 +8,7 @@ namespace {
 using namespace godwit;
 using namespace godwit::coding;
 
-/// What is read as an index says what is written as it.
+/// Checks that an accepted index survives a round trip.
 void read_index(const FrameFormat& format, ByteSpan bytes) {
   const auto index = format.index(bytes);
   if (!index) return;
@@ -16,7 +16,7 @@ void read_index(const FrameFormat& format, ByteSpan bytes) {
   must(format.index(as_bytes(format.encode(*index)))->coded_sizes == index->coded_sizes);
 }
 
-/// Frames come to an end, and none grows beyond its size.
+/// Checks that decoding terminates and that no frame exceeds the frame size.
 void decode(const FrameFormat& format, ByteSpan bytes) {
   const auto decoder = format.decoder();
   for (;;) {

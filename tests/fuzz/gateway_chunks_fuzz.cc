@@ -7,7 +7,7 @@ namespace {
 
 using namespace godwit;
 
-/// The body and its trailer; absent: it is refused.
+/// Returns the body and the trailer, or nullopt if the input is rejected.
 std::optional<std::string> decode(std::string frames, std::size_t step, bool is_signed) {
   const http::ChunkSigner signer({}, "time", "scope", "seed");
   gateway::ChunkDecoder decoder(is_signed ? std::optional(signer) : std::nullopt);
@@ -27,7 +27,7 @@ std::optional<std::string> decode(std::string frames, std::size_t step, bool is_
 
 }  // namespace
 
-/// Frames mean the same however their bytes come, and nobody guesses a signature.
+/// Checks that decoding does not depend on how the input is split, and that no signature is forged.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string frames(reinterpret_cast<const char*>(data), size);
   const auto at_once = decode(frames, size + 1, false);

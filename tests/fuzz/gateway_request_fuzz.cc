@@ -4,8 +4,8 @@
 #include "gateway/object_headers.h"
 #include "support/must.h"
 
-/// From the bytes of a request to its operation: nobody gets in without the secret, no operation
-/// lacks its bucket, and no range leaves its object.
+/// Parses a request into an operation. Checks that authentication fails without the secret, that
+/// each operation has its bucket, and that ranges stay within the object.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit;
   using namespace godwit::gateway;

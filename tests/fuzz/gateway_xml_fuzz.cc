@@ -5,7 +5,7 @@
 #include "store/s3/s3_xml.h"
 #include "support/must.h"
 
-/// What is taken is within its limits, and any key comes back as it was written.
+/// Checks that accepted documents respect the limits, and that every key survives a round trip.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit;
   const std::string text(reinterpret_cast<const char*>(data), size);

@@ -3,7 +3,7 @@
 #include "cli/config.h"
 #include "support/must.h"
 
-/// Remotes of rclone are read, or refused with the file's name.
+/// Checks that rclone remotes are parsed, or rejected with the file name.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit;
   const std::string text(reinterpret_cast<const char*>(data), size);

@@ -3,8 +3,8 @@
 #include "service/request.h"
 #include "support/must.h"
 
-/// A target is matched with every route or refused; a body has the fields of the route, or is
-/// refused. The first line is the target, the rest the body.
+/// Matches a request target against every route. An accepted body must have the fields of the
+/// route. The first input line is the target, and the rest is the body.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit::service;
   const std::string text(reinterpret_cast<const char*>(data), size);

@@ -4,8 +4,8 @@
 #include "http/request_parser.h"
 #include "support/must.h"
 
-/// A request is read to its end or refused; no step takes more than it was given, and steps without
-/// progress end.
+/// Checks that a request is parsed completely or rejected, that no step consumes more than its
+/// input, and that the parser cannot loop without progress.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit;
   http::RequestParser parser(4 * kKiB);
@@ -21,7 +21,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (!had_head && parser.has_head()) {
       const http::RequestHead head = parser.take_head();
       must(!head.method.empty());
-      // Whoever stands between reads such a body in another way.
+      // A proxy could frame such a body differently (request smuggling).
       const auto coding = head.headers.find("Transfer-Encoding");
       must(!coding || coding->size() == std::string_view("chunked").size());
       must(!coding || !head.headers.find("Content-Length"));

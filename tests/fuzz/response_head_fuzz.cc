@@ -3,7 +3,7 @@
 #include "http/response_head.h"
 #include "support/must.h"
 
-/// Whatever a server sends is refused, or understood in one way only.
+/// Checks that a response head is rejected or has unambiguous framing.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit::http;
   const std::string_view text(reinterpret_cast<const char*>(data), size);

@@ -1,4 +1,4 @@
-// Stands in for libFuzzer where it is not linked: runs each file of the given folders once.
+// Replaces libFuzzer in builds without it: runs each file in the given folders once.
 #include <cstdint>
 #include <cstdio>
 #include <filesystem>

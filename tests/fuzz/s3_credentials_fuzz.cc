@@ -5,7 +5,7 @@
 #include "store/s3/s3_profile.h"
 #include "support/must.h"
 
-/// Keys come whole or not at all, from files and from services.
+/// Checks that credentials from files and services are either complete or absent.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit::s3;
   const std::string_view text(reinterpret_cast<const char*>(data), size);

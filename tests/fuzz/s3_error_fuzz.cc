@@ -5,7 +5,7 @@
 #include "store/s3/s3_xml_reader.h"
 #include "support/must.h"
 
-/// The walk ends, opens as often as it closes, and every refusal becomes an error with words.
+/// Checks that XML parsing terminates with balanced tags, and that every error has a message.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit;
   using namespace godwit::s3;

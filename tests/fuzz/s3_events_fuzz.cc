@@ -3,7 +3,7 @@
 #include "service/s3_events.h"
 #include "support/must.h"
 
-/// A message is read or refused; what is read names a bucket and keys that may be looked at.
+/// Checks that an accepted event message names a bucket and valid keys.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit::service;
   const std::string text(reinterpret_cast<const char*>(data), size);

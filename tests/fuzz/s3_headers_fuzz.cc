@@ -4,7 +4,7 @@
 #include "store/s3/s3_headers.h"
 #include "support/must.h"
 
-/// A head that is HTTP tells an object or is refused; names of metadata are in lower case.
+/// Checks that a valid HTTP head describes an object or is rejected. Metadata names are lower case.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit;
   const std::string text =

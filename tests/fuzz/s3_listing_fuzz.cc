@@ -3,8 +3,7 @@
 #include "store/s3/s3_xml.h"
 #include "support/must.h"
 
-/// What is taken for a page is whole: its rows have names, and there is a way on when there is
-/// more.
+/// Checks that each row of an accepted page has a key, and that a truncated page can be continued.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit::s3;
   const std::string_view xml(reinterpret_cast<const char*>(data), size);

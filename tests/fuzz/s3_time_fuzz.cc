@@ -5,11 +5,11 @@
 
 namespace {
 
-/// A time is of the year that was written, or none.
+/// Checks that a parsed time is in the year given by the input.
 void check(const std::optional<godwit::WallTime>& time, std::string_view year) {
   if (!time) return;
   const std::chrono::year_month_day date(std::chrono::floor<std::chrono::days>(*time));
-  // The 31st of a shorter month and a leap second may reach into the next day.
+  // The 31st of a shorter month and a leap second may overflow into the next day.
   const int told = std::atoi(std::string(year).c_str());
   const int off = static_cast<int>(date.year()) - told;
   if (off != 0 && off != 1) std::abort();

@@ -4,7 +4,7 @@
 #include "store/spec.h"
 #include "support/must.h"
 
-/// What is accepted is printed as a URL that means the same.
+/// Checks that an accepted URL prints as an equivalent URL.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit;
   const std::string_view text(reinterpret_cast<const char*>(data), size);

@@ -5,7 +5,7 @@
 
 #include "http/proxy.h"
 
-/// What is accepted reads back as the same; what is encoded decodes to the same.
+/// Checks that accepted URLs and percent-encoded text survive a round trip.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace godwit::http;
   const std::string_view text(reinterpret_cast<const char*>(data), size);

@@ -10,8 +10,8 @@
 
 namespace godwit::test {
 
-/// This program anew, with other words, so that no thread is lost by a fork; what it prints comes
-/// out of `output`.
+/// Runs this program again with other arguments, because a plain fork would lose threads. The
+/// child's standard output is readable from `output`.
 struct Child {
   pid_t pid = 0;
   int output = 0;
@@ -31,7 +31,7 @@ struct Child {
     return {pid, ends[0]};
   }
 
-  /// Its exit code; -1 when a signal ended it.
+  /// Waits for the child. Returns the exit code, or -1 if a signal killed the child.
   int wait() const {
     int status = 0;
     ::waitpid(pid, &status, 0);

@@ -1,5 +1,4 @@
-// The mover and a target that compresses: copies that were cut off, gone on with by other
-// processes.
+// Tests syncs to a compressing target that are interrupted and resumed by another process.
 #include <gtest/gtest.h>
 #include <unistd.h>
 
@@ -48,7 +47,7 @@ Task<std::string> read_object(Context context, Store& store, std::string key) {
   co_return co_await read_all(*got.body, kGiB);
 }
 
-/// Four parts that do not shrink.
+/// Returns four parts of incompressible data.
 std::string noise(unsigned seed) { return test::random_bytes(4 * kPart, seed); }
 
 class CodedSync : public testing::Test {
@@ -70,7 +69,7 @@ class CodedSync : public testing::Test {
   void write_source(const std::string& whole) {
     ASSERT_TRUE(run(put_in_parts(context_, *source_, key_, whole)));
   }
-  /// By a process of its own, which ends at so many parts sent; 0: at its end.
+  /// Syncs as a new process that stops after sending `ended_at` parts. 0 runs to completion.
   SyncSummary sync_by_new_process(std::size_t ended_at = 0) {
     auto below = std::make_unique<test::CutUploads>(open("target"));
     below->ended_at = ended_at;
@@ -100,7 +99,7 @@ TEST_F(CodedSync, that_was_cut_off_goes_on_in_another_process) {
   const SyncSummary summary = sync_by_new_process();
   EXPECT_EQ(summary.progress.replicated, 1);
   EXPECT_EQ(resumptions_.count, 1);
-  EXPECT_EQ(summary.progress.bytes, 3 * kPart) << "one part is there, and half of another";
+  EXPECT_EQ(summary.progress.bytes, 3 * kPart) << "one and a half parts were already uploaded";
   EXPECT_EQ(uploads_->created, 0);
   EXPECT_EQ(uploads_->sent, 2);
   EXPECT_TRUE(run(read_object(context_, *target_, key_)).value() == whole);

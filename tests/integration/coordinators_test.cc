@@ -1,4 +1,4 @@
-// What every Coordinator promises: of the local one, and of a real etcd at $GODWIT_ETCD.
+// Contract of Coordinator, tested against the local coordinator and a real etcd at $GODWIT_ETCD.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -25,7 +25,7 @@ class Contract : public testing::TestWithParam<std::string> {
     std::filesystem::remove_all(place_);
   }
 
-  /// A new process.
+  /// Simulates a process restart.
   void restart() {
     coordinator_.reset();
     if (GetParam() == "local") {
@@ -33,7 +33,7 @@ class Contract : public testing::TestWithParam<std::string> {
       return;
     }
     const char* const url = std::getenv("GODWIT_ETCD");
-    ASSERT_NE(url, nullptr) << "run it by tests/chaos/etcd_server.py";
+    ASSERT_NE(url, nullptr) << "run with tests/chaos/etcd_server.py";
     coordinator_ =
         make_etcd_coordinator(etcd::Client::make(*client_, {.endpoints = {url}}).value(), place_);
   }
@@ -79,7 +79,7 @@ TEST_P(Contract, swaps_only_what_nobody_changed_meanwhile) {
   EXPECT_EQ(run(write(2, 0)).error().code(), Code::precondition_failed);
   EXPECT_EQ(read()->state.epoch, 1U);
   EXPECT_EQ(run(write(2, 1)).value(), 2U);
-  EXPECT_EQ(run(write(1, 2)).error().code(), Code::invalid_argument) << "an epoch never goes back";
+  EXPECT_EQ(run(write(1, 2)).error().code(), Code::invalid_argument) << "an epoch never decreases";
   restart();
   const GroupSnapshot last{.state = {.epoch = 2, .primary = "sgp1", .lease = 7}, .revision = 2};
   EXPECT_EQ(read().value(), last);

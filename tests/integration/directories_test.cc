@@ -1,5 +1,4 @@
-// The mover where one side or both are directories: what times and permissions say, what stands in
-// the way, what is no object.
+// Tests syncs from and to directories: timestamps, permissions, path conflicts and special files.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -40,7 +39,7 @@ class Lines final : public Observer {
   std::vector<std::string> all;
 };
 
-/// Keeps the time of a file as S3 does: in the metadata.
+/// Stores a file's modification time in the metadata, as an S3 store does.
 class Bucket final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -113,7 +112,7 @@ class Directories : public testing::Test {
     lines.all.clear();
     return run(sync(context, source, target, options, lines)).value();
   }
-  /// From directory "s" to directory "t".
+  /// Syncs directory "s" to directory "t".
   SyncSummary sync_now() { return sync_between(*open("s"), *open("t")); }
   void put(Store& store, const std::string& key, const std::string& text, Metadata metadata = {}) {
     ViewBody body(as_bytes(text));
@@ -139,7 +138,7 @@ class Directories : public testing::Test {
   std::string root_;
 };
 
-// Proof instead of "same size".
+// Equal sizes alone must not count as equal content.
 
 TEST_F(Directories, an_older_file_that_took_the_place_of_another_is_uploaded) {
   Bucket bucket(make_memory_store(world, "b"));
@@ -153,7 +152,7 @@ TEST_F(Directories, an_older_file_that_took_the_place_of_another_is_uploaded) {
     fs::rename(path("other"), path("s/f"));
     EXPECT_EQ(sync_between(*open("s"), bucket).progress.replicated, 1);
     EXPECT_EQ(get(bucket, "f"), "BBBB");
-    EXPECT_EQ(sync_between(*open("s"), bucket).progress.skipped, 1) << "its time is known now";
+    EXPECT_EQ(sync_between(*open("s"), bucket).progress.skipped, 1) << "the modification time is now recorded";
   }
 }
 
@@ -292,10 +291,10 @@ TEST_F(Directories, owners_are_kept_by_who_may) {
   write("s/d/f", "22", 0640);
   sync_now();
   EXPECT_EQ(read("t/d/f"), "22");
-  EXPECT_EQ(stat("t/d/f").st_uid, other) << "a later sync leaves it";
+  EXPECT_EQ(stat("t/d/f").st_uid, other) << "a later sync keeps the owner";
 }
 
-// What a file does not tell.
+// Attributes that files do not have.
 
 TEST_F(Directories, files_become_objects_of_the_type_that_their_names_say) {
   Bucket bucket(make_memory_store(world, "b"));
@@ -354,9 +353,9 @@ TEST_F(Directories, what_another_tool_has_uploaded_in_parts_is_the_same) {
   }
 }
 
-// Files that change, and times.
+// Changing files and timestamps.
 
-/// A directory with a log to which somebody writes whenever it is read.
+/// A directory with a log file that is appended to during every read.
 class BusyLog final : public ForwardingStore {
  public:
   BusyLog(std::unique_ptr<Store> inner, std::string path)
@@ -391,7 +390,7 @@ TEST_F(Directories, a_log_that_grows_meanwhile_is_uploaded_as_it_was_at_first) {
   }
 }
 
-/// A directory in which somebody does something while the second part of a file is read.
+/// A directory that runs a callback while the second part of a file is read.
 class Disturbed final : public ForwardingStore {
  public:
   Disturbed(std::unique_ptr<Store> inner, std::function<void()> disturb)
@@ -436,8 +435,8 @@ TEST_F(Directories, a_file_of_another_age_is_copied_once) {
   Bucket bucket(make_memory_store(world, "b"));
   EXPECT_EQ(sync_now().progress.replicated, 1);
   EXPECT_EQ(sync_now().progress.replicated, 0);
-  EXPECT_GT(stat("t/f").st_mtime, 9'000'000'000) << "as late as can be said";
-  // As rclone says it.
+  EXPECT_GT(stat("t/f").st_mtime, 9'000'000'000) << "clamped to the latest supported time";
+  // The format that rclone uses.
   put(bucket, "f", "1", {.user = {{"mtime", std::to_string(kYear2400) + ".000000000"}}});
   EXPECT_EQ(sync_between(*open("s"), bucket).progress.replicated, 0);
 }
@@ -454,7 +453,7 @@ TEST_F(Directories, a_sparse_file_stays_sparse) {
       1);
 }
 
-// What stands in the way.
+// Path conflicts.
 
 TEST_F(Directories, a_file_takes_the_place_of_a_directory_that_would_be_deleted_anyway) {
   write("s/x", "1");
@@ -516,7 +515,7 @@ TEST_F(Directories, empty_directories_are_in_nobodys_way) {
   EXPECT_EQ(read("t/x"), "1");
 }
 
-// What is left out.
+// Skipped entries.
 
 TEST_F(Directories, below_a_link_that_took_the_place_of_a_directory_nothing_is_deleted) {
   write("s/a/data/f", "1");
@@ -552,7 +551,7 @@ TEST_F(Directories, a_pipe_in_the_place_of_a_file_is_told_and_the_copy_stays) {
   EXPECT_EQ(lines.count("note f: "), 1);
 }
 
-/// A bucket in which one object is archived, and another may not be read.
+/// A bucket with one archived object and one unreadable object.
 class Archive final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -581,10 +580,10 @@ TEST_F(Directories, what_is_archived_is_told_and_holds_up_no_deletion) {
   EXPECT_EQ(found.unproven, 1);
   EXPECT_EQ(found.unreadable, 0);
   put(bucket, "secret", "1");
-  EXPECT_EQ(sync_between(bucket, *open("t")).progress.failed, 1) << "that is a failure";
+  EXPECT_EQ(sync_between(bucket, *open("t")).progress.failed, 1) << "an unreadable object is a failure";
 }
 
-// Rules.
+// Filter rules.
 
 TEST_F(Directories, an_excluded_folder_is_neither_copied_nor_deleted) {
   write("s/a/cache/x", "1");

@@ -1,4 +1,4 @@
-// The mover where a disk is unlike those of Linux.
+// Tests syncs on disks that behave differently from Linux file systems.
 #include <gtest/gtest.h>
 
 #include "store/file/file_store.h"

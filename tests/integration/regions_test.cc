@@ -1,4 +1,4 @@
-// One replicated store over two real S3 regions, a directory and a database, one of which is lost.
+// Tests the loss of one replica in a group of two real S3 regions, a directory and a database.
 #include <gtest/gtest.h>
 #include <signal.h>
 
@@ -29,7 +29,7 @@ class Regions : public testing::Test {
   static constexpr std::size_t kLarge = 40 << 20;
 
   void SetUp() override {
-    ASSERT_NE(std::getenv("GODWIT_TEST_S3_A"), nullptr) << "run this by tests/support/with_rgw.sh";
+    ASSERT_NE(std::getenv("GODWIT_TEST_S3_A"), nullptr) << "run with tests/support/with_rgw.sh";
     lab_ = testing::TempDir() + "godwit-regions-" + std::to_string(std::random_device()());
     config_.name = "regions";
     config_.data_dir = lab_ + "/data";
@@ -62,7 +62,7 @@ class Regions : public testing::Test {
     (void)test::run_task(world, client->close());
     return url;
   }
-  /// The gateway of region "a": it hangs while it is stopped.
+  /// Sends a signal to the gateway of region "a". Requests hang while the gateway is stopped.
   static void signal_region(int signal) {
     std::ifstream file(std::string(std::getenv("GODWIT_RGW_DIR")) + "/a/run/rgw.pid");
     pid_t gateway = 0;
@@ -86,7 +86,7 @@ class Regions : public testing::Test {
     return status && status->in_doubt == 0 &&
            std::ranges::all_of(status->targets, &TargetStatus::caught_up);
   }
-  /// Each region, asked by name, says of every key what was written to it.
+  /// Reads every key from each region explicitly, and expects the written value.
   void expect_the_same_everywhere() {
     for (const std::string region : {"a", "b", "disk", "base"}) {
       const ReadOptions nearest{.preference = ReadPreference::nearest, .region = region};
@@ -154,7 +154,7 @@ TEST_F(Regions, a_read_replica_that_was_paused_over_a_restart_gets_what_it_misse
   ASSERT_TRUE(store_->resume("base"));
   ASSERT_TRUE(test::eventually([&] { return settled(); }));
   const ReadOptions nearest{.preference = ReadPreference::nearest, .region = "base"};
-  // The bucket may have the marker of another test: then the primary answers alone at first.
+  // If the bucket has another test's marker, only the primary serves reads at first.
   ASSERT_TRUE(test::eventually([&] {
     const auto first = store_->get("p/0", nearest);
     return first && first->head.from == "base";

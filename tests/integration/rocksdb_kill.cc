@@ -1,5 +1,5 @@
-// A process that puts is killed at any moment, again and again: what it had acknowledged is there
-// afterwards, and what is there is whole. `rocksdb_kill [ROUNDS]`; exits 1 at a broken promise.
+// Repeatedly kills a writing process at a random time. Acknowledged writes must survive, and every
+// object must be intact. Usage: `rocksdb_kill [ROUNDS]`. Exits 1 on a violation.
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -46,7 +46,7 @@ Task<std::string> get(Context context, Store& store, std::string key) {
   co_return co_await read_all(*got.body, kGiB);
 }
 
-/// The store in a world of its own, as one process has it.
+/// The world and the store of one process.
 struct Process {
   explicit Process(const std::string& directory)
       : store(scheme
@@ -61,7 +61,7 @@ struct Process {
   std::unique_ptr<Store> store;
 };
 
-/// Puts versions from `first` on, and says each that is acknowledged.
+/// Puts versions starting at `first`, and prints each acknowledged version.
 int put_for_ever(const std::string& directory, int first) {
   Process process(directory);
   for (int version = first;; ++version) {
@@ -75,7 +75,7 @@ int put_for_ever(const std::string& directory, int first) {
   }
 }
 
-/// Whether a key holds a version that is whole and no older than the last one acknowledged.
+/// Returns true if the key holds an intact version that is not older than `acknowledged`.
 bool is_kept(Process& process, const std::string& key, int acknowledged) {
   const auto bytes = test::run_task(process.world, get(process.context, *process.store, key));
   if (!bytes) {
@@ -90,7 +90,7 @@ bool is_kept(Process& process, const std::string& key, int acknowledged) {
   return false;
 }
 
-/// Looks at all keys, after versions up to `last` were acknowledged.
+/// Checks all keys, given that versions up to `last` were acknowledged.
 int check(const std::string& directory, int last) {
   Process process(directory);
   bool kept = true;

@@ -88,10 +88,10 @@ class Judge {
     if (first != last && std::next(first) != last) broken(key + " is in two classes");
     const bool doubt = audit_.level == VerifyLevel::listing && in_doubt(key);
     if (complete() && first == last && (shows(key, truth) || doubt)) {
-      broken(key + " differs, and no word of it");
+      broken(key + " differs but was not reported");
     }
     if (first != last && !fits(first->second, truth, doubt)) {
-      broken(key + " is called " + std::string(to_string(first->second)) + ", and is not");
+      broken(key + " is reported as " + std::string(to_string(first->second)) + ", which is wrong");
     }
     check_after(key, truth, first != last);
   }
@@ -114,14 +114,15 @@ class Judge {
                            (before == nullptr || is_same(*before, *after));
     if (truth == Truth::extra) {
       const bool goes = audit_.mends && audit_.extra == Extra::remove;
-      if (goes && done() && after != nullptr) broken(key + " was to be removed, and is there");
-      if (!goes && !untouched) broken(key + " was not to be removed, and has changed");
+      if (goes && done() && after != nullptr) broken(key +
+          " should have been removed but still exists");
+      if (!goes && !untouched) broken(key + " should have been kept but has changed");
       return;
     }
-    if (!named && !untouched && complete()) broken(key + " was the same, and has changed");
+    if (!named && !untouched && complete()) broken(key + " matched the source but has changed");
     const Found* source = find(sides_.source, key);
     if (done() && named && (after == nullptr || !is_same(*after, *source))) {
-      broken(key + " was mended, they say, and is not as at the source");
+      broken(key + " is reported as repaired but differs from the source");
     }
   }
 
@@ -130,7 +131,8 @@ class Judge {
   }
 
   void check_written(const std::string& key) {
-    if (!audit_.named.contains(key)) broken(key + " was written, and nothing was said against it");
+    if (!audit_.named.contains(key)) broken(key +
+        " was written although no difference was reported");
     const bool once = audit_.written.count(key) == 1;
     if (audit_.quiet && !once) broken(key + " was written more than once");
   }
@@ -138,13 +140,17 @@ class Judge {
   void check_counts(const VerifySummary& found) {
     const std::uint64_t bad = found.missing + found.extra + found.different + found.doubtful +
                               found.metadata_only + found.unreadable;
-    if (bad != audit_.named.size()) broken("not as many are counted as are named");
+    if (bad != audit_.named.size()) broken(
+        "the count of differences does not match the reported keys");
     if (complete() && found.same + found.unproven + bad != found.total) {
       broken("the classes do not add up");
     }
-    if (complete() && found.clean() != (bad == 0)) broken("clean, with what was found");
-    if (audit_.quiet && !complete()) broken("a quiet world, and it could not look at all");
-    if (audit_.quiet && audit_.summary->progress.failed > 0) broken("a quiet world, and it failed");
+    if (complete() && found.clean() != (bad == 0)) broken(
+        "the clean flag contradicts the findings");
+    if (audit_.quiet && !complete()) broken(
+        "the audit is incomplete although no fault was injected");
+    if (audit_.quiet && audit_.summary->progress.failed > 0) broken(
+        "the audit had failures although no fault was injected");
     if (audit_.quiet && done()) check_bytes();
   }
 
@@ -152,7 +158,7 @@ class Judge {
     Bytes due = 0;
     for (const std::string& key : audit_.written) due += sides_.source.at(key).bytes.size();
     if (audit_.summary->progress.bytes != due)
-      broken("other bytes moved than those of bad objects");
+      broken("the bytes copied do not match the size of the differing objects");
   }
 
   const Audit& audit_;
@@ -186,7 +192,7 @@ std::vector<std::string> judge(const Sweep& sweep,
     if (!there && (young || sweep.run == transfer::Run::dry)) broken.push_back(name + " is gone");
     const bool said = sweep.summary && sweep.summary->failed == 0;
     if (there && old && said && sweep.run == transfer::Run::real) {
-      broken.push_back(name + " is old, and is there");
+      broken.push_back(name + " is old but still exists");
     }
   }
   return broken;

@@ -258,7 +258,8 @@ class FailoverRun {
     for (const auto& [key, last] : of_others_) {
       for (const std::string& store : Cluster::kStores) {
         const std::string there = co_await body_at(store, key);
-        if (there != last) violate(store + " shows '" + there + "' for '" + last + "' of " + key);
+        if (there != last) violate(store + " holds '" + there + "' instead of '" + last +
+            "' under " + key);
       }
     }
   }
@@ -308,7 +309,7 @@ class FailoverRun {
     const std::string last = co_await body_at(cluster_.primary(), key);
     for (const std::string& store : Cluster::kStores) {
       const std::string there = co_await body_at(store, key);
-      if (there != last) violate(key + ": stores show other objects");
+      if (there != last) violate(key + ": the stores hold different objects");
     }
     history.reads.push_back({.body = last, .begun = world_.mono_now()});
     std::erase_if(history.writes,
@@ -324,8 +325,7 @@ class FailoverRun {
       if (put.outcome != godwit::Outcome::applied || !is_last || put.body.empty() ||
           put.body == last)
         continue;
-      const bool is_kept = co_await is_archived(put.body);
-      if (!is_kept) violate(put.body + ": an acknowledged write is lost");
+      if (!co_await is_archived(put.body)) violate(put.body + ": an acknowledged write is lost");
     }
     check_reads(key, history);
   }
@@ -340,7 +340,8 @@ class FailoverRun {
   /// Returns true if a failover shortly after the write reported the write as at risk.
   [[nodiscard]] bool is_named(const std::string& key, const Call& write) const {
     const auto names = [&key](const auto& move) {
-      return move.second.contains("'" + key + "'") || move.second.contains("what no target had");
+      return move.second.contains("'" + key + "'") || move.second.contains(
+          "writes that no target acknowledged");
     };
     const auto& moves = cluster_.moves();
     return std::any_of(moves.lower_bound(write.begun),
@@ -357,12 +358,12 @@ class FailoverRun {
       if (!is_safe || scenario_.two_primaries) continue;
       all.end(name, write.ended);
       if (!write.expected.empty() && !replaced.insert(write.expected).second) {
-        violate(key + ": two writes have replaced " + write.expected + ", each as the only one");
+        violate(key + ": two conditional writes both replaced " + write.expected);
       }
     }
     for (const Call& read : history.reads) {
       if (all.may_show(read.body, read.begun)) continue;
-      violate(key + ": a read" + at(read.begun) + " shows '" + read.body +
+      violate(key + ": a read" + at(read.begun) + " returned '" + read.body +
               "', which was replaced or refused");
       for (const Call& write : history.writes) {
         if (write.body != read.body && (write.begun > read.begun || write.ended + 8s < read.begun))

@@ -80,21 +80,21 @@ std::optional<std::uint64_t> History::claimed_version(const Metadata& metadata) 
 std::optional<std::string> History::judge(const std::string& key, const Found& found,
                                           Times times) const {
   const auto known = versions_.find(key);
-  if (known == versions_.end()) return key + " never was an object";
+  if (known == versions_.end()) return key + " was never written";
   const auto claimed = claimed_version(found.metadata);
   if (!claimed && forgiving_ && found.bytes.empty()) return std::nullopt;
   if (!claimed) return key + " has lost its metadata";
   const auto version = known->second.find(*claimed);
-  if (version == known->second.end()) return describe(key, *claimed) + ", which there never was";
+  if (version == known->second.end()) return describe(key, *claimed) + ", which never existed";
   if (found.metadata.content_type != type_of(*claimed)) {
-    return describe(key, *claimed) + ", but its type is of another";
+    return describe(key, *claimed) + ", but has the content type of another version";
   }
   if (found.bytes.size() != version->second.size) {
     return describe(key, *claimed) + ", but has " + std::to_string(found.bytes.size()) +
            " bytes instead of " + std::to_string(version->second.size);
   }
   if (times == Times::kept && !forgiving_ && found.modified != version->second.modified) {
-    return describe(key, *claimed) + ", but has the time of another";
+    return describe(key, *claimed) + ", but has the time of another version";
   }
   const std::string body = body_of(version->second);
   if (found.bytes == body) return std::nullopt;
@@ -120,7 +120,8 @@ std::vector<std::string> Acknowledged::missing_in(const Contents& target) const 
     }
     const auto held = History::claimed_version(found->second.metadata);
     if (held && *held < version) {
-      missing.push_back(key + " is version " + std::to_string(*held) + ", acknowledged was " +
+      missing.push_back(key + " is version " + std::to_string(*held) +
+          ", but the acknowledged version is " +
                         std::to_string(version));
     }
   }
@@ -170,7 +171,7 @@ std::vector<std::string> Parts::sent_too_often() const {
   for (const auto& [object, count] : counts_) {
     if (count.sent_again <= count.may_be) continue;
     objects.push_back(std::to_string(count.sent_again) + " parts were sent again, " +
-                      std::to_string(count.may_be) + " were under way: " + object);
+                      std::to_string(count.may_be) + " were in flight: " + object);
   }
   return objects;
 }

@@ -130,7 +130,7 @@ std::uint64_t run_scenario(const Runnable& scenario, const std::string& file,
     std::vector<std::string> broken = outcome.violations;
     // Repeat one seed to check that the simulation is deterministic.
     if (seed == arguments.first && scenario.run(seed).trace != outcome.trace) {
-      broken.emplace_back("a second run goes another way");
+      broken.emplace_back("a second run with the same seed diverges");
     }
     for (const std::string& what : broken) std::cout << "  seed " << seed << ": " << what << "\n";
     if (broken.empty()) continue;

@@ -80,7 +80,7 @@ class MoverRun {
 
   Outcome run() {
     const MonoTime begun = world_.mono_now();
-    if (!world_.run(play())) violation("the world stands still");
+    if (!world_.run(play())) violation("the simulation is deadlocked");
     outcome_.simulated = world_.mono_now() - begun;
     outcome_.trace = world_.trace();
     outcome_.coverage_marks = world_.marks();
@@ -375,7 +375,7 @@ class MoverRun {
     const Contents there = co_await snapshot(target_);
     const Result<std::set<std::string>> keys = co_await others_.damage(*bare_target_, there);
     if (!keys) {
-      violation("others cannot change the target: " + keys.error().to_string());
+      violation("an external write to the target failed: " + keys.error().to_string());
       co_return;
     }
     for (const std::string& key : *keys) acknowledged_.forget(key);
@@ -427,7 +427,7 @@ class MoverRun {
     audit.written = written_;
     if (!summary) ++outcome_.failures;
     if (summary && !process_.dead) audit.summary = *std::move(summary);
-    if (audit.quiet && !audit.summary) violation("a quiet world, and an audit failed");
+    if (audit.quiet && !audit.summary) violation("an audit failed although no fault was injected");
     ++outcome_.audits;
     check_audit(audit, {source, target, after}, began);
   }
@@ -470,7 +470,7 @@ class MoverRun {
     const bool quiet = weather == Weather::quiet;
     if (quiet) heal_faults();
     if (const auto begun = co_await others_.begin_upload(*bare_target_); !begun) {
-      violation("others cannot begin an upload: " + begun.error().to_string());
+      violation("an external upload could not be started: " + begun.error().to_string());
     }
     const Contents before = co_await snapshot(target_);
     const std::uint64_t began = history_.now();
@@ -497,7 +497,8 @@ class MoverRun {
     if (process_.lost_power) co_return;
     if (summary && !process_.dead) sweep.summary = *std::move(summary);
     if (quiet && (!sweep.summary || sweep.summary->failed > 0)) violation("gc fails");
-    if (quiet && beside && (!synced || !is_done(*synced))) violation("a sync beside gc fails");
+    if (quiet && beside && (!synced || !is_done(*synced))) violation(
+        "a sync concurrent with gc fails");
     if (!beside && !same_objects(before, after)) violation("gc changed an object");
     const auto ended = [this, beside](const UploadId& upload) {
       return beside && !others_.have_begun(upload);
@@ -565,7 +566,7 @@ class MoverRun {
       violation("counts do not add up");
     }
     if (p.deleted > 0 && (!complete || extra == Extra::keep || p.failed > 0)) {
-      violation("deleted without having seen and copied all");
+      violation("objects were deleted before all objects were listed and copied");
     }
   }
 
@@ -583,15 +584,15 @@ class MoverRun {
       if (!history_.source_is_unchanged(key, done.began)) continue;
       const auto copy = target.find(key);
       if (copy == target.end()) {
-        violation("all is done, they say, and the target lacks " + key);
+        violation("the sync reports success, but the target is missing " + key);
       } else if (!(copy->second == found) && !others_.have_damaged(key, copy->second)) {
-        violation("all is done, they say, and the target's " + key + " is another version");
+        violation("the sync reports success, but the target's " + key + " is another version");
       }
     }
     if (done.extra == Extra::keep) return;
     for (const auto& [key, found] : target) {
       if (!source.contains(key) && history_.source_is_unchanged(key, done.began)) {
-        violation("all is done, they say, and the target still has " + key);
+        violation("the sync reports success, but the target still has " + key);
       }
     }
   }
@@ -641,7 +642,7 @@ class MoverRun {
     const Result<GcSummary> summary = co_await sweep_once(context_, sweep, Duration{});
     if (!summary || summary->failed > 0) violation("gc fails without any fault");
     if (!is_empty("tmp")) violation("gc left a temporary file behind");
-    if (!is_empty("uploads")) violation("gc left something of an upload behind");
+    if (!is_empty("uploads")) violation("gc left upload files behind");
   }
 
   bool is_empty(const std::string& directory) {

@@ -156,7 +156,7 @@ class PrimariesRun {
     if (!stamp) return;
     writes_.try_emplace(stamp->dot, Write{.key = key, .context = stamp->context});
     if (!is_noted(region, key, stamp->dot)) {
-      violate(key + ": a store was sent what its catalog would not know after a power loss");
+      violate(key + ": a store was sent a write before the intent was durable in the catalog");
     }
   }
 
@@ -511,9 +511,10 @@ class PrimariesRun {
     ++(written ? outcome_.copies : outcome_.failures);
     if (!written) co_return;
     calls.end(write, world_.mono_now());
-    if (!calls.may_show(old, begun)) violate(key + ": a condition held that did not");
+    if (!calls.may_show(old, begun)) violate(key +
+        ": a conditional write succeeded although its condition was false");
     const bool is_first = old.empty() || exchanged_.insert(old).second;
-    if (!is_first) violate(key + ": two writes have replaced the same, each as the only one");
+    if (!is_first) violate(key + ": two conditional writes both replaced the same version");
   }
 
   asio::awaitable<void> get(const Region& region, const std::string& key, const Register& calls) {
@@ -530,7 +531,8 @@ class PrimariesRun {
       auto read = co_await godwit::read_all(*got->object.body, kMiB);
       body = std::move(read).value_or("?");
     }
-    if (!calls.may_show(body, begun)) violate(key + ": a read shows what was replaced: " + body);
+    if (!calls.may_show(body, begun)) violate(key +
+        ": a read returned a replaced version: " + body);
   }
 
   /// Changes an object directly in the store, bypassing the replica.
@@ -666,8 +668,9 @@ class PrimariesRun {
         first = *record;
         shown = there;
       }
-      if (record->versions != first->versions) violate(key + ": replicas know other versions");
-      if (there != shown) violate(key + ": stores show other objects");
+      if (record->versions != first->versions) violate(key +
+          ": the replicas record different versions");
+      if (there != shown) violate(key + ": the stores hold different objects");
     }
     // An external write gets its dot when detected, and only its copies carry the dot.
     for (const catalog::Version& each : first->versions) {
@@ -676,8 +679,7 @@ class PrimariesRun {
     std::set<Dot> kept;
     for (const auto& [dot, write] : writes_) {
       if (write.key != key) continue;
-      const bool is_kept = co_await is_archived(dot, write);
-      if (is_kept) kept.insert(dot);
+      if (co_await is_archived(dot, write)) kept.insert(dot);
     }
     check_versions(key, *first, kept);
   }
@@ -690,10 +692,10 @@ class PrimariesRun {
                       const std::set<Dot>& kept) {
     const catalog::Version* shown = chosen(scenario_.conflicts, record.versions);
     for (const catalog::Version& each : record.versions) {
-      if (!writes_.contains(each.dot)) violate(key + ": nobody has put what is there");
+      if (!writes_.contains(each.dot)) violate(key + ": the stored version was never written");
       // The only copy of a losing version may have been in a store that was emptied.
       const bool is_safe = &each == shown || kept.contains(each.dot) || ruined_;
-      if (!is_safe) violate(key + ": what has lost a conflict is not in the archive");
+      if (!is_safe) violate(key + ": the losing version of a conflict is not in the archive");
     }
     for (const auto& [dot, write] : writes_) {
       if (write.key != key) continue;
@@ -711,7 +713,7 @@ class PrimariesRun {
       };
       if (holds(record, dot)) {
         if (std::ranges::any_of(writes_, replaces_for_sure)) {
-          violate(key + ": what was replaced is back");
+          violate(key + ": a replaced version has reappeared");
         }
       } else if (write.is_acknowledged && !write.is_removal && !kept.contains(dot) &&
                  std::ranges::none_of(doubted_, may_be_removed) && !overwritten_.contains(dot) &&

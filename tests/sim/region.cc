@@ -38,7 +38,7 @@ asio::awaitable<void> land_upload(Context context, Store* region, Duration after
 }
 
 std::unexpected<Error> no_answer() {
-  return fail(Error(Code::timed_out, "the answer is lost").with(godwit::Outcome::unknown));
+  return fail(Error(Code::timed_out, "the response was lost").with(godwit::Outcome::unknown));
 }
 
 class Guarded final : public ForwardingStore {
@@ -82,8 +82,7 @@ class Guarded final : public ForwardingStore {
       if (stored) border_.on_put(key, options.metadata);
       co_return stored;
     }
-    const bool fits = co_await condition_holds(context, key, options);
-    if (fits) border_.on_put(key, options.metadata);
+    if (co_await condition_holds(context, key, options)) border_.on_put(key, options.metadata);
     border_.land(land_copy(Context(context.world()), border_.region, *late, key, source, options));
     co_return no_answer();
   }

@@ -122,7 +122,7 @@ TEST(Parts, counts_what_a_later_run_sends_again) {
   EXPECT_TRUE(parts.sent_too_often().empty()) << "a retry is no second run";
   parts.next_run();
   send("id", 2);
-  EXPECT_TRUE(parts.sent_too_often().empty()) << "one was under way";
+  EXPECT_TRUE(parts.sent_too_often().empty()) << "one part was in flight";
   send("id", 1);
   EXPECT_EQ(parts.sent_too_often().size(), 1);
 }
@@ -167,7 +167,7 @@ TEST(Audit, names_what_differs_at_its_level_and_nothing_else) {
   const Contents source = {{"a", found_of(one, one)}};
   const Contents stale = {{"a", found_of(two, two)}};
   const Contents described = {{"a", found_of(one, two)}};
-  EXPECT_EQ(broken(audit_of(VerifyLevel::listing), source, stale), 0) << "of no other size";
+  EXPECT_EQ(broken(audit_of(VerifyLevel::listing), source, stale), 0) << "the size is the same";
   Audit audit = audit_of(VerifyLevel::content);
   audit.summary->found.total = audit.summary->found.same = 1;
   EXPECT_EQ(broken(audit, source, source), 0);
@@ -196,9 +196,9 @@ TEST(Sweep, takes_what_is_old_and_nothing_else) {
   const auto nobody = [](const UploadId&) { return false; };
   EXPECT_TRUE(judge(sweep, nobody).empty());
   sweep.after = {};
-  EXPECT_EQ(judge(sweep, nobody).size(), 1) << "the young one";
+  EXPECT_EQ(judge(sweep, nobody).size(), 1) << "the recent upload";
   sweep.after = {old, young};
-  EXPECT_EQ(judge(sweep, nobody).size(), 1) << "the old one";
+  EXPECT_EQ(judge(sweep, nobody).size(), 1) << "the old upload";
   sweep.run = transfer::Run::dry;
   EXPECT_TRUE(judge(sweep, nobody).empty());
   sweep.after = {young};

@@ -14,7 +14,7 @@ Taker share(double& into) {
 Taker count(std::uint64_t& into) {
   return [&into](const toml::node& node) -> Result<void> {
     const auto value = node.value_exact<std::int64_t>();
-    if (!value || *value < 1) return wrong("must be a number from 1 on");
+    if (!value || *value < 1) return wrong("must be a number of at least 1");
     into = static_cast<std::uint64_t>(*value);
     return {};
   };

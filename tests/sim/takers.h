@@ -40,7 +40,7 @@ Taker choice(Into& into, std::vector<std::pair<std::string, T>> choices) {
         return {};
       }
     }
-    return fail(Error(Code::invalid_argument, "'" + word + "' is none of its values")
+    return fail(Error(Code::invalid_argument, "'" + word + "' is not a valid value")
                     .with_hint(suggest(word, words)));
   };
 }

@@ -9,26 +9,26 @@
 
 namespace godwit::service {
 
-/// Holds answers against the schemas of the OpenAPI document, more strictly than a client should:
-/// what those do not name is a breach too. All yield the first breach.
+/// Validates responses against the schemas of the OpenAPI document. Stricter than a client: an
+/// undeclared field is also a violation. Every function returns the first violation.
 class AnswerCheck {
  public:
   using Breach = std::optional<std::string>;
 
-  /// Of an answer to METHOD PATH; `type` is its Content-Type.
+  /// Validates a response to METHOD PATH. `type` is the Content-Type.
   [[nodiscard]] Breach answer(const std::string& method, const std::string& path, unsigned status,
                               const std::string& type, const std::string& body) const {
     const std::string wanted = wanted_of(method, path, status);
     if (method == "HEAD" || status == 304 || wanted == "*/*") return std::nullopt;
     if (wanted.empty()) return body.empty() ? std::nullopt : Breach("it has a body");
     const bool is_media = wanted.find('/') != std::string::npos;
-    if (!type.starts_with(is_media ? wanted : "application/json")) return "it is " + type;
+    if (!type.starts_with(is_media ? wanted : "application/json")) return "unexpected type " + type;
     if (is_media) return std::nullopt;
     return value(schema_of(wanted), Json::parse(body, nullptr, false), wanted);
   }
 
  private:
-  /// As Route::answer.
+  /// Returns the expected response type, in the form of Route::answer.
   static std::string wanted_of(const std::string& method, const std::string& path,
                                unsigned status) {
     for (const Route& route : routes()) {
@@ -58,12 +58,12 @@ class AnswerCheck {
                       : type == "boolean" ? value.is_boolean()
                       : type == "integer" ? value.is_number_integer()
                                           : value.is_number();
-    if (!fits) return at + " is no " + type + ": " + value.dump();
+    if (!fits) return at + " is not of type " + type + ": " + value.dump();
     return type == "object" ? members(schema, value, at) : elements(schema, value, at);
   }
 
   [[nodiscard]] Breach one_of(const Json& schemas, const Json& value, const std::string& at) const {
-    std::string all = at + " is none of them:";
+    std::string all = at + " matches no alternative:";
     for (const Json& schema : schemas) {
       const Breach breach = this->value(schema, value, at);
       if (!breach) return breach;

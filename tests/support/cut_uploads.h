@@ -6,7 +6,7 @@
 
 namespace godwit::test {
 
-/// Where a run is ended, or somebody frees an upload as a `gc` does, at so many parts sent.
+/// After a given number of parts, stops the run or aborts the upload as `gc` would.
 class CutUploads final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;

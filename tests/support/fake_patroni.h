@@ -15,7 +15,7 @@
 
 namespace godwit::test {
 
-/// A simulated world whose process can stand still while the clock goes on.
+/// A simulated world whose process can stall while the clock advances.
 class StallingWorld final : public World {
  public:
   [[nodiscard]] bool run(asio::awaitable<void> main) { return sim_.run(std::move(main)); }
@@ -43,7 +43,7 @@ class StallingWorld final : public World {
   Duration stalled_{};
 };
 
-/// One etcd that never fails unless it is told to. Sessions end by the world's clock.
+/// A single etcd that fails only on request. Sessions expire by the world's clock.
 class FakeEtcd final : public etcd::Client {
  public:
   explicit FakeEtcd(World& world) : world_(world) {}
@@ -52,7 +52,7 @@ class FakeEtcd final : public etcd::Client {
     keys_[key] = {.key = key, .value = std::move(value), .lease = lease, .changed = ++revision_};
     changed_[key] = revision_;
   }
-  /// Begins a session, or renews it.
+  /// Starts or renews a session.
   void grant(std::int64_t lease, Duration ttl) { ends_[lease] = {world_.mono_now() + ttl, ttl}; }
   void end(std::int64_t lease) {
     ends_.erase(lease);
@@ -81,7 +81,7 @@ class FakeEtcd final : public etcd::Client {
       GODWIT_CO_CHECK(co_await context.sleep(std::chrono::milliseconds(5)));
     }
   }
-  // Beside Patroni godwit writes nothing to etcd.
+  // godwit never writes to the etcd of a Patroni cluster.
   Task<void> replace(const Context&, const etcd::KeyValue&) override { std::abort(); }
   Task<std::int64_t> grant(const Context&, std::chrono::seconds) override { std::abort(); }
   Task<void> renew(const Context&, std::int64_t) override { std::abort(); }
@@ -131,14 +131,14 @@ class FakeEtcd final : public etcd::Client {
   std::map<std::int64_t, std::pair<MonoTime, Duration>> ends_;
 };
 
-/// What Patroni writes of `name`, which listens at 10.0.0.1 where it is "a".
+/// Returns Patroni's member record for `name`. Member "a" listens at 10.0.0.1.
 inline std::string member_json(const std::string& name, const std::string& role) {
   const std::string host = "10.0.0." + std::to_string(name[0] - 'a' + 1);
   return R"({"conn_url":"postgres://)" + host + R"(:5432/postgres","api_url":"http://)" + host +
          R"(:8008/patroni","state":"running","role":")" + role + R"("})";
 }
 
-/// A cluster of a, b and c, where `a` leads with session 7.
+/// Creates a cluster of a, b and c, in which `a` leads with session 7.
 inline void fill(FakeEtcd& etcd, const std::string& prefix) {
   etcd.grant(7, std::chrono::seconds(30));
   etcd.put(prefix + "leader", "a", 7);
@@ -147,7 +147,7 @@ inline void fill(FakeEtcd& etcd, const std::string& prefix) {
   etcd.put(prefix + "members/c", member_json("c", "replica"));
 }
 
-/// Machines of which the test says how they are. The leader's is the one that ports belong to.
+/// Machines whose state is set by the test. The ports belong to the leader's machine.
 class FakeMachines final : public patroni::Machines {
  public:
   asio::awaitable<patroni::Connected> connect(const Context& context, const std::string& host,
@@ -181,9 +181,9 @@ class FakeMachines final : public patroni::Machines {
 
   std::string leader;
   patroni::Port postgres = patroni::Port::open;
-  patroni::Port api = patroni::Port::open;  ///< of Patroni
+  patroni::Port api = patroni::Port::open;  ///< Patroni's REST API
   patroni::WalStream wal = patroni::WalStream::runs;
-  std::string sender = "10.0.0.1:5432";  ///< whom the standbys hear
+  std::string sender = "10.0.0.1:5432";  ///< the standbys' WAL sender
   std::optional<Duration> heard_ago;
   std::function<void()> on_ask;
   Result<void> fence_result;

@@ -15,7 +15,7 @@
 
 namespace godwit::test {
 
-/// A simulated world with an environment, a clock that tests turn, and a home directory of its own.
+/// A simulated world with environment variables, an adjustable clock and a private home directory.
 class FakeWorld final : public World {
  public:
   FakeWorld() {
@@ -27,7 +27,7 @@ class FakeWorld final : public World {
   FakeWorld(FakeWorld&&) = delete;
   ~FakeWorld() override { std::filesystem::remove_all(home_); }
 
-  /// `name` is relative to the home directory. Nobody else can read it, as a secret must be.
+  /// Writes an owner-only file, as secrets require. `name` is relative to the home directory.
   void write(const std::string& name, std::string_view text) const {
     using std::filesystem::perms;
     std::ofstream(home_ + "/" + name) << text;

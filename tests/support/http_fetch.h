@@ -15,7 +15,7 @@ struct Answer {
   std::string body;
 };
 
-/// Sends, and reads all of the answer (up to 64 MiB).
+/// Sends the request and reads the whole response, up to 64 MiB.
 inline Task<Answer> fetch(http::Transport& client, Context context, http::Request& request) {
   GODWIT_CO_TRY(http::Response response, co_await client.send(context, request));
   GODWIT_CO_TRY(std::string body, co_await read_all(*response.body, 64 * kMiB));

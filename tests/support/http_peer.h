@@ -17,7 +17,7 @@
 
 namespace godwit::test {
 
-/// The server's end of one connection: reads and writes what a test tells it to. Blocks.
+/// The server side of one connection, driven by a test. All calls block.
 class Peer {
  public:
   explicit Peer(int socket) : socket_(socket) {}
@@ -27,7 +27,7 @@ class Peer {
     ::close(socket_);
   }
 
-  /// Up to and with the empty line; "" when the client has closed.
+  /// Reads up to and including the empty line. Returns "" if the client has closed.
   std::string read_head() {
     std::size_t end = std::string::npos;
     while ((end = ahead_.find("\r\n\r\n")) == std::string::npos) {
@@ -50,7 +50,7 @@ class Peer {
       bytes.remove_prefix(static_cast<std::size_t>(count));
     }
   }
-  /// Each byte leaves alone.
+  /// Sends one byte at a time.
   void write_slowly(std::string_view bytes) {
     for (const char& byte : bytes) write(std::string_view(&byte, 1));
   }
@@ -58,22 +58,22 @@ class Peer {
   void wait_for_close() {
     while (read_some()) ahead_.clear();
   }
-  /// As before, but reads nothing meanwhile: the client's data fill the buffers between.
+  /// Like wait_for_close, but does not read, so the client's data fills the socket buffers.
   void wait_without_reading() {
     pollfd ended{.fd = socket_, .events = POLLRDHUP, .revents = 0};
     ::poll(&ended, 1, -1);
   }
   /// Sends the end of the stream (FIN) to the client.
   void close_output() { ::shutdown(socket_, SHUT_WR); }
-  /// From here on the connection speaks TLS. False when the client did not want to.
+  /// Starts TLS on the connection. Returns false if the handshake fails.
   bool start_tls(SSL_CTX* tls) {
     ssl_ = SSL_new(tls);
     SSL_set_fd(ssl_, socket_);
     return SSL_accept(ssl_) == 1;
   }
-  /// The client came with a session of before.
+  /// Returns true if the client resumed an earlier TLS session.
   [[nodiscard]] bool resumed() const { return ssl_ != nullptr && SSL_session_reused(ssl_) == 1; }
-  /// Says the TLS farewell, without which an end is not to be believed.
+  /// Sends close_notify, without which the client must treat the stream as truncated.
   void end_tls() { SSL_shutdown(ssl_); }
 
  private:
@@ -96,8 +96,8 @@ class Peer {
   std::string ahead_;
 };
 
-/// A loopback server that runs a function of the test for each connection, told its number from 0.
-/// Destroying it ends all connections and joins all threads.
+/// A loopback server that calls a test function for each connection, with the zero-based connection
+/// number. The destructor closes all connections and joins all threads.
 class PeerServer {
  public:
   using Behaviour = std::function<void(Peer& peer, int number)>;

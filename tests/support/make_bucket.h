@@ -5,7 +5,7 @@
 
 namespace godwit::test {
 
-/// Makes the bucket of an s3 URL; fine if it is there.
+/// Creates the bucket of an s3 URL. Succeeds if the bucket already exists.
 inline Task<void> make_bucket(Context context, http::Transport& transport, StoreSpec spec) {
   GODWIT_CO_TRY(s3::Config config, s3::read_config(context.world(), spec));
   s3::Client client(context.world(), transport, config, spec);

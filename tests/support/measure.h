@@ -17,10 +17,10 @@
 
 #include "base/result.h"
 
-/// What programs that measure have in common.
+/// Helpers shared by the benchmark programs.
 namespace godwit::test {
 
-/// The value, or the end of the process: a measurement of what fails is none.
+/// Returns the value, or exits on an error, because a failed operation invalidates a benchmark.
 template <class T>
 T must(Result<T> result) {
   if (result) return *std::move(result);
@@ -35,7 +35,7 @@ inline double seconds_since(std::chrono::steady_clock::time_point begin) {
   return std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
 }
 
-/// How long something took, to a sixteenth, in memory that does not grow.
+/// A fixed-size latency histogram with a relative precision of 1/16.
 class Latencies {
  public:
   void add(std::chrono::steady_clock::duration time) {
@@ -69,7 +69,7 @@ class Latencies {
   std::uint64_t sum_ = 0;
 };
 
-/// That this process has used so far.
+/// Returns the CPU time that this process has used.
 inline double cpu_seconds() {
   rusage usage{};
   ::getrusage(RUSAGE_SELF, &usage);
@@ -79,21 +79,21 @@ inline double cpu_seconds() {
   return seconds(usage.ru_utime) + seconds(usage.ru_stime);
 }
 
-/// Of this process, now.
+/// Returns the current resident memory of this process.
 inline double resident_mib() {
   double pages = 0;
   std::ifstream("/proc/self/statm") >> pages >> pages;
   return pages * static_cast<double>(::sysconf(_SC_PAGESIZE)) / (1024 * 1024);
 }
 
-/// The most that was resident so far.
+/// Returns the peak resident memory of this process.
 inline double peak_resident_mib() {
   rusage usage{};
   ::getrusage(RUSAGE_SELF, &usage);
   return static_cast<double>(usage.ru_maxrss) / 1024;
 }
 
-/// Of the files in a directory. Some may vanish meanwhile.
+/// Returns the total size of the files in a directory. Tolerates concurrent deletion.
 inline double mebibytes_in(const std::string& directory) {
   double sum = 0;
   std::error_code gone;

@@ -9,11 +9,11 @@
 
 namespace godwit::test {
 
-/// A store whose version tokens are of the disk that it is on, as those of files are: after a move
-/// to another one all of them have changed, and nothing else.
+/// A store whose version tokens depend on the disk, as those of files do. A move to another disk
+/// changes every token and nothing else.
 class MovedStore final : public ForwardingStore, public MountPoint {
  public:
-  /// `disk`: its number. It outlives this.
+  /// `disk` is the disk number, and must outlive the store.
   MovedStore(std::unique_ptr<Store> inner, const std::uint64_t& disk)
       : ForwardingStore(std::move(inner)), disk_(disk), can_(this->inner().capabilities()) {
     can_.etag_is_md5 = can_.put_tells_md5 = can_.server_side_copy = can_.multipart = false;
@@ -54,7 +54,7 @@ class MovedStore final : public ForwardingStore, public MountPoint {
     return std::make_unique<Rows>(*this, inner().list(options));
   }
 
-  /// What a token is made of, beside the disk.
+  /// Returns the part of a token that does not depend on the disk.
   [[nodiscard]] static std::string content_of(const std::string& token) {
     return token.substr(token.find('/') + 1);
   }
@@ -77,7 +77,7 @@ class MovedStore final : public ForwardingStore, public MountPoint {
 
   [[nodiscard]] std::string prefix() const { return "disk" + std::to_string(disk_) + "/"; }
   [[nodiscard]] std::string to_token(const std::string& etag) const { return prefix() + etag; }
-  /// A token of another disk is that of no object.
+  /// Converts a token to an ETag. A token from another disk matches no object.
   [[nodiscard]] std::string to_etag(const std::string& token) const {
     if (token.empty()) return token;
     return token.starts_with(prefix()) ? content_of(token) : "of another disk";

@@ -2,7 +2,7 @@
 
 #include <cstdlib>
 
-/// What a fuzz target demands of each input. The crash makes libFuzzer keep that input.
+/// Asserts an invariant in a fuzz target. The crash makes libFuzzer save the input.
 inline void must(bool holds) {
   if (!holds) std::abort();
 }

@@ -26,21 +26,21 @@ enum class Outage : std::uint8_t {
   is_slow,
   refuses,
   hangs,
-  denies_bad,  ///< puts of keys that begin with "bad" are forbidden
-  fails_bad    ///< the same fail as if for a moment
+  denies_bad,  ///< puts of keys that start with "bad" are denied
+  fails_bad    ///< the same puts fail with a transient error
 };
 
-/// A transport gives up a request that moves no byte.
+/// The time after which a transport abandons a stalled request.
 inline constexpr Duration kUntilGivenUp = std::chrono::minutes(1);
 
-/// What a store was asked.
+/// Counts the requests to a store.
 struct Requests {
   std::size_t heads = 0;
-  std::size_t gets = 0;  ///< but for its marker
-  std::size_t puts = 0;  ///< the same
+  std::size_t gets = 0;  ///< excluding the store's marker
+  std::size_t puts = 0;  ///< excluding the store's marker
 };
 
-/// Answers nothing during an outage.
+/// A store that does not respond during an outage.
 class FailingStore final : public ForwardingStore {
  public:
   FailingStore(std::unique_ptr<Store> inner, const Outage& outage, Requests& requests)
@@ -106,7 +106,7 @@ class PrimaryReplicaTest : public testing::Test {
     const Outage& outage = is_primary_hidden_ && name == options_.first ? hidden : outages_[name];
     return {name, name, std::make_unique<FailingStore>(bare(name), outage, requests_[name])};
   }
-  /// Behind the back of the group.
+  /// Opens a store directly, bypassing the group.
   std::unique_ptr<Store> bare(const std::string& name) {
     return registry_.open(world_, {.scheme = "memory", .name = name}).value();
   }
@@ -176,7 +176,7 @@ class PrimaryReplicaTest : public testing::Test {
   std::string get(const std::string& key, const ReadOptions& options = {}) {
     return run(read(key, options)).value();
   }
-  /// The keys of the first page, or the code of the failure.
+  /// Returns the keys of the first page, or the error code.
   std::string list() {
     const auto listing = group_->list({}, {});
     const auto page = run(listing->next(context_));
@@ -193,7 +193,7 @@ class PrimaryReplicaTest : public testing::Test {
     const auto there = bare(store);
     ASSERT_TRUE(run(there->put(context_, key, upload, options)));
   }
-  /// With the stamp, which stays where others edit a file.
+  /// Returns the metadata including the stamp, which survives an external edit of a file.
   Metadata metadata_at(const std::string& store, const std::string& key) {
     const auto there = bare(store);
     return run(there->head(context_, key)).value().metadata;
@@ -202,14 +202,14 @@ class PrimaryReplicaTest : public testing::Test {
     const auto there = bare(store);
     ASSERT_TRUE(run(remove_one(context_, *there, key)));
   }
-  /// What a store holds; "-": nothing.
+  /// Returns the body that a store holds, or "-" if the key is absent.
   std::string held(const std::string& store, const std::string& key) {
     const auto there = bare(store);
     const GetOptions whole;
     const auto got = run(there->get(context_, key, whole));
     return got ? run(read_all(*got->body, kMiB)).value() : "-";
   }
-  /// The same of all three: "1|1|-".
+  /// Returns the bodies in all three stores, such as "1|1|-".
   std::string held(const std::string& key) {
     return held("sgp1", key) + "|" + held("nyc3", key) + "|" + held("fra1", key);
   }
@@ -247,8 +247,8 @@ class PrimaryReplicaTest : public testing::Test {
   std::map<std::string, Outage> outages_;
   PrimaryReplicaOptions options_;
   std::map<std::string, TargetRole> roles_;
-  bool is_primary_hidden_ = false;  ///< from the process that is opened next
-  Duration settling_ = 3s;          ///< after each opening
+  bool is_primary_hidden_ = false;  ///< applies to the next open
+  Duration settling_ = 3s;          ///< time to wait after each open
   Mode mode_ = Mode::async;
   OnInsufficientAcks on_insufficient_acks_ = OnInsufficientAcks::fail;
   ConflictPolicy policy_ = ConflictPolicy::last_write_wins;

@@ -25,9 +25,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using Time = Clock::time_point;
 
-/// A turn of one connection on the link.
+/// Maximum number of bytes that a connection sends in one turn on the link.
 constexpr std::size_t kChunk = 16 << 10;
-/// How far ahead of now the link is filled: it must outlast a late wake-up.
+/// How far ahead the link is scheduled. Must exceed the delay of a late wake-up.
 constexpr auto kLinkAhead = std::chrono::milliseconds(10);
 constexpr int kMostEvents = 256;
 constexpr std::uint64_t kListenerTag = 0;
@@ -35,13 +35,13 @@ constexpr std::uint64_t kWakeTag = 1;
 
 enum Side : std::size_t { kClient = 0, kServer = 1 };
 
-/// Bytes on their way from one socket of a connection to the other.
+/// The bytes in flight in one direction of a connection.
 struct Flow {
   bool open = false;      // the handshake is over
-  bool readable = false;  // epoll said so, and no read has said otherwise
+  bool readable = false;  // reported by epoll; cleared when a read would block
   bool queued = false;    // waits for its turn on the link
   bool ended = false;     // the source will send no more
-  bool finished = false;  // and the target has been told
+  bool finished = false;  // the end was forwarded to the target
   std::uint64_t unacknowledged = 0;
   std::deque<std::string> arrived;  // an empty string is the end
   std::size_t offset = 0;           // of arrived.front(), already written
@@ -50,8 +50,8 @@ struct Flow {
 /// flows[s] reads from fds[s] and writes to the other.
 struct Connection {
   std::array<int, 2> fds{-1, -1};
-  bool broken = false;  // an end was reset, and the other will be after what is under way to it
-  bool dead = false;    // that has arrived
+  bool broken = false;  // one side was reset; the other is reset after its in-flight data
+  bool dead = false;    // the reset was delivered
   std::array<Flow, 2> flows;
 };
 
@@ -72,7 +72,7 @@ struct Opening {
   std::uint64_t id;
 };
 
-/// One direction of the link. Delays are constant, so each queue is in the order of its times.
+/// One direction of the link. Delays are constant, so each queue is sorted by time.
 struct Direction {
   Time free_at{};
   std::deque<std::uint64_t> turns;
@@ -166,7 +166,7 @@ class Relay::Loop {
 
   Time::duration half() const { return options_.rtt / 2; }
 
-  /// Until the next thing that time alone brings; -1 when there is none.
+  /// Returns the time until the next timed event, or -1 if there is none.
   int wait_ms() const {
     if (partitioned) return -1;
     Time next = Time::max();
@@ -206,7 +206,7 @@ class Relay::Loop {
       const int target = ::socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
       if (target < 0) return close_with_reset(fd);
       sockaddr_in to = ipv4(options_.to_address, options_.to_port);
-      // Its result comes by epoll.
+      // epoll reports the result.
       (void)::connect(target, reinterpret_cast<sockaddr*>(&to), sizeof to);
       const std::uint64_t id = ++last_id_;
       connections_[id].fds = {fd, target};
@@ -232,7 +232,7 @@ class Relay::Loop {
       open(openings_.front().id);
     }
     for (const std::uint64_t tag : std::exchange(writable_, {})) {
-      // What can be written on this side came from the other.
+      // Data to write on this side was read from the other side.
       deliver(tag >> 1, tag & 1 ? kClient : kServer, now);
     }
     for (const Side side : {kClient, kServer}) {
@@ -261,7 +261,7 @@ class Relay::Loop {
     }
   }
 
-  /// Reads one chunk of each connection in turn, while the link has room.
+  /// Reads one chunk from each connection in turn, while the link has capacity.
   void fill_link(Side side, Time now) {
     Direction& way = ways_[side];
     way.free_at = std::max(way.free_at, now);
@@ -327,7 +327,7 @@ class Relay::Loop {
     if (connection.dead || both_finished) close_both(id);
   }
 
-  /// What the target does not take now waits for EPOLLOUT; what it will never take is dropped.
+  /// Writes the arrived data. Waits for EPOLLOUT if the target is busy; drops data if it is closed.
   static std::uint64_t write_arrived(Connection& connection, Side side) {
     Flow& flow = connection.flows[side];
     const int target = connection.fds[1 - side];

@@ -6,28 +6,28 @@
 
 namespace godwit::testkit {
 
-/// What the network between two hosts is like. 0 means: no limit, no delay.
+/// Properties of the simulated network. 0 means no limit or no delay.
 struct RelayOptions {
-  std::uint16_t listen_port = 0;  ///< On 127.0.0.1; 0 takes a free one.
+  std::uint16_t listen_port = 0;  ///< On 127.0.0.1; 0 selects a free port.
   std::uint32_t to_address = 0;   ///< IPv4, host byte order.
   std::uint16_t to_port = 0;
-  std::chrono::microseconds rtt{0};      ///< Half of it is spent in each direction.
-  std::uint64_t bits_per_second = 0;     ///< Of each direction, shared by all connections.
-  std::uint64_t window_bytes = 4 << 20;  ///< Most that a connection has unacknowledged, each way.
+  std::chrono::microseconds rtt{0};      ///< Each direction adds half.
+  std::uint64_t bits_per_second = 0;     ///< Per direction, shared by all connections.
+  std::uint64_t window_bytes = 4 << 20;  ///< Unacknowledged bytes per connection and direction.
 };
 
-/// A TCP relay that stands for a WAN: delay, bandwidth and windows, in place of netem.
+/// A TCP relay that emulates the delay, bandwidth and TCP windows of a WAN without netem.
 ///
-/// Bytes arrive rtt / 2 after they left the link, which sends one byte after the other and takes
-/// turns between connections. A connection moves at most `window_bytes` in each rtt. The first
-/// bytes of a new connection leave one rtt after it was accepted, as if it had shaken hands.
-/// Payload is counted, headers of packets are not; there is no slow start and no loss.
-/// Delays are exact to about 1 ms, never shorter than asked.
+/// The link serves connections round-robin, and bytes arrive rtt / 2 after they leave the link. A
+/// connection transfers at most `window_bytes` per rtt. A new connection starts to send one rtt
+/// after the accept, to model the handshake. Only payload is counted. There is no slow start and no
+/// packet loss. Delays are accurate to about 1 ms, and never shorter than configured.
 ///
-/// Bounds: each connection holds at most 2 x `window_bytes`; sources that wait are not read.
-/// Failure: the constructor throws std::system_error when it cannot listen. A target that refuses
-/// costs its client a reset one rtt after the connect.
-/// Concurrency: run() occupies one thread; all other calls come from any thread.
+/// Each connection buffers at most 2 x `window_bytes`; the relay then stops reading. The
+/// constructor throws std::system_error if it cannot listen. If the target refuses a connection,
+/// the client is reset one rtt after the connect.
+///
+/// run() blocks one thread. All other functions are thread-safe.
 class Relay {
  public:
   explicit Relay(const RelayOptions& options);
@@ -37,17 +37,17 @@ class Relay {
 
   std::uint16_t port() const;
 
-  /// Relays until stop(), then resets what is open.
+  /// Relays until stop() is called, then resets the open connections.
   void run();
   void stop();
 
   /// Resets every open connection at both ends.
   void cut_all();
-  /// Nothing moves and nothing is closed until heal(), after which all that was sent arrives.
+  /// Suspends all traffic, without closing connections, until heal(). No data is lost.
   void partition();
   void heal();
 
-  /// Payload that was delivered, both directions together.
+  /// Returns the delivered payload bytes, summed over both directions.
   std::uint64_t delivered_bytes() const;
 
  private:

@@ -1,5 +1,7 @@
-// relay --to IPV4:PORT [--listen PORT] [--rtt-ms N] [--rate-mbit N] [--window-kib N]: a WAN on
-// loopback. Prints its port; ends with its standard input, and prints how many bytes it has moved.
+// relay --to IPV4:PORT [--listen PORT] [--rtt-ms N] [--rate-mbit N] [--window-kib N]
+//
+// Emulates a WAN on loopback. Prints the listening port. When standard input closes, prints the
+// number of bytes relayed and exits.
 #include <arpa/inet.h>
 #include <unistd.h>
 

@@ -20,7 +20,7 @@ namespace {
 using std::chrono::milliseconds;
 using Clock = std::chrono::steady_clock;
 
-/// 50 ms of a link of 40 Mbit/s.
+/// The bytes that a 40 Mbit/s link carries in 50 ms.
 constexpr std::size_t kShare = 250'000;
 
 sockaddr_in loopback(std::uint16_t port) {
@@ -64,7 +64,7 @@ std::string pattern(std::size_t size) {
   return out;
 }
 
-/// Sends back what it gets, and ends when its peer has ended.
+/// An echo server. Closes a connection after the peer closes.
 class Echo {
  public:
   Echo() : listener_(::socket(AF_INET, SOCK_STREAM, 0)) {

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # rgw.sh up NAME | down NAME: a one-node Ceph cluster (mon, osd on memstore, radosgw) on loopback.
-# rgw.sh crash NAME | revive NAME: kill -9 of its radosgw, and a new one; the objects stay.
-# rgw.sh join NAME OTHER: makes two that are up replicate each other themselves (Ceph multisite).
+# rgw.sh crash NAME | revive NAME: kills or restarts the radosgw process. Objects are kept.
+# rgw.sh join NAME OTHER: sets up Ceph multisite replication between two running regions.
 #
-# `up` makes the bucket `backups`, prints what a client needs, as shell assignments, and writes the
-# same to $GODWIT_RGW_DIR/NAME/env; of a region that is up already it does just that. The first has
-# port 7480, the next 7481, and so on, where those are free. `down` ends just the processes that `up`
-# began. Needs Debian's ceph-mon, ceph-osd, ceph-common and radosgw (scripts/setup --regions).
+# `up` creates the bucket `backups`, prints the client settings as shell assignments, and writes
+# them to $GODWIT_RGW_DIR/NAME/env. For a running region, `up` only reports the settings. Each
+# region uses the first free port from 7480. `down` stops only the processes that `up` started.
+# Requires Debian's ceph-mon, ceph-osd, ceph-common and radosgw (scripts/setup --regions).
 set -euo pipefail
 
 dir=${GODWIT_RGW_DIR:-${TMPDIR:-/tmp}/godwit-rgw}
@@ -18,7 +18,7 @@ secret_key=godwittestsecretkey000000000000000000001
 user=(--uid=godwit --display-name=godwit --access-key="$access_key" --secret-key="$secret_key" --max-buckets=0)
 
 port=0
-claim_port() { # the first free one from 7480 on; ours until the processes begun after this have ended
+claim_port() { # reserves the first free port from 7480 until the processes started next exit
   for ((port = 7480; port < 7580; port++)); do
     exec 9>"${TMPDIR:-/tmp}/godwit-rgw-port.$port"
     flock -n 9 && ! (exec 8<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null && return
@@ -43,7 +43,7 @@ wait_for() { # wait_for SECONDS WHAT COMMAND...
   return 1
 }
 
-begin() { # begin PROCESS COMMAND...: in the background, its pid kept
+begin() { # begin PROCESS COMMAND...: starts a background process and records the pid
   local process=$1
   shift
   (exec setsid "$@" </dev/null >>"$home/log/$process.out" 2>&1) &
@@ -51,13 +51,13 @@ begin() { # begin PROCESS COMMAND...: in the background, its pid kept
   disown
 }
 
-end() { # end PROCESS SIGNAL: and wait until it has gone
+end() { # end PROCESS SIGNAL: sends the signal and waits for the process to exit
   local file=$home/run/$1.pid pid
   [ -s "$file" ] || return 0
   pid=$(cat "$file")
   kill "-$2" "$pid" 2>/dev/null || true
   for ((i = 0; i < 100; i++)); do
-    # Gone, or a zombie that its parent has yet to reap.
+    # The process has exited, or is a zombie that has not been reaped.
     grep -qs '^State:[[:space:]]*[^Z]' "/proc/$pid/status" || break
     sleep 0.05
   done
@@ -176,15 +176,15 @@ revive() {
   wait_for 60 "the gateway" curl --noproxy '*' -s -o /dev/null "$(endpoint_of "$name")/"
 }
 
-serve_zone() { # serve_zone REGION: its gateway begins anew, as that zone
+serve_zone() { # serve_zone REGION: restarts the region's gateway in the region's zone
   name=$1 home=$dir/$1
   printf 'rgw_realm = earth\nrgw_zonegroup = all\nrgw_zone = %s\n' "$name" >>"$home/ceph.conf"
   end rgw TERM
   revive
 }
 
-# As https://docs.ceph.com/en/pacific/radosgw/multisite/ says. What was in the regions before is not
-# seen any more: their zones are new.
+# Follows https://docs.ceph.com/en/pacific/radosgw/multisite/. The zones are new, so existing
+# objects are no longer visible.
 join() {
   local first=$name second=${1:?the other region}
   local keys=(--access-key=GODWITSYNCACCESSKEY1 --secret=godwitsyncsecretkey000000000000000000001)

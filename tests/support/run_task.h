@@ -7,14 +7,14 @@
 
 namespace godwit::test {
 
-/// Awaits `task` and keeps what it yields, for the test's thread to look at.
+/// Awaits `task` and stores the result for the test thread.
 template <class T>
 asio::awaitable<void> keep(Task<T> task, std::optional<Result<T>>& result) {
   result = co_await std::move(task);
 }
 
-/// Runs `task` to its end on `world`, which runs nothing else meanwhile, and gives what it yields.
-/// In a simulated world a task that can never end is a bad optional access.
+/// Runs `task` to completion on an otherwise idle `world` and returns the result. In a simulated
+/// world, a deadlocked task throws std::bad_optional_access.
 template <class W, class T>
 Result<T> run_task(W& world, Task<T> task) {
   std::optional<Result<T>> result;

@@ -14,12 +14,12 @@
 
 namespace godwit::test {
 
-/// An S3 store whose service is a function of the test.
+/// An S3 store whose service is scripted by the test.
 class S3Fixture : public testing::Test {
  protected:
   S3Fixture() { world.variables = {{"AWS_ACCESS_KEY_ID", "A"}, {"AWS_SECRET_ACCESS_KEY", "s"}}; }
 
-  /// Answers each request by `script`.
+  /// Opens the store. `script` responds to each request.
   void open(const std::string& url, ScriptedTransport::Script script) {
     transport.asked.clear();
     transport.script = std::move(script);

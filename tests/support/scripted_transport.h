@@ -22,21 +22,21 @@ struct Asked {
 
   /// "METHOD http://host/target".
   [[nodiscard]] std::string line() const { return method + " " + endpoint.to_string() + target; }
-  /// Empty when it is not there.
+  /// Returns the value of a header, or "" if the header is absent.
   [[nodiscard]] std::string header(std::string_view name) const {
     return std::string(headers.find(name).value_or(""));
   }
 };
 
-/// What a scripted server says.
+/// A response from a scripted server.
 struct Said {
   unsigned status = 200;
   std::vector<http::Headers::Field> headers;
   std::string body;
 };
 
-/// A server that is a function of the test, with no network between. Reads each body to its end;
-/// an answer takes `delay` of simulated time.
+/// An in-process server that is scripted by the test. Reads each request body completely, and
+/// responds after `delay` of simulated time.
 class ScriptedTransport final : public http::Transport {
  public:
   using Script = std::function<Result<Said>(const Asked&)>;
@@ -65,7 +65,7 @@ class ScriptedTransport final : public http::Transport {
   Task<void> close() override { co_return Result<void>(); }
 
   Script script;
-  /// Answers before it has read the body, if it wants to.
+  /// Optionally responds before the request body is read.
   std::function<std::optional<Said>(const Asked&)> before_body;
   Duration delay{};
   std::vector<Asked> asked;

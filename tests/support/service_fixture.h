@@ -16,10 +16,10 @@
 
 namespace godwit::service {
 
-/// The group that every service of these tests has.
+/// The API path of the group that every test service has.
 inline const std::string kGroup = "/api/v1/groups/g";
 
-/// What a client was answered.
+/// An HTTP response as received by the test client.
 struct Answered {
   unsigned status = 0;
   http::Headers headers;
@@ -27,12 +27,12 @@ struct Answered {
   [[nodiscard]] Json json() const { return Json::parse(body, nullptr, false); }
 };
 
-/// A service over directories, in the test's own thread: it runs while a request is made.
+/// A service over directory stores. It runs on the test's thread, only during requests.
 class ServiceTest : public testing::Test {
  protected:
   ~ServiceTest() override { close(); }
 
-  /// Of the primary a and the targets b and c.
+  /// Returns a config with the primary a and the targets b and c.
   [[nodiscard]] std::string base_config() const {
     std::string text = "[node]\ndata_dir = \"" + path("data") + "\"\ndrain = \"5s\"\n" +
                        "[api]\nlisten = \"127.0.0.1:0\"\n" + api +
@@ -93,7 +93,7 @@ class ServiceTest : public testing::Test {
     expect_documented(method, target, *got);
     return *std::move(got);
   }
-  /// Whatever a test asks for, its answer is what the OpenAPI document says.
+  /// Checks that a response conforms to the OpenAPI document.
   static void expect_documented(const std::string& method, const std::string& target,
                                 const Answered& got) {
     static const AnswerCheck check;
@@ -116,15 +116,15 @@ class ServiceTest : public testing::Test {
     std::filesystem::create_directories(std::filesystem::path(path(name)).parent_path());
     home_.write(name, text);
   }
-  /// Puts a file where the directory of a store was: it takes nothing, and nobody finds it.
+  /// Replaces a store's directory with a file, which makes the store unreachable.
   void lose(const std::string& name) const {
-    // Until then the service may write there.
+    // Retry, because the service may still be writing to the directory.
     for (std::error_code busy; !std::filesystem::is_regular_file(path(name));) {
       std::filesystem::remove_all(path(name), busy);
       write(name, "no directory");
     }
   }
-  /// The review list, once it has so many items.
+  /// Waits until the review list has `count` items and returns the items.
   Json review_items(std::size_t count, const std::string& query = "") {
     const std::string target = kGroup + "/review" + query;
     EXPECT_TRUE(eventually_responds(target, [count](const Json& json) {
@@ -139,15 +139,15 @@ class ServiceTest : public testing::Test {
     return text.str();
   }
 
-  std::string api;       ///< further keys of [api]
-  std::string group;     ///< of the group
-  std::string topology;  ///< one without a primary: then a is a store like the others
-  std::string more;      ///< tables of the config
+  std::string api;       ///< additional keys of [api]
+  std::string group;     ///< additional keys of the group
+  std::string topology;  ///< a topology without a primary, in which a is an ordinary replica
+  std::string more;      ///< additional config tables
   std::vector<std::string> stores{"a", "b", "c"};
   std::string targets = R"({ store = "b" }, { store = "c" })";
   std::string slow = "10s";
   std::string log_format = "text";
-  std::string token;  ///< that is sent
+  std::string token;  ///< the bearer token to send
   test::FakeWorld home_;
   RealWorld world_{{.blocking_threads = Calls::kThreads}};
   std::ostringstream log_;

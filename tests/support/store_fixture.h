@@ -86,12 +86,12 @@ class StoreTest : public testing::Test {
     const auto object = store_->get(key, options);
     return object ? object->body : object.error().to_string();
   }
-  /// What the store of target "b" holds.
+  /// Returns the body that the store of target "b" holds.
   std::string held(const std::string& key) const {
     std::ifstream file(path("b/" + key));
     return {std::istreambuf_iterator<char>(file), {}};
   }
-  /// Somebody else writes to target "b".
+  /// Writes directly to target "b", as an external client would.
   void behind_our_back(const std::string& key, const std::string& body) {
     fs::create_directories(path("b"));
     std::ofstream(path("b/" + key)) << body;

@@ -27,12 +27,12 @@ struct Identity {
 };
 
 struct CertificateOptions {
-  std::string alternative_names = "DNS:localhost,IP:127.0.0.1";  ///< empty: an authority
+  std::string alternative_names = "DNS:localhost,IP:127.0.0.1";  ///< empty for a CA
   long valid_from = -3600;                                       ///< seconds from now
   long valid_until = 3600;
 };
 
-/// A certificate signed by `issuer`, or by itself.
+/// Creates a certificate signed by `issuer`, or a self-signed certificate if `issuer` is null.
 inline Identity make_identity(const Identity* issuer, const CertificateOptions& options) {
   Identity made{KeyPtr(EVP_EC_gen("P-256")), CertPtr(X509_new())};
   X509* x509 = made.certificate.get();

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# with_rgw.sh COMMAND...: runs a command beside two fresh Ceph RGW regions, and ends them after it.
-# It finds GODWIT_TEST_S3_A and _B (endpoints) and keys in AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY.
+# with_rgw.sh COMMAND...: starts two fresh Ceph RGW regions, runs the command, then stops them.
+# Sets GODWIT_TEST_S3_A and _B (the endpoints), AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 GODWIT_RGW_DIR=$(mktemp -d "${TMPDIR:-/tmp}/godwit-rgw.XXXXXX")

@@ -38,7 +38,7 @@ class BackupManager:
             try:
                 await self.replication_manager.replicate_backup(backup)
             except GodwitError as error:  # the backup itself succeeded
-                _log.warning("%s is not on its way to the other region: %s", key, error)
+                _log.warning("cannot start replicating %s to the other region: %s", key, error)
         return backup
 
     async def restore(self, backup: BackupMetadata, path: str | os.PathLike[str]) -> None:

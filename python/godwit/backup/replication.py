@@ -105,7 +105,7 @@ class ReplicationManager:
         """
         if not hasattr(backup, "key"):
             raise InvalidArgumentError(
-                f"a {type(backup).__name__} is no backup: BackupMetadata(key) stands for one by its key"
+                f"a {type(backup).__name__} is not a backup: use BackupMetadata(key) to refer to a backup by key"
             )
         return ReplicationStatus(await self._ask(lambda store: store.replicate(backup.key, urgent)))
 
@@ -293,7 +293,7 @@ class ReplicationQueue:
         """
         backup, status = item
         if backup.is_placeholder:
-            _log.warning("a placeholder was put into the queue: it names no backup")
+            _log.warning("a queued placeholder does not name a backup")
             return
         urgent = await self._manager.replicate_backup(backup, urgent=True)
         if isinstance(status, ReplicationStatus):
@@ -319,7 +319,7 @@ def _warn(line: str) -> None:
 def _lost(event: dict[str, Any]) -> str:
     """Formats a `primary_unhealthy` event as a message."""
     why = event.get("message", "")
-    return f"the primary {event['target']} does not answer: {why} (failover() replaces it)"
+    return f"the primary {event['target']} is unreachable: {why} (failover() replaces it)"
 
 
 def _set_workers(store: ReplicatedStore, config: GroupSpec) -> None:
@@ -355,7 +355,7 @@ def _replicated(store: ReplicatedStore) -> int:
 def _was_compared(store: ReplicatedStore) -> bool:
     target = _target(store)
     if target["health"] == "unhealthy":
-        raise NetworkError(f"'{target['name']}' does not answer: {target.get('last_error')}")
+        raise NetworkError(f"'{target['name']}' is unreachable: {target.get('last_error')}")
     if target["state"] == "failed":
         store.list(most=1)  # raises if the fault is in the primary
         raise GodwitError(f"'{target['name']}': {target['why_failed']}")

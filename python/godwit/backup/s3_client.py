@@ -125,7 +125,7 @@ class S3Client:
     def _check(self, key: str, noted: str, found: str) -> None:
         # Other tools may store a different kind of checksum under the same metadata key.
         if len(noted) == _SHA256_DIGITS and noted != found:
-            raise GodwitError(f"{self.url}: '{key}' is damaged: its checksum is another one")
+            raise GodwitError(f"{self.url}: '{key}' is damaged: checksum mismatch")
 
     async def delete(self, key: str) -> None:
         """Deletes an object. Succeeds if the object does not exist."""

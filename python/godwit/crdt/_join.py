@@ -44,4 +44,4 @@ def _rank(value: Any) -> int:
     for rank, kind in enumerate((str, list, dict), 4):
         if isinstance(value, kind):
             return rank
-    raise TypeError(f"a {type(value).__name__} cannot be merged: only what JSON has")
+    raise TypeError(f"a {type(value).__name__} cannot be merged: only JSON types are supported")

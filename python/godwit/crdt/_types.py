@@ -23,13 +23,13 @@ class State:
     def __init__(self, state: Mapping[str, Any] | None = None) -> None:
         """Loads `state`, a result of `to_dict`. Without `state`, creates an empty value."""
         if state is not None and not (isinstance(state, Mapping) and set(state) <= set(self._EMPTY)):
-            raise InvalidArgumentError(f"this is no {type(self).__name__}: {state!r}")
+            raise InvalidArgumentError(f"invalid {type(self).__name__} state: {state!r}")
         self._state: dict[str, Any] = join(dict(self._EMPTY), dict(state or {}))
 
     def merge(self, other: Self) -> None:
         """Merges the state of `other` into this value."""
         if type(other) is not type(self):
-            raise InvalidArgumentError(f"a {type(self).__name__} does not merge with {other!r}")
+            raise InvalidArgumentError(f"a {type(self).__name__} cannot be merged with {other!r}")
         self._state = join(self._state, other._state)
 
     def to_dict(self) -> dict[str, Any]:
@@ -51,13 +51,13 @@ class State:
 def _counted(by: int) -> int:
     if isinstance(by, int) and by >= 0:
         return by
-    raise InvalidArgumentError(f"counts are whole, and go up: not by {by!r}")
+    raise InvalidArgumentError(f"a count must change by a non-negative integer, not {by!r}")
 
 
 def _number(number: float) -> float:
     if isinstance(number, (int, float)) and number == number and abs(number) != float("inf"):
         return number
-    raise InvalidArgumentError(f"this is no number: {number!r}")
+    raise InvalidArgumentError(f"not a valid number: {number!r}")
 
 
 class GCounter(State):

@@ -108,7 +108,7 @@ class MultiMasterDB:
         check_id(key)
         if timestamp is not None and not isinstance(timestamp, Real):
             raise InvalidArgumentError(
-                f"a timestamp is a number of seconds since 1970, as time.time() gives it, not {timestamp!r}"
+                f"a timestamp must be in seconds since 1970, as returned by time.time(), not {timestamp!r}"
             )
         to = self._node_in(region)
         body, metadata = pack(value)

@@ -182,7 +182,7 @@ class Group:
         is_unsure = any(error.outcome != "not_applied" for error in failed.values())
         return errors.make(
             first.code,
-            "no node answers: " + "; ".join(reasons),
+            "no node is reachable: " + "; ".join(reasons),
             first.hint,
             any(error.retry for error in failed.values()),
             "unknown" if is_unsure else "not_applied",

@@ -32,7 +32,7 @@ def named(nodes: Iterable[Any] | Mapping[str, Any]) -> dict[str, Any]:
     A node's name does not depend on its position in the list.
     """
     if isinstance(nodes, (str, bytes, os.PathLike)) or not isinstance(nodes, Iterable):
-        raise InvalidArgumentError(f"nodes are a list, or a dict with their names, not {nodes!r}")
+        raise InvalidArgumentError(f"nodes must be a list or a dict keyed by name, not {nodes!r}")
     if isinstance(nodes, Mapping):
         found = {str(name): settled(node) for name, node in nodes.items()}
     else:
@@ -47,7 +47,7 @@ def named(nodes: Iterable[Any] | Mapping[str, Any]) -> dict[str, Any]:
                 )
             found[name or next(free)] = node
     if not found:
-        raise InvalidArgumentError("there are no nodes: give one at least")
+        raise InvalidArgumentError("at least one node is required")
     return found
 
 
@@ -91,7 +91,7 @@ def _content_of(found: Any) -> tuple[Any, float]:
     """Unwraps the result of a node's `get` into the stored value and timestamp."""
     while not isinstance(found, Stored):
         if not hasattr(found, "value"):
-            raise TypeError(f"get() of a node returns what put() was given, and not {found!r}")
+            raise TypeError(f"a node's get() must return the value passed to put(), not {found!r}")
         found = found.value
     return found.value, found.timestamp
 
@@ -166,7 +166,7 @@ class PlainNode:
         if self._takes_times:
             self._node.put(key, value, latest)
         elif self._node.put(key, Stored(value, latest)) is False:
-            raise ConnectionError(f"the node has not taken {key!r}")
+            raise ConnectionError(f"the node did not store {key!r}")
 
     def _list(self, key: str, is_there: bool) -> None:
         """Adds `key` to the key list or removes it.

@@ -43,13 +43,13 @@ def _check(value: Any) -> None:
     if isinstance(value, dict):
         for key, member in value.items():
             if not isinstance(key, str):
-                raise InvalidArgumentError(f"the key {key!r} of a dict in the value must be a text")
+                raise InvalidArgumentError(f"the key {key!r} of a dict in the value must be a str")
             _check(member)
     elif isinstance(value, list):
         for member in value:
             _check(member)
     else:
         raise InvalidArgumentError(
-            f"a {type(value).__name__} would not come back as it is: a value is bytes, or made of dicts, "
-            "lists, texts, numbers, True, False and None"
+            f"a {type(value).__name__} cannot be stored losslessly: a value must be bytes or consist of dicts, "
+            "lists, strings, numbers, True, False and None"
         )

@@ -71,7 +71,7 @@ class Cluster:
     ) -> None:
         self._servers = [connection_string(each) for each in servers]
         if not self._servers:
-            raise InvalidArgumentError("no server is named")
+            raise InvalidArgumentError("no server specified")
         self._options = (max_lag, timeout, max_connections, check_interval)
         self._opened: tuple[int, _postgres.Cluster] | None = None
         self._known_as = "0"
@@ -187,7 +187,7 @@ def connection_string(server: Any) -> str:
         return server
     info = getattr(server, "info", None)
     if info is None:
-        raise InvalidArgumentError(f"a server is a connection string or a connection, not {server!r}")
+        raise InvalidArgumentError(f"a server must be a connection string or a connection, not {server!r}")
     known = info.dsn_parameters if hasattr(info, "dsn_parameters") else info.get_parameters()
     settings = {**known, "password": info.password or ""}
     return join_settings((name, str(value)) for name, value in settings.items() if value not in ("", None))

@@ -75,7 +75,7 @@ def check_replication_health(conn: Any, replica_conns: Sequence[Any]) -> dict[st
             problem = {"healthy": False, "error": str(error)}
             _put(health, len(strings) - 1, problem)
             continue
-        _put(health, len(strings) - 1, {"healthy": False, "error": "it was not asked"})
+        _put(health, len(strings) - 1, {"healthy": False, "error": "the server was not queried"})
     known = [(place, text) for place, text in enumerate(strings) if text is not None]
     if not known:
         return health
@@ -107,5 +107,5 @@ def _health_of(server: dict[str, Any], role: str) -> dict[str, Any]:
     if server["why"]:
         entry["error"] = server["why"]
     elif not entry["healthy"]:
-        entry["error"] = f"it is a {server['role']}, and should be a {role}"
+        entry["error"] = f"the server is a {server['role']}, but should be a {role}"
     return entry

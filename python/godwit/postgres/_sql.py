@@ -29,7 +29,7 @@ def render(query: str, parameters: Parameters) -> str:
         if found["percent"]:
             return "%"
         if found["odd"] is not None:
-            raise InvalidArgumentError(f"'%{found['odd']}' in a query with parameters: a plain % is written %%")
+            raise InvalidArgumentError(f"'%{found['odd']}' in a query with parameters: write a literal % as %%")
         if found["name"] is not None:
             value = (by_name or {}).get(found["name"], missing)
         else:
@@ -40,7 +40,7 @@ def render(query: str, parameters: Parameters) -> str:
 
     text = _PLACEHOLDER.sub(literal_of, query)
     if next(in_turn, missing) is not missing:
-        raise InvalidArgumentError("there are more parameters than places for them in the query")
+        raise InvalidArgumentError("the query has fewer placeholders than parameters")
     return text
 
 
@@ -53,12 +53,12 @@ def literal(value: Any) -> str:
     for kind, write in _LITERALS:
         if isinstance(value, kind):
             return write(value)
-    raise InvalidArgumentError(f"a parameter must not be of the type {type(value).__name__}")
+    raise InvalidArgumentError(f"a parameter must not be of type {type(value).__name__}")
 
 
 def _quoted(text: str) -> str:
     if "\0" in text:
-        raise InvalidArgumentError("PostgreSQL keeps no texts with the character 0")
+        raise InvalidArgumentError("PostgreSQL cannot store text that contains a NUL character")
     text = text.replace("'", "''")
     # The E'' syntax is independent of standard_conforming_strings.
     return " E'" + text.replace("\\", "\\\\") + "'" if "\\" in text else f"'{text}'"

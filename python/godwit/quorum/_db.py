@@ -58,8 +58,8 @@ class LeaderlessDB:
         self.w = _quorum("w", w, len(self._nodes))
         if r + w <= len(self._nodes) and not allow_weak_quorum:
             raise InvalidArgumentError(
-                f"r={r} and w={w} of {len(self._nodes)} nodes: a read may miss a write. Together they must be "
-                "more than there are nodes; or say allow_weak_quorum=True"
+                f"r={r} and w={w} of {len(self._nodes)} nodes: a read may miss a write. The sum r + w must "
+                "exceed the number of nodes, unless allow_weak_quorum=True"
             )
         place = settled(data_dir) if data_dir else ""
         self._engine = Lazy(partial(self._open, name, place, allow_weak_quorum, merges))
@@ -169,4 +169,4 @@ class LeaderlessDB:
 def _quorum(name: str, quorum: int, nodes: int) -> int:
     if isinstance(quorum, int) and 1 <= quorum <= nodes:
         return quorum
-    raise InvalidArgumentError(f"{name} is a number of nodes, from 1 to {nodes}, and not {quorum!r}")
+    raise InvalidArgumentError(f"{name} must be a number of nodes from 1 to {nodes}, not {quorum!r}")

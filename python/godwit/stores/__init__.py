@@ -98,10 +98,10 @@ def get_store(backend: str, **options: Any) -> Any:
     `GODWIT_S3_ENDPOINT_<REGION>` overrides the endpoint of a region.
     """
     if not isinstance(backend, str):
-        raise InvalidArgumentError(f"a kind of store is a text, such as 's3', not {type(backend).__name__}")
+        raise InvalidArgumentError(f"the store type must be a str such as 's3', not {type(backend).__name__}")
     name = backend.strip().lower()
     if name not in _factories:
-        raise unknown(f"'{backend}' is no kind of store", name, _factories)
+        raise unknown(f"'{backend}' is not a store type", name, _factories)
     factory = _factories[name]
     signature = inspect.signature(factory)
     known = signature.parameters

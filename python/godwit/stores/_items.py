@@ -52,7 +52,7 @@ def pack(item: Any, id: str = "") -> tuple[str, bytes, Mapping[str, str]]:
     check_id(id or "none")
     if isinstance(item, (bytes, bytearray, memoryview)):
         if not id:
-            raise InvalidArgumentError('bytes have no id of their own: save(body, id="...")')
+            raise InvalidArgumentError('bytes need an explicit id: save(body, id="...")')
         body = bytes(item)
         return id, body, _BYTES if body.startswith(b"{") else {}
     data = _members(item)
@@ -60,7 +60,7 @@ def pack(item: Any, id: str = "") -> tuple[str, bytes, Mapping[str, str]]:
     if not named:
         raise InvalidArgumentError('the item has neither `run_id` nor `id`: save(item, id="...")')
     if id and id != named:
-        raise InvalidArgumentError(f"the item's own id is '{named}', not '{id}': leave out id=")
+        raise InvalidArgumentError(f"the item's own id is '{named}', not '{id}': omit id=")
     if not _id_in(data):
         data["id"] = named
     try:
@@ -72,7 +72,7 @@ def pack(item: Any, id: str = "") -> tuple[str, bytes, Mapping[str, str]]:
 
 def check_id(id: Any) -> None:
     if not isinstance(id, str):
-        raise InvalidArgumentError(f"an id must be a text, not {type(id).__name__}")
+        raise InvalidArgumentError(f"an id must be a str, not {type(id).__name__}")
 
 
 def _members(item: Any) -> dict[str, Any]:
@@ -81,8 +81,8 @@ def _members(item: Any) -> dict[str, Any]:
     if hasattr(item, "to_dict"):
         return dict(item.to_dict())
     raise InvalidArgumentError(
-        f"{type(item).__name__} is no item: give a dict or an object with to_dict(), which has "
-        "`run_id` or `id`; or bytes and id="
+        f"{type(item).__name__} is not a valid item: pass a dict or an object with to_dict() that has "
+        "`run_id` or `id`, or bytes with id="
     )
 
 
@@ -183,7 +183,7 @@ class Items(Generic[K]):
         self._keeper.close()
 
     def __reduce__(self) -> NoReturn:
-        raise TypeError("a store cannot be pickled: have each process open its own")
+        raise TypeError("a store cannot be pickled: open it separately in each process")
 
     def __enter__(self) -> Self:
         self._ask(lambda keeper: None)

@@ -78,8 +78,8 @@ class PythonStore:
         missing = [name for name in _METHODS if not callable(getattr(store, name, None))]
         if missing:
             raise InvalidArgumentError(
-                f"{type(store).__name__} is no store, for it has no {', '.join(missing)}: "
-                "give what get_store() returns, a URL, a path, or an object with these methods"
+                f"{type(store).__name__} is not a store because it has no {', '.join(missing)}: "
+                "pass the result of get_store(), a URL, a path, or an object with these methods"
             )
         self._store = store
         self.url = str(getattr(store, "url", "") or f"memory:{type(store).__name__}-{id(store):x}")
@@ -122,7 +122,7 @@ class PythonStore:
 def settled(store: Any) -> Any:
     """Makes a path absolute, so that a later chdir has no effect. Other values pass through."""
     if store == "":
-        raise InvalidArgumentError("a store's path or URL is empty: is the variable set that names it?")
+        raise InvalidArgumentError("a store's path or URL is empty: check that the variable holding it is set")
     path = os.fspath(store) if isinstance(store, (str, os.PathLike)) else ""
     is_url = ":" in path.split("/")[0]
     return os.path.abspath(os.path.expanduser(path)) if path and not is_url else store

@@ -26,13 +26,13 @@ std::unexpected<Error> no_such_upload() { return fail(Code::not_found, "there is
 
 std::unexpected<Error> not_that_part(std::uint32_t number) {
   return fail(Code::invalid_argument,
-              "part " + std::to_string(number) + " is not the one that arrived");
+              "part " + std::to_string(number) + " does not match an uploaded part");
 }
 
 std::unexpected<Error> other_bytes(std::uint32_t number) {
   return fail(Error(Code::invalid_argument,
-                    "part " + std::to_string(number) + " was coded already, with other bytes")
-                  .with_hint("begin the upload anew"));
+                    "part " + std::to_string(number) + " was already encoded with different content")
+                  .with_hint("restart the upload"));
 }
 
 // An upload ID consists of the inner store's ID followed by the object's `Mark` as metadata fields.
@@ -176,9 +176,9 @@ Task<void> CodedMultipart::Open::admit(const Context& context, std::uint32_t num
     if (gone_) co_return no_such_upload();
     if (!busy_ && world_.mono_now() >= moved_at_ + kPatience) {
       co_return fail(Error(Code::unavailable,
-                           "part " + std::to_string(number) + " waited in vain for those before it")
+                           "part " + std::to_string(number) + " timed out waiting for earlier parts")
                          .with(Retry::later)
-                         .with_hint("send parts in order, without gaps, the earlier ones first"));
+                         .with_hint("send parts in order, without gaps"));
     }
   }
   co_return Result<void>();
@@ -263,14 +263,14 @@ Result<void> CodedMultipart::Open::check(std::span<const PartInfo> wanted) const
     const bool late = coded_.finished() || part.number < next_;
     if (found->second.bytes && late) {
       return fail(Code::invalid_argument,
-                  "part " + std::to_string(part.number) + " came after those behind it were coded");
+                  "part " + std::to_string(part.number) + " arrived after later parts were encoded");
     }
   }
   for (const auto& [number, part] : parts_) {
     const bool listed = std::ranges::find(wanted, number, &PartInfo::number) != wanted.end();
     if (!part.bytes && !listed) {
       return fail(Code::invalid_argument,
-                  "part " + std::to_string(number) + " was coded already, and cannot be left out");
+                  "part " + std::to_string(number) + " is already encoded and cannot be omitted");
     }
   }
   return {};
@@ -295,8 +295,8 @@ Task<void> CodedMultipart::Open::code_rest(const Context& context,
     GODWIT_CO_CHECK(co_await code_next(context));
   }
   if (sent_before_ > 0) {
-    co_return fail(Error(Code::invalid_argument, "the upload has more than these parts already")
-                       .with_hint("begin the upload anew"));
+    co_return fail(Error(Code::invalid_argument, "the upload already includes unlisted parts")
+                       .with_hint("restart the upload"));
   }
   co_return co_await coded_.finish(context);
 }

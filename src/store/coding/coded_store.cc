@@ -69,14 +69,14 @@ class CodedStore final : public ForwardingStore {
                        const PutOptions&) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_CHECK(check_key(key));
-    co_return placed(Error(Code::unsupported, "a coded store copies nothing by itself"), "copy",
+    co_return placed(Error(Code::unsupported, "an encoded store has no server-side copy"), "copy",
                      key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
     if (options.if_match.empty()) co_return co_await inner().remove(context, keys);
-    co_return placed(Error(Code::unsupported, "a coded store removes whatever is there"), "remove",
+    co_return placed(Error(Code::unsupported, "an encoded store has no conditional delete"), "remove",
                      keys.front());
   }
 
@@ -107,7 +107,7 @@ Result<std::unique_ptr<Store>> with_coding(World& world, std::unique_ptr<Store> 
                                            const std::optional<CodingSpec>& spec, Listed listed) {
   if (!spec) return inner;
   if (!inner->capabilities().user_metadata) {
-    return fail(Code::unsupported, "a store without metadata cannot say how bodies are coded");
+    return fail(Code::unsupported, "compression and encryption require a store with metadata");
   }
   std::optional<KeyRing> keys;
   if (!spec->key_file.empty()) {

@@ -41,8 +41,7 @@ Task<void> CodedUpload::add(const Context& context, std::string plain) {
       if (full) encoder_.align(unsent_);
       return full;
     };
-    const bool full = co_await run_blocking(world_, std::move(encode));
-    if (!full) continue;
+    if (!co_await run_blocking(world_, std::move(encode))) continue;
     sent = co_await send(context);
     if (sent) note_part();
   }

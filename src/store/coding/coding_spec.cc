@@ -11,7 +11,7 @@ constexpr int kHighestGzip = 9;
 
 Result<int> parse_level(const std::string& text, Compression compression) {
   if (compression == Compression::none) {
-    return fail(Error(Code::invalid_argument, "'compression_level' without 'compression'")
+    return fail(Error(Code::invalid_argument, "'compression_level' requires 'compression'")
                     .with_hint("compression=zstd"));
   }
   const int highest = compression == Compression::gzip ? kHighestGzip : kHighestZstd;
@@ -19,7 +19,7 @@ Result<int> parse_level(const std::string& text, Compression compression) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), level);
   const bool number = error == std::errc() && end == text.data() + text.size();
   if (number && level >= 1 && level <= highest) return level;
-  return fail(Error(Code::invalid_argument, "'compression_level': '" + text + "' is none of " +
+  return fail(Error(Code::invalid_argument, "'compression_level': '" + text + "' is not a level of " +
                                                 std::string(to_string(compression)))
                   .with_hint("1 to " + std::to_string(highest)));
 }
@@ -31,19 +31,19 @@ int default_level(Compression compression) { return compression == Compression::
 const std::vector<OptionInfo>& coding_options() {
   static const std::vector<OptionInfo> options = {
       {"compression",
-       "of bodies that are put; what is there is read either way",
+       "compression of new objects; existing objects stay readable with any setting",
        "",
        {"none", "zstd", "gzip"}},
       {"compression_level",
        "1 to 19 for `zstd`, 1 to 9 for `gzip`",
        "3 for `zstd`, 6 for `gzip`",
        {}},
-      {"compression_min_size", "smaller bodies are not compressed", "4KiB", {}},
+      {"compression_min_size", "smaller objects are not compressed", "4KiB", {}},
       {"encryption_key_file",
-       "a file of keys (`godwit key new`): bodies that are put are sealed with its first one, "
-       "those sealed with any of them are read; a name without `/` at its start: of "
+       "key file (`godwit key new`): the first key encrypts new objects, and every key in the "
+       "file can decrypt; a relative path is resolved against "
        "`$CREDENTIALS_DIRECTORY`",
-       "bodies are not sealed",
+       "no encryption",
        {}}};
   return options;
 }

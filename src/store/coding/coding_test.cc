@@ -1,4 +1,4 @@
-// What a coded store promises beyond the contract of all stores (tests/integration/conformance).
+// Tests of the encoded store beyond the common store contract (tests/integration/conformance).
 #include <gtest/gtest.h>
 
 #include <fstream>
@@ -17,17 +17,17 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// What the coded store asks of the store below, and how that fails.
+/// Records the calls to the underlying store, and configures injected failures.
 struct Below {
   std::size_t heads = 0;
   std::size_t gets = 0;
-  std::vector<std::string> parts;  ///< the bytes of each try
-  std::size_t failing_parts = 0;   ///< so many tries fail before they do anything
-  std::optional<Bytes> cut_at;     ///< bodies break off here, each once
-  std::string gone;                ///< a key that is removed after it was listed
+  std::vector<std::string> parts;  ///< the data of each attempt
+  std::size_t failing_parts = 0;   ///< number of attempts that fail without effect
+  std::optional<Bytes> cut_at;     ///< each body fails once at this offset
+  std::string gone;                ///< a key to delete after it has been listed
 };
 
-/// Gives some bytes of a body, then fails.
+/// A body that fails after a number of bytes.
 class CutBody final : public Body {
  public:
   CutBody(Body& inner, Bytes left) : inner_(inner), left_(left) {}
@@ -128,7 +128,7 @@ Task<std::vector<ListEntry>> first_page(Context context, Store& store) {
   co_return co_await listing->next(context);
 }
 
-/// A memory store, and coded stores over it, opened in turn.
+/// A memory store, and encoded stores that are opened on top of it one at a time.
 class CodedTest : public testing::Test {
  protected:
   CodedTest() : scheme_(memory_scheme()) {
@@ -239,7 +239,7 @@ TEST_F(CodedTest, bodies_of_all_sizes_and_their_ranges_read_as_they_were) {
       ASSERT_TRUE(whole) << size << whole.error().to_string();
       EXPECT_TRUE(*whole == plain) << size;
       for (int i = 0; size > 0 && i < (size < kInHand - 1 ? 20 : 6); ++i) {
-        // Near the borders of frames and chunks, too.
+        // Include offsets near frame and chunk boundaries.
         const Bytes near = random() % 3 == 0 ? random() % (size / kChunkSize + 1) * kChunkSize : 0;
         const Bytes offset =
             std::min<Bytes>(size - 1, near > 0 ? near - random() % 2 : random() % size);
@@ -277,7 +277,7 @@ TEST_F(CodedTest, no_flipped_bit_and_no_cut_of_a_sealed_body_reads) {
 
 TEST_F(CodedTest, keys_rotate_and_a_missing_one_is_named) {
   ASSERT_TRUE(put(open(sealed_), "old"));
-  const std::string old_line = new_key_line(world_, "x");  // not that of k1
+  const std::string old_line = new_key_line(world_, "x");  // differs from the key k1
   std::ifstream file(world_.path("keys"));
   const std::string k1((std::istreambuf_iterator<char>(file)), {});
   write_keys("keys", new_key_line(world_, "k2") + "\n" + k1);
@@ -289,10 +289,10 @@ TEST_F(CodedTest, keys_rotate_and_a_missing_one_is_named) {
   ASSERT_FALSE(without);
   EXPECT_EQ(without.error().code(), Code::permission_denied);
   EXPECT_EQ(without.error().message(),
-            "it is sealed with key 'k2', which is not in " + world_.path("keys"));
+            "the object is encrypted with key 'k2', which is not in " + world_.path("keys"));
   const auto keyless = get(open(zstd_));
   EXPECT_EQ(keyless.error().message(),
-            "it is sealed with key 'k2', and the store was opened without a key file");
+            "the object is encrypted with key 'k2', and the store was opened without a key file");
   write_keys("keys", "k2 " + old_line.substr(2) + "\n");
   const auto wrong = get(open(sealed_));
   ASSERT_FALSE(wrong);
@@ -384,7 +384,8 @@ TEST_F(CodedTest, versions_are_known_by_their_plain_tokens) {
   EXPECT_EQ(get(store, old).error().code(), Code::precondition_failed);
 }
 
-// Edge case 45: cut at every byte, the object is the old one or the new one, with its checksum.
+// Edge case 45: after a disconnect at any byte, the object is the old or the new version, with the
+// matching checksum.
 TEST_F(CodedTest, a_link_that_is_cut_at_any_byte_leaves_one_whole_object) {
   const std::string old = text_of(5000);
   const std::string plain = text_of(6000);
@@ -505,12 +506,12 @@ TEST_F(CodedParts, of_several_uploads_share_what_may_be_held_and_all_of_them_end
   std::vector<UploadId> uploads;
   std::vector<std::vector<PartInfo>> parts(kUploads);
   for (std::uint32_t i = 0; i < kUploads; ++i) uploads.push_back(create(store));
-  // 64 MiB in all, in two uploads that wait for their first parts.
+  // Buffer 64 MiB in total, in two uploads that wait for their first parts.
   for (const std::uint32_t number : {2U, 3U, 4U, 5U}) {
     for (const std::uint32_t i : {0U, 1U}) ASSERT_TRUE(part(store, uploads[i], number, plain));
   }
   const MonoTime start = world_.mono_now();
-  EXPECT_FALSE(part(store, uploads[2], 2, plain)) << "there is no room for what comes too early";
+  EXPECT_FALSE(part(store, uploads[2], 2, plain)) << "the buffer for early parts is full";
   EXPECT_GE(world_.mono_now() - start, CodedMultipart::kPatience);
   for (std::uint32_t i = 0; i < kUploads; ++i) {
     for (std::uint32_t number = 1; number <= 5; ++number) {
@@ -520,7 +521,7 @@ TEST_F(CodedParts, of_several_uploads_share_what_may_be_held_and_all_of_them_end
     }
     EXPECT_TRUE(complete(store, uploads[i], parts[i]));
   }
-  // What was held by one that is given up is free again.
+  // Aborting an upload releases its buffered parts.
   const UploadId given_up = create(store);
   for (const std::uint32_t number : {2U, 3U, 4U, 5U}) {
     ASSERT_TRUE(part(store, given_up, number, plain));
@@ -543,13 +544,13 @@ TEST_F(CodedParts, of_another_process_can_be_freed) {
   EXPECT_EQ(run(other.multipart()->parts(context_, upload)).error().code(), Code::not_found);
 }
 
-/// Uploads that one process after another goes on with.
+/// Uploads that are resumed by later processes.
 class ResumedParts : public CodedParts {
  protected:
-  /// In no relation to frames, chunks and parts below.
+  /// Not aligned with frames, chunks or the parts of the underlying store.
   static constexpr Bytes kPart = 5 * kMiB + 12'345;
 
-  /// Another process opens the store.
+  /// Reopens the store as a new process would.
   Store& begin_process(const CodingSpec& spec) {
     Store& store = open(spec);
     if (upload_.id.empty()) {
@@ -559,7 +560,7 @@ class ResumedParts : public CodedParts {
     }
     return store;
   }
-  /// Puts parts of `plain` from the first one that is missing to the one before `end`.
+  /// Uploads the parts of `plain` from the first missing part up to, but excluding, `end`.
   void put_up_to(Store& store, const std::string& plain, std::uint32_t end) {
     for (auto number = static_cast<std::uint32_t>(parts_.size() + 1); number < end; ++number) {
       PartInfo info =
@@ -577,7 +578,7 @@ class ResumedParts : public CodedParts {
 };
 
 TEST_F(ResumedParts, go_on_behind_what_the_store_has_and_become_one_object) {
-  // Some of it shrinks, so that frames end anywhere.
+  // Some of the data is compressible, so frames end at arbitrary offsets.
   const std::string plain = noise_of(9 * kMiB) + text_of(2 * kMiB) + noise_of(12 * kMiB + 500'005);
   for (const CodingSpec& spec : {zstd_, sealed_, both_}) {
     upload_ = {};
@@ -585,7 +586,7 @@ TEST_F(ResumedParts, go_on_behind_what_the_store_has_and_become_one_object) {
     below_.parts.clear();
     put_up_to(begin_process(spec), plain, 4);
     Store& second = begin_process(spec);
-    EXPECT_EQ(parts_.size(), 1) << "of the second one a part was sent";
+    EXPECT_EQ(parts_.size(), 1) << "the second part was sent only partially";
     put_up_to(second, plain, 6);
     Store& last = begin_process(spec);
     EXPECT_EQ(parts_.size(), 3);
@@ -597,7 +598,7 @@ TEST_F(ResumedParts, go_on_behind_what_the_store_has_and_become_one_object) {
     for (Bytes at = 0; at < plain.size(); at += 2 * kMiB - 77) {
       EXPECT_TRUE(get_range(last, at, 100'000).value() == plain.substr(at, 100'000)) << at;
     }
-    EXPECT_EQ(below_.parts.size(), 3) << "none was sent twice";
+    EXPECT_EQ(below_.parts.size(), 3) << "no part is sent twice";
     if (spec.compression != Compression::none) {
       EXPECT_EQ(stored->etag, to_hex(md5(as_bytes(plain))));
     }
@@ -613,14 +614,14 @@ TEST_F(ResumedParts, of_two_processes_are_never_sealed_with_one_nonce) {
     return below_.parts[part].substr(kSealHeader + chunk * kSealedChunkSize, sizeof(NoncePrefix));
   };
   EXPECT_EQ(prefix(0, 0), prefix(0, 1));
-  EXPECT_NE(prefix(0, 0), prefix(1, 0)) << "one key, one place, other bytes";
+  EXPECT_NE(prefix(0, 0), prefix(1, 0)) << "the nonce must not be reused for different data";
 }
 
 TEST_F(ResumedParts, the_rest_of_a_part_is_that_of_the_same_bytes) {
   const std::string plain = noise_of(3 * kPart);
   put_up_to(begin_process(both_), plain, 4);
   Store& store = begin_process(both_);
-  ASSERT_EQ(parts_.size(), 1) << "of the second one a part was sent";
+  ASSERT_EQ(parts_.size(), 1) << "the second part was sent only partially";
   const auto other = part(store, upload_, 2, noise_of(kPart));
   ASSERT_FALSE(other);
   EXPECT_EQ(other.error().code(), Code::invalid_argument);
@@ -647,9 +648,9 @@ TEST_F(ResumedParts, stay_coded_as_they_were_begun_whatever_the_settings_are_now
   CodingSpec off;
   off.key_file = both_.key_file;
   for (const CodingSpec& spec : {gzip_, CodingSpec{}}) {
-    EXPECT_FALSE(run(open(spec).multipart()->parts(context_, upload_))) << "it has no key";
+    EXPECT_FALSE(run(open(spec).multipart()->parts(context_, upload_))) << "the store has no encryption key";
   }
-  EXPECT_FALSE(run(raw()->multipart()->parts(context_, upload_))) << "it would take plain parts";
+  EXPECT_FALSE(run(raw()->multipart()->parts(context_, upload_))) << "the raw store would accept unencoded parts";
   Store& store = begin_process(off);
   EXPECT_EQ(parts_.size(), 1);
   put_up_to(store, plain, 4);

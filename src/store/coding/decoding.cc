@@ -7,7 +7,7 @@ namespace godwit::coding {
 namespace {
 
 std::unexpected<Error> cut_off() {
-  return fail(Error(Code::corrupted, "the stored body ends before it should"));
+  return fail(Error(Code::corrupted, "the stored body is truncated"));
 }
 
 }  // namespace
@@ -54,7 +54,7 @@ Result<void> Decoding::open_chunks() {
   std::size_t at = 0;
   if (plan_.header && (stored_.size() >= kSealHeader || ended_)) {
     if (stored_.substr(0, kSealHeader) != seal_header(*plan_.seal)) {
-      return fail(Code::corrupted, "the sealed body begins with another header");
+      return fail(Code::corrupted, "the encrypted body has an unexpected header");
     }
     at = kSealHeader;
     plan_.header = false;
@@ -111,7 +111,7 @@ Result<void> Decoding::end() {
     const ByteSpan rest = as_bytes(coded_).subspan(coded_at_);
     GODWIT_TRY(const FrameIndex index, format_of(plan_.compression).index(rest));
     if (index.summary != FrameSummary{.plain_size = given_, .md5 = md5_.finish()}) {
-      return fail(Code::corrupted, "the body is another one than its index says");
+      return fail(Code::corrupted, "the body does not match its index");
     }
   }
   done_ = true;

@@ -50,7 +50,7 @@ Result<FrameSummary> read_summary(ByteSpan bytes) {
   FrameSummary summary{.plain_size = number_at(bytes, 8, 8)};
   std::ranges::copy(bytes.subspan(16, summary.md5.size()), summary.md5.begin());
   if (number_at(bytes, 0, 8) != frames_of(summary.plain_size)) {
-    return bad_frames("its index contradicts itself");
+    return bad_frames("the index is inconsistent");
   }
   return summary;
 }

@@ -15,7 +15,7 @@ std::string some_text(std::size_t size) {
   return text;
 }
 
-/// Frames of `plain`, and their index.
+/// Returns the frames of `plain`, followed by the index.
 std::string coded(const FrameFormat& format, const std::string& plain, int level = 3) {
   FrameIndex index{.summary = {.plain_size = plain.size(), .md5 = md5(as_bytes(plain))}};
   std::string bytes;
@@ -27,7 +27,7 @@ std::string coded(const FrameFormat& format, const std::string& plain, int level
   return bytes + format.encode(index);
 }
 
-/// Decodes as bytes come, `step` at a time. What is left at the end goes to `rest`.
+/// Decodes `bytes` in pieces of `step` bytes. Stores the unconsumed input in `rest`.
 Result<std::string> decoded(const FrameFormat& format, std::string_view bytes, std::size_t step,
                             std::string& rest) {
   const auto decoder = format.decoder();
@@ -133,7 +133,7 @@ TEST_P(Frames, no_flipped_bit_yields_other_bytes) {
     std::string rest;
     const auto back = decoded(format_, flipped, flipped.size(), rest);
     const auto index = back ? format_.index(as_bytes(rest)) : fail(Code::corrupted, "");
-    // A bit without meaning, as that of a time stamp, may be another one.
+    // Flipping an insignificant bit, such as one in a timestamp, is harmless.
     const bool same = index && *back == plain && index->summary.md5 == md5(as_bytes(plain));
     const bool told = !same && (!back || !index || index->summary.md5 != md5(as_bytes(*back)));
     EXPECT_TRUE(same || told) << bit;

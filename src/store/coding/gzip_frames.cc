@@ -43,7 +43,7 @@ Result<ByteSpan> field_of(ByteSpan bytes, std::size_t size) {
   const auto field = [&] { return bytes.subspan(kAround - kNothing.size(), size); };
   if (bytes.size() != kAround + size ||
       as_text(bytes) != member_around(std::string(as_text(field())))) {
-    return bad_frames("its index is damaged");
+    return bad_frames("the index is invalid");
   }
   return field();
 }
@@ -64,7 +64,7 @@ class Decoder final : public FrameDecoder {
     if (!in_frame_) {
       if (coded.size() <= kFlags) return 0;
       if (as_text(coded.first(kFlags)) != kHeader.substr(0, kFlags)) {
-        return bad_frames("there is no gzip member where one should begin");
+        return bad_frames("expected the start of a gzip member");
       }
       // Only index members have extra fields.
       ended_ = (coded[kFlags] & kExtra) != std::byte{};
@@ -91,7 +91,7 @@ class Decoder final : public FrameDecoder {
     given_ += room - stream_.avail_out;
     plain.resize(before + room - stream_.avail_out);
     if (outcome != Z_OK && outcome != Z_STREAM_END && outcome != Z_BUF_ERROR) {
-      return bad_frames(stream_.msg == nullptr ? "gzip cannot read it" : stream_.msg);
+      return bad_frames(stream_.msg == nullptr ? "gzip decompression failed" : stream_.msg);
     }
     if (given_ > kFrameSize) return bad_frames("a member is too long");
     in_frame_ = outcome != Z_STREAM_END;
@@ -157,7 +157,7 @@ class GzipFrames final : public FrameFormat {
   }
 
   Result<std::uint64_t> frames_at_end(ByteSpan end) const override {
-    if (end.size() < kSummaryMember) return bad_frames("its end is missing");
+    if (end.size() < kSummaryMember) return bad_frames("the footer is missing");
     GODWIT_TRY(const FrameSummary found, summary(end.last(kSummaryMember)));
     return frames_of(found.plain_size);
   }
@@ -165,14 +165,14 @@ class GzipFrames final : public FrameFormat {
   Result<FrameSummary> summary(ByteSpan bytes) const override {
     GODWIT_TRY(const ByteSpan field, field_of(bytes, kVersion.size() + kSummarySize));
     if (as_text(field.first(kVersion.size())) != kVersion) {
-      return bad_frames("its index is of another version");
+      return bad_frames("the index has an unknown version");
     }
     return read_summary(field.last(kSummarySize));
   }
 
   Result<FrameIndex> index(ByteSpan bytes) const override {
     GODWIT_TRY(std::uint64_t left, frames_at_end(bytes));
-    if (bytes.size() != index_size(left)) return bad_frames("its index has another length");
+    if (bytes.size() != index_size(left)) return bad_frames("the index has the wrong length");
     FrameIndex index;
     GODWIT_TRY(index.summary, summary(bytes.last(kSummaryMember)));
     for (std::size_t at = 0; left > 0;) {

@@ -21,7 +21,7 @@ Result<MasterKey> parse_key(const std::string& line) {
   const auto bytes = from_base64(base64);
   if (!bytes || bytes->size() != kKeySize || !more.empty()) {
     return fail(Error(Code::invalid_argument, "key '" + id + "' is not 32 bytes in Base64")
-                    .with_hint("`godwit key new` prints a line that is right"));
+                    .with_hint("`godwit key new` prints a valid line"));
   }
   MasterKey key;
   key.id = id;
@@ -34,8 +34,8 @@ Result<std::string> path_of(World& world, const std::string& file, bool& guarded
   const auto directory = world.environment("CREDENTIALS_DIRECTORY");
   guarded = directory && directory->starts_with('/');
   if (guarded) return *directory + "/" + file;
-  return fail(Error(Code::invalid_argument, "'" + file + "' is no absolute path")
-                  .with_hint("other names are of $CREDENTIALS_DIRECTORY, which is not set"));
+  return fail(Error(Code::invalid_argument, "'" + file + "' is not an absolute path")
+                  .with_hint("a relative path needs $CREDENTIALS_DIRECTORY, which is not set"));
 }
 
 }  // namespace
@@ -47,8 +47,8 @@ Result<void> check_key_id(std::string_view id) {
       });
   if (right) return {};
   // Do not echo the ID, because it may be a misplaced key.
-  return fail(Error(Code::invalid_argument, "a key has no id where one should be")
-                  .with_hint("ids are 1 to 32 of a-z, 0-9, '-', '_' and '.'"));
+  return fail(Error(Code::invalid_argument, "a key id is missing or invalid")
+                  .with_hint("use 1 to 32 characters from a-z, 0-9, '-', '_' and '.'"));
 }
 
 Result<KeyRing> KeyRing::parse(std::string_view text, const std::string& file) {
@@ -63,8 +63,8 @@ Result<KeyRing> KeyRing::parse(std::string_view text, const std::string& file) {
     auto key = parse_key(line);
     if (!key) return fail(std::move(key).error().because_of(at));
     if (std::ranges::find(ring.keys_, key->id, &MasterKey::id) != ring.keys_.end()) {
-      return fail(Error(Code::invalid_argument, at + ": key '" + key->id + "' is there already")
-                      .with_hint("give the new one another id"));
+      return fail(Error(Code::invalid_argument, at + ": key '" + key->id + "' is defined twice")
+                      .with_hint("give the new key a different id"));
     }
     ring.keys_.push_back(*key);
   }
@@ -77,8 +77,8 @@ Result<const MasterKey*> KeyRing::find(const std::string& id) const {
   const auto found = std::ranges::find(keys_, id, &MasterKey::id);
   if (found != keys_.end()) return &*found;
   return fail(
-      Error(Code::permission_denied, "it is sealed with key '" + id + "', which is not in " + file_)
-          .with_hint("add that key below the first one"));
+      Error(Code::permission_denied, "the object is encrypted with key '" + id + "', which is not in " + file_)
+          .with_hint("add that key to the file, below the first key"));
 }
 
 Result<KeyRing> load_keys(World& world, const std::string& file) {
@@ -88,7 +88,7 @@ Result<KeyRing> load_keys(World& world, const std::string& file) {
   GODWIT_TRY(const auto text, read(world.disk(), path, kLargestFile));
   if (!text) {
     return fail(Error(Code::invalid_argument, path + " does not exist")
-                    .with_hint("make one with `godwit key new > FILE`, and keep a copy elsewhere"));
+                    .with_hint("create the file with `godwit key new > FILE` and keep a backup"));
   }
   return KeyRing::parse(*text, path);
 }

@@ -24,7 +24,7 @@ std::string name_of(const Mark& mark) {
 }
 
 std::unexpected<Error> bad_mark(const std::string& what) {
-  return fail(Code::corrupted, "the metadata say nonsense of how the body is coded: " + what);
+  return fail(Code::corrupted, "the object's encoding metadata is invalid: " + what);
 }
 
 std::optional<std::string> take(Metadata& metadata, const char* name) {
@@ -36,7 +36,7 @@ std::optional<std::string> take(Metadata& metadata, const char* name) {
 Result<void> read_size(std::string_view text, Mark& mark) {
   Bytes size = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), size);
-  if (error != std::errc() || end != text.data() + text.size()) return bad_mark("its size");
+  if (error != std::errc() || end != text.data() + text.size()) return bad_mark("bad size");
   mark.size = size;
   return {};
 }
@@ -49,22 +49,22 @@ Result<void> read_names(std::string_view names, Mark& mark) {
   if (first == to_string(Compression::gzip)) mark.compression = Compression::gzip;
   if (first == kAes || rest == kAes) mark.seal.emplace();
   if (name_of(mark) == names) return {};
-  return fail(Error(Code::unsupported, "the body is coded with '" + std::string(names) + "'")
-                  .with_hint("perhaps a newer godwit wrote it"));
+  return fail(Error(Code::unsupported, "the body has the unknown encoding '" + std::string(names) + "'")
+                  .with_hint("a newer godwit may have written the object"));
 }
 
 /// Parses "KEYID:BASE64", where BASE64 holds the salt and the encrypted "SIZE ETAG".
 Result<void> read_sealed(const std::optional<std::string>& value, const KeyRing* keys, Mark& mark) {
   const std::size_t colon = value ? value->find(':') : std::string::npos;
-  if (colon == std::string::npos) return bad_mark("its key");
+  if (colon == std::string::npos) return bad_mark("bad key id");
   Seal& seal = *mark.seal;
   seal.key_id = value->substr(0, colon);
-  if (!check_key_id(seal.key_id)) return bad_mark("its key");
+  if (!check_key_id(seal.key_id)) return bad_mark("bad key id");
   const auto bytes = from_base64(std::string_view(*value).substr(colon + 1));
-  if (!bytes || bytes->size() < seal.salt.size()) return bad_mark("its salt");
+  if (!bytes || bytes->size() < seal.salt.size()) return bad_mark("bad salt");
   std::ranges::copy(as_bytes(*bytes).first(seal.salt.size()), seal.salt.begin());
   if (keys == nullptr) {
-    return fail(Error(Code::permission_denied, "it is sealed with key '" + seal.key_id +
+    return fail(Error(Code::permission_denied, "the object is encrypted with key '" + seal.key_id +
                                                    "', and the store was opened without a key file")
                     .with_hint("add encryption_key_file = \"FILE\" to the store"));
   }
@@ -72,7 +72,7 @@ Result<void> read_sealed(const std::optional<std::string>& value, const KeyRing*
   GODWIT_TRY(const std::string text,
              open_text(*key, seal, as_bytes(*bytes).subspan(seal.salt.size())));
   const std::size_t space = text.find(' ');
-  if (space == std::string::npos) return bad_mark("its size");
+  if (space == std::string::npos) return bad_mark("bad size");
   mark.etag = text.substr(space + 1);
   const std::string_view size = std::string_view(text).substr(0, space);
   return size == kUnknown ? Result<void>() : read_size(size, mark);
@@ -119,8 +119,8 @@ Result<std::optional<Mark>> take_mark(const KeyRing* keys, Metadata& metadata) {
 
 Result<void> check_unmarked(const Metadata& metadata) {
   if (!metadata.user.contains(kCoding)) return {};
-  return fail(Error(Code::invalid_argument, "its metadata say that the body is coded already")
-                  .with_hint("open the store that it comes from with its compression or its "
+  return fail(Error(Code::invalid_argument, "the object is already compressed or encrypted")
+                  .with_hint("open the source store with its compression or its "
                              "encryption_key_file"));
 }
 

@@ -58,7 +58,7 @@ class DecodedBody final : public Body {
 };
 
 std::unexpected<Error> another_version() {
-  return fail(Code::precondition_failed, "the object is another version");
+  return fail(Code::precondition_failed, "the object has a different version");
 }
 
 std::unexpected<Error> damaged(const std::string& what) {
@@ -103,7 +103,7 @@ Task<Seen> Reading::describe(const Context& context, ObjectInfo stored) {
     if (mark.etag.empty()) mark.etag = to_hex(summary.md5);
   } else if (mark.compression == Compression::none) {
     GODWIT_CO_TRY(const Bytes size, coded_size(seen));
-    if (mark.size && *mark.size != size) co_return damaged("it has another length");
+    if (mark.size && *mark.size != size) co_return damaged("the length is wrong");
     mark.size = size;
   }
   const bool known = !mark.etag.empty() && !is_doubtful(seen.stored_etag);
@@ -198,7 +198,7 @@ Task<std::string> Reading::read_coded(const Context& context, const Seen& seen, 
 
 Task<std::string> Reading::read_end(const Context& context, const Seen& seen) {
   GODWIT_CO_TRY(const Bytes size, coded_size(seen));
-  if (size < kEndSize) co_return damaged("it is too short");
+  if (size < kEndSize) co_return damaged("the body is too short");
   const Bytes count = std::min(size, kEnd);
   co_return co_await read_coded(context, seen, {size - count, count});
 }
@@ -209,7 +209,7 @@ Task<FrameSummary> Reading::summary_of(const Context& context, const Seen& seen)
   GODWIT_CO_TRY(const std::uint64_t frames, format.frames_at_end(as_bytes(end)));
   GODWIT_CO_TRY(const Bytes size, coded_size(seen));
   const Bytes index = format.index_size(frames);
-  if (index > size) co_return damaged("its index is longer than itself");
+  if (index > size) co_return damaged("the index is longer than the object");
   ByteRange place = format.summary_place(frames);
   place.offset += size - index;
   const Bytes begin = size - end.size();
@@ -226,14 +226,14 @@ Task<FrameIndex> Reading::index_of(const Context& context, const Seen& seen) {
   GODWIT_CO_TRY(const std::uint64_t frames, format.frames_at_end(as_bytes(end)));
   GODWIT_CO_TRY(const Bytes size, coded_size(seen));
   const Bytes wanted = format.index_size(frames);
-  if (wanted > size) co_return damaged("its index is longer than itself");
+  if (wanted > size) co_return damaged("the index is longer than the object");
   if (wanted > end.size()) {
     GODWIT_CO_TRY(end, co_await read_coded(context, seen, {size - wanted, wanted}));
   }
   GODWIT_CO_TRY(FrameIndex index, format.index(as_bytes(end).last(wanted)));
   const bool fits =
       index.size_of(0, frames) + wanted == size && index.summary.plain_size == seen.info.size;
-  if (!fits) co_return damaged("its index is of another body");
+  if (!fits) co_return damaged("the index does not match the body");
   co_return index;
 }
 

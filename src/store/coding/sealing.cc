@@ -52,7 +52,7 @@ Nonce nonce_of(ByteSpan prefix, ChunkPlace place) {
 }
 
 std::unexpected<Error> bad_seal() {
-  return fail(Error(Code::corrupted, "the sealed body is damaged, or another one's"));
+  return fail(Error(Code::corrupted, "the encrypted body is damaged or from another object"));
 }
 
 /// AES-256-GCM with a fixed key and fixed associated data (`about`).
@@ -93,8 +93,8 @@ class Cipher {
   }
 
  private:
-  void start(const Nonce& nonce, int sealing) {
-    must(EVP_CipherInit_ex(context_, nullptr, nullptr, nullptr, raw(nonce.data()), sealing) == 1);
+  void start(const Nonce& nonce, int direction) {
+    must(EVP_CipherInit_ex(context_, nullptr, nullptr, nullptr, raw(nonce.data()), direction) == 1);
     int taken = 0;
     must(EVP_CipherUpdate(context_, nullptr, &taken, raw(as_bytes(about_).data()),
                           length(about_.size())) == 1);

@@ -64,7 +64,7 @@ TEST(Sealing, of_every_size_opens_again) {
   }
 }
 
-// Computed by Python's `cryptography` from what sealing.h says.
+// The expected bytes were computed with Python's `cryptography` from the format in sealing.h.
 TEST(Sealing, yields_the_very_bytes_that_others_compute) {
   const std::string bytes = sealed("hello");
   EXPECT_EQ(to_hex(as_bytes(bytes).subspan(0, 16)), "474f445749540d026b31000000000000");
@@ -111,7 +111,7 @@ TEST(KeyFile, the_first_key_seals_and_all_open) {
   const auto other = ring.find("other");
   ASSERT_FALSE(other);
   EXPECT_EQ(other.error().code(), Code::permission_denied);
-  EXPECT_EQ(other.error().message(), "it is sealed with key 'other', which is not in f");
+  EXPECT_EQ(other.error().message(), "the object is encrypted with key 'other', which is not in f");
 }
 
 TEST(KeyFile, what_is_wrong_is_told_with_its_line_and_without_the_key) {
@@ -123,10 +123,10 @@ TEST(KeyFile, what_is_wrong_is_told_with_its_line_and_without_the_key) {
     EXPECT_EQ(ring.error().to_string().find("AAEC"), std::string::npos);
     return ring.error().message();
   };
-  EXPECT_EQ(told("a " + kOne + "\na " + kTwo), "f:2: key 'a' is there already");
+  EXPECT_EQ(told("a " + kOne + "\na " + kTwo), "f:2: key 'a' is defined twice");
   EXPECT_EQ(told("\na AAEC\n"), "f:2: key 'a' is not 32 bytes in Base64");
   EXPECT_EQ(told("a " + kOne + " more"), "f:1: key 'a' is not 32 bytes in Base64");
-  EXPECT_EQ(told(kOne), "f:1: a key has no id where one should be");
+  EXPECT_EQ(told(kOne), "f:1: a key id is missing or invalid");
   EXPECT_EQ(told("# none\n"), "f has no key");
 }
 
@@ -137,7 +137,7 @@ TEST(KeyFile, that_others_may_read_is_refused) {
   std::filesystem::permissions(path, std::filesystem::perms(0644));
   const auto open = load_keys(world, path);
   ASSERT_FALSE(open);
-  EXPECT_EQ(open.error().message(), path + " can be read by others than its owner");
+  EXPECT_EQ(open.error().message(), path + " is readable by other users");
   std::filesystem::permissions(path, std::filesystem::perms(0600));
   EXPECT_EQ(load_keys(world, path)->sealing().id, "k");
   EXPECT_FALSE(load_keys(world, path + "x"));
@@ -146,7 +146,7 @@ TEST(KeyFile, that_others_may_read_is_refused) {
 TEST(KeyFile, of_the_service_manager_is_found_by_its_name) {
   test::FakeWorld world;
   world.write("keys", new_key_line(world, "k"));
-  EXPECT_EQ(load_keys(world, "keys").error().message(), "'keys' is no absolute path");
+  EXPECT_EQ(load_keys(world, "keys").error().message(), "'keys' is not an absolute path");
   world.variables["CREDENTIALS_DIRECTORY"] = world.path("");
   EXPECT_TRUE(load_keys(world, "keys"));
 }

@@ -36,7 +36,7 @@ Result<void> check_token(const std::string& promised, const Md5Digest& md5) {
   const auto token = ContentEtag::parse(promised);
   if (!token || token->parts > 0 || token->md5_hex == to_hex(md5)) return {};
   return fail(
-      Error(Code::corrupted, "the bytes that arrived are not those promised").with(Retry::later));
+      Error(Code::corrupted, "the received data does not match its checksum").with(Retry::later));
 }
 
 Coding unsealed(const Coding& coding) {
@@ -124,13 +124,13 @@ Task<PutOptions> Writing::translated(const Context& context, const std::string& 
   PutOptions translated = options;
   if (options.condition != Condition::matches) co_return translated;
   if (!inner_.capabilities().put_if_match) {
-    co_return fail(Code::unsupported, "the store cannot replace a certain version only");
+    co_return fail(Code::unsupported, "the store does not support If-Match on a put");
   }
   const Result<Seen> seen = co_await reading_.head(context, key);
   if (!seen && seen.error().code() != Code::not_found) co_return fail(Error(seen.error()));
   if (!seen || seen->info.etag != options.etag) {
     co_return fail(Code::precondition_failed,
-                   seen ? "the object is another version" : "the object is not there");
+                   seen ? "the object has a different version" : "the object does not exist");
   }
   translated.etag = seen->stored_etag;
   co_return translated;
@@ -203,8 +203,7 @@ Task<PutResult> Writing::put_large(const Context& context, const std::string& ke
     auto shrinks = [&begun, trial = unsealed(coding)] {
       return is_gain(begun.size(), coded_as_a_whole(begun, trial).size());
     };
-    const bool gain = co_await run_blocking(world_, std::move(shrinks));
-    if (!gain) coding.compression = Compression::none;
+    if (!co_await run_blocking(world_, std::move(shrinks))) coding.compression = Compression::none;
   }
   ResumedBody body(std::move(begun), *upload.body);
   const Upload resumed{&body, upload.size};
@@ -213,7 +212,7 @@ Task<PutResult> Writing::put_large(const Context& context, const std::string& ke
   }
   if (inner_.multipart() == nullptr) {
     co_return fail(Code::unsupported,
-                   "the store takes no uploads in parts, which coded bodies of "
+                   "the store has no multipart uploads, which encoded objects of "
                    "more than " +
                        format_bytes(kInHand) + " need");
   }

@@ -47,7 +47,7 @@ class Decoder final : public FrameDecoder {
       ended_ = (magic & ~0xFU) == kSkippableMagic && magic != kPaddingMagic;
       if (ended_) return 0;
       if (magic != kFrameMagic && magic != kPaddingMagic) {
-        return bad_frames("there is no zstd frame where one should begin");
+        return bad_frames("expected the start of a zstd frame");
       }
       in_frame_ = true;
       given_ = 0;
@@ -133,10 +133,10 @@ class ZstdFrames final : public FrameFormat {
   ByteRange summary_place(std::uint64_t) const override { return {0, kSummaryFrame}; }
 
   Result<std::uint64_t> frames_at_end(ByteSpan end) const override {
-    if (end.size() < kFooter) return bad_frames("its end is missing");
+    if (end.size() < kFooter) return bad_frames("the footer is missing");
     const ByteSpan footer = end.last(kFooter);
     if (number_at(footer, 4, 1) != 0 || number_at(footer, 5, 4) != kSeekableMagic) {
-      return bad_frames("it has no seek table at its end");
+      return bad_frames("the seek table is missing");
     }
     return number_at(footer, 0, 4);
   }
@@ -145,25 +145,25 @@ class ZstdFrames final : public FrameFormat {
     const bool ours = bytes.size() == kSummaryFrame && number_at(bytes, 0, 4) == kSummaryMagic &&
                       number_at(bytes, 4, 4) == kOurs.size() + kSummarySize &&
                       as_text(bytes.subspan(kSkippableHeader, kOurs.size())) == kOurs;
-    if (!ours) return bad_frames("its summary is missing");
+    if (!ours) return bad_frames("the summary is missing");
     return read_summary(bytes.last(kSummarySize));
   }
 
   Result<FrameIndex> index(ByteSpan bytes) const override {
     GODWIT_TRY(const std::uint64_t frames, frames_at_end(bytes));
-    if (bytes.size() != index_size(frames)) return bad_frames("its index has another length");
+    if (bytes.size() != index_size(frames)) return bad_frames("the index has the wrong length");
     FrameIndex index;
     GODWIT_TRY(index.summary, summary(bytes.first(kSummaryFrame)));
     const ByteSpan table = bytes.subspan(kSummaryFrame);
     const bool whole = number_at(table, 0, 4) == kTableMagic &&
                        number_at(table, 4, 4) == table.size() - kSkippableHeader &&
                        frames == frames_of(index.summary.plain_size);
-    if (!whole) return bad_frames("its index contradicts itself");
+    if (!whole) return bad_frames("the index is inconsistent");
     Bytes left = index.summary.plain_size;
     for (std::uint64_t i = 0; i < frames; ++i) {
       const ByteSpan entry = table.subspan(kSkippableHeader + i * kEntry, kEntry);
       const Bytes plain = std::min(left, kFrameSize);
-      if (number_at(entry, 4, 4) != plain) return bad_frames("a frame has another length");
+      if (number_at(entry, 4, 4) != plain) return bad_frames("a frame has the wrong length");
       index.coded_sizes.push_back(static_cast<std::uint32_t>(number_at(entry, 0, 4)));
       left -= plain;
     }

@@ -23,7 +23,7 @@ Result<void> FileCopy::begin() {
   before_ = opened.stat;
   GODWIT_TRY(beginning_, beginning_of(*source_, before_, kBeginning));
   if (!from_.if_match.empty() && from_.if_match != opened.etag()) {
-    return fail(Code::precondition_failed, "the source is another version");
+    return fail(Code::precondition_failed, "the source has a different version");
   }
   if (from_.metadata == MetadataFrom::source) {
     options_.modified = before_.modified;

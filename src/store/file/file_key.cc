@@ -8,7 +8,7 @@ namespace {
 constexpr std::size_t kLongestElement = 255;
 
 std::unexpected<Error> refused(std::string_view why) {
-  return fail(Code::invalid_argument, "no file can have this key: " + std::string(why));
+  return fail(Code::invalid_argument, "the key is not a valid file path: " + std::string(why));
 }
 
 /// Names under `.godwit/` that higher layers use: the store's identity, the candidate to serve the
@@ -37,9 +37,9 @@ Result<void> check_key(std::string_view key) {
   for (std::string_view rest = key;;) {
     const std::size_t slash = rest.find('/');
     const std::string_view element = rest.substr(0, slash);
-    if (element.empty()) return refused("an element between slashes is empty");
-    if (element == "." || element == "..") return refused("'.' and '..' lead elsewhere");
-    if (element.size() > kLongestElement) return refused("an element is over 255 bytes");
+    if (element.empty()) return refused("a path component is empty");
+    if (element == "." || element == "..") return refused("'.' and '..' are not allowed");
+    if (element.size() > kLongestElement) return refused("a component exceeds 255 bytes");
     if (slash == std::string_view::npos) break;
     rest.remove_prefix(slash + 1);
   }

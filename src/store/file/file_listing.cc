@@ -76,7 +76,7 @@ class Walk {
     const Result<FileStat> root = tree_->disk().stat(tree_->path_of(""));
     if (root) return {};
     return fail(Error(root.error())
-                    .with_hint("check the path; an empty directory may be meant by missing=empty"));
+                    .with_hint("check the path, or set missing=empty to treat the directory as empty"));
   }
 
   /// Processes the next entries of the deepest directory.
@@ -177,8 +177,8 @@ class Walk {
     if (!is_utf8(key)) {
       if (tree_->options().odd_names == OddNames::skip) return {};
       pass_over(Error(Code::invalid_argument,
-                      tree_->path_of(key) + ": the name is not UTF-8, so no key can say it")
-                    .with_hint("rename it, or say odd_names=skip in the URL"));
+                      tree_->path_of(key) + ": the name is not UTF-8 and cannot be a key")
+                    .with_hint("rename the file, or set odd_names=skip in the URL"));
       return {};
     }
     ListEntry entry;
@@ -223,7 +223,7 @@ class Walk {
     level.inode = stat.inode;
     const bool loop =
         std::ranges::any_of(levels_, [&stat](const Level& above) { return is_same(above, stat); });
-    if (loop) return fail(Code::invalid_argument, path + ": a symbolic link leads in a circle");
+    if (loop) return fail(Code::invalid_argument, path + ": symbolic links form a loop");
     GODWIT_TRY(const std::vector<DirectoryEntry> entries, tree_->disk().list(path));
     std::vector<LeftOut> left_out;
     for (const DirectoryEntry& entry : entries) {
@@ -256,7 +256,7 @@ class Walk {
       case SymlinkPolicy::skip: return FileType::other;
       case SymlinkPolicy::error:
         return fail(Error(Code::invalid_argument, path + " is a symbolic link")
-                        .with_hint("say symlinks=skip or symlinks=follow in the URL"));
+                        .with_hint("set symlinks=skip or symlinks=follow in the URL"));
       case SymlinkPolicy::follow: break;
     }
     const auto target = tree_->disk().stat(path);

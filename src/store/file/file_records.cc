@@ -29,7 +29,7 @@ Result<void> Records::write(File& file, const std::string& key, const FileStat& 
                             const Record& record, bool durable) const {
   const std::string text = encode(record);
   if (text.size() > kLargestRecord) {
-    return fail(Code::invalid_argument, "its metadata are over 64 KiB");
+    return fail(Code::invalid_argument, "the object's metadata exceeds 64 KiB");
   }
   const auto written = file.set_attribute(kAttribute, text);
   if (written || written.error().code() != Code::unsupported) return written;

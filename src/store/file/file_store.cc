@@ -47,7 +47,7 @@ Result<std::unique_ptr<Reading>> open_file(const Tree& tree, const std::string& 
 Result<std::string> name_of_store(Disk& disk, const Tree& tree, const std::string& bound) {
   GODWIT_TRY(std::string name, tree.root().name());
   if (bound.empty() || name == bound || disk.stat(tree.path_of(kMarkerKey))) return name;
-  return fail(Code::not_found, "another directory is in its place");
+  return fail(Code::not_found, "the store's path now points to another directory");
 }
 
 /// Streams a file, and fails if the file changes during the read, to avoid mixing two versions. If
@@ -167,17 +167,17 @@ class FileStore final : public Driver, public MountPoint {
   MountPoint* mount_point() override { return this; }
 
   Task<std::string> name(const Context& context) override {
-    GODWIT_CO_CHECK(placed(context.check(), "look at", {}));
+    GODWIT_CO_CHECK(placed(context.check(), "check", {}));
     auto work = [&disk = world_.disk(), tree = tree_, bound = bound_] {
       return name_of_store(disk, *tree, bound);
     };
     auto name = co_await run_blocking(world_, std::move(work));
     if (!name && name.error().code() == Code::not_found) {
       co_return fail(Error(Code::unavailable, name.error().message())
-                         .with_hint("mount its disk, or put back what was there")
-                         .at(location_of(*this, "look at", {})));
+                         .with_hint("mount the disk, or restore the original directory")
+                         .at(location_of(*this, "check", {})));
     }
-    co_return placed(std::move(name), "look at", {});
+    co_return placed(std::move(name), "check", {});
   }
   void bind(std::string name) override {
     bound_ = name;
@@ -197,7 +197,7 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_TRY(std::unique_ptr<Reading> reading,
                   placed(co_await run_blocking(world_, std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != reading->info.etag) {
-      co_return fail(Error(Code::precondition_failed, "the object is another version")
+      co_return fail(Error(Code::precondition_failed, "the object has a different version")
                          .at(location_of(*this, "get", key)));
     }
     GODWIT_CO_TRY(const ByteRange range,
@@ -224,7 +224,7 @@ class FileStore final : public Driver, public MountPoint {
     GODWIT_CO_CHECK(begin(context, "copy", key));
     const auto* from = dynamic_cast<FileStore*>(&source.store->driver());
     if (from == nullptr) {
-      co_return fail(Error(Code::unsupported, "the source is no file: store")
+      co_return fail(Error(Code::unsupported, "the source is not a file: store")
                          .at(location_of(*this, "copy", key)));
     }
     GODWIT_CO_CHECK(placed(check_key(source.key), "copy", source.key));
@@ -236,7 +236,7 @@ class FileStore final : public Driver, public MountPoint {
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
     if (!options.if_match.empty()) {
-      co_return fail(Error(Code::unsupported, "a file system removes whatever is there")
+      co_return fail(Error(Code::unsupported, "a file store has no conditional delete")
                          .at(location_of(*this, "remove", keys.front())));
     }
     std::vector<Result<void>> outcome;
@@ -329,20 +329,20 @@ class FileStore final : public Driver, public MountPoint {
 
 const std::vector<OptionInfo> kOptions = {
     {.name = "fsync",
-     .help = "when data are on stable storage: `always` before a put returns, `batch` at the end "
+     .help = "when data is synced to disk: `always` before a put returns, `batch` at the end "
              "of a run, `never`",
      .fallback = "always (batch in sync, copy, verify and repair)",
      .choices = {"always", "batch", "never"}},
     {.name = "symlinks",
-     .help = "what to do with symbolic links: `skip` them, `follow` them, or call them an `error`",
+     .help = "how to handle symbolic links: `skip`, `follow`, or report an `error`",
      .choices = {"skip", "follow", "error"}},
     {.name = "odd_names",
-     .help = "what to do with files whose names no key can say, since they are not UTF-8: `skip` "
-             "them, or call them an `error`",
+     .help = "how to handle files whose names are not UTF-8 and cannot be keys: `skip` "
+             "or report an `error`",
      .fallback = "error (skip for a target, and in a group)",
      .choices = {"error", "skip"}},
     {.name = "missing",
-     .help = "`empty` takes a directory that does not exist for an empty store",
+     .help = "`empty` treats a missing directory as an empty store",
      .fallback = "error (empty for a target)",
      .choices = {"error", "empty"}}};
 
@@ -369,7 +369,7 @@ Result<std::unique_ptr<Store>> open(World& world, const StoreSpec& spec) {
 SchemeInfo file_scheme() {
   return {.scheme = "file",
           .url = "file:///DIR, or a path",
-          .description = "A directory of this machine.",
+          .description = "A local directory.",
           .options = kOptions,
           .open = open};
 }

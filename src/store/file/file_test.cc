@@ -156,7 +156,7 @@ TEST_F(FileStoreTest, a_circle_of_links_is_found) {
   fs::create_directory_symlink("..", root_ + "/d/up");
   const auto listed = list(*open("?symlinks=follow"));
   ASSERT_FALSE(listed);
-  EXPECT_NE(listed.error().to_string().find("circle"), std::string::npos);
+  EXPECT_NE(listed.error().to_string().find("form a loop"), std::string::npos);
 }
 
 TEST_F(FileStoreTest, what_is_no_file_is_no_object_and_never_opened) {
@@ -177,7 +177,7 @@ TEST_F(FileStoreTest,
   EXPECT_EQ(list(*open("?odd_names=skip"))->size(), 1U);
 }
 
-/// Not of root, who may read everything.
+/// Tests of unreadable directories. Root can read everything, so they switch users.
 class ClosedDirectories : public FileStoreTest {
  protected:
   static constexpr ::uid_t kNobody = 65534;
@@ -212,7 +212,7 @@ TEST_F(ClosedDirectories, hold_up_nothing_and_do_not_pass_for_empty) {
     EXPECT_EQ(end.error().code(), Code::permission_denied);
     EXPECT_NE(end.error().message().find(root_ + "/b"), std::string::npos);
   }
-  EXPECT_EQ(head(*store, "b/secret"), Code::permission_denied) << "or it would count as removed";
+  EXPECT_EQ(head(*store, "b/secret"), Code::permission_denied) << "not_found would be treated as a deletion";
 }
 
 TEST_F(ClosedDirectories, of_fsck_have_no_objects) {
@@ -238,7 +238,7 @@ TEST_F(FileStoreTest, a_file_in_the_place_of_the_root_does_not_mean_that_all_is_
   const std::vector<std::string> keys{"a"};
   EXPECT_EQ(head(*store, "a"), Code::unavailable);
   const auto removed = run(store->remove(context_, keys)).value();
-  ASSERT_FALSE(removed.front()) << "or a removal would count as done";
+  ASSERT_FALSE(removed.front()) << "the delete must not be reported as done";
   EXPECT_EQ(removed.front().error().code(), Code::unavailable);
   const auto listed = list(*store);
   ASSERT_FALSE(listed);
@@ -251,7 +251,7 @@ TEST_F(FileStoreTest, a_file_in_the_place_of_the_root_does_not_mean_that_all_is_
   }
   fs::remove(root_);
   fs::rename(root_ + ".lost", root_);
-  EXPECT_EQ(head(*store, "a"), Code::internal) << "it is there";
+  EXPECT_EQ(head(*store, "a"), Code::internal) << "the object exists";
   EXPECT_TRUE(put(*store, "b", "2"));
 }
 
@@ -411,11 +411,11 @@ TEST_F(FileStoreTest, what_lies_beneath_a_disk_that_is_not_mounted_is_no_place) 
   fs::rename(root_, disk);
   fs::create_directory(root_);
   const auto beneath = run(place.name(context_));
-  ASSERT_FALSE(beneath) << "a store that is bound to it would write there";
+  ASSERT_FALSE(beneath) << "a store would write to the bare mount point";
   EXPECT_EQ(beneath.error().code(), Code::unavailable);
   fs::remove(root_);
   fs::copy(disk, root_, fs::copy_options::recursive);
-  EXPECT_TRUE(run(place.name(context_))) << "a copy may take its place";
+  EXPECT_TRUE(run(place.name(context_))) << "a copy may replace the directory";
   fs::remove_all(disk);
 }
 
@@ -438,7 +438,7 @@ TEST_F(FileStoreTest, metadata_that_an_attribute_cannot_hold_are_kept_and_go_wit
   const std::string key = "a";
   EXPECT_EQ(run(open()->head(context_, key))->metadata, large.metadata);
   EXPECT_EQ(run(open()->get(context_, key, {}))->info.metadata, large.metadata);
-  // Another process replaces it.
+  // Another process replaces the file.
   ASSERT_TRUE(put(*open(), "a", "1"));
   EXPECT_EQ(run(open()->head(context_, key))->metadata, Metadata{});
   EXPECT_TRUE(fs::is_empty(root_ + "/.godwit/meta"));
@@ -487,9 +487,9 @@ TEST_F(FileStoreTest, a_torn_line_of_the_list_of_parts_spoils_no_other) {
   const std::string key = "a";
   const UploadId upload = run(store->multipart()->create(context_, key, {})).value();
   const std::string list = root_ + "/.godwit/uploads/" + upload.id + "/parts";
-  std::ofstream(list, std::ios::app) << "1";  // of "1 0 4 ."
+  std::ofstream(list, std::ios::app) << "1";  // a torn "1 0 4 ."
   ASSERT_TRUE(put_part(*store, upload, "xxxx", 4));
-  std::ofstream(list, std::ios::app) << "7 4 1";  // of "7 4 16777216 ."
+  std::ofstream(list, std::ios::app) << "7 4 1";  // a torn "7 4 16777216 ."
   const auto parts = run(store->multipart()->parts(context_, upload)).value();
   ASSERT_EQ(parts.size(), 1);
   EXPECT_EQ(parts[0].number, 1);
@@ -520,7 +520,7 @@ TEST_F(FileStoreTest, errors_of_uploads_name_store_and_key) {
 TEST_F(FileStoreTest, what_a_killed_put_left_is_found_and_removed) {
   const auto store = open();
   ASSERT_TRUE(put(*store, "a", "1"));
-  ASSERT_TRUE(put(*store, "a", "2"));  // takes a name on its way
+  ASSERT_TRUE(put(*store, "a", "2"));  // needs a temporary name
   EXPECT_EQ(fs::status(root_ + "/.godwit/tmp").permissions(), fs::perms::owner_all);
   write(".godwit/tmp/0123456789abcdef", "half");
   const std::string everything;
@@ -605,7 +605,7 @@ TEST_F(FileTree, a_put_that_is_in_place_but_not_sure_is_never_said_to_have_faile
   ASSERT_FALSE(in_doubt);
   EXPECT_EQ(in_doubt.error().outcome(), Outcome::unknown) << in_doubt.error().to_string();
   ASSERT_TRUE(tree.info("d/a"));
-  EXPECT_EQ(tree.info("d/a")->metadata.content_type, "text/plain") << "its record stays too";
+  EXPECT_EQ(tree.info("d/a")->metadata.content_type, "text/plain") << "the metadata record is also kept";
 }
 
 TEST_F(FileTree, a_removal_that_a_power_loss_may_undo_is_no_success) {
@@ -613,7 +613,7 @@ TEST_F(FileTree, a_removal_that_a_power_loss_may_undo_is_no_success) {
   world.disk().faults("/root/d").sync_error = 1;
   for (int i = 0; i < 2; ++i) {
     const auto removed = tree.remove("d/a");
-    ASSERT_FALSE(removed) << "it is gone, but not for certain";
+    ASSERT_FALSE(removed) << "the deletion is not durable";
     EXPECT_EQ(removed.error().outcome(), Outcome::unknown);
   }
   world.disk().faults("/root/d").sync_error = 0;
@@ -654,7 +654,7 @@ TEST_F(FileTree, a_copy_is_at_no_moment_open_to_more_than_its_source) {
   EXPECT_GT(looks, 3);
 }
 
-/// A copy of a log that grows meanwhile.
+/// Copies a log file that grows during the copy.
 class CopyOfLog : public FileTree {
  protected:
   CopyOfLog() {
@@ -663,7 +663,7 @@ class CopyOfLog : public FileTree {
     EXPECT_TRUE(tree.commit(staged, "log", {}));
     EXPECT_TRUE(copy.begin());
     write(9, ", new lines");
-    EXPECT_FALSE(copy.step().value()) << "the bytes must be looked at again";
+    EXPECT_FALSE(copy.step().value()) << "the content must be verified again";
   }
   void write(Bytes at, const std::string& text) {
     const auto log = world.disk().open("/root/log", OpenMode::write_existing).value();

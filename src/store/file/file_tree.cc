@@ -22,7 +22,7 @@ std::string parent_of(const std::string& path) {
 }
 
 std::unexpected<Error> no_file() {
-  return fail(Code::not_found, "there is no such object: what has its name is no regular file");
+  return fail(Code::not_found, "there is no such object: the path is not a regular file");
 }
 
 /// Returns `path` with the case of each letter in the last component swapped.
@@ -43,7 +43,7 @@ bool may_fold(std::string_view a, std::string_view b) {
 }
 
 constexpr const char* kMakeRoom =
-    "remove what is there; sync --delete does, where the source lacks it";
+    "remove the conflicting path; sync --delete does so if the path is not in the source";
 
 constexpr std::uint32_t kOwnersAll = 0700;
 constexpr std::uint32_t kEverybodysAll = 0777;
@@ -131,8 +131,8 @@ Result<void> Tree::check_root() const {
   if (options_.root.empty()) return {};
   const Result<FileStat> root = disk_.stat(options_.root);
   if (!root || root->type == FileType::directory) return {};
-  return fail(Error(Code::unavailable, options_.root + " is no directory (any more)")
-                  .with_hint("put back what was there"));
+  return fail(Error(Code::unavailable, options_.root + " is missing or is not a directory")
+                  .with_hint("restore the directory"));
 }
 
 /// Converts not_found and precondition_failed to unavailable if the root is no longer a directory.
@@ -159,7 +159,7 @@ Result<ObjectInfo> Tree::look(const std::string& key) const {
   GODWIT_TRY(const FileFacts facts, std::move(found.entries.front()));
   if (facts.stat.type != FileType::regular) return no_file();
   GODWIT_TRY(const bool exact, has_exactly(key));
-  if (!exact) return fail(Code::not_found, "what is there differs from '" + key + "' by case");
+  if (!exact) return fail(Code::not_found, "the existing file differs from '" + key + "' in case");
   OpenedFile file;
   file.stat = facts.stat;
   GODWIT_TRY(file.record, records_.read(key, facts.stat, facts.attribute));
@@ -387,7 +387,7 @@ Result<void> Tree::check_device(const FileStat& staged) const {
   }
   if (staged.device == device_) return {};
   return fail(Error(Code::unsupported, "another file system is mounted here, below the root")
-                  .with_hint("make it a store of its own, with its own file:// URL"));
+                  .with_hint("use a separate store with its own file:// URL"));
 }
 
 // An entry is durable only if its ancestors are. They may have just been created: by this put, by a
@@ -423,7 +423,7 @@ Result<void> Tree::check_free(const std::string& key) const {
     if (!found) break;
     if (found->type == FileType::directory) continue;
     return fail(Error(Code::invalid_argument,
-                      "'" + above + "' is no directory here: nothing can be put below it")
+                      "'" + above + "' is not a directory and cannot contain objects")
                     .with_hint(kMakeRoom));
   }
   return {};
@@ -435,7 +435,7 @@ Result<void> Tree::place(StagedUpload& staged, const std::string& key,
   GODWIT_TRY(const bool exact, has_exactly(key));
   if (!exact) {
     return fail(Error(Code::invalid_argument,
-                      "this file system folds case: '" + key + "' has the place of another key")
+                      "the file system is case-insensitive: '" + key + "' collides with another key")
                     .with_hint(kMakeRoom));
   }
   Result<void> moved = move_into_place(staged, key, on_existing);
@@ -444,7 +444,7 @@ Result<void> Tree::place(StagedUpload& staged, const std::string& key,
     GODWIT_CHECK(check_free(key));
     // Never return not_found: a copier would conclude that the source was deleted.
     if (code == Code::not_found) {
-      return fail(Code::unavailable, parent_of(to) + " was removed meanwhile");
+      return fail(Code::unavailable, parent_of(to) + " was removed concurrently");
     }
     return moved;
   }
@@ -472,7 +472,7 @@ Result<void> Tree::describe(StagedUpload& staged, const PutOptions& options, Byt
 Result<PutResult> Tree::commit(StagedUpload& staged, const std::string& key,
                                const PutOptions& options) const {
   if (options.condition == Condition::matches) {
-    return fail(Code::unsupported, "a file system cannot replace a file by its version");
+    return fail(Code::unsupported, "a file store does not support If-Match on a put");
   }
   const bool durable = options_.fsync == Fsync::always;
   GODWIT_TRY(FileStat stat, staged.file->stat());

@@ -126,7 +126,7 @@ Result<void> Unflushed::flush(const std::string& root) const {
   const std::lock_guard lock(mutex_);
   lost_ = Error(synced.error())
               .with(Retry::never)
-              .with_hint("what this run wrote is in doubt; run again to have it copied again");
+              .with_hint("files written by this run may not be durable; run again to recopy them");
   condemn(notes);
   return fail(Error(*lost_));
 }
@@ -229,7 +229,7 @@ Result<void> Unflushed::make_note(WallTime since) const {
     notes_.push_back({path, since, std::move(lock)});
     return {};
   }
-  return fail(Code::unavailable, directory_ + ": others write notes here at the same time");
+  return fail(Code::unavailable, directory_ + ": other processes are creating markers here");
 }
 
 /// Locks a new marker. Returns null if another process first adopted the marker as abandoned.

@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 
 constexpr const char* kNotes = "/root/.godwit/unflushed";
 
-/// One machine, its boots, and processes that write to /root as a sync does.
+/// Simulates one machine across reboots, with processes that write to /root as a sync does.
 class UnflushedTest : public testing::Test {
  protected:
   UnflushedTest() { boot(); }
@@ -47,7 +47,7 @@ class UnflushedTest : public testing::Test {
     options.modified = WallTime(1h);
     return tree.commit(staged, key, options);
   }
-  /// A note of this process is there, and all that it spoke of happens to have reached the disk.
+  /// Puts `key` and loses power. The marker survives, and the data happens to be on disk too.
   void put_and_lose_power(const std::string& key) {
     ASSERT_TRUE(put(begin_process(), key));
     ASSERT_TRUE(world.disk().sync_all("/root"));
@@ -156,7 +156,7 @@ TEST_F(UnflushedTest, a_run_that_flushed_leaves_no_note_and_one_that_writes_noth
   ASSERT_TRUE(tree.flush());
   EXPECT_EQ(notes(), 0);
   lose_power();
-  EXPECT_EQ(notes(), 0) << "its removal was not sure";
+  EXPECT_EQ(notes(), 0) << "the marker's removal was not durable";
 }
 
 TEST_F(UnflushedTest,
@@ -196,7 +196,7 @@ TEST_F(UnflushedTest, a_flush_that_fails_puts_in_doubt_what_it_was_to_sync) {
   world.disk().faults("/root").sync_error = 1;
   EXPECT_FALSE(tree.flush());
   world.disk().faults("/root").sync_error = 0;
-  EXPECT_FALSE(tree.flush()) << "what the first one lost is not there";
+  EXPECT_FALSE(tree.flush()) << "data lost by the first flush is still missing";
   EXPECT_TRUE(is_doubtful(etag(begin_process(), "a")));
   lose_power();
   EXPECT_TRUE(is_doubtful(etag(begin_process(), "a")) || !process->info("a"));
@@ -209,7 +209,7 @@ TEST_F(UnflushedTest, a_clock_that_was_set_back_hides_nothing) {
   put_and_lose_power("a");
   pass(-1h);
   ASSERT_TRUE(put(begin_process(), "b"));
-  EXPECT_TRUE(is_doubtful(etag(*process, "a"))) << "set back over the loss";
+  EXPECT_TRUE(is_doubtful(etag(*process, "a"))) << "the clock moved back across the power loss";
   EXPECT_FALSE(is_doubtful(etag(*process, "b")));
   ASSERT_TRUE(process->flush());
   pass(24h * 30);
@@ -219,7 +219,7 @@ TEST_F(UnflushedTest, a_clock_that_was_set_back_hides_nothing) {
   ASSERT_TRUE(world.disk().sync_all("/root"));
   lose_power();
   EXPECT_TRUE(is_doubtful(etag(begin_process(), "c")));
-  EXPECT_TRUE(is_doubtful(etag(*process, "d"))) << "set back during the run";
+  EXPECT_TRUE(is_doubtful(etag(*process, "d"))) << "the clock moved back during the run";
 }
 
 TEST_F(UnflushedTest, notes_of_many_losses_become_one) {

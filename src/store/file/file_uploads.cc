@@ -54,7 +54,7 @@ Result<std::vector<PartFile>> find_parts(const PartList& list, std::span<const P
     const bool is_guessed = is_it && (list.stride || found->second.own_file != 0);
     if (!is_it || (!is_guessed && found->second.offset != end)) {
       return fail(Code::invalid_argument,
-                  "part " + std::to_string(part.number) + " is not the one that arrived");
+                  "part " + std::to_string(part.number) + " does not match an uploaded part");
     }
     parts.push_back(found->second);
     end += parts.back().size;

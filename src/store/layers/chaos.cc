@@ -43,7 +43,7 @@ class ChaosBody final : public Body {
   Task<std::size_t> read(MutableByteSpan into) override {
     GODWIT_CO_TRY(const std::size_t count, co_await inner_->read(into));
     if (Dice::strikes(world_, dice_.faults().cut_body)) {
-      co_return fail(Code::unavailable, "chaos: the connection broke");
+      co_return fail(Code::unavailable, "chaos: connection reset");
     }
     if (count > 0 && Dice::strikes(world_, dice_.faults().flipped_bit)) {
       into[world_.random() % count] ^= std::byte{1};
@@ -65,7 +65,7 @@ class ChaosListing final : public Listing {
   Task<std::vector<ListEntry>> next(const Context& context) override {
     GODWIT_CO_CHECK(co_await dice_.before(context));
     if (Dice::strikes(context.world(), dice_.faults().broken_listing)) {
-      co_return fail(Error(Code::corrupted, "chaos: half a page").with(Retry::later));
+      co_return fail(Error(Code::corrupted, "chaos: truncated page").with(Retry::later));
     }
     co_return co_await inner_->next(context);
   }
@@ -165,7 +165,7 @@ class ChaosStore final : public ForwardingStore {
   }
   [[nodiscard]] Result<void> answer(const Context& context) const {
     if (!Dice::strikes(context.world(), dice_.faults().lost_answer)) return {};
-    return fail(Error(Code::timed_out, "chaos: no answer")
+    return fail(Error(Code::timed_out, "chaos: no response")
                     .with(Outcome::unknown)
                     .at({.store = identity().url}));
   }

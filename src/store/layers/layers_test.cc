@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// A store whose calls take as long, and fail as often, as a test says.
+/// A store whose latency and failures are set by the test.
 class Scripted final : public ForwardingStore {
  public:
   using ForwardingStore::ForwardingStore;
@@ -246,7 +246,7 @@ TEST_F(LayersTest, metrics_count_what_the_engine_asked_for) {
   driver_->failures = 0;
   const std::string none = "none";
   EXPECT_FALSE(run(store.head(context_, none)));
-  EXPECT_EQ(metrics_.of(Operation::head), 3) << "what was tried again counts once";
+  EXPECT_EQ(metrics_.of(Operation::head), 3) << "a retried call counts once";
   EXPECT_EQ(metrics_.of(Operation::put), 1);
 }
 
@@ -261,7 +261,7 @@ TEST_F(LayersTest, what_takes_long_is_a_line_of_the_log) {
   ASSERT_TRUE(put(store, "a", 10));
   const std::string absent = "b";
   EXPECT_FALSE(run(store.head(context_.with_request_id("job-7"), absent)));
-  const std::string call = "slow call of a store request_id=";
+  const std::string call = "slow store call request_id=";
   const std::string head = "job-7 operation=head store=memory:m key=b ms=20 error=";
   EXPECT_EQ(log.lines,
             (std::vector<std::string>{call + " operation=put store=memory:m key=a ms=20 error=",

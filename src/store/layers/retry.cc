@@ -60,8 +60,7 @@ class RetryListing final : public Listing {
       Result<std::vector<ListEntry>> page = co_await inner_->next(context);
       if (page) attempts.succeeded();
       if (page) co_return page;
-      const bool again = co_await attempts.again(page.error());
-      if (!again) co_return page;
+      if (!co_await attempts.again(page.error())) co_return page;
     }
   }
 
@@ -81,8 +80,7 @@ class RetryStore final : public ForwardingStore {
       Result<ObjectInfo> info = co_await inner().head(context, key);
       if (info) attempts.succeeded();
       if (info) co_return info;
-      const bool again = co_await attempts.again(info.error());
-      if (!again) co_return info;
+      if (!co_await attempts.again(info.error())) co_return info;
     }
   }
 
@@ -93,8 +91,7 @@ class RetryStore final : public ForwardingStore {
       Result<GetResult> got = co_await inner().get(context, key, options);
       if (got) attempts.succeeded();
       if (got) co_return got;
-      const bool again = co_await attempts.again(got.error());
-      if (!again) co_return got;
+      if (!co_await attempts.again(got.error())) co_return got;
     }
   }
 
@@ -120,8 +117,7 @@ class RetryStore final : public ForwardingStore {
         failure = removed.error();
       }
       if (may_repeat(*failure)) {
-        const bool again = co_await attempts.again(*failure);
-        if (again) continue;
+        if (co_await attempts.again(*failure)) continue;
       }
       // Keep the results of the keys that have already finished.
       for (const std::size_t i : left) outcome[i] = fail(Error(*failure));

@@ -65,7 +65,7 @@ Task<std::string> receive(const Context& context, Upload upload) {
   const bool longer = !bytes && bytes.error().code() == Code::limit_exceeded;
   if (longer || (bytes && bytes->size() != upload.size)) {
     co_return fail(Code::corrupted,
-                   "the body is not as long as its " + std::to_string(upload.size) + " bytes");
+                   "the body's length is not the declared " + std::to_string(upload.size) + " bytes");
   }
   co_return bytes;
 }
@@ -153,7 +153,7 @@ class MemoryStore final : public Store, public Multipart {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_TRY(const MemoryObject* object, find("get", key));
     if (!options.if_match.empty() && options.if_match != object->info.etag) {
-      co_return fail(Error(Code::precondition_failed, "the object is another version")
+      co_return fail(Error(Code::precondition_failed, "the object has a different version")
                          .at(location_of(*this, "get", key)));
     }
     const Result<ByteRange> range = resolve_range(options, object->info.size);
@@ -173,10 +173,10 @@ class MemoryStore final : public Store, public Multipart {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_CHECK(check(key, "copy"));
     auto* from = dynamic_cast<MemoryStore*>(&source.store->driver());
-    if (from == nullptr) co_return fail(Code::unsupported, "the source is no memory: store");
+    if (from == nullptr) co_return fail(Code::unsupported, "the source is not a memory: store");
     GODWIT_CO_TRY(const MemoryObject* object, from->find("copy", source.key));
     if (!source.if_match.empty() && source.if_match != object->info.etag) {
-      co_return fail(Error(Code::precondition_failed, "the object is another version")
+      co_return fail(Error(Code::precondition_failed, "the object has a different version")
                          .at(location_of(*from, "copy", source.key)));
     }
     PutOptions kept = options;
@@ -193,7 +193,7 @@ class MemoryStore final : public Store, public Multipart {
       const auto found = bucket_->objects.find(key);
       const bool is_there = found != bucket_->objects.end();
       if (is_there && !options.if_match.empty() && found->second.info.etag != options.if_match) {
-        outcome.push_back(fail(Error(Code::precondition_failed, "the object is another version")
+        outcome.push_back(fail(Error(Code::precondition_failed, "the object has a different version")
                                    .at(location_of(*this, "remove", key))));
         continue;
       }
@@ -257,7 +257,7 @@ class MemoryStore final : public Store, public Multipart {
       const auto found = open->parts.find(part.number);
       if (found == open->parts.end() || to_hex(md5(as_bytes(found->second))) != part.etag) {
         co_return fail(Error(Code::invalid_argument,
-                             "part " + std::to_string(part.number) + " is not the one that arrived")
+                             "part " + std::to_string(part.number) + " does not match an uploaded part")
                            .at(location_of(*this, "complete", upload.key)));
       }
       *bytes += found->second;
@@ -314,7 +314,7 @@ class MemoryStore final : public Store, public Multipart {
     std::string etag = to_hex(md5(as_bytes(*bytes)));
     const auto promised = ContentEtag::parse(options.content_etag);
     if (promised && promised->parts == 0 && promised->md5_hex != etag) {
-      co_return fail(Error(Code::corrupted, "the bytes that arrived are not those promised")
+      co_return fail(Error(Code::corrupted, "the received data does not match its checksum")
                          .with(Retry::later));
     }
     co_return commit(key, std::move(bytes), std::move(etag), options);
@@ -329,7 +329,7 @@ class MemoryStore final : public Store, public Multipart {
                           (!there || found->second.info.etag != options.etag));
     if (refused) {
       return fail(Error(Code::precondition_failed,
-                        there ? "the object is another version" : "the object is not there")
+                        there ? "the object has a different version" : "the object does not exist")
                       .at(location_of(*this, "put", key)));
     }
     MemoryObject& object = bucket_->objects[key];
@@ -367,7 +367,7 @@ SchemeInfo memory_scheme() {
   };
   return {.scheme = "memory",
           .url = "memory:NAME",
-          .description = "Objects in the memory of this process, gone with it: for tests.",
+          .description = "An in-memory store for tests. Objects are lost when the process exits.",
           .options = {},
           .open = open};
 }

@@ -125,7 +125,7 @@ Task<void> Session::prepare(const Context& context) {
   const Statement settings{kPrepare};
   GODWIT_CO_TRY(const Answer answer, co_await run(context, settings));
   if (!answer.is_true(0, kIsUtf8)) {
-    co_return fail(Error(Code::unsupported, "the database is not in UTF8")
+    co_return fail(Error(Code::unsupported, "the database encoding is not UTF8")
                        .with_hint("create one: createdb --encoding=UTF8 --template=template0"));
   }
   const Statement make{kMakeTable};

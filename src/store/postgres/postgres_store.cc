@@ -166,10 +166,10 @@ SchemeInfo postgres_scheme() {
           .description = "Small objects, up to 16 MiB, in a table of a PostgreSQL database.",
           .options = kOptions,
           .notes =
-              "The table `godwit_objects` is made when it is not there. The password is "
-              "`password` of the store in `godwit.toml`, or found as psql finds it: "
+              "The table `godwit_objects` is created if missing. The password is the "
+              "`password` of the store in `godwit.toml`, or comes from psql's sources: "
               "`PGPASSWORD`, `~/.pgpass`. Several servers may be named, "
-              "`HOST1:PORT,HOST2:PORT`: the one that takes writes is used.",
+              "`HOST1:PORT,HOST2:PORT`: godwit uses the writable server.",
           .open = open};
 }
 

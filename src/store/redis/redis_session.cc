@@ -42,7 +42,7 @@ Result<void> check_eviction(std::string_view memory) {
   const std::string_view policy = value_of(memory, "maxmemory_policy:");
   if (value_of(memory, "maxmemory:") == "0" || !policy.starts_with("allkeys")) return {};
   return fail(Error(Code::unsupported,
-                    "the server drops objects when its memory is full: "
+                    "the server evicts objects when its memory is full: "
                     "maxmemory-policy is " +
                         std::string(policy))
                   .with_hint("set maxmemory-policy to noeviction"));
@@ -54,7 +54,7 @@ Error error_of(std::string_view reply) {
   const auto found = std::ranges::find_if(
       kMeanings, [reply](const Meaning& each) { return reply.starts_with(each.word); });
   const Code code = found == kMeanings.end() ? Code::internal : found->code;
-  return {code, "the server says: " + std::string(reply)};
+  return {code, "the server returned an error: " + std::string(reply)};
 }
 
 Session::Session(World& world, Connection connection)
@@ -68,7 +68,7 @@ Task<std::unique_ptr<Session>> Session::open(const Context& context, const Serve
   };
   Connection connection = co_await run_blocking(context.world(), std::move(connect));
   if (!connection || connection->err != 0) {
-    const std::string why = connection ? static_cast<const char*>(connection->errstr) : "no memory";
+    const std::string why = connection ? static_cast<const char*>(connection->errstr) : "out of memory";
     co_return fail(Code::unavailable, "connect: " + why);
   }
   std::unique_ptr<Session> session(new Session(context.world(), std::move(connection)));

@@ -190,7 +190,7 @@ Result<Server> server_of(std::string_view name) {
   const bool is_port = read.ec == std::errc() && read.ptr == port.data() + port.size() &&
                        server.port > 0 && server.port <= kLastPort;
   if (is_port) return server;
-  return fail(Code::invalid_argument, "'" + std::string(port) + "' is no port");
+  return fail(Code::invalid_argument, "'" + std::string(port) + "' is not a valid port");
 }
 
 }  // namespace

@@ -141,7 +141,7 @@ Result<std::string> Bodies::chunk(const Run& run, std::uint32_t index) {
   const Bytes size = std::min<Bytes>(kChunk, run.size - index * kChunk);
   if (bytes && bytes->size() == size) return *std::move(bytes);
   return fail(Code::corrupted, "chunk " + std::to_string(index) + " of body " +
-                                   std::to_string(run.number) + " is not there or not whole");
+                                   std::to_string(run.number) + " is missing or truncated");
 }
 
 }  // namespace godwit::rocks

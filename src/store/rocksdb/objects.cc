@@ -10,15 +10,15 @@ namespace godwit::rocks {
 namespace {
 
 std::unexpected<Error> another_version() {
-  return fail(Code::precondition_failed, "the object is another version");
+  return fail(Code::precondition_failed, "the object has a different version");
 }
 
 Result<void> check_condition(const PutOptions& options, const std::optional<Header>& old) {
   if (options.condition == Condition::absent && old) {
-    return fail(Code::precondition_failed, "the object is there");
+    return fail(Code::precondition_failed, "the object already exists");
   }
   if (options.condition != Condition::matches) return {};
-  if (!old) return fail(Code::precondition_failed, "the object is not there");
+  if (!old) return fail(Code::precondition_failed, "the object does not exist");
   if (old->etag != options.etag) return another_version();
   return {};
 }

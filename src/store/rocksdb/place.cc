@@ -29,8 +29,8 @@ Result<std::string> Place::name_of_store() {
   const std::lock_guard lock(opening_);
   const bool is_other = !bound_.empty() && there != bound_;
   if (!is_other || disk_.stat(options_.directory + kDatabaseFile)) return there;
-  return fail(Error(Code::unavailable, "another directory, or none, is in its place")
-                  .with_hint("mount its disk, or put back what was there"));
+  return fail(Error(Code::unavailable, "the path is missing or points to another directory")
+                  .with_hint("mount the disk, or restore the original directory"));
 }
 
 void Place::bind(std::string name) {
@@ -43,8 +43,8 @@ Result<void> Place::check_bound() const {
   if (bound_.empty()) return {};
   const Result<std::string> there = name();
   if (there && there->compare(bound_) == 0) return {};
-  return fail(Error(Code::unavailable, options_.directory + " is not the one that it was")
-                  .with_hint("mount its disk, or put back what was there"));
+  return fail(Error(Code::unavailable, options_.directory + " is missing or was replaced")
+                  .with_hint("mount the disk, or restore the original directory"));
 }
 
 Result<std::shared_ptr<Tables>> Place::open() {
@@ -71,7 +71,7 @@ Result<void> Place::check_format(kv::Database& database) const {
   GODWIT_TRY(const std::vector<kv::Row> rows, database.scan(any));
   if (!rows.empty()) {
     return fail(Code::unsupported,
-                options_.directory + " holds a database of something else, or of a newer godwit");
+                options_.directory + " holds a database of another program or a newer godwit");
   }
   if (options_.missing == OnMissing::error) return not_there();
   kv::Batch batch;
@@ -81,7 +81,7 @@ Result<void> Place::check_format(kv::Database& database) const {
 
 std::unexpected<Error> Place::not_there() const {
   return fail(Error(Code::not_found, "there is no store in " + options_.directory)
-                  .with_hint("check the path; an empty store may be meant by missing=empty"));
+                  .with_hint("check the path, or set missing=empty to create an empty store"));
 }
 
 }  // namespace godwit::rocks

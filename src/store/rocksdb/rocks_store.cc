@@ -56,9 +56,9 @@ class RocksStore final : public Driver, public MountPoint {
   MountPoint* mount_point() override { return this; }
 
   Task<std::string> name(const Context& context) override {
-    GODWIT_CO_CHECK(placed(context.check(), "look at", {}));
+    GODWIT_CO_CHECK(placed(context.check(), "check", {}));
     auto work = [place = calls_.place()] { return place->name_of_store(); };
-    co_return placed(co_await run_blocking(calls_.world(), std::move(work)), "look at", {});
+    co_return placed(co_await run_blocking(calls_.world(), std::move(work)), "check", {});
   }
   void bind(std::string name) override { calls_.place()->bind(std::move(name)); }
 
@@ -79,7 +79,7 @@ class RocksStore final : public Driver, public MountPoint {
     };
     GODWIT_CO_TRY(Reading reading, placed(co_await calls_.run(std::move(work)), "get", key));
     if (!options.if_match.empty() && options.if_match != reading.header.etag) {
-      co_return fail(Error(Code::precondition_failed, "the object is another version")
+      co_return fail(Error(Code::precondition_failed, "the object has a different version")
                          .at(location_of(*this, "get", key)));
     }
     GODWIT_CO_TRY(const ByteRange range,
@@ -101,7 +101,7 @@ class RocksStore final : public Driver, public MountPoint {
     GODWIT_CO_CHECK(begin(context, "copy", key));
     auto* from = dynamic_cast<RocksStore*>(&source.store->driver());
     if (from == nullptr) {
-      co_return fail(Error(Code::unsupported, "the source is no rocksdb: store")
+      co_return fail(Error(Code::unsupported, "the source is not a rocksdb: store")
                          .at(location_of(*this, "copy", key)));
     }
     GetOptions wanted;
@@ -184,16 +184,16 @@ class RocksStore final : public Driver, public MountPoint {
 
 const std::vector<OptionInfo> kOptions = {
     {.name = "fsync",
-     .help = "when data are on stable storage: `always` before a put returns, `batch` at the end "
+     .help = "when data is synced to disk: `always` before a put returns, `batch` at the end "
              "of a run, `never`",
      .fallback = "always (batch in sync, copy, verify and repair)",
      .choices = {"always", "batch", "never"}},
     {.name = "memory",
-     .help = "of write buffers and cache together, about",
+     .help = "approximate total size of the write buffers and the cache",
      .fallback = "64MiB",
      .choices = {}},
     {.name = "missing",
-     .help = "`empty` makes a store where there is none",
+     .help = "`empty` creates the store if it does not exist",
      .fallback = "error (empty for a target)",
      .choices = {"error", "empty"}}};
 
@@ -226,9 +226,9 @@ SchemeInfo rocksdb_scheme(kv::Engine& engine) {
   };
   return {.scheme = "rocksdb",
           .url = "rocksdb:///DIR//PREFIX",
-          .description = "An embedded database in a directory of this machine.",
+          .description = "An embedded database in a local directory.",
           .options = kOptions,
-          .notes = "What lies behind `//` begins all keys of the store.",
+          .notes = "The text after `//` is a prefix for all keys of the store.",
           .open = open};
 }
 

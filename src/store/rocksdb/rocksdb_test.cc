@@ -46,7 +46,7 @@ asio::awaitable<void> put_into(Context context, Store& store, std::string key, P
   answer = co_await put_object(context, store, key, bytes, options);
 }
 
-/// `key` and its options; one answer for each.
+/// Keys and their options. Each put has its own result.
 using Puts = std::vector<std::pair<std::string, PutOptions>>;
 Task<std::vector<Result<PutResult>>> put_at_once(Context context, Store& store, Puts puts) {
   std::vector<Result<PutResult>> answers(puts.size());
@@ -58,7 +58,7 @@ Task<std::vector<Result<PutResult>>> put_at_once(Context context, Store& store, 
   co_return answers;
 }
 
-/// One after the other.
+/// Puts `count` objects sequentially.
 asio::awaitable<void> put_some(Context context, Store& store, std::string name, int count) {
   const PutOptions options;
   for (int i = 0; i < count; ++i) {
@@ -79,7 +79,7 @@ Task<void> put_side_by_side(Context context, Store& store, int writers, int coun
   co_return Result<void>();
 }
 
-/// The store on a simulated engine, of which a test sees the rows.
+/// The store on a simulated engine, so that a test can inspect the rows.
 class RocksdbStore : public testing::Test {
  protected:
   static constexpr const char* kDirectory = "/db";
@@ -111,7 +111,7 @@ class RocksdbStore : public testing::Test {
     GODWIT_CHECK(run(store_->remove(context_, keys)));
     return {};
   }
-  /// The names of all rows that begin so. Nobody may have the database open.
+  /// Returns the keys of all rows with this prefix. REQUIRES: the database is closed.
   std::vector<std::string> rows(const std::string& prefix) {
     auto database = engine_.open(kDirectory, {}).value();
     kv::Range range;
@@ -150,10 +150,10 @@ TEST(RocksdbPlace, what_lies_beneath_a_disk_that_is_not_mounted_is_no_place) {
   fs::rename(store, home / "disk");
   fs::create_directory(store);
   const auto beneath = place.name_of_store();
-  ASSERT_FALSE(beneath) << "a store that is bound to it would make a database there";
+  ASSERT_FALSE(beneath) << "a store would create a database in the bare mount point";
   EXPECT_EQ(beneath.error().code(), Code::unavailable);
   std::ofstream(store / "CURRENT") << "as in each database";
-  EXPECT_TRUE(place.name_of_store()) << "a copy may take its place";
+  EXPECT_TRUE(place.name_of_store()) << "a copy may replace the directory";
   fs::remove_all(home);
 }
 
@@ -188,7 +188,7 @@ TEST_F(RocksdbStore, puts_at_once_get_each_its_own_answer) {
     EXPECT_EQ(answers[i].value().etag, run(store_->head(context_, key))->etag) << key;
   }
   EXPECT_EQ(get("there").value(), "before");
-  EXPECT_EQ(count_after_close("c"), puts.size() - 1) << "no bytes of those that were refused";
+  EXPECT_EQ(count_after_close("c"), puts.size() - 1) << "rejected puts leave no chunks";
 }
 
 TEST_F(RocksdbStore, puts_at_once_fail_at_once_and_leave_nothing) {
@@ -206,14 +206,14 @@ TEST_F(RocksdbStore, puts_at_once_fail_at_once_and_leave_nothing) {
 
 TEST_F(RocksdbStore, writers_that_go_on_share_each_sync) {
   constexpr int kWriters = 16;
-  constexpr int kPuts = 50;  // of each
+  constexpr int kPuts = 50;  // per writer
   ASSERT_TRUE(put("k", "the database is open"));
   int calls = 0;
   engine_.on_call([&calls] { ++calls; });
   ASSERT_TRUE(run(put_side_by_side(context_, *store_, kWriters, kPuts)));
   engine_.on_call({});
   const int looks = kWriters * kPuts;
-  EXPECT_LE(calls - looks, kPuts + 1) << "writes of the database";
+  EXPECT_LE(calls - looks, kPuts + 1) << "too many database writes";
 }
 
 TEST_F(RocksdbStore, a_reader_keeps_the_version_that_it_reads_and_its_rows_go_later) {
@@ -228,7 +228,7 @@ TEST_F(RocksdbStore, a_reader_keeps_the_version_that_it_reads_and_its_rows_go_la
   got->body.reset();
   ASSERT_TRUE(put("other", "c"));
   ASSERT_TRUE(put("other", "d"));
-  EXPECT_EQ(count_after_close("c"), 1U) << "what was read last is freed by the next change";
+  EXPECT_EQ(count_after_close("c"), 1U) << "the next write frees the version read last";
 }
 
 TEST_F(RocksdbStore, a_put_that_fails_leaves_no_rows) {
@@ -271,7 +271,7 @@ TEST_F(RocksdbStore, completing_moves_no_byte_and_frees_what_is_not_named) {
       run(put_part(context_, *store_, upload, std::string(kThreeChunks, 'y'))).value();
   close();
   const auto before = rows("c");
-  EXPECT_EQ(before.size(), 3U) << "a part that was replaced is gone";
+  EXPECT_EQ(before.size(), 3U) << "a replaced part is deleted";
   open();
   const std::vector<PartInfo> parts = {part};
   ASSERT_TRUE(run(store_->multipart()->complete(context_, upload, parts, none)));
@@ -338,7 +338,7 @@ TEST(RocksdbDurability, a_put_is_synced_before_it_returns_or_by_flush) {
   for (const bool batch : {false, true}) {
     SimWorld world(1);
     const Context context(world);
-    kv::SimEngine engine([] { return std::uint64_t{0}; });  // a power loss keeps the least
+    kv::SimEngine engine([] { return std::uint64_t{0}; });  // a power loss keeps only synced data
     const SchemeInfo scheme = rocksdb_scheme(engine);
     const std::string url =
         std::string("rocksdb:///db?missing=empty&fsync=") + (batch ? "batch" : "always");
@@ -355,11 +355,11 @@ TEST(RocksdbDurability, a_put_is_synced_before_it_returns_or_by_flush) {
   }
 }
 
-/// Writers on a store whose engine fails and dies, from a seed. What was acknowledged is the least
-/// that is there; what is there is whole; nothing is left over.
+/// Seeded runs of writers on an engine that fails and crashes. Acknowledged writes must survive,
+/// every object must be intact, and no rows may leak.
 class Runs : public RocksdbStore {
  protected:
-  /// The version that a body is of. All of it must be.
+  /// Returns the version of a body, and checks that the whole body has that version.
   static int version_of(const std::string& bytes) {
     const int version = std::stoi(bytes);
     EXPECT_EQ(bytes, body_of(version));
@@ -389,7 +389,7 @@ class Runs : public RocksdbStore {
   void change() {
     const std::string key = "k" + std::to_string(world_.random() % 4);
     if (world_.random() % 4 == 0) {
-      // From a removal that may have happened on, nothing is promised.
+      // After a delete that may have been applied, the key has no guaranteed version.
       acknowledged_.erase(key);
       (void)remove(key);
       return;

@@ -109,7 +109,7 @@ Result<PutResult> Uploads::complete(const UploadId& upload, std::span<const Part
     const auto found = parts.find(part.number);
     if (found == parts.end() || found->second.etag != part.etag) {
       return fail(Code::invalid_argument,
-                  "part " + std::to_string(part.number) + " is not the one that arrived");
+                  "part " + std::to_string(part.number) + " does not match an uploaded part");
     }
     header.size += found->second.size;
     for (const Run& run : found->second.runs) {

@@ -129,7 +129,7 @@ class CheckedBody final : public Body {
     GODWIT_CO_TRY(const std::size_t count, co_await inner_->read(into));
     checksum_.update(into.first(count));
     if (count > 0 || checksum_.text() == expected_) co_return count;
-    co_return fail(Error(Code::corrupted, "the bytes that came do not have the service's checksum")
+    co_return fail(Error(Code::corrupted, "the received data does not match the service's checksum")
                        .with(Retry::later));
   }
 

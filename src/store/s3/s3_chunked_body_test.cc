@@ -18,7 +18,7 @@ Result<std::string> read_whole(Body& body) {
   return test::run_task(world, read_all(body, kGiB));
 }
 
-/// The bytes that the chunks carry; fails the test when they are not as announced.
+/// Returns the payload of the chunks. Fails the test if a chunk does not match its header.
 std::string unchunk(std::string_view text, std::string& trailer) {
   std::string data;
   for (;;) {

@@ -289,7 +289,7 @@ Task<std::string> Client::presign(const Context& context, const Call& call,
   const Result<http::Credentials> found = co_await keys(context);
   if (!found) co_return fail(Error(found.error()).at(place(call)));
   if (found->anonymous()) {
-    co_return fail(Error(Code::unsupported, "without keys nothing can be signed").at(place(call)));
+    co_return fail(Error(Code::unsupported, "signing a URL requires credentials").at(place(call)));
   }
   const std::vector<std::pair<std::string_view, std::string_view>> headers{
       {"host", route_.authority()}};

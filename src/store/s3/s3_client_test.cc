@@ -1,4 +1,4 @@
-// What a call learns from a refusal, and how it goes on, against a service that is a function.
+// Tests how the client corrects and retries a rejected request, using a scripted service.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -50,7 +50,7 @@ WallTime signed_at(const Asked& asked) {
 
 class ClientTest : public test::S3Fixture {
  protected:
-  /// A service whose clock is that much before ours. A HEAD that it refuses is mute.
+  /// Opens a service whose clock is `ahead` of the local clock. A rejected HEAD has no body.
   void open_with_clock(Duration ahead) {
     open(kUrl, [this, ahead](const Asked& asked) -> Result<Said> {
       const WallTime now = world.wall_now() + ahead;
@@ -73,7 +73,7 @@ TEST_F(ClientTest, corrects_its_clock_once_by_whatever_it_is_off) {
     EXPECT_TRUE(put("bytes"));
     EXPECT_EQ(requests(), 3) << "it forgot";
     open_with_clock(ahead);
-    EXPECT_TRUE(head()) << "a refused HEAD has no body that says why";
+    EXPECT_TRUE(head()) << "a rejected HEAD has no error body";
   }
 }
 
@@ -100,7 +100,7 @@ asio::awaitable<void> head_many(World& world, Store& store, int& succeeded) {
   co_await group.join();
 }
 
-// All are refused before one has learned: what another has learned is a lesson, too.
+// All calls are rejected before the first correction. Each call must use the shared correction.
 TEST_F(ClientTest, calls_at_once_all_learn) {
   transport.delay = 1s;
   open_with_clock(1h);
@@ -162,7 +162,7 @@ TEST_F(ClientTest, does_not_follow_for_ever_nor_anywhere) {
   }
 }
 
-/// A body that can be read once.
+/// A body that cannot be rewound.
 class Stream final : public Body {
  public:
   explicit Stream(std::string bytes) : inner_(std::move(bytes)) {}
@@ -239,7 +239,7 @@ TEST_F(ClientTest, takes_rotated_keys_at_the_first_refusal_whatever_its_name) {
     EXPECT_EQ(requests(), 4) << "one refusal";
     rotated = false;
     EXPECT_FALSE(put("x")) << refused.body;
-    EXPECT_EQ(requests(), 5) << "there are no others";
+    EXPECT_EQ(requests(), 5) << "no other credentials exist";
   }
 }
 
@@ -270,7 +270,7 @@ TEST_F(ClientTest, a_link_is_signed_by_what_the_service_has_taught) {
   EXPECT_NE(url.find("&X-Amz-Expires=90&X-Amz-Security-Token=t%2B&"), std::string::npos) << url;
   const std::string then = http::amz_date(world.wall_now() + 1h);
   EXPECT_NE(url.find("&X-Amz-Date=" + then.substr(0, 11)), std::string::npos) << url;
-  EXPECT_EQ(requests(), 2) << "a look at the object, and no more";
+  EXPECT_EQ(requests(), 2) << "only one extra HEAD is expected";
   EXPECT_EQ(link(24h * 7 + 1s).error().code(), Code::invalid_argument);
   EXPECT_EQ(link(0s).error().code(), Code::invalid_argument);
   open(kUrl, [](const Asked&) -> Result<Said> { return Said{.status = 404}; });
@@ -301,7 +301,7 @@ TEST_F(ClientTest, sends_checksums_along_and_checks_them) {
     told = "4waSgg==";
     EXPECT_EQ(get().error().code(), Code::corrupted);
     told = "4waSgg==-2";
-    EXPECT_TRUE(get()) << "a sum over sums was taken for one over bytes";
+    EXPECT_TRUE(get()) << "a composite checksum was treated as a full checksum";
   }
 }
 
@@ -331,7 +331,7 @@ TEST_F(ClientTest, another_range_than_the_one_asked_for_is_refused) {
     const auto got = run(store->get(Context(world), key, options));
     EXPECT_EQ(got.has_value(), right) << range;
   }
-  EXPECT_EQ(get().error().code(), Code::corrupted) << "a part is not the whole";
+  EXPECT_EQ(get().error().code(), Code::corrupted) << "a partial body must be rejected";
 }
 
 TEST_F(ClientTest, a_copy_that_tells_no_token_is_not_believed) {
@@ -355,7 +355,7 @@ TEST_F(ClientTest, opening_asks_nothing_and_nobody_makes_a_bucket_that_is_not_th
   const auto page = run(listing->next(context));
   ASSERT_FALSE(page);
   EXPECT_EQ(page.error().code(), Code::not_found);
-  EXPECT_NE(page.error().hint().find("make the bucket"), std::string::npos);
+  EXPECT_NE(page.error().hint().find("create the bucket"), std::string::npos);
   ASSERT_EQ(requests(), 1);
   EXPECT_EQ(transport.asked[0].method, "GET");
 }
@@ -380,7 +380,7 @@ TEST_F(ClientTest, a_removal_of_one_version_says_which) {
   EXPECT_EQ(transport.asked[0].headers.find("if-match"), "e1");
 }
 
-// As AWS documents it: others had removed the object.
+// Follows the AWS documentation for an object that another client has deleted.
 TEST_F(ClientTest, a_write_over_an_object_that_is_gone_finds_its_condition_broken) {
   std::string code = "NoSuchKey";
   open(kUrl, [&code](const Asked&) -> Result<Said> { return refusal(404, code); });
@@ -397,7 +397,7 @@ TEST_F(ClientTest, a_write_over_an_object_that_is_gone_finds_its_condition_broke
   EXPECT_EQ(put("bytes", match).error().code(), Code::not_found);
 }
 
-// Ceph RGW 16, where the bucket keeps versions.
+// Ceph RGW 16 behaves this way in a versioned bucket.
 TEST_F(ClientTest, a_service_that_refuses_conditions_that_hold_is_written_to_without) {
   std::string there = "e1";
   open(kUrl, [&there](const Asked& asked) -> Result<Said> {
@@ -406,13 +406,13 @@ TEST_F(ClientTest, a_service_that_refuses_conditions_that_hold_is_written_to_wit
   });
   const PutOptions match{.condition = Condition::matches, .etag = "e1"};
   there = "e2";
-  EXPECT_EQ(put("bytes", match).error().code(), Code::precondition_failed) << "others have written";
+  EXPECT_EQ(put("bytes", match).error().code(), Code::precondition_failed) << "another client has written";
   EXPECT_TRUE(store->capabilities().put_if_match);
   there = "e1";
   (void)put("bytes", match);
   EXPECT_EQ(transport.asked.back().method, "PUT");
   EXPECT_FALSE(transport.asked.back().headers.find("if-match"));
-  EXPECT_FALSE(store->capabilities().put_if_match) << "who wants to be sure has to look first";
+  EXPECT_FALSE(store->capabilities().put_if_match) << "callers must check the version with a HEAD";
 }
 
 TEST_F(ClientTest, removals_are_told_apart_by_key) {

@@ -101,7 +101,7 @@ Result<void> read_tls(World& world, const OptionReader& options, Config& config)
   config.tls.key_file = options.text("client_key").value_or("");
   if (config.tls.key_file.empty() || !config.tls.certificate_file.empty()) return {};
   return fail(Error(Code::invalid_argument, "option 'client_key' needs 'client_cert'")
-                  .with_hint("name the certificate, too"));
+                  .with_hint("set client_cert as well"));
 }
 
 /// Reads the options that describe the service's features.
@@ -129,55 +129,55 @@ Result<void> read_service(const OptionReader& options, Config& config) {
 const std::vector<OptionInfo>& option_table() {
   static const std::vector<OptionInfo> table = {
       {.name = "endpoint",
-       .help = "where the service is, as http(s)://HOST:PORT",
+       .help = "URL of the service, as http(s)://HOST:PORT",
        .fallback = "`AWS_ENDPOINT_URL_S3`, `AWS_ENDPOINT_URL`, the profile's `endpoint_url`, else "
-                   "AWS's of the region"},
+                   "the region's AWS endpoint"},
       {.name = "region",
        .help = "the region to sign for",
        .fallback = "`AWS_REGION`, `AWS_DEFAULT_REGION`, the profile's, else us-east-1"},
       {.name = "addressing",
        .help = "`path` (http://HOST/BUCKET), `virtual` (http://BUCKET.HOST) or `auto`: path for "
-               "an endpoint of your own, virtual for AWS",
+               "a custom endpoint, virtual for AWS",
        .choices = {"auto", "path", "virtual"}},
       {.name = "profile",
-       .help = "section of `~/.aws/config` and `~/.aws/credentials`; named in the URL, it goes "
-               "before the environment's keys",
+       .help = "section of `~/.aws/config` and `~/.aws/credentials`; a profile in the URL takes "
+               "precedence over credentials in the environment",
        .fallback = "`AWS_PROFILE`, else default"},
       {.name = "anonymous", .help = "`yes` to send requests unsigned", .choices = {"no", "yes"}},
       {.name = "etag",
-       .help = "`opaque` where encryption makes ETags other than MD5s",
+       .help = "`opaque` if server-side encryption produces ETags that are not MD5s",
        .choices = {"md5", "opaque"}},
       {.name = "conditional_put",
        .help = "`no` for a service that ignores If-None-Match and If-Match",
        .choices = {"yes", "no"}},
       {.name = "payload",
-       .help = "`signed` to cover the bytes of objects by the signature (about 0.8 CPU-s per GiB)",
+       .help = "`signed` to include object data in the signature (about 0.8 CPU-s per GiB)",
        .choices = {"unsigned", "signed"}},
       {.name = "checksum",
-       .help = "`crc32c` or `crc64nvme` to send along and check, for a service that knows trailing "
+       .help = "`crc32c` or `crc64nvme` to send and verify checksums; requires trailing "
                "checksums (AWS; not Ceph before 19)",
        .choices = {"none", "crc32c", "crc64nvme"}},
       {.name = "ca_file",
-       .help = "PEM file of further authorities for https, besides those of `--ca-file`",
+       .help = "PEM file of CA certificates for https, in addition to `--ca-file`",
        .fallback = "`AWS_CA_BUNDLE`"},
       {.name = "ca_dir",
-       .help = "directory of such files, named by `openssl rehash`",
+       .help = "directory of CA certificates, prepared with `openssl rehash`",
        .fallback = "none"},
       {.name = "client_cert",
-       .help = "PEM file of the certificate to show to the service",
+       .help = "PEM file of the TLS client certificate",
        .fallback = "none"},
       {.name = "client_key",
-       .help = "PEM file of that certificate's key",
+       .help = "PEM file of the client certificate's private key",
        .fallback = "in the file of `client_cert`"},
       {.name = "requester_pays",
-       .help = "`yes` to pay for requests to a bucket of somebody else",
+       .help = "`yes` to accept the charges of a Requester Pays bucket",
        .choices = {"no", "yes"}},
       {.name = "list_version",
-       .help = "`1` for a service that knows only the first ListObjects call",
+       .help = "`1` for a service that does not support ListObjectsV2",
        .choices = {"2", "1"}},
       {.name = "storage_class",
        .help = "`x-amz-storage-class` of new objects",
-       .fallback = "the service's"},
+       .fallback = "the service's default"},
       {.name = "sse",
        .help = "`x-amz-server-side-encryption` of new objects, such as AES256 or aws:kms",
        .fallback = "none"},

@@ -167,8 +167,8 @@ Task<TemporaryKeys> CredentialsProvider::find(const Context& context) {
   co_return fail(
       Error(Code::permission_denied, "no credentials were found for profile '" + profile_ + "'")
           .with_hint("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write "
-                     "~/.aws/credentials, or name keys in godwit.toml; a program may also give "
-                     "access_key and secret_key with the store"));
+                     "~/.aws/credentials, or set keys in godwit.toml; library users can pass "
+                     "access_key and secret_key"));
 }
 
 /// Returns the spec's credentials, preferring the current contents of any NAME_file.
@@ -192,7 +192,7 @@ Result<std::optional<http::Credentials>> CredentialsProvider::from_environment()
   const std::string secret_key = world_.environment("AWS_SECRET_ACCESS_KEY").value_or("");
   if (access_key.empty() != secret_key.empty()) {
     const std::string missing = access_key.empty() ? "AWS_ACCESS_KEY_ID" : "AWS_SECRET_ACCESS_KEY";
-    return fail(Error(Code::invalid_argument, "the environment has half a pair of keys")
+    return fail(Error(Code::invalid_argument, "the environment has incomplete credentials")
                     .with_hint("set " + missing));
   }
   if (!access_key.empty()) {
@@ -201,8 +201,8 @@ Result<std::optional<http::Credentials>> CredentialsProvider::from_environment()
   }
   if (world_.environment("AWS_WEB_IDENTITY_TOKEN_FILE")) {
     return fail(Error(Code::invalid_argument,
-                      "AWS_WEB_IDENTITY_TOKEN_FILE is a way to keys that godwit does not go itself")
-                    .with_hint("let the AWS CLI go it: eval \"$(aws configure export-credentials "
+                      "godwit does not support credentials from AWS_WEB_IDENTITY_TOKEN_FILE")
+                    .with_hint("use the AWS CLI: eval \"$(aws configure export-credentials "
                                "--format env)\""));
   }
   return std::nullopt;

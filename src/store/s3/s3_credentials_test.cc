@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 using test::FakeWorld;
 
-/// Answers by "METHOD URL", after a second; what it does not know is refused like a closed port.
+/// Responds by "METHOD URL" after one second. Unknown requests fail like a closed port.
 class FakeTransport final : public http::Transport {
  public:
   explicit FakeTransport(World& world) : world_(world) {}
@@ -166,7 +166,7 @@ TEST(CredentialsChain, fetches_again_five_minutes_before_the_end_and_not_earlier
   EXPECT_EQ(access_key(get(chain, provider)), "SECOND");
   chain.world.turned = 100h;
   EXPECT_EQ(access_key(get(chain, provider)), "SECOND");
-  EXPECT_EQ(chain.transport.asked.size(), 2) << "keys without an end were fetched again";
+  EXPECT_EQ(chain.transport.asked.size(), 2) << "credentials without an expiry were fetched again";
 }
 
 TEST(CredentialsChain, an_answer_that_is_no_keys_is_an_error_whatever_its_types) {
@@ -187,7 +187,7 @@ TEST(CredentialsChain, an_answer_that_is_no_keys_is_an_error_whatever_its_types)
   }
 }
 
-/// What one of several callers is to do.
+/// The behaviour of one concurrent caller.
 struct Caller {
   CancelToken cancel;
   std::optional<Duration> timeout;
@@ -212,12 +212,12 @@ asio::awaitable<void> get_all(Chain& chain, CredentialsProvider& provider,
   for (std::size_t i = 0; i < callers.size(); ++i) {
     group.spawn(get_as(chain.world, provider, callers[i], keys[i]));
   }
-  // In the middle of the one second that an answer takes.
+  // Cancel halfway through the one-second response delay.
   group.spawn(cancel_after(chain.world, 500ms, source));
   co_await group.join();
 }
 
-/// All call at once; `source` is cancelled while they wait.
+/// Runs all callers concurrently, and cancels `source` while they wait.
 std::vector<Keys> get_at_once(Chain& chain, CredentialsProvider& provider,
                               const std::vector<Caller>& callers, CancelSource& source) {
   std::vector<Keys> keys(callers.size(), fail(Code::internal, "nobody answered"));
@@ -288,12 +288,12 @@ TEST(CredentialsFetch, that_fails_does_no_harm_while_the_old_keys_are_valid) {
   for (const Keys& keys : get_at_once(chain, provider, std::vector<Caller>(3), source)) {
     EXPECT_EQ(access_key(keys), "OLD");
   }
-  EXPECT_EQ(chain.transport.asked.size(), 2) << "each call tried again at once";
+  EXPECT_EQ(chain.transport.asked.size(), 2) << "every call retried immediately";
   chain.world.turned = 57min;
   EXPECT_EQ(access_key(get(chain, provider)), "OLD");
   EXPECT_EQ(chain.transport.asked.size(), 3);
   chain.world.turned = 61min;
-  EXPECT_FALSE(get(chain, provider)) << "keys outlived their end";
+  EXPECT_FALSE(get(chain, provider)) << "expired credentials were used";
 }
 
 asio::awaitable<void> renew_into(World& world, CredentialsProvider& provider,
@@ -302,7 +302,7 @@ asio::awaitable<void> renew_into(World& world, CredentialsProvider& provider,
   renewed = co_await provider.renew(context, refused);
 }
 
-/// Whether there are others than those that the service has refused.
+/// Returns true if the provider has credentials other than the rejected ones.
 bool renew(Chain& chain, CredentialsProvider& provider, const Keys& refused) {
   bool renewed = false;
   EXPECT_TRUE(chain.world.run(renew_into(chain.world, provider, *refused, renewed)));
@@ -318,9 +318,9 @@ TEST(CredentialsFetch, of_keys_that_the_service_refuses_is_made_at_once) {
   EXPECT_TRUE(renew(chain, provider, old));
   const Keys fresh = get(chain, provider);
   EXPECT_EQ(access_key(fresh), "NEW");
-  EXPECT_TRUE(renew(chain, provider, old)) << "another call has learned it";
+  EXPECT_TRUE(renew(chain, provider, old)) << "another call has already renewed";
   EXPECT_EQ(chain.transport.asked.size(), 2);
-  EXPECT_FALSE(renew(chain, provider, fresh)) << "there are no others";
+  EXPECT_FALSE(renew(chain, provider, fresh)) << "no other credentials exist";
   EXPECT_EQ(chain.transport.asked.size(), 3);
 }
 
@@ -348,7 +348,7 @@ TEST(CredentialsFetch, of_keys_that_the_config_has_from_files_reads_those_again)
   EXPECT_EQ(get(chain, provider)->secret_key, "new");
   std::filesystem::remove(chain.world.path("secret"));
   chain.world.turned = 4min;
-  EXPECT_EQ(get(chain, provider)->secret_key, "old") << "what it was opened with";
+  EXPECT_EQ(get(chain, provider)->secret_key, "old") << "the initial credentials";
 }
 
 TEST(CredentialsFetch, of_a_profile_is_made_anew_since_its_keys_may_be_rotated) {
@@ -363,7 +363,7 @@ TEST(CredentialsFetch, of_a_profile_is_made_anew_since_its_keys_may_be_rotated) 
   chain.world.turned = 70s;
   EXPECT_EQ(access_key(get(chain, provider)), "ROTATED");
   chain.world.write(".aws/credentials", kFile);
-  EXPECT_TRUE(renew(chain, provider, get(chain, provider))) << "the service knows it first";
+  EXPECT_TRUE(renew(chain, provider, get(chain, provider))) << "the service sees the rotation first";
   EXPECT_EQ(access_key(get(chain, provider)), "FILE");
 }
 

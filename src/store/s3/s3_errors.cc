@@ -19,16 +19,16 @@ struct Row {
 
 constexpr std::array<Row, 38> kCodes = {{
     {"NoSuchKey", Code::not_found, ""},
-    {"NoSuchBucket", Code::not_found, "make the bucket first, or check its name and endpoint"},
+    {"NoSuchBucket", Code::not_found, "create the bucket first, or check its name and endpoint"},
     {"NoSuchUpload", Code::not_found, ""},
-    {"AccessDenied", Code::permission_denied, "these credentials may not do this"},
+    {"AccessDenied", Code::permission_denied, "check the permissions of the credentials"},
     {"AllAccessDisabled", Code::permission_denied, ""},
     {"SignatureDoesNotMatch", Code::permission_denied, "check the secret key and the region"},
     {"InvalidAccessKeyId", Code::permission_denied, "check the access key and the endpoint"},
     {"ExpiredToken", Code::permission_denied, "the session has expired: renew the credentials"},
     {"InvalidToken", Code::permission_denied, "renew the credentials"},
-    {"InvalidObjectState", Code::unsupported, "it is archived: restore it first"},
-    {"RequestTimeTooSkewed", Code::permission_denied, "set this machine's clock"},
+    {"InvalidObjectState", Code::unsupported, "the object is archived: restore it first"},
+    {"RequestTimeTooSkewed", Code::permission_denied, "correct this machine's clock"},
     {"AuthorizationHeaderMalformed", Code::permission_denied, "check the region"},
     {"PermanentRedirect", Code::invalid_argument,
      "name the bucket's region and endpoint in the URL"},
@@ -51,8 +51,8 @@ constexpr std::array<Row, 38> kCodes = {{
     {"IncompleteBody", Code::unavailable, ""},
     {"XAmzContentSHA256Mismatch", Code::corrupted, ""},
     {"QuotaExceeded", Code::no_space, "the bucket or user has reached its quota"},
-    {"EntityTooLarge", Code::invalid_argument, "larger than the service takes"},
-    {"EntityTooSmall", Code::invalid_argument, "a part is smaller than the service takes"},
+    {"EntityTooLarge", Code::invalid_argument, "the object exceeds the service's size limit"},
+    {"EntityTooSmall", Code::invalid_argument, "a part is below the service's minimum size"},
     {"KeyTooLongError", Code::invalid_argument, "a key has at most 1024 bytes"},
     {"InvalidRange", Code::invalid_argument, ""},
     {"NotImplemented", Code::unsupported, ""},
@@ -101,22 +101,22 @@ std::optional<std::chrono::milliseconds> retry_after(const http::Headers& header
 }  // namespace
 
 Error no_etag() {
-  return Error(Code::corrupted, "the service's answer to a copy has no ETag")
+  return Error(Code::corrupted, "the response to a copy has no ETag")
       .with(Outcome::unknown);
 }
 
 Error other_bytes(const std::string& sent, const std::string& stored) {
   return Error(Code::corrupted, "the service stored content with the ETag '" + stored +
-                                    "', the MD5 of what was sent is " + sent)
+                                    "', but the MD5 of the sent data is " + sent)
       .with(Retry::later)
       .with(Outcome::unknown)
-      .with_hint("if it encrypts so that its ETags are not MD5s, say etag=opaque in the URL");
+      .with_hint("if the service's ETags are not MD5s, set etag=opaque in the URL");
 }
 
 Error to_error(const Refusal& refusal, const http::Headers& headers) {
   const auto row = std::ranges::find(kCodes, refusal.code, &Row::code);
   const Code code = row != kCodes.end() ? row->ours : code_of_status(refusal.status);
-  std::string message = refusal.code.empty() ? "the service answered " : refusal.code;
+  std::string message = refusal.code.empty() ? "the service returned HTTP " : refusal.code;
   if (refusal.code.empty()) message += std::to_string(refusal.status);
   if (refusal.code.empty() && refusal.status == 404) message = "there is no such object";
   if (!refusal.message.empty()) message += ": " + refusal.message;

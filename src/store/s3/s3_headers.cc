@@ -145,8 +145,8 @@ Result<ObjectInfo> read_info(const std::string& key, const http::Headers& header
       if (slash != std::string::npos) size = to_size(std::string_view(value).substr(slash + 1));
     }
   }
-  if (!size) return fail(Code::corrupted, "the service told no length");
-  if (!modified) return fail(Code::corrupted, "the service told no time of the last change");
+  if (!size) return fail(Code::corrupted, "the response has no valid object size");
+  if (!modified) return fail(Code::corrupted, "the response has no valid Last-Modified header");
   info.size = *size;
   info.modified = *modified;
   return info;

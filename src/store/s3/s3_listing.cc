@@ -38,7 +38,7 @@ std::string query_of(const Config& config, const PageRequest& request) {
 }
 
 std::unexpected<Error> broken(const Client& client, const std::string& why) {
-  return fail(Error(Code::corrupted, "the service's listing is broken: " + why)
+  return fail(Error(Code::corrupted, "the service's listing is invalid: " + why)
                   .with(Retry::later)
                   .at({.region = client.config().region,
                        .store = client.config().url,
@@ -224,7 +224,7 @@ class S3Listing final : public Listing {
         // Make the next listing sort locally.
         if (entry.key < last) client_.set_list_order(ListOrder::folders);
         return broken(client_,
-                      "it is not in key order: '" + entry.key + "' came after '" + last + "'");
+                      "not in key order: '" + entry.key + "' came after '" + last + "'");
       }
       moved = true;
       if (!options_.end_before.empty() && entry.key >= options_.end_before) {
@@ -245,11 +245,11 @@ class S3Listing final : public Listing {
   [[nodiscard]] Result<void> go_on(ListPage page) {
     const bool says_where = !page.next_token.empty() || !page.entries.empty();
     if (page.truncated && !says_where) {
-      return broken(client_, "it has more, and does not say where");
+      return broken(client_, "a truncated page has no continuation");
     }
     // Empty pages are legal, but an endless run of them is an error.
     empty_pages_ = page.entries.empty() ? empty_pages_ + 1 : 0;
-    if (empty_pages_ > kMostEmptyPages) return broken(client_, "page after page is empty");
+    if (empty_pages_ > kMostEmptyPages) return broken(client_, "too many empty pages");
     ended_ = !page.truncated;
     const bool v1 = client_.config().list_version == ListVersion::v1;
     token_ = v1 ? std::move(page.next_marker) : std::move(page.next_token);

@@ -1,4 +1,5 @@
-// A walk through pages, against a server that is a function: what is broken is never the end.
+// Tests paginated listings against a scripted server. An invalid page must never end a listing
+// silently.
 #include <gtest/gtest.h>
 
 #include <map>
@@ -42,7 +43,7 @@ class ListingTest : public test::S3Fixture {
     co_return fail(Code::internal, "it never ends");
   }
 
-  /// The keys with a blank behind each, or the error.
+  /// Returns the keys, each followed by a space, or the error.
   std::string list(const std::vector<std::string>& pages, const ListOptions& options = {},
                    const std::string& url = "s3://buck/p/?endpoint=http://h:1") {
     open(url, [&](const Asked&) -> Result<Said> {
@@ -72,7 +73,7 @@ TEST_F(ListingTest, names_the_keys_that_come_in_the_wrong_order) {
   }
 }
 
-// A key that comes too early must not hide those behind it, which a sync would delete elsewhere.
+// An out-of-order key must not hide later keys, because a sync would delete them at the target.
 TEST_F(ListingTest, that_is_out_of_order_is_an_error_also_beyond_its_end) {
   ListOptions options;
   options.start_after = "a";
@@ -191,7 +192,7 @@ TEST_F(ListingTest, keys_outside_of_the_prefix_are_refused) {
 
 TEST_F(ListingTest, the_prefix_as_an_object_has_no_name_and_stops_nothing) {
   EXPECT_EQ(list({page(row("p/"), token("t")), page(row("p/a"))}), "a ");
-  // Without tokens, too, which the first version does not have.
+  // Also works without continuation tokens, which ListObjects V1 does not have.
   EXPECT_EQ(list({page(row("p/"), "-"), page(row("p/a"))}, {},
                  "s3://buck/p/?endpoint=http://h:1&list_version=1"),
             "a ");

@@ -31,7 +31,7 @@ Task<std::string> fetch(const Context& context, http::Transport& transport,
   GODWIT_CO_TRY(std::string body, co_await read_all(*response.body, kLargestAnswer));
   if (response.status == 200) co_return body;
   co_return fail(Code::permission_denied, "the credentials service at " +
-                                              request.endpoint.to_string() + " answered " +
+                                              request.endpoint.to_string() + " returned HTTP " +
                                               std::to_string(response.status));
 }
 
@@ -99,14 +99,14 @@ Result<TemporaryKeys> parse_keys(std::string_view json) {
   found.keys = {text_of(answer, "AccessKeyId"), text_of(answer, "SecretAccessKey"),
                 text_of(answer, "Token")};
   if (found.keys.access_key.empty() || found.keys.secret_key.empty()) {
-    return fail(Code::permission_denied, "the credentials service answered without keys");
+    return fail(Code::permission_denied, "the credentials service returned no keys");
   }
   const std::string expiration = text_of(answer, "Expiration");
   if (expiration.empty()) return found;
   const auto when = parse_timestamp(expiration);
   if (!when) {
-    return fail(Code::permission_denied, "the credentials service answered with keys until '" +
-                                             expiration + "', which is no time");
+    return fail(Code::permission_denied, "the credentials service returned the expiry '" +
+                                             expiration + "', which is not a valid time");
   }
   found.expires = *when;
   return found;

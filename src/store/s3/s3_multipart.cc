@@ -17,7 +17,7 @@ std::string part_query(const UploadId& upload, std::uint32_t number) {
 
 /// Returns the error for a listing that makes no progress or returns keys outside its prefix.
 std::unexpected<Error> stuck(Where place) {
-  return fail(Error(Code::corrupted, "the service's list does not go on, or left its prefix")
+  return fail(Error(Code::corrupted, "the listing does not advance or left its prefix")
                   .at(std::move(place)));
 }
 
@@ -41,7 +41,7 @@ Task<UploadId> S3Multipart::create(const Context& context, const std::string& ke
   }
   GODWIT_CO_TRY(const std::string answer, co_await client_.send_for_text(context, call));
   const std::string id = find_text(answer, "UploadId");
-  if (id.empty()) co_return fail(Error(Code::corrupted, "no upload id").at(client_.place(call)));
+  if (id.empty()) co_return fail(Error(Code::corrupted, "the response has no upload id").at(client_.place(call)));
   co_return UploadId{key, id, {}};
 }
 
@@ -68,7 +68,7 @@ Task<PartInfo> S3Multipart::copy_part(const Context& context, const UploadId& up
   call.query = part_query(upload, place.number);
   const Client* from = client_of(source.store);
   if (from == nullptr) {
-    co_return fail(Error(Code::unsupported, "the source is no s3: store").at(client_.place(call)));
+    co_return fail(Error(Code::unsupported, "the source is not an s3: store").at(client_.place(call)));
   }
   call.headers.add("x-amz-copy-source", from->copy_source(source.key));
   if (!source.if_match.empty()) call.headers.add("x-amz-copy-source-if-match", source.if_match);
@@ -127,7 +127,7 @@ Task<PutResult> S3Multipart::complete(const Context& context, const UploadId& up
   Expected expected{compose_etag(parts).value_or(""), context.world().mono_now()};
   Result<std::string> answer = co_await client_.send_for_text(context, call);
   if (answer && root_name(*answer) != "CompleteMultipartUploadResult") {
-    answer = fail(Error(Code::corrupted, "the service's answer does not say that it is complete")
+    answer = fail(Error(Code::corrupted, "the response does not confirm the completion")
                       .with(Outcome::unknown)
                       .at(client_.place(call)));
   }

@@ -1,4 +1,4 @@
-// The calls of multipart uploads: what they ask, and which answers they refuse to believe.
+// Tests the requests of multipart uploads, and the rejection of invalid responses.
 #include <gtest/gtest.h>
 
 #include "base/checksum.h"
@@ -19,7 +19,7 @@ Said xml(const std::string& root, const std::string& inner) {
 
 class MultipartTest : public test::S3Fixture {
  protected:
-  /// Answers the calls in this order, the last one again and again.
+  /// Returns the responses in order, and then repeats the last response.
   void serve(std::vector<Result<Said>> answers, const std::string& url = kMultipartUrl) {
     open(url, [answers = std::move(answers), at = std::size_t{0}](const Asked&) mutable {
       const std::size_t now = std::min(at, answers.size() - 1);
@@ -55,7 +55,7 @@ TEST_F(MultipartTest, an_upload_begins_with_its_id_or_not_at_all) {
   EXPECT_EQ(run(uploads().create(context, key, {})).error().code(), Code::corrupted);
   EXPECT_EQ(run(uploads().create(context, std::string(2000, 'k'), {})).error().code(),
             Code::invalid_argument);
-  EXPECT_EQ(transport.asked.size(), 1) << "a key that cannot be is not asked for";
+  EXPECT_EQ(transport.asked.size(), 1) << "an invalid key causes no request";
 }
 
 TEST_F(MultipartTest, a_part_goes_to_its_number_and_comes_back_with_its_token) {
@@ -108,7 +108,7 @@ TEST_F(MultipartTest, lists_of_parts_go_on_to_their_end) {
   ASSERT_EQ(parts->size(), 2U);
   EXPECT_EQ(parts->back().number, 2U);
   EXPECT_TRUE(transport.asked[1].target.ends_with("&part-number-marker=1"));
-  // The marker stays where it was; there is nothing to go on from; it is no list.
+  // The cases: the marker does not advance; the marker is missing; the body is not a listing.
   for (const Said& stuck : {page(1, more), xml("ListPartsResult", more), Said{.body = "<html>"}}) {
     serve({stuck});
     EXPECT_EQ(run(uploads().parts(context, upload)).error().code(), Code::corrupted) << stuck.body;
@@ -168,7 +168,7 @@ TEST_F(MultipartTest, completing_refuses_what_is_no_list_of_parts) {
   const auto refused = run(uploads().complete(context, upload, one, {}));
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().outcome(), Outcome::not_applied);
-  EXPECT_EQ(transport.asked.size(), 1U) << "a plain refusal needs no look";
+  EXPECT_EQ(transport.asked.size(), 1U) << "a definite error needs no HEAD";
 }
 
 TEST_F(MultipartTest, an_upload_that_is_gone_is_aborted) {
@@ -191,7 +191,7 @@ TEST_F(MultipartTest, the_size_of_parts_is_told_only_where_all_have_it) {
   });
   EXPECT_EQ(run(store->head(Context(world), key))->part_size, 5 * kMiB);
   first = 8 * kMiB;
-  EXPECT_EQ(run(store->head(Context(world), key))->part_size, 0) << "8 MiB and the rest are two";
+  EXPECT_EQ(run(store->head(Context(world), key))->part_size, 0) << "8 MiB parts would give two parts";
 }
 
 }  // namespace

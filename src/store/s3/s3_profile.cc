@@ -68,7 +68,7 @@ Result<std::optional<Settings>> parse_section(std::string_view text,
     }
     if (!inside) continue;
     const std::size_t equals = line.find('=');
-    if (equals == std::string_view::npos) return bad_line(number, "it is no NAME = VALUE");
+    if (equals == std::string_view::npos) return bad_line(number, "expected NAME = VALUE");
     std::string name(trim(line.substr(0, equals)));
     const std::string value(trim(line.substr(equals + 1)));
     const bool nested = (whole.front() == ' ' || whole.front() == '\t') && !outer.empty();
@@ -109,17 +109,17 @@ Result<std::optional<http::Credentials>> keys_of(const Settings& settings,
   for (const std::string_view way : kOtherWays) {
     const bool goes = settings.contains(std::string(way));
     if (!goes || (whole && way == kOtherWays.back())) continue;
-    return fail(Error(Code::invalid_argument, "profile '" + profile + "' gets its keys by '" +
+    return fail(Error(Code::invalid_argument, "profile '" + profile + "' gets credentials from '" +
                                                   std::string(way) +
-                                                  "', a way that godwit does not go itself")
-                    .with_hint("let the AWS CLI go it: eval \"$(aws configure export-credentials "
+                                                  "', which godwit does not support")
+                    .with_hint("use the AWS CLI: eval \"$(aws configure export-credentials "
                                "--profile " +
                                profile + " --format env)\""));
   }
   if (whole) return keys;
   if (keys.access_key.empty() && keys.secret_key.empty()) return std::nullopt;
   const char* missing = keys.access_key.empty() ? "aws_access_key_id" : "aws_secret_access_key";
-  return fail(Error(Code::invalid_argument, "profile '" + profile + "' has half a pair of keys")
+  return fail(Error(Code::invalid_argument, "profile '" + profile + "' has incomplete credentials")
                   .with_hint(std::string("add ") + missing));
 }
 

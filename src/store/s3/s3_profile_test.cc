@@ -48,7 +48,7 @@ TEST(ProfileKeys, a_way_that_is_not_gone_is_refused_with_what_to_do) {
       Settings settings = beside;
       settings[way] = "x";
       const auto found = keys_of(settings, "p");
-      // The AWS tools, too, take keys that lie there before they run a process.
+      // Like the AWS tools, prefer static keys to a credential process.
       if (!beside.empty() && std::string_view(way) == "credential_process") {
         EXPECT_TRUE(found && *found);
         continue;

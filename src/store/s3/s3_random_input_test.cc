@@ -1,5 +1,5 @@
-// Parsers of bytes from outside, fed with damaged and invented input from a fixed seed: none may
-// crash (the address and undefined sanitizers watch), and what is accepted keeps its promises.
+// Feeds corrupted and random input from a fixed seed to the parsers of external data. No parser may
+// crash (checked by ASan and UBSan), and accepted input must satisfy the parser's invariants.
 #include <gtest/gtest.h>
 
 #include <random>
@@ -27,7 +27,7 @@ const std::string kValidHead =
 const std::string kValidIni =
     "# c\n[default]\naws_access_key_id = A\naws_secret_access_key=B\n\n[profile b]\r\nx=y\r\n";
 
-/// Damages `text`: bytes changed, removed, doubled; ends cut; pieces moved.
+/// Corrupts `text`: changes, removes or duplicates bytes, truncates, and moves ranges.
 class Damager {
  public:
   std::string operator()(std::string text) {
@@ -64,7 +64,7 @@ struct Count {
   int refused = 0;
 };
 
-// A round that only accepts or only refuses would show that the damage is of the wrong size.
+// If all inputs are accepted or all are rejected, the amount of corruption is wrong.
 void expect_both(const Count& count) {
   EXPECT_GT(count.accepted, kRounds / 100);
   EXPECT_GT(count.refused, kRounds / 100);

@@ -1,4 +1,4 @@
-// Writes whose answer was lost: proven to be done, or told as unknown, and never guessed.
+// Tests writes whose response was lost. The outcome is verified or reported as unknown.
 #include <gtest/gtest.h>
 
 #include "base/checksum.h"
@@ -32,7 +32,7 @@ Result<Said> lost() {
 
 class SettleTest : public test::S3Fixture {
  protected:
-  /// Writes are answered by `write`, looks by `look`.
+  /// Responds to writes with `write`, and to HEAD requests with `look`.
   void serve(Result<Said> write, Result<Said> look) {
     open(kSettleUrl, [write = std::move(write), look = std::move(look)](const Asked& asked) {
       return asked.method == "HEAD" ? look : write;
@@ -59,9 +59,9 @@ TEST_F(SettleTest, a_conditional_put_is_done_when_its_bytes_are_there_since) {
 
 TEST_F(SettleTest, what_is_not_proven_stays_unknown_and_keeps_its_cause) {
   const std::vector<Result<Said>> looks = {
-      stored_object(md5_of("other")),            // somebody else's, or one that replaced ours
-      stored_object(md5_of("bytes"), kHourAgo),  // the same bytes, but there before
-      Said{.status = 404, .body = ""},           // ours may yet arrive
+      stored_object(md5_of("other")),            // written by another client
+      stored_object(md5_of("bytes"), kHourAgo),  // the same bytes, but older
+      Said{.status = 404, .body = ""},           // the write may still arrive
       lost(), Said{.headers = {{"Content-Length", "5"}, {"ETag", md5_of("bytes")}}, .body = ""}};
   for (const Result<Said>& look : looks) {
     serve(lost(), look);
@@ -86,7 +86,7 @@ TEST_F(SettleTest, a_put_without_condition_is_not_looked_after) {
   EXPECT_EQ(transport.asked.size(), 1);
 }
 
-// A gateway that drops the body answers with the MD5 of nothing.
+// A gateway that drops the body responds with the MD5 of the empty string.
 TEST_F(SettleTest, a_put_is_done_only_when_the_service_has_the_bytes_that_were_sent) {
   PutOptions promised;
   promised.content_etag = md5_of("bytes");
@@ -100,7 +100,7 @@ TEST_F(SettleTest, a_put_is_done_only_when_the_service_has_the_bytes_that_were_s
       const auto stored = put("bytes", options);
       ASSERT_FALSE(stored);
       EXPECT_EQ(stored.error().code(), Code::corrupted);
-      EXPECT_EQ(stored.error().outcome(), Outcome::unknown) << "something is there now";
+      EXPECT_EQ(stored.error().outcome(), Outcome::unknown) << "the key now holds an object";
       EXPECT_EQ(stored.error().where().key, key);
     }
   }
@@ -120,7 +120,7 @@ TEST_F(SettleTest, an_upload_is_complete_when_the_object_of_its_parts_is_there_s
     ASSERT_FALSE(complete());
     EXPECT_EQ(complete().error().outcome(), Outcome::unknown);
   }
-  // Asked again for what an earlier call, or run, has completed.
+  // The request repeats a completion by an earlier call or run.
   serve(gone, stored_object(etag, kHourAgo));
   EXPECT_TRUE(complete());
   serve(gone, stored_object(md5_of("other"), kHourAgo));
@@ -129,7 +129,7 @@ TEST_F(SettleTest, an_upload_is_complete_when_the_object_of_its_parts_is_there_s
   EXPECT_TRUE(complete());
 }
 
-// Ceph RGW tells no token. Whoever asks for it, and hears nothing, has completed the upload.
+// Ceph RGW returns no ETag. The upload is complete even if the follow-up HEAD fails.
 TEST_F(SettleTest, a_complete_upload_whose_token_is_not_told_is_never_said_to_be_missing) {
   const Said done{.body = "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>"};
   serve(done, stored_object(md5_of("it")));

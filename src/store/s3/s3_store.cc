@@ -19,12 +19,12 @@ namespace {
 
 constexpr std::size_t kKeysPerRemove = 1000;
 constexpr const char* kWhereKeysAre =
-    "Keys are looked for in: `godwit.toml`; `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, "
+    "Credentials are read from: `godwit.toml`; `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, "
     "`AWS_SESSION_TOKEN`;\n`~/.aws/credentials` and `~/.aws/config`; the container's and the "
-    "instance's metadata service. A profile that gets\nits keys by a role, single sign-on or a "
+    "instance's metadata service. A profile that gets\ncredentials from a role, SSO or a "
     "process is refused: `eval \"$(aws configure export-credentials --profile NAME\n--format "
-    "env)\"` turns it into keys. Files are read again each minute, and at once when the service "
-    "refuses the keys:\nso they can be rotated without a restart.";
+    "env)\"` exports static keys. Files are reread every minute, and whenever the service "
+    "rejects the credentials,\nso credentials can be rotated without a restart.";
 
 /// Larger than any object. Longer ranges are sent open-ended, so that no service overflows when it
 /// parses the last offset.
@@ -48,13 +48,13 @@ std::string md5_header(std::string_view hex) {
 /// Checks that the response's status and Content-Range match the requested range.
 Result<void> check_range(const http::Response& response, const std::optional<ByteRange>& range) {
   if (!range && response.status == 200) return {};
-  if (!range) return fail(Code::corrupted, "the service sent a part that nobody asked for");
+  if (!range) return fail(Code::corrupted, "the service sent a range that was not requested");
   if (response.status != 206) return fail(Code::unsupported, "the service ignores ranges");
   const std::string begins = "bytes " + std::to_string(range->offset) + "-";
   const auto told = response.headers.find("Content-Range");
   if (told && told->starts_with(begins)) return {};
   return fail(Code::corrupted,
-              "the service sent another range: " + std::string(told.value_or("none")));
+              "the service sent the wrong range: " + std::string(told.value_or("none")));
 }
 
 /// Adds the store and key to errors that occur while a response body is read.
@@ -135,7 +135,7 @@ class S3Store final : public Store {
     GODWIT_CO_CHECK(client_.check_key(call));
     if (options.range) {
       if (options.range->size == 0) {
-        co_return fail(Error(Code::invalid_argument, "an empty range").at(client_.place(call)));
+        co_return fail(Error(Code::invalid_argument, "the range is empty").at(client_.place(call)));
       }
       call.headers.add("range", range_header(*options.range));
     }
@@ -182,13 +182,13 @@ class S3Store final : public Store {
     Call call = make_call("copy", "PUT", key);
     GODWIT_CO_CHECK(client_.check_key(call));
     if (options.condition != Condition::none) {
-      co_return fail(Error(Code::unsupported, "a copy inside the service has no conditions")
+      co_return fail(Error(Code::unsupported, "a server-side copy cannot be conditional")
                          .at(client_.place(call)));
     }
     const Client* from = client_of(source.store);
     if (from == nullptr) {
       co_return fail(
-          Error(Code::unsupported, "the source is no s3: store").at(client_.place(call)));
+          Error(Code::unsupported, "the source is not an s3: store").at(client_.place(call)));
     }
     call.headers.add("x-amz-copy-source", from->copy_source(source.key));
     if (!source.if_match.empty()) call.headers.add("x-amz-copy-source-if-match", source.if_match);
@@ -245,7 +245,7 @@ class S3Store final : public Store {
     Call call = make_call("put", "PUT", key);
     GODWIT_CO_CHECK(client_.check_key(call));
     if (upload.size > capabilities_.max_put_size) {
-      co_return fail(Error(Code::invalid_argument, "larger than one put takes (5 GiB)")
+      co_return fail(Error(Code::invalid_argument, "the object exceeds the 5 GiB limit of a put")
                          .at(client_.place(call)));
     }
     call.body = upload.body;
@@ -386,12 +386,12 @@ Task<std::string> link_to(const Context& context, Store& store, const std::strin
                           Duration lifetime) {
   constexpr Duration kShortest = std::chrono::seconds(1);
   if (lifetime < kShortest || lifetime > kLongestLink) {
-    co_return fail(Code::invalid_argument, "a link holds for one second to seven days");
+    co_return fail(Code::invalid_argument, "a link must be valid for one second to seven days");
   }
   Client* client = client_of(&store);
   if (client == nullptr) {
-    co_return fail(Error(Code::unsupported, "this store has no links")
-                       .with_hint("S3 has them, for objects that are stored as they are")
+    co_return fail(Error(Code::unsupported, "this store does not support presigned links")
+                       .with_hint("links require an S3 store without compression or encryption")
                        .at(location_of(store, "link", key)));
   }
   // The HEAD checks that the object exists, and corrects the client's region and clock offset.

@@ -115,7 +115,7 @@ TEST(Errors, keep_the_pause_that_the_service_asks_for) {
   headers.add("Retry-After", "3");
   EXPECT_EQ(to_error({503, "SlowDown", ""}, headers).retry_after(), 3s);
   headers.set("Retry-After", "86400");
-  EXPECT_EQ(to_error({503, "SlowDown", ""}, headers).retry_after(), 60s) << "it is capped";
+  EXPECT_EQ(to_error({503, "SlowDown", ""}, headers).retry_after(), 60s) << "the delay is capped";
   headers.set("Retry-After", "Sat, 21 Nov 2026 05:31:17 GMT");
   EXPECT_EQ(to_error({503, "SlowDown", ""}, headers).retry_after(), std::nullopt);
   headers.set("Date", "Sat, 21 Nov 2026 05:31:10 GMT");
@@ -133,7 +133,7 @@ TEST(Metadata, survive_the_way_through_headers) {
   add_metadata(headers, options, Config{});
   headers.add("Content-Length", "5");
   headers.add("ETag", "\"x\"");
-  EXPECT_FALSE(read_info("k", headers)) << "a time is not guessed";
+  EXPECT_FALSE(read_info("k", headers)) << "a missing time is an error";
   headers.add("Last-Modified", "Sat, 21 Nov 2026 05:31:10 GMT");
   const ObjectInfo info = read_info("k", headers).value();
   EXPECT_EQ(info.metadata, options.metadata);

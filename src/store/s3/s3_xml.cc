@@ -17,7 +17,7 @@ using Event = XmlReader::Event;
 constexpr std::size_t kLeastRow = 250;
 
 std::unexpected<Error> not_a(const char* what) {
-  return fail(Error(Code::corrupted, std::string("the service's answer is not a whole ") + what)
+  return fail(Error(Code::corrupted, std::string("the response is not a complete ") + what)
                   .with(Retry::later));
 }
 
@@ -308,7 +308,7 @@ Result<std::vector<RemoveError>> parse_remove_answer(std::string_view xml) {
     });
   };
   const auto take = [](std::string_view, std::string_view) { return true; };
-  if (!read_document(xml, "DeleteResult", take_row, take)) return not_a("answer to a delete");
+  if (!read_document(xml, "DeleteResult", take_row, take)) return not_a("delete result");
   return errors;
 }
 

@@ -7,7 +7,7 @@ namespace {
 
 using Event = XmlReader::Event;
 
-/// "<a>" and "</a=text>" for each tag, then "." for a whole document and "!" for a broken one.
+/// Returns "<a>" and "</a=text>" for each tag, then "." if the document is valid or "!" if not.
 std::string walk(std::string_view xml) {
   XmlReader reader(xml);
   std::string seen;

@@ -23,7 +23,7 @@ Capabilities capabilities_of_all() {
 }
 
 std::unexpected<Error> another_version() {
-  return fail(Code::precondition_failed, "the object is another version");
+  return fail(Code::precondition_failed, "the object has a different version");
 }
 
 class TableStore final : public Driver {
@@ -57,7 +57,7 @@ class TableStore final : public Driver {
                        const PutOptions& /*options*/) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_CHECK(placed(check_key(key), "copy", key));
-    co_return placed(Result<PutResult>(fail(Code::unsupported, "the server copies nothing")),
+    co_return placed(Result<PutResult>(fail(Code::unsupported, "the store has no server-side copy")),
                      "copy", key);
   }
 
@@ -111,7 +111,7 @@ class TableStore final : public Driver {
     if (upload.size > kLargestObject) {
       co_return fail(Error(Code::invalid_argument,
                            "objects of " + identity_.scheme + ": stores have at most 16 MiB")
-                         .with_hint("keep large ones in s3:, file: or rocksdb:"));
+                         .with_hint("keep large objects in s3:, file: or rocksdb:"));
     }
     Row row;
     GODWIT_CO_TRY(row.body, co_await read_exactly(upload));
@@ -123,7 +123,7 @@ class TableStore final : public Driver {
                 .metadata = options.metadata};
     const auto promised = ContentEtag::parse(options.content_etag);
     if (promised && promised->parts == 0 && promised->md5_hex != row.info.etag) {
-      co_return fail(Error(Code::corrupted, "the bytes that arrived are not those promised")
+      co_return fail(Error(Code::corrupted, "the received data does not match its checksum")
                          .with(Retry::later));
     }
     // A multipart ETag cannot be checked here, without the part sizes. The writer has checked it.
@@ -131,8 +131,8 @@ class TableStore final : public Driver {
     GODWIT_CO_TRY(const bool is_put, co_await table_->put(context, row, options));
     if (!is_put) {
       co_return fail(Code::precondition_failed, options.condition == Condition::absent
-                                                    ? "the object is there"
-                                                    : "the object is another version, or gone");
+                                                    ? "the object already exists"
+                                                    : "the object has changed or was deleted");
     }
     co_return PutResult{std::move(row.info.etag)};
   }

@@ -68,8 +68,8 @@ std::unexpected<Error> failed(std::string_view what, const std::string& path) {
   const int number = errno;
   if (number == ESTALE) {
     return fail(Error(Code::unavailable,
-                      std::string(what) + " " + path + ": the directory is not the one that it was")
-                    .with_hint("mount its disk, or put back what was there"));
+                      std::string(what) + " " + path + ": the directory is missing or was replaced")
+                    .with_hint("mount the disk, or restore the original directory"));
   }
   Error error(code_of(number),
               std::string(what) + " " + path + ": " + std::generic_category().message(number));
@@ -243,7 +243,7 @@ class RealFile final : public File {
     if (::fsetxattr(fd(), name.c_str(), value.data(), value.size(), 0) == 0) return {};
     // File systems limit the total size of a file's attributes; ext4 allows one block.
     if (errno == ENOSPC || errno == E2BIG || errno == ERANGE) {
-      return fail(Code::unsupported, "write attribute of " + path_ + ": it does not fit");
+      return fail(Code::unsupported, "write attribute of " + path_ + ": the value is too large");
     }
     return failed("write attribute of", path_);
   }
@@ -281,7 +281,7 @@ class RealFile final : public File {
   static mode_t without_group(mode_t mode) { return mode & (07707U | (mode & 07U) << 3); }
 
   static std::unexpected<Error> ended_early(const std::string& path) {
-    return fail(Code::precondition_failed, "read " + path + ": the file became shorter meanwhile");
+    return fail(Code::precondition_failed, "read " + path + ": the file was truncated concurrently");
   }
 
   /// Returns the next data (non-hole) range in [offset, end), or an empty range at `end` if only a
@@ -493,7 +493,7 @@ Result<Inspection> RealDisk::inspect(const std::string& directory,
   const Descriptor descriptor(open_path(directory, O_PATH | O_DIRECTORY));
   struct stat raw{};
   if (descriptor.get() < 0 || ::fstat(descriptor.get(), &raw) != 0) {
-    return failed("look into", directory);
+    return failed("inspect", directory);
   }
   Inspection found{.directory = to_stat(raw), .entries = {}};
   found.entries.reserve(names.size());
@@ -527,11 +527,11 @@ Result<void> RealDisk::make_directory(const std::string& path, Access access) {
     GODWIT_TRY(const FileStat found, this->stat(path));
     if (found.type == FileType::directory) return {};
     return fail(Code::precondition_failed,
-                "make directory " + path + ": something else is in its place");
+                "make directory " + path + ": the path exists and is not a directory");
   }
   if (errno == ENOTDIR || errno == ELOOP) {
     return fail(Code::precondition_failed,
-                "make directory " + path + ": a file or a link is in the place of a parent");
+                "make directory " + path + ": a parent is a file or a symbolic link");
   }
   const std::size_t slash = path.find_last_of('/');
   if (errno != ENOENT || slash == 0 || slash == std::string::npos) {
@@ -547,7 +547,7 @@ Result<void> RealDisk::make_directory(const std::string& path, Access access) {
 Result<void> RealDisk::close_to_others(const std::string& directory) {
   const Place at = place(directory);
   if (at.at != -1 && ::fchmodat(at.at, at.c_str(), 0700, 0) == 0) return {};
-  return failed("close to others", directory);
+  return failed("restrict access to", directory);
 }
 
 Result<void> RealDisk::rename(const std::string& from, const std::string& to,

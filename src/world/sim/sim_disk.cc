@@ -346,7 +346,7 @@ Result<std::vector<DirectoryEntry>> SimDisk::list(const std::string& directory) 
 Result<Inspection> SimDisk::inspect(const std::string& directory,
                                     std::span<const std::string> names,
                                     const std::string& attribute) {
-  GODWIT_CHECK(begin(directory, &DiskFaults::no_descriptors, "look into"));
+  GODWIT_CHECK(begin(directory, &DiskFaults::no_descriptors, "inspect"));
   GODWIT_TRY(const InodePtr inode, directory_at(directory));
   Inspection found{.directory = stat_of(*inode), .entries = {}};
   const auto facts_of = [&](const std::string& name) -> Result<FileFacts> {
@@ -374,12 +374,12 @@ Result<void> SimDisk::make_directory(const std::string& path, Access access) {
     found = find(path, Last::leads_on);
   }
   if (!found && found.error().code() == Code::not_found) {
-    return failed(Code::precondition_failed, "make directory", path, "something is in its place");
+    return failed(Code::precondition_failed, "make directory", path, "File exists");
   }
   GODWIT_TRY(const Place place, std::move(found));
   if (place.inode && place.inode->type == FileType::directory) return {};
   if (place.inode) {
-    return failed(Code::precondition_failed, "make directory", path, "something is in its place");
+    return failed(Code::precondition_failed, "make directory", path, "File exists");
   }
   if (strikes(path, &DiskFaults::no_space)) return full(path);
   InodePtr made = make_inode(FileType::directory);
@@ -412,7 +412,7 @@ Result<void> SimDisk::rename(const std::string& from, const std::string& to,
                              OnExisting on_existing) {
   GODWIT_CHECK(begin(to));
   if (lies_below(to, from) && to != from) {
-    return failed(Code::invalid_argument, "rename to", to, "it lies inside");
+    return failed(Code::invalid_argument, "rename to", to, "the target is inside the source");
   }
   GODWIT_TRY(const Place source, find(from, Last::stays));
   GODWIT_TRY(const Place target, find(to, Last::stays));

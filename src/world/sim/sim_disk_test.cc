@@ -12,7 +12,7 @@ namespace {
 
 using sim_storage::Losses;
 
-/// A disk from a seed, with files written and read whole.
+/// A seeded disk, with helpers that write and read whole files.
 class Drive {
  public:
   explicit Drive(std::uint64_t seed) : generator_(seed) {}
@@ -42,7 +42,7 @@ class Drive {
   SimDisk disk_{[this] { return generator_(); }, [this] { return now_ += Duration(1); }};
 };
 
-/// What is left of what `play` does, over many seeds.
+/// Returns the possible contents of `path` after `play`, over many seeds.
 std::set<std::string> outcomes(void (*play)(Drive&), const std::string& path,
                                Losses losses = Losses::any_subset) {
   std::set<std::string> seen;
@@ -110,7 +110,7 @@ TEST(SimDisk, what_was_moved_out_of_a_directory_is_not_lost_with_it) {
     ASSERT_TRUE(drive.disk().sync_all("/"));
     ASSERT_TRUE(drive.disk().rename("/d/a", "/a", OnExisting::replace));
     ASSERT_TRUE(drive.disk().remove_directory("/d"));
-    // What was before is no matter of this directory's names, yet the removal builds on it.
+    // Syncing this directory does not cover earlier changes, but the removal depends on them.
     ASSERT_TRUE(drive.disk().sync_directory("/"));
   };
   EXPECT_EQ(outcomes(play, "/a"), Seen{"1"});

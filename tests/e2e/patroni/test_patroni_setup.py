@@ -153,6 +153,6 @@ def test_three_empty_machines_become_a_cluster_that_fails_over(site):
     assert "paused" in site.godwit("c", "switchover", "--yes", code=4)
     site.godwit("c", "resume")
     site.wait_for_standbys()
-    assert f"{before['leader']} leads now" in site.godwit(
+    assert f"{before['leader']} is the leader now" in site.godwit(
         "c", "switchover", "--to", before["leader"], "--yes"
     )

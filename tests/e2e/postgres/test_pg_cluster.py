@@ -190,12 +190,12 @@ def test_primary_alone_reports_its_standbys(pg):
 def test_invalid_calls_are_explained(pg):
     for call, text in [
         (lambda: pg.cluster.read("insert into t values (0, '')"), "(25006).*write()"),
-        (lambda: pg.cluster.read("select 1", token="nonsense"), "'nonsense' is no token"),
-        (lambda: pg.cluster.read("select 1", token="12345-1-100"), "of cluster 12345"),
+        (lambda: pg.cluster.read("select 1", token="nonsense"), "'nonsense' is not a valid write token"),
+        (lambda: pg.cluster.read("select 1", token="12345-1-100"), "belongs to cluster 12345"),
         (lambda: pg.cluster.write("selct 1"), "syntax error"),
         (lambda: pg.cluster.write("begin"), "transaction()"),
-        (lambda: Cluster(), "no server is named"),
-        (lambda: Cluster("no=such").health(), "no connection string.*such"),
+        (lambda: Cluster(), "no server specified"),
+        (lambda: Cluster("no=such").health(), "invalid connection string.*such"),
     ]:
         with pytest.raises(InvalidArgumentError, match=text) as caught:
             call()
@@ -222,7 +222,7 @@ def test_transaction_is_atomic(pg):
 
     with pytest.raises(KeyError):
         pg.cluster.transaction(fail_late)
-    with pytest.raises(GodwitError, match="had failed") as caught:
+    with pytest.raises(GodwitError, match="one of its statements failed") as caught:
         pg.cluster.transaction(hide_a_failure)
     assert caught.value.outcome == "not_applied"
     assert pg.cluster.read("select count(*) from t") == [(1,)]

@@ -70,10 +70,10 @@ def test_status_and_lag_reflect_the_servers(godwit_pg, servers, a, b):
 
 
 def test_status_explains_its_failure(godwit_pg, a, b):
-    assert "None of these servers takes writes" in godwit_pg("status", b.url, code=1)
+    assert "None of these servers accepts writes" in godwit_pg("status", b.url, code=1)
     assert "\t" not in godwit_pg("status", "host=127.0.0.1 port=1", code=1)
     # After the primary has responded, `status` waits only briefly for the other servers.
-    eventually(lambda: "named twice" in godwit_pg("status", a.url, a.url, code=None))
+    eventually(lambda: "listed twice" in godwit_pg("status", a.url, a.url, code=None))
 
 
 def test_status_fails_if_etcd_is_unreachable(godwit_pg, servers):
@@ -113,7 +113,7 @@ def test_add_replica_creates_a_standby_with_a_slot(godwit_pg, servers, a, b, cle
     os.chmod(servers.lab, 0o777)
     user = own_user()
     assert "is not empty" in godwit_pg(*words[:2], a.directory, *words[3:], code=4, **user)
-    assert "has a slot 'b' already" in godwit_pg(*words[:4], "b", code=4, **user)
+    assert "already has a slot 'b'" in godwit_pg(*words[:4], "b", code=4, **user)
     assert "is a standby" in godwit_pg(words[0], b.url, *words[2:], code=2, **user)
     assert "is in use" in godwit_pg(*words[:-1], str(b.port), code=4, **user)
     assert not os.path.exists(place)

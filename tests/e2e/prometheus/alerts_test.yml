@@ -14,8 +14,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page}
             exp_annotations:
-              summary: godwit does not serve
-              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
+              summary: godwit is down or not ready
+              action: "Check `systemctl status godwit` and the log. Acknowledged writes are not lost; they are replicated after the next start."
   - name: one daemon of two that is gone
     interval: 1m
     input_series:
@@ -30,8 +30,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: godwit, instance: two}
             exp_annotations:
-              summary: "two: godwit does not serve"
-              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
+              summary: "two: godwit is down or not ready"
+              action: "Check `systemctl status godwit` and the log. Acknowledged writes are not lost; they are replicated after the next start."
   - name: the only daemon is gone, which rings once
     interval: 1m
     input_series:
@@ -43,8 +43,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: godwit, instance: one}
             exp_annotations:
-              summary: "one: godwit does not serve"
-              action: "`systemctl status godwit` and its log say why. Nothing that was acknowledged is lost; it is delivered after the next start."
+              summary: "one: godwit is down or not ready"
+              action: "Check `systemctl status godwit` and the log. Acknowledged writes are not lost; they are replicated after the next start."
   - name: a lag above five minutes, not one below
     interval: 1m
     input_series:
@@ -73,8 +73,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, group: g, target: b, region: b}
             exp_annotations:
-              summary: "g: more is written than b gets (4000 tasks wait)"
-              action: "More `workers` of the target (godwit.toml, then reload), or a faster way there."
+              summary: "g: writes arrive faster than b can replicate (4000 tasks queued)"
+              action: "Raise the target's `workers` (godwit.toml, then reload), or use a faster network link."
   - name: dead letters, and the success rate that they spoil
     interval: 1m
     input_series:
@@ -89,15 +89,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, group: g, target: b, region: b}
             exp_annotations:
-              summary: "g: b will not get 5 writes unless somebody acts"
-              action: "`godwit review --group g --kind dead_letter --store b` says why; once that is mended, `godwit review retry --all --group g`."
+              summary: "g: b has 5 dead letters"
+              action: "`godwit review --group g --kind dead_letter --store b` shows the cause; after fixing it, run `godwit review retry --all --group g`."
       - eval_time: 40m
         alertname: GodwitSuccessRate
         exp_alerts:
           - exp_labels: {severity: ticket, group: g, target: b, region: b}
             exp_annotations:
-              summary: "g: of the writes to b 1% fail"
-              action: "`godwit review --group g --kind dead_letter --store b` says why."
+              summary: "g: 1% of the writes to b fail"
+              action: "`godwit review --group g --kind dead_letter --store b` shows the cause."
   - name: what a comparison has found, until it is mended
     interval: 1m
     input_series:
@@ -113,15 +113,15 @@ tests:
           - exp_labels: {severity: ticket, group: g, target: b, region: b}
             exp_annotations:
               summary: "g: b differs from the primary in 202 objects"
-              action: "They did not go through godwit, or the store has lost them; if the primary is lost now, so are they. `godwit jobs repair --group g b` delivers them."
+              action: "These objects bypassed godwit, or the target lost them. They are lost if the primary fails now. `godwit jobs repair --group g b` copies them."
       - {eval_time: 40m, alertname: GodwitDiffers, exp_alerts: []}
       - eval_time: 40m
         alertname: GodwitExtraObjects
         exp_alerts:
           - exp_labels: {severity: ticket, group: g, target: c, region: c}
             exp_annotations:
-              summary: "g: c has 7 objects that the group does not have"
-              action: "Others have put them there; nobody reads them, and they go nowhere. `godwit status` says what helps."
+              summary: "g: c has 7 objects that are unknown to the group"
+              action: "These objects were written externally and are neither served nor replicated. `godwit status` suggests an action."
   - name: conflicts, which are no dead letters
     interval: 1m
     input_series:
@@ -134,8 +134,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, group: g}
             exp_annotations:
-              summary: "g: 2 conflicts wait for a person"
-              action: "`godwit review --group g --kind conflict` lists the versions that have lost; `restore` or `drop` each."
+              summary: "g: 2 conflicts need review"
+              action: "`godwit review --group g --kind conflict` lists the losing versions; `restore` or `drop` each."
   - name: removals that are held back, until somebody has decided
     interval: 1m
     input_series:
@@ -147,7 +147,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
-              summary: "g: others have removed more than `most_removals`; 4000 removals wait for a person"
+              summary: "g: external removals exceeded `most_removals`; 4000 removals need review"
               action: "The other stores still have these objects. `godwit review --group g --kind removal` lists them; `restore` puts them back, `drop` removes them everywhere."
       - {eval_time: 25m, alertname: GodwitRemovalsHeld, exp_alerts: []}
   - name: a target that belongs to others, and one that does not answer
@@ -165,15 +165,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, group: g, target: b, region: b, state: failed}
             exp_annotations:
-              summary: "g: b answers, but belongs to another group or process, and gets nothing"
-              action: "`godwit status` says what was found there."
+              summary: "g: b belongs to another group or process and receives no writes"
+              action: "`godwit status` shows what was found in the store."
       - eval_time: 20m
         alertname: GodwitTargetUnhealthy
         exp_alerts:
           - exp_labels: {severity: ticket, group: g, target: old, region: c, state: unhealthy}
             exp_annotations:
-              summary: "g: old does not answer"
-              action: "Its writes wait, and are delivered when it is back. A former primary may have writes that nobody else has."
+              summary: "g: old is unreachable"
+              action: "Writes are queued and delivered when the target is back. A former primary may hold writes that no other store has."
   - name: writes that are refused
     interval: 1m
     input_series:
@@ -186,7 +186,7 @@ tests:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
               summary: "g: writes are refused"
-              action: "`godwit status` says where: a disk is full, or may not be written to."
+              action: "`godwit status` shows which disk is full or not writable."
       - {eval_time: 12m, alertname: GodwitWritesRefused, exp_alerts: []}
   - name: a failover, which rings for a quarter of an hour
     interval: 1m
@@ -205,14 +205,14 @@ tests:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
               summary: "g: the primary was replaced"
-              action: "`godwit events --group g` names the writes at risk. Once the old primary is back and has caught up, `godwit failback --group g`."
+              action: "`godwit events --group g` lists the writes at risk. Once the old primary is back and has caught up, run `godwit failback --group g`."
       - {eval_time: 40m, alertname: GodwitFailover, exp_alerts: []}
       - eval_time: 8m
         alertname: GodwitPrimaryUnhealthy
         exp_alerts:
           - exp_labels: {severity: page, group: g, store: a, state: unhealthy}
             exp_annotations:
-              summary: "g: the primary a does not answer"
+              summary: "g: the primary a is unreachable"
               action: "`godwit status`; `godwit failover --group g` shows what a failover would put at risk."
       - {eval_time: 9m, alertname: GodwitTargetUnhealthy, exp_alerts: []}
       - eval_time: 12m
@@ -220,16 +220,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, group: g, target: b, region: b, state: unhealthy}
             exp_annotations:
-              summary: "g: b does not answer"
-              action: "Its writes wait, and are delivered when it is back. A former primary may have writes that nobody else has."
+              summary: "g: b is unreachable"
+              action: "Writes are queued and delivered when the target is back. A former primary may hold writes that no other store has."
       - {eval_time: 20m, alertname: GodwitTargetFailed, exp_alerts: []}
       - eval_time: 20m
         alertname: GodwitWritesInDoubt
         exp_alerts:
           - exp_labels: {severity: ticket, group: g}
             exp_annotations:
-              summary: "g: nobody knows what became of 2 writes"
-              action: "That is found out when the primary answers; `godwit status` says whether it does."
+              summary: "g: the outcome is unknown for 2 writes"
+              action: "The outcome is resolved when the primary responds; check the primary with `godwit status`."
   - interval: 10s
     input_series:
       - {series: 'godwit_postgres_writable{cluster="orders",instance="a"}', values: '1x12 0x60'}
@@ -242,15 +242,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, cluster: orders}
             exp_annotations:
-              summary: "orders: no PostgreSQL server takes writes"
-              action: "`godwit pg status`; `patronictl list` says what holds Patroni up."
+              summary: "orders: no PostgreSQL server accepts writes"
+              action: "`godwit pg status`; `patronictl list` shows why Patroni has not promoted a standby."
       - eval_time: 5m
         alertname: GodwitPostgresLag
         exp_alerts:
           - exp_labels: {severity: ticket, cluster: orders, server: "b:5432"}
             exp_annotations:
               summary: "orders: b:5432 lags by 1m 30s"
-              action: "`godwit pg doctor`: is a long query in the way, or the network?"
+              action: "`godwit pg doctor`: check for a long-running query or a slow network."
   - name: etcd fails for longer than it takes to replace its leader
     interval: 1m
     input_series:
@@ -264,4 +264,4 @@ tests:
           - exp_labels: {severity: page, group: g}
             exp_annotations:
               summary: "g: no failover is possible while etcd fails"
-              action: "`godwit status` says why. Writes stop if a daemon is lost too."
+              action: "`godwit status` shows the cause. Writes stop if a daemon is lost too."

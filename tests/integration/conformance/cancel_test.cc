@@ -1,4 +1,4 @@
-// A call that is cancelled, or out of time, ends soon and leaves nothing half done.
+// A cancelled or timed-out call returns promptly and leaves no partial result.
 #include <cstring>
 
 #include "integration/conformance/fixture.h"
@@ -51,7 +51,7 @@ TEST_P(Cancel, calls_that_are_out_of_time_do_nothing) {
   EXPECT_EQ(get(key).value(), "old");
 }
 
-/// Cancels the call that reads it, after some bytes, and goes on giving.
+/// Cancels the reading call after a number of bytes, but continues to supply data.
 class CancellingBody final : public Body {
  public:
   CancellingBody(CancelSource& stop, Bytes after) : stop_(stop), after_(after) {}

@@ -1,4 +1,4 @@
-// What conditional calls promise: of many that race one wins, and who loses changes nothing.
+// Contract of conditional calls: exactly one racing call wins, and the losers change nothing.
 #include "integration/conformance/fixture.h"
 
 namespace godwit::conformance {
@@ -74,7 +74,7 @@ TEST_P(Conditions, remove_if_match_removes_just_that_version) {
   EXPECT_TRUE(keeps(Law::removal_knows_the_version, refused && get("k").value_or("") == "two"));
   EXPECT_TRUE(remove("k", second));
   EXPECT_EQ(get("k").error().code(), Code::not_found);
-  EXPECT_TRUE(remove("k", second)) << "it is gone, as was asked";
+  EXPECT_TRUE(remove("k", second)) << "deleting a missing object succeeds";
 }
 
 struct Race {
@@ -104,7 +104,7 @@ asio::awaitable<void> compete(Context context, Store& store, std::string bytes, 
 
 constexpr int kWriters = 8;
 
-/// Writers of all sizes, so that they end in another order than they begin.
+/// Races writers of different sizes, so that they finish in a different order than they start.
 Task<void> hold_race(Context context, Store& store, PutOptions options, Race& race) {
   TaskGroup group(context.world().executor());
   for (int i = 0; i < kWriters; ++i) {
@@ -129,7 +129,7 @@ TEST_P(Conditions, of_many_creators_that_race_one_wins) {
 }
 
 TEST_P(Conditions, of_many_replacers_that_race_one_wins) {
-  if (!can().put_if_match) return;  // refused: see above
+  if (!can().put_if_match) return;  // rejection is tested above
   std::string etag = put("d/race", "start")->etag;
   bool all_told = true;
   for (int round = 0; round < 5; ++round) {
@@ -138,7 +138,7 @@ TEST_P(Conditions, of_many_replacers_that_race_one_wins) {
     EXPECT_EQ(race.winners, 1);
     all_told = all_told && race.losers == kWriters - 1;
     EXPECT_EQ(get("d/race").value(), race.winner);
-    // The next round writes the same bytes: on stores whose tokens are MD5s it would match again.
+    // The next round writes the same bytes, so an ETag that is an MD5 would match again.
     etag = put("d/race", "round " + std::to_string(round))->etag;
   }
   EXPECT_TRUE(all_told || may_leave_losers_in_doubt(GetParam()));
@@ -158,7 +158,7 @@ TEST_P(Conditions, a_copy_keeps_its_conditions_or_is_refused) {
 TEST_P(Conditions, a_copy_of_another_version_is_refused) {
   CopySource from = source("from");
   from.if_match = put("from", "one")->etag;
-  if (!can().server_side_copy) return;  // refused: see copy_test.cc
+  if (!can().server_side_copy) return;  // rejection is tested in copy_test.cc
   ASSERT_TRUE(copy(from, "to"));
   ASSERT_TRUE(put("from", "second"));
   const auto copied = copy(from, "to");

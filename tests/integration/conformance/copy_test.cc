@@ -1,4 +1,4 @@
-// What copies inside the service promise.
+// Contract of server-side copies.
 #include "integration/conformance/fixture.h"
 
 namespace godwit::conformance {
@@ -6,13 +6,13 @@ namespace {
 
 class Copy : public Conformance {
  protected:
-  /// Coded stores copy nothing by themselves, and must not say that they did.
+  /// Encoded stores have no server-side copy, and must reject the call.
   void SetUp() override {
     if (can().server_side_copy) return;
     ASSERT_TRUE(put("from", "bytes"));
     ASSERT_EQ(copy("from", "to").error().code(), Code::unsupported);
     ASSERT_EQ(get("to").error().code(), Code::not_found);
-    GTEST_SKIP() << "it copies nothing by itself";
+    GTEST_SKIP() << "the store has no server-side copy";
   }
 };
 GODWIT_CONFORMANCE(Copy);
@@ -84,7 +84,7 @@ TEST_P(Copy, onto_itself_without_a_change_loses_nothing) {
   PutOptions options;
   options.metadata.user["a"] = "1";
   ASSERT_TRUE(put("k", "bytes", options));
-  // S3 refuses what would change nothing; others may do it.
+  // S3 rejects a copy that changes nothing; other stores may accept the copy.
   const auto copied = copy("k", "k");
   if (!copied) {
     EXPECT_EQ(copied.error().code(), Code::invalid_argument) << copied.error().to_string();

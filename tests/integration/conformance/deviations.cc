@@ -7,7 +7,7 @@
 namespace godwit::conformance {
 namespace {
 
-/// Both regions are of Ceph RGW 16.
+/// Both regions run Ceph RGW 16.
 constexpr std::array kRgw = {Kind::s3_a, Kind::s3_b, Kind::s3_signed};
 
 struct Row {
@@ -36,7 +36,7 @@ std::string_view refusal_of_file(std::string_view key) {
   for (std::string_view rest = key;;) {
     const std::size_t slash = rest.find('/');
     const std::string_view element = rest.substr(0, slash);
-    if (element.empty()) return "empty elements are no names of files";
+    if (element.empty()) return "an empty component is not a valid file name";
     if (element == "." || element == "..") return "they lead elsewhere";
     if (element.size() > kLongestElement) return "names of files have at most 255 bytes";
     if (slash == std::string_view::npos) return {};
@@ -52,13 +52,13 @@ testing::AssertionResult keeps(Kind store, Law law, bool kept) {
   });
   const bool deviates = declared != kDeviations.end();
   if (kept != deviates) return testing::AssertionSuccess();
-  if (!deviates) return testing::AssertionFailure() << to_string(store) << " breaks this law";
+  if (!deviates) return testing::AssertionFailure() << to_string(store) << " violates this rule";
   return testing::AssertionFailure()
-         << to_string(store) << " keeps this law now; deviations.cc says "
-         << "that it does not: " << declared->reason;
+         << to_string(store) << " now follows this rule, but deviations.cc "
+         << "lists a deviation: " << declared->reason;
 }
 
-// Ceph RGW 16 answers most of them with a 500.
+// Ceph RGW 16 responds to most losers with HTTP 500.
 bool may_leave_losers_in_doubt(Kind store) { return std::ranges::find(kRgw, store) != kRgw.end(); }
 
 std::string_view refusal_of(Kind store, std::string_view key) {

@@ -19,7 +19,7 @@
 
 namespace godwit::conformance {
 
-// Calls as values: what they are given lives in their frame.
+// Store calls that take their arguments by value, so the coroutine frame owns them.
 
 [[nodiscard]] Task<std::string> read_object(Context context, Store& store, std::string key,
                                             GetOptions options);
@@ -30,14 +30,14 @@ namespace godwit::conformance {
 [[nodiscard]] Task<PartInfo> put_part_of(Context context, Store& store, UploadId upload,
                                          PartPlace place, std::string bytes);
 
-/// May the same write be made again because it certainly did nothing?
+/// Returns true if the write certainly had no effect and may be retried.
 [[nodiscard]] bool is_passing(const Error& error);
 
 using test::random_bytes;
-/// Of `size` bytes, with elements that a file system takes.
+/// Returns a key of `size` bytes whose path components are valid file names.
 [[nodiscard]] std::string long_key(std::size_t size);
 
-/// One empty store of the kind of the test's parameter, and short words for calls on it.
+/// An empty store of the kind given by the test parameter, with helpers for calls.
 class Conformance : public testing::TestWithParam<Kind> {
  protected:
   Conformance();
@@ -48,13 +48,13 @@ class Conformance : public testing::TestWithParam<Kind> {
     return test::run_task(world_, std::move(task));
   }
 
-  /// Over layers with chaos.
+  /// Returns true if the store injects faults.
   [[nodiscard]] static bool has_bad_days() {
     return GetParam() == Kind::layers || GetParam() == Kind::sealed_layers;
   }
 
-  /// Makes `call()` again while its failure is one that passes. Only the layers have such: retries
-  /// leave writes to who has the body.
+  /// Repeats `call()` while it fails with a transient error. Only the fault-injecting stores need
+  /// this, because the retry layer leaves writes to the owner of the body.
   template <class F>
   auto insist(F call) {
     auto result = run(call());
@@ -73,7 +73,7 @@ class Conformance : public testing::TestWithParam<Kind> {
                          const PutOptions& options = {});
   Result<PutResult> copy(const CopySource& from, const std::string& to,
                          const PutOptions& options = {});
-  /// Removes one key, alone; only that version, if one is given.
+  /// Deletes a single key. If `etag` is given, deletes only that version.
   Result<void> remove(const std::string& key, const std::string& etag = {});
   std::vector<ListEntry> list(const ListOptions& options = {});
   std::vector<std::string> keys(const ListOptions& options = {});
@@ -105,7 +105,7 @@ class Conformance : public testing::TestWithParam<Kind> {
 
 }  // namespace godwit::conformance
 
-/// A theme of the battery, and the stores that it runs on.
+/// Declares a conformance suite and instantiates it for the stores under test.
 #define GODWIT_CONFORMANCE(theme)                                                                \
   INSTANTIATE_TEST_SUITE_P(                                                                      \
       Local, theme,                                                                              \

@@ -1,5 +1,5 @@
-// What listings of one level promise: the entries are the keys up to the next '/', and the prefixes
-// that go deeper; each comes once, in order, if its own name lies between the bounds.
+// Contract of single-level listings: entries are the keys without a further '/', and the common
+// prefixes. Each entry appears once, in order, if its own name is within the bounds.
 #include <map>
 
 #include "integration/conformance/fixture.h"
@@ -19,7 +19,7 @@ class ListLevel : public Conformance {
     }
   }
 
-  /// The law itself, applied to all keys: name and whether it is a prefix.
+  /// Reference model: returns the expected names, and whether each name is a prefix.
   [[nodiscard]] std::map<std::string, bool> expected(const ListOptions& options) const {
     std::map<std::string, bool> entries;
     for (const std::string& key : all_) {

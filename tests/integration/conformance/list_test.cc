@@ -1,4 +1,4 @@
-// What listings promise, at full depth; list_level_test.cc has the other.
+// Contract of recursive listings. See list_level_test.cc for single-level listings.
 #include <random>
 
 #include "integration/conformance/fixture.h"
@@ -22,7 +22,7 @@ TEST_P(List, keys_come_in_the_order_of_their_bytes) {
 }
 
 TEST_P(List, what_godwit_keeps_for_itself_is_listed_only_to_who_asks_for_it) {
-  if (store().identity().scheme == "memory") GTEST_SKIP() << "no command reaches it";
+  if (store().identity().scheme == "memory") GTEST_SKIP() << "no command can access a memory store";
   const Keys all = {"!", ".godwit/staged/1", ".godwit/staged/2", "a"};
   for (const std::string& key : all) ASSERT_TRUE(put(key, "x"));
   EXPECT_EQ(keys({.page_size = 1}), (Keys{"!", "a"}));
@@ -64,11 +64,11 @@ const Keys kTree = {"a!",    "a/",  "a/1", "a/2",   "a/2/x", "a/3",  "ab",
 
 class ListBounds : public List {
  protected:
-  /// The keys of kTree that the store can hold.
+  /// Puts and returns the keys of kTree that the store can hold.
   Keys make_tree() {
     Keys there;
     for (const std::string& key : kTree) {
-      // A file system has no name that is both a file and a directory.
+      // In a file system, a name cannot be both a file and a directory.
       const bool both = is_on_files(GetParam()) && key == "a/2";
       if (both || !refusal(key).empty()) continue;
       EXPECT_TRUE(put(key, "x")) << key;
@@ -134,7 +134,7 @@ Keys numbered(const std::string& prefix, int count) {
 }
 
 TEST_P(List, more_than_a_page_is_listed_once_and_whole) {
-  // More than S3 answers at once.
+  // More keys than fit in one S3 page.
   const Keys all = numbered("k/", 1100);
   ASSERT_TRUE(run(put_many(context(), store(), all)));
   EXPECT_EQ(keys(), all);
@@ -146,12 +146,12 @@ TEST_P(List, more_than_a_page_is_listed_once_and_whole) {
   }
 }
 
-/// Lets others run: calls on memory never wait by themselves.
+/// Yields to other tasks, because calls to a memory store never suspend.
 asio::awaitable<void> give_way(Context context) {
   co_await asio::post(context.world().executor(), asio::use_awaitable);
 }
 
-/// Keys that come and go between the ones that stay.
+/// Creates and deletes keys between the stable keys.
 asio::awaitable<void> disturb(Context context, Store& store, const bool& stop, unsigned seed) {
   std::mt19937 random(seed);
   const PutOptions options;
@@ -207,8 +207,8 @@ TEST_P(List, keys_that_nobody_touches_are_all_there_while_others_come_and_go) {
     ASSERT_TRUE(listed) << listed.error().to_string();
     for (const Keys& found : *listed) {
       EXPECT_EQ(std::ranges::adjacent_find(found, std::ranges::greater_equal()), found.end())
-          << "a key twice, or out of order";
-      EXPECT_TRUE(std::ranges::includes(found, stay)) << "a key that was there all along is not";
+          << "a key is duplicated or out of order";
+      EXPECT_TRUE(std::ranges::includes(found, stay)) << "a stable key is missing";
     }
   }
 }

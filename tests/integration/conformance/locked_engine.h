@@ -10,7 +10,7 @@
 
 namespace godwit::conformance {
 
-/// The simulator's engine, which knows one thread only, for a world with many.
+/// Wraps the single-threaded simulated engine in a lock, for use in a multi-threaded world.
 class LockedSimEngine final : public kv::Engine {
  public:
   [[nodiscard]] Result<std::unique_ptr<kv::Database>> open(

@@ -1,5 +1,5 @@
-// Answers of a real S3 service that get lost on the way: what is proven to be done is a success,
-// and what is not is told as unknown. Run by tests/support/with_rgw.sh.
+// Tests lost responses from a real S3 service. A verified write succeeds; any other write has an
+// unknown outcome. Run with tests/support/with_rgw.sh.
 #include <gtest/gtest.h>
 
 #include "base/checksum.h"
@@ -14,7 +14,7 @@
 namespace godwit {
 namespace {
 
-/// Passes requests on, and forgets the answers to writes while it is told to.
+/// Forwards requests, and drops the responses to writes on demand.
 class ForgetfulTransport final : public http::Transport {
  public:
   explicit ForgetfulTransport(http::Transport& inner) : inner_(inner) {}
@@ -46,7 +46,7 @@ class RgwLostAnswer : public testing::Test {
     store_ = s3::s3_scheme(transport_).open(world_, spec).value();
   }
   ~RgwLostAnswer() override { (void)run(client_->close()); }
-  void SetUp() override { ASSERT_TRUE(store_) << "run this by tests/support/with_rgw.sh"; }
+  void SetUp() override { ASSERT_TRUE(store_) << "run with tests/support/with_rgw.sh"; }
 
   template <class T>
   Result<T> run(Task<T> task) {

@@ -1,4 +1,4 @@
-// What a writer says of an object comes back as it was said.
+// Contract of metadata: a reader gets exactly the metadata that was written.
 #include "integration/conformance/fixture.h"
 
 namespace godwit::conformance {
@@ -6,7 +6,7 @@ namespace {
 
 class MetadataOf : public Conformance {
  protected:
-  /// Puts with `metadata`, and expects just those back.
+  /// Puts an object with `metadata` and expects to read the same metadata back.
   void expect_kept(const Metadata& metadata) {
     PutOptions options;
     options.metadata = metadata;
@@ -84,7 +84,7 @@ TEST_P(MetadataOf, tags_are_kept_with_odd_characters) {
 }
 
 TEST_P(MetadataOf, as_much_as_s3_takes_is_kept) {
-  // 2 KiB of names and values, and ten tags of the longest form.
+  // 2 KiB of names and values, and ten tags of maximum length.
   Metadata metadata;
   for (int i = 0; i < 10; ++i) {
     metadata.user["name-" + std::to_string(i)] = std::string(196, static_cast<char>('a' + i));
@@ -117,7 +117,7 @@ TEST_P(MetadataOf, bytes_that_are_no_utf8_are_kept_or_refused) {
   const auto stored = put("k", "x", options);
   const bool kept = stored && head("k")->metadata.user == options.metadata.user;
   const bool refused = !stored && stored.error().code() == Code::invalid_argument;
-  EXPECT_TRUE(kept || refused) << "told as " << testing::PrintToString(head("k")->metadata.user);
+  EXPECT_TRUE(kept || refused) << "read back as " << testing::PrintToString(head("k")->metadata.user);
 }
 
 TEST_P(MetadataOf, what_would_break_a_header_is_kept_or_refused) {
@@ -127,7 +127,7 @@ TEST_P(MetadataOf, what_would_break_a_header_is_kept_or_refused) {
     const auto stored = put("k", "x", options);
     const bool kept = stored && head("k")->metadata.user == options.metadata.user;
     const bool refused = !stored && stored.error().code() == Code::invalid_argument;
-    EXPECT_TRUE(kept || refused) << testing::PrintToString(value) << " is told as "
+    EXPECT_TRUE(kept || refused) << testing::PrintToString(value) << " is read back as "
                                  << (stored ? testing::PrintToString(head("k")->metadata.user)
                                             : stored.error().to_string());
   }

@@ -1,4 +1,4 @@
-// What uploads in parts promise.
+// Contract of multipart uploads.
 #include "integration/conformance/fixture.h"
 #include "store/etag.h"
 
@@ -12,7 +12,7 @@ class Parts : public Conformance {
  protected:
   void SetUp() override {
     ASSERT_EQ(store().multipart() != nullptr, can().multipart);
-    if (!can().multipart) GTEST_SKIP() << "it takes no uploads in parts";
+    if (!can().multipart) GTEST_SKIP() << "the store has no multipart uploads";
   }
 
   [[nodiscard]] Multipart& parts() { return *store().multipart(); }
@@ -43,7 +43,7 @@ class Parts : public Conformance {
     return insist([&] { return parts().list(context(), prefix); }).value();
   }
   std::size_t open_uploads(const std::string& prefix = "") { return uploads(prefix).size(); }
-  /// Two parts of an upload to `key`, and what they will be.
+  /// Uploads two parts, and stores the expected object content in `bytes`.
   PartList two_parts(const UploadId& upload, unsigned seed, std::string& bytes) {
     const std::string one = random_bytes(part_size(), seed);
     const std::string two = random_bytes(77, seed + 1);
@@ -54,7 +54,7 @@ class Parts : public Conformance {
     ASSERT_FALSE(completed);
     EXPECT_EQ(completed.error().code(), code) << completed.error().to_string();
   }
-  /// Whatever a store says of an upload that it does not know, it makes nothing.
+  /// Checks that completing an unknown upload creates no object, regardless of the result.
   void expect_not_there(const Result<PutResult>& completed) {
     ASSERT_FALSE(completed);
     EXPECT_TRUE(keeps(Law::complete_knows_its_uploads, completed.error().code() == Code::not_found))
@@ -64,7 +64,7 @@ class Parts : public Conformance {
 GODWIT_CONFORMANCE(Parts);
 
 TEST_P(Parts, of_a_client_need_no_offsets_and_keep_the_metadata_of_their_upload) {
-  if (!can().s3_uploads) GTEST_SKIP() << "it takes none of clients";
+  if (!can().s3_uploads) GTEST_SKIP() << "the store does not accept client uploads";
   PutOptions options{.s3_etag = true};
   options.metadata.user["of"] = "create";
   const UploadId upload = create("big", options);
@@ -182,7 +182,7 @@ TEST_P(Parts, that_did_not_arrive_cannot_be_completed) {
   expect_refused(complete(upload, {there, {2, 5, std::string(32, 'a')}}), Code::invalid_argument);
   expect_refused(complete(upload, {{1, 1, std::string(32, 'a')}}), Code::invalid_argument);
   EXPECT_EQ(get("big").error().code(), Code::not_found);
-  ASSERT_TRUE(complete(upload, {there})) << "a refusal leaves the upload as it was";
+  ASSERT_TRUE(complete(upload, {there})) << "a rejected completion leaves the upload intact";
   EXPECT_EQ(get("big").value(), "x");
 }
 
@@ -193,7 +193,7 @@ TEST_P(Parts, in_the_wrong_order_are_refused) {
   expect_refused(complete(upload, {there[1], there[0]}), Code::invalid_argument);
   expect_refused(complete(upload, {there[0], there[0]}), Code::invalid_argument);
   EXPECT_TRUE(keys().empty());
-  ASSERT_TRUE(complete(upload, there)) << "a refusal leaves the upload as it was";
+  ASSERT_TRUE(complete(upload, there)) << "a rejected completion leaves the upload intact";
   EXPECT_TRUE(get("k").value() == bytes);
 }
 

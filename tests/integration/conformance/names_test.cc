@@ -1,5 +1,5 @@
-// Which keys a store holds, and that it holds them as they are. A key is stored 1:1 or refused with
-// invalid_argument; who refuses which is declared in deviations.cc.
+// Contract of key names: a key is stored unchanged or rejected with invalid_argument. deviations.cc
+// declares the keys that each store rejects.
 #include "integration/conformance/fixture.h"
 
 namespace godwit::conformance {
@@ -9,7 +9,7 @@ using Keys = std::vector<std::string>;
 
 class Names : public Conformance {
  protected:
-  /// Stores what can be stored, and insists on the declared refusals.
+  /// Puts all keys, checks that exactly the declared keys are rejected, and returns the rest.
   Keys put_all(const Keys& tried) {
     Keys stored;
     for (const std::string& key : tried) {
@@ -25,7 +25,7 @@ class Names : public Conformance {
     return stored;
   }
 
-  /// Every call knows the key, and knows it as itself.
+  /// Checks that every operation finds each key under its exact name.
   void use_all(const Keys& stored) {
     EXPECT_EQ(keys(), stored);
     for (const std::string& key : stored) {
@@ -140,7 +140,7 @@ TEST_P(Names, what_is_no_utf8_or_has_a_nul_is_refused) {
 }
 
 TEST_P(Names, uploads_in_parts_take_odd_names_too) {
-  if (!can().multipart) GTEST_SKIP() << "it takes no uploads in parts";
+  if (!can().multipart) GTEST_SKIP() << "the store has no multipart uploads";
   const PutOptions none;
   const std::string everything;
   for (const std::string& key : {std::string("a b+c%20d"), std::string("n\nl"),

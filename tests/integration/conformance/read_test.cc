@@ -1,4 +1,4 @@
-// What get and head promise.
+// Contract of get and head.
 #include "integration/conformance/fixture.h"
 
 namespace godwit::conformance {
@@ -103,7 +103,7 @@ TEST_P(Read, an_object_replaced_during_a_get_is_never_a_mix) {
     const Result<std::string> rest = run(read_on(*got.body));
     if (rest) {
       bytes += *rest;
-      EXPECT_TRUE(bytes == before) << "a mix, or the new one told as the old, from " << first;
+      EXPECT_TRUE(bytes == before) << "mixed versions, or new data with the old ETag, from " << first;
     } else {
       EXPECT_TRUE(rest.error().code() == Code::precondition_failed ||
                   rest.error().code() == Code::corrupted)

@@ -21,7 +21,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// So many that a test which fails has found a defect, not bad luck.
+/// Enough attempts that injected faults alone cannot fail a test.
 constexpr std::size_t kAttempts = 60;
 
 std::unique_ptr<Store> layered(std::unique_ptr<Store> driver) {
@@ -38,7 +38,7 @@ std::string new_directory(World& world) {
 Result<Opened> open_rocksdb(World& world, std::shared_ptr<kv::Engine> engine) {
   Opened opened;
   opened.directory = new_directory(world);
-  // Behind a prefix, so that its length and its place count.
+  // Use a key prefix, so that the tests cover prefix handling.
   const std::string url = "rocksdb://" + opened.directory + "//pre/?missing=empty";
   GODWIT_TRY(const StoreSpec spec, parse_store_url(url, "/"));
   GODWIT_TRY(opened.store, rocks::rocksdb_scheme(*engine).open(world, spec));
@@ -55,7 +55,7 @@ Result<Opened> open_file(World& world) {
   return opened;
 }
 
-/// A key in a file beside the store's directory.
+/// Creates a key file next to the store's directory and returns the path.
 std::string new_key_file(World& world, const std::string& directory) {
   std::filesystem::create_directories(directory);
   std::string path = directory + "/keys";

@@ -12,17 +12,17 @@
 
 namespace godwit::conformance {
 
-/// The stores that the battery runs on.
+/// The stores that the conformance suite runs on.
 enum class Kind {
   memory,
-  layers,  ///< all layers over memory, with chaos: what the engine sees of a bad day
+  layers,  ///< all layers over memory, with injected faults
   file,
   rocksdb,
-  rocksdb_sim,    ///< the same store on the engine of the simulator
-  coded_memory,   ///< zstd over memory; of everything, so that what is small is coded too
+  rocksdb_sim,    ///< the same store on the simulated engine
+  coded_memory,   ///< zstd over memory, including small objects
   coded_file,     ///< gzip over a directory
-  sealed_file,    ///< zstd and a key, over a directory
-  sealed_layers,  ///< a key, over all layers with chaos
+  sealed_file,    ///< zstd and encryption over a directory
+  sealed_layers,  ///< encryption over all layers, with injected faults
   s3_a,           ///< the services whose endpoints are in GODWIT_TEST_S3_A and _B (tests/support/rgw.sh)
   s3_b,
   s3_signed,  ///< s3_a with payload=signed: bodies in chunks, each signed
@@ -31,22 +31,22 @@ enum class Kind {
 };
 
 [[nodiscard]] std::string to_string(Kind kind);
-/// Its keys are names of files.
+/// Returns true if the store's keys are file names.
 [[nodiscard]] bool is_on_files(Kind kind);
-/// What the chaos of Kind::layers does. Only faults that leave no doubt: with these, all of the
-/// contract must hold.
+/// Returns the faults of Kind::layers. None has an unknown outcome, so the whole contract must
+/// hold.
 [[nodiscard]] const Faults& passing_faults();
 
-/// A store without objects, and where it is.
+/// An empty store and its location.
 struct Opened {
-  /// What the store stands on, where it is not the machine.
+  /// Owns the simulated backend, if the store has one.
   std::shared_ptr<void> ground;
   std::unique_ptr<Store> store;
-  std::string directory;  ///< of stores on the disk; the caller removes it
+  std::string directory;  ///< for stores on disk; the caller removes the directory
   std::size_t longest_key = 1024;
 };
 
-/// Makes what the store needs (a directory, a bucket) and opens it on a place of its own.
+/// Creates a directory or bucket if needed, and opens the store at a unique location.
 [[nodiscard]] Task<Opened> open_store(Context context, http::Transport& transport, Kind kind);
 
 }  // namespace godwit::conformance

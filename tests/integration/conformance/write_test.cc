@@ -1,4 +1,4 @@
-// What put and remove promise.
+// Contract of put and remove.
 #include "integration/conformance/fixture.h"
 
 namespace godwit::conformance {
@@ -50,7 +50,7 @@ TEST_P(Write, a_body_of_the_wrong_length_leaves_nothing) {
   }
 }
 
-/// Fails after some bytes.
+/// A body that fails after a number of bytes.
 class BrokenBody final : public Body {
  public:
   Task<std::size_t> read(MutableByteSpan into) override {
@@ -71,7 +71,7 @@ TEST_P(Write, a_body_that_breaks_off_leaves_what_was_there) {
   const PutOptions options;
   const auto stored = run(store().put(context(), key, {&body, 9 * kMiB}, options));
   ASSERT_FALSE(stored);
-  if (!has_bad_days()) {  // where chaos may have struck before
+  if (!has_bad_days()) {  // an injected fault could fail the call earlier
     EXPECT_EQ(stored.error().code(), Code::unavailable) << stored.error().to_string();
   }
   EXPECT_EQ(get(key).value(), "old");
@@ -81,14 +81,14 @@ TEST_P(Write, a_body_that_breaks_off_leaves_what_was_there) {
 TEST_P(Write, wrong_bytes_are_refused_where_the_store_can_tell) {
   PutOptions options;
   if (!can().put_tells_md5) {
-    // Such a store records the token; what is sent is checked by who sends it.
+    // Such a store only records the ETag; the sender verifies the data.
     options.content_etag = to_hex(md5(as_bytes("x")));
     EXPECT_EQ(put("k", "x", options)->etag, options.content_etag);
     return;
   }
   ASSERT_TRUE(put("k", "old"));
   options.content_etag = to_hex(md5(as_bytes("other")));
-  // The layers hold this error for one that passes, and rightly: so, not by insist.
+  // The layers correctly treat this error as transient, so `insist` cannot be used.
   for (Code code = Code::unavailable; code != Code::corrupted;) {
     const auto stored = run(put_object(context(), store(), "k", "x", options));
     ASSERT_FALSE(stored);

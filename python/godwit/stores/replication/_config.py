@@ -56,7 +56,7 @@ class TargetsInUse(list[ReplicaTarget]):
 
     def _refuse(self, *arguments: Any) -> NoReturn:
         raise InvalidArgumentError(
-            "a store has these targets already: change them by its add_target and remove_target"
+            "these targets belong to an open store: change them with its add_target and remove_target"
         )
 
     append = extend = insert = remove = pop = clear = _refuse
@@ -95,14 +95,14 @@ class ReplicationConfig:
         names = [target.name for target in known]
         for name in names:
             if names.count(name) > 1:
-                raise InvalidArgumentError(f"two targets are called '{name}': give each a name of its own")
+                raise InvalidArgumentError(f"two targets are called '{name}': target names must be unique")
         can_acknowledge = len(self.targets) - sum(target.is_read_replica for target in known)
         _check_numbers(self, "min_sync_replicas", "max_replication_lag_ms")
         is_semi_sync = ReplicationMode(self.mode) is ReplicationMode.SEMI_SYNC
         if is_semi_sync and not 1 <= self.min_sync_replicas <= can_acknowledge:
             raise InvalidArgumentError(
                 f"min_sync_replicas is {self.min_sync_replicas}, but must be 1 to {can_acknowledge}: "
-                "so many targets can acknowledge a write (read replicas do not count)"
+                "the number of targets that can acknowledge a write (read replicas do not count)"
             )
         _check_positive(self, "health_check_interval_seconds")
         if not self.max_replication_lag_ms >= 0:

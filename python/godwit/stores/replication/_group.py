@@ -79,7 +79,7 @@ def group_spec(primary: Any, config: ReplicationConfig) -> GroupSpec:
 
 def target_spec(target: ReplicaTarget) -> TargetSpec:
     if not isinstance(target, ReplicaTarget):
-        raise InvalidArgumentError(f"config.targets has {target!r}: put a ReplicaTarget in its place")
+        raise InvalidArgumentError(f"config.targets contains {target!r}, which is not a ReplicaTarget")
     spec: TargetSpec = {
         "name": target.name,
         "region": target.region or "local",
