@@ -1,5 +1,5 @@
 # docker build -t godwit .
-# How to run it: docs/daemon.md, "Containers".
+# How to run it: docs/guides/daemon.md, "Containers".
 FROM debian:12 AS build
 WORKDIR /src
 COPY scripts/setup scripts/setup

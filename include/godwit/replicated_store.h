@@ -115,7 +115,7 @@ struct CloseReport {
 /// stores that all accept writes (see Topology).
 ///
 /// A write is recorded in the catalog (a store's local index) before it is acknowledged, so it
-/// reaches every store even after a crash (docs/how-it-works.md). A read sees all writes
+/// reaches every store even after a crash (docs/concepts/how-it-works.md). A read sees all writes
 /// acknowledged before it, unless `ReadOptions::from` is set.
 ///
 /// Calls have the effects, errors and costs of the underlying stores. Errors common to all calls:

@@ -45,7 +45,7 @@ def check_page(text, home):
         )
 
 
-@pytest.mark.parametrize("page", ["docs/python.md", "docs/python-databases.md"])
+@pytest.mark.parametrize("page", ["docs/getting-started/python.md", "docs/guides/python-databases.md"])
 def test_page_on_directories(home, page):
     check_page((ROOT / page).read_text(encoding="utf-8"), home)
 
@@ -57,8 +57,8 @@ BUCKETS = {
         "us-west-2": "results-west",
         "eu-central-1": "results-eu",
     },
-    "docs/python-stores.md": {"us-east-1": "results-east", "us-west-2": "results-west"},
-    "docs/python-backups.md": {"sgp1": "backups-sgp1", "nyc3": "backups-nyc3"},
+    "docs/guides/python-stores.md": {"us-east-1": "results-east", "us-west-2": "results-west"},
+    "docs/guides/python-backups.md": {"sgp1": "backups-sgp1", "nyc3": "backups-nyc3"},
 }
 
 

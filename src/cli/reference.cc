@@ -242,7 +242,7 @@ std::string stores_page(const StoreRegistry& registry) {
           "text is part of the name.\n"
       <<
           "\n## Any store\n\ngodwit can compress and encrypt bodies before writing them to a "
-          "store ([guide](../how-to.md#compress-or-encrypt-what-a-store-gets)). These options "
+          "store ([guide](../guides/copy-tool.md#compress-or-encrypt-what-a-store-gets)). These options "
           "are also keys of `[stores.NAME]`\n"
           "in [godwit.toml](config.md).\n\n";
   add_store_options(out, coding::coding_options());

@@ -28,7 +28,7 @@ struct ReloadReport {
 [[nodiscard]] Rate rate_of(const ApiConfig& api);
 
 /// Applies the config changes that do not need a restart. See "Start, stop, reload" in
-/// docs/daemon.md. Use only on the World's executor.
+/// docs/guides/daemon.md. Use only on the World's executor.
 class Reload {
  public:
   /// The parts of the service that a reload updates. `config` is the running config.

@@ -14,7 +14,7 @@ enum class FilterAction : std::uint8_t { include, exclude };
 /// A glob pattern for keys: `*` and `?` do not match '/', `**` does; also `[a-z]`, `{a,b}` and `\`
 /// escapes. A leading '/' anchors the pattern at the start of the key. Otherwise the pattern may
 /// start at any path component ("*.tmp" matches "a/b.tmp"). A trailing '/' matches only folders.
-/// docs/patterns.md documents the syntax for users.
+/// docs/reference/patterns.md documents the syntax for users.
 class Glob {
  public:
   /// Errors: invalid_argument for an empty pattern, unbalanced brackets or another tool's syntax.

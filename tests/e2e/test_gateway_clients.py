@@ -183,11 +183,11 @@ def test_recent_clients_cannot_upload_to_ceph_directly_over_https(recent, ceph, 
 
 
 def test_the_examples_in_the_s3_guide_work(recent, gateway, godwit, ceph, tmp_path):
-    """Runs each code block of docs/s3.md, with only paths and ports replaced."""
+    """Runs each code block of docs/guides/s3.md, with only paths and ports replaced."""
     def blocks(language):
         return re.findall(f"```{language}\n(.*?)```", page, re.DOTALL)
 
-    page = (HERE.parents[1] / "docs/s3.md").read_text(encoding="utf-8")
+    page = (HERE.parents[1] / "docs/guides/s3.md").read_text(encoding="utf-8")
     page = re.sub("/etc/godwit/|/var/lib/|/srv/", f"{tmp_path}/", page)
     page = page.replace(":9000", f":{gateway.port}")
     page = page.replace("s3://backups?endpoint=https://s3.sgp1.example.com",

@@ -1,4 +1,4 @@
-"""Object operations of the S3 gateway, as docs/s3.md describes them."""
+"""Object operations of the S3 gateway, as docs/guides/s3.md describes them."""
 import contextlib
 import datetime
 import hashlib

@@ -54,7 +54,7 @@ def test_debian_package_contents(build, tmp_path):
     paths = run("dpkg", "-c", package).split()
     assert "./usr/bin/godwit" in paths
     assert "./usr/lib/systemd/system/godwit.service" in paths
-    assert "./usr/share/doc/godwit/docs/runbook.md" in paths
+    assert "./usr/share/doc/godwit/docs/guides/runbook.md" in paths
 
 
 def test_external_project_builds_against_the_installed_library(prefix, tmp_path):

@@ -1,4 +1,4 @@
-"""Checks each filter example in docs/patterns.md."""
+"""Checks each filter example in docs/reference/patterns.md."""
 
 import re
 import shlex
@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs/patterns.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).resolve().parents[2] / "docs/reference/patterns.md").read_text(encoding="utf-8")
 TREE = PAGE.split("```text\n")[1].split("```")[0].split()
 EXAMPLES = re.findall(r"^\| `(--[^|]*)` \| (.*)\|$", PAGE, re.MULTILINE)
 

@@ -1,4 +1,4 @@
-"""Runs the commands in docs/tutorial.md in one shell."""
+"""Runs the commands in docs/getting-started/tutorial.md in one shell."""
 import os
 import re
 import subprocess
@@ -39,7 +39,7 @@ def test_tutorial(pytestconfig, build, source, target, tmp_path):
     (tmp_path / "build/release").symlink_to(build)
 
     api = f"127.0.0.1:{reserve_port()}"
-    script = script_of((tmp_path / "docs/tutorial.md").read_text(encoding="utf-8"))
+    script = script_of((tmp_path / "docs/getting-started/tutorial.md").read_text(encoding="utf-8"))
     for old, new in {"s3://backups?endpoint=http://127.0.0.1:7480": source.url(),
                      "s3://backups?endpoint=http://127.0.0.1:7481": target.url(),
                      "127.0.0.1:7070": api}.items():

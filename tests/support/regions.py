@@ -1,4 +1,4 @@
-"""A group with a primary and one daemon per region, configured as docs/primary-nodes.md shows."""
+"""A group with a primary and one daemon per region, configured as docs/guides/primary-nodes.md shows."""
 import json
 import pathlib
 import re
@@ -9,7 +9,7 @@ from support.wait import eventually
 
 REGIONS = ("sgp1", "nyc3", "fra1")  # sgp1 is the initial primary.
 GROUP = "/api/v1/groups/documents"
-_GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/primary-nodes.md"
+_GUIDE = pathlib.Path(__file__).resolve().parents[2] / "docs/guides/primary-nodes.md"
 
 
 def _config_from_guide(region):

@@ -1,4 +1,4 @@
-"""Follows docs/postgresql-failover.md from three empty machines to a failover drill."""
+"""Follows docs/guides/postgresql-failover.md from three empty machines to a failover drill."""
 
 import contextlib
 import json

@@ -1,4 +1,4 @@
-"""Runs the replication guide's program with godwit, and the steps of docs/postgresql.md."""
+"""Runs the replication guide's program with godwit, and the steps of docs/guides/postgresql.md."""
 
 import contextlib
 import datetime
@@ -18,7 +18,7 @@ from support.wait import eventually
 
 pytestmark = pytest.mark.databases
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/postgresql.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/guides/postgresql.md"
 
 
 def stop_copy(directory):
