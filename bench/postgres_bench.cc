@@ -193,9 +193,10 @@ void measure_behind(const std::string& primary, const std::string& all,
     changes += is_in != std::exchange(was_in, is_in) ? 1 : 0;
   }
   paused.run("select pg_wal_replay_resume() where $1 = ''", "");
-  std::printf("a standby beyond max_lag served reads for %.0f ms more; its eligibility changed "
+  std::printf(
+      "a standby beyond max_lag served reads for %.0f ms more; its eligibility changed "
       "%ld time(s)\n",
-              std::chrono::duration<double, std::milli>(last - behind).count(), changes);
+      std::chrono::duration<double, std::milli>(last - behind).count(), changes);
 }
 
 }  // namespace

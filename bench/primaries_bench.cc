@@ -275,7 +275,7 @@ void follow(kv::Database& database, const CatalogTables& peer) {
   while (!page.is_last) {
     page = must(peer.page(page.end, kBatch));
     Changes changes(database);
-    for (catalog::Offer& offer : page.offers) {
+    for (catalog::FeedEntry& offer : page.offers) {
       offer.record.context = seen(offer.record, page.clock);
       must(state.take(changes, offer.key, offer.record));
     }

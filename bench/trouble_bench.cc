@@ -198,10 +198,9 @@ void measure_outage(const std::vector<std::string>& words) {
   const double caught_up = seconds_since(back);
   const Bytes moved = must(store->metrics()).bytes_replicated - moved_before;
   const Bytes changed = static_cast<Bytes>(keys) * kObject;
-  std::printf(
-      "%llu tasks queued; the first arrived %.2f s after recovery, the last after %.2f s\n",
-      static_cast<unsigned long long>(gone.tasks),
-      std::chrono::duration<double>(arrived - back).count(), caught_up);
+  std::printf("%llu tasks queued; the first arrived %.2f s after recovery, the last after %.2f s\n",
+              static_cast<unsigned long long>(gone.tasks),
+              std::chrono::duration<double>(arrived - back).count(), caught_up);
   std::printf("moved %.1f MiB of %.1f that had changed: %.4f x\n",
               static_cast<double>(moved) / kMiB, static_cast<double>(changed) / kMiB,
               static_cast<double>(moved) / static_cast<double>(changed));
@@ -258,9 +257,8 @@ void measure_poison(const std::vector<std::string>& words) {
           .push_back(replicate(place + "-" + std::to_string(share), objects, share));
     }
   }
-  std::printf(
-      "%d objects: none rejected %.0f /s, 1 %% permanently rejected %.0f /s: %.3f x\n", objects,
-              median(clean), median(poisoned), median(poisoned) / median(clean));
+  std::printf("%d objects: none rejected %.0f /s, 1 %% permanently rejected %.0f /s: %.3f x\n",
+              objects, median(clean), median(poisoned), median(poisoned) / median(clean));
 }
 
 // Loss of the primary.

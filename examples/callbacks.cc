@@ -24,7 +24,7 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
   return config;
 }
 
-int write_at_once(godwit::ReplicatedStore& store) {
+int write_concurrently(godwit::ReplicatedStore& store) {
   std::latch done(kWrites);
   std::atomic<int> failed = 0;
   for (int i = 0; i < kWrites; ++i) {
@@ -64,7 +64,7 @@ godwit::Bytes read_in_pieces(godwit::ReplicatedStore& store) {
 int run(const std::string& lab) {
   std::filesystem::remove_all(lab);
   const auto store = godwit::ReplicatedStore::open(make_config(lab)).value();
-  const int failed = write_at_once(*store);
+  const int failed = write_concurrently(*store);
   write_in_pieces(*store);
   const godwit::Bytes total = read_in_pieces(*store);
   std::printf("%d of %d failed; %llu bytes\n", failed, kWrites,

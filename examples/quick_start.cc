@@ -18,7 +18,7 @@ godwit::ReplicationConfig make_config(const std::string& lab) {
   config.targets = {{.name = "nyc3", .url = "file://" + lab + "/nyc3", .region = "nyc3"},
                     {.name = "ams3", .url = "file://" + lab + "/ams3", .region = "ams3"}};
   config.mode = godwit::Mode::semi_sync;
-  config.min_sync_replicas = 1;  // a write waits for one of the two targets targets
+  config.min_sync_replicas = 1;  // a write waits for one of the two targets
   return config;
 }
 
@@ -64,8 +64,8 @@ int main(int argc, char** argv) {
   // Waits up to ten seconds for pending replication. The rest resumes at the next open.
   const auto left = (*store)->close(10s);
   if (!left) return 1;
-  std::printf("%s\n", left->drained ?
-      "all writes are replicated" : "replication resumes at the next open");
+  std::printf("%s\n",
+              left->drained ? "all writes are replicated" : "replication resumes at the next open");
   std::filesystem::remove_all(lab);
   return failed != 0 || !left->drained ? 1 : 0;
 }

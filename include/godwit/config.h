@@ -22,10 +22,10 @@ namespace godwit {
 
 /// The initial primary of a primary-replica group, or one of the writable stores of a multi-primary
 /// or leaderless group.
-struct PrimaryStore {
+struct StoreConfig {
   std::string name = "primary";  ///< unique among the group's stores
-  std::string url;  ///< s3://, file://, rocksdb://, memory:, or a path
-  std::string region;  ///< 1 to 64 characters from a-z, 0-9, '-', '_' and '.'
+  std::string url;               ///< s3://, file://, rocksdb://, memory:, or a path
+  std::string region;            ///< 1 to 64 characters from a-z, 0-9, '-', '_' and '.'
   StoreSecrets secrets;
   std::shared_ptr<ItemStore> store;  ///< an application-defined store; replaces `url`
   /// For a store that another node serves: the URL of that node's peer endpoint (its
@@ -41,7 +41,7 @@ struct NodeLink {
   /// rotate the token, list several, one per line: this node accepts all and sends the first.
   std::string token;
   std::string certificate_file;  ///< PEM chain; empty: plain HTTP, for a private network
-  std::string key_file;  ///< PEM; empty: the key is in `certificate_file`
+  std::string key_file;          ///< PEM; empty: the key is in `certificate_file`
 };
 
 /// The etcd cluster through which the nodes of a primary-replica group agree on the primary.
@@ -49,16 +49,16 @@ struct EtcdConfig {
   /// "http://HOST:2379" URLs; one reachable endpoint is enough. Empty: no automatic failover.
   std::vector<std::string> endpoints;
   std::string prefix = "/godwit";  ///< the group's key is PREFIX/GROUP/state
-  std::string user;  ///< empty if etcd requires no authentication
+  std::string user;                ///< empty if etcd requires no authentication
   std::string password;
 };
 
 /// A target: a store that receives every write made to the primary.
 struct ReplicaTarget {
-  std::string name;  ///< unique within the group; cannot be changed later
-  std::string url;  ///< see `PrimaryStore::url`
-  std::string region;  ///< see `PrimaryStore::region`
-  int priority = 1;  ///< failover order: the lowest value is preferred
+  std::string name;              ///< unique within the group; cannot be changed later
+  std::string url;               ///< see `StoreConfig::url`
+  std::string region;            ///< see `StoreConfig::region`
+  int priority = 1;              ///< failover order: the lowest value is preferred
   bool is_read_replica = false;  ///< never promoted; does not count for `min_sync_replicas`
   Duration sync_timeout = std::chrono::seconds(30);  ///< maximum wait for this target's ack
   /// After this many failed attempts a write becomes a dead letter (godwit/review.h) and is retried
@@ -70,8 +70,8 @@ struct ReplicaTarget {
   /// at 100 ms per copy, 64 workers copy 640 objects per second.
   std::size_t workers = 64;
   StoreSecrets secrets;
-  std::shared_ptr<ItemStore> store;  ///< see `PrimaryStore::store`
-  std::string node = {};  ///< see `PrimaryStore::node`
+  std::shared_ptr<ItemStore> store;  ///< see `StoreConfig::store`
+  std::string node = {};             ///< see `StoreConfig::node`
 };
 
 /// The configuration of one group, passed to `ReplicatedStore::open`.
@@ -82,11 +82,11 @@ struct ReplicationConfig {
   std::string data_dir;
   std::string region;  ///< this process's region, for ReadPreference::nearest; optional
   Topology topology = Topology::primary_replica;
-  PrimaryStore primary;  ///< primary_replica only
+  StoreConfig primary;                 ///< primary_replica only
   std::vector<ReplicaTarget> targets;  ///< primary_replica only
-  std::vector<PrimaryStore> replicas;  ///< multi_primary and leaderless: all stores
-  NodeLink nodes;  ///< only if several nodes serve the stores
-  EtcdConfig etcd = {};  ///< only for primary_replica with several nodes
+  std::vector<StoreConfig> replicas;   ///< multi_primary and leaderless: all stores
+  NodeLink nodes;                      ///< only if several nodes serve the stores
+  EtcdConfig etcd = {};                ///< only for primary_replica with several nodes
 
   Mode mode = Mode::async;  ///< default for writes that specify no mode
   /// Number of targets that must acknowledge a Mode::semi_sync write: at least 1, and at most the
@@ -125,14 +125,14 @@ struct ReplicationConfig {
   Duration late_write_window = std::chrono::minutes(1);
 
   Duration call_timeout = std::chrono::minutes(5);  ///< default per-call timeout; 0: unlimited
-  std::size_t max_pending_calls = 10'000;  ///< further concurrent calls are rejected
+  std::size_t max_pending_calls = 10'000;           ///< further concurrent calls are rejected
   Duration slow_call{};  ///< log store calls that take longer than this; 0: disabled
-  std::string ca_file;  ///< PEM file with additional CAs for HTTPS
+  std::string ca_file;   ///< PEM file with additional CAs for HTTPS
   std::shared_ptr<EventLoop> event_loop;  ///< null: the store creates its own
-  std::shared_ptr<LogSink> log;  ///< null: log lines are discarded
+  std::shared_ptr<LogSink> log;           ///< null: log lines are discarded
 
   /// Returns the name, region and node of each store that another node serves.
-  [[nodiscard]] std::vector<PrimaryStore> remote_stores() const;
+  [[nodiscard]] std::vector<StoreConfig> remote_stores() const;
   /// Checks that the configuration is valid. Performs no I/O.
   /// Errors: invalid_argument, which names the field and suggests the closest valid spelling.
   [[nodiscard]] Result<void> validate() const;

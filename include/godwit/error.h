@@ -12,19 +12,19 @@ namespace godwit {
 
 /// Error categories, chosen by how a caller should react, not by which component failed.
 enum class Code : std::uint8_t {
-  invalid_argument,  ///< The call can never succeed: fix the input, the URL or the config.
-  not_found,  ///< The object, bucket or upload does not exist. Often an expected result.
+  invalid_argument,     ///< The call can never succeed: fix the input, the URL or the config.
+  not_found,            ///< The object, bucket or upload does not exist. Often an expected result.
   precondition_failed,  ///< A condition failed: already exists, changed, paused or closed.
-  permission_denied,  ///< Credentials are missing, wrong, expired or insufficient.
-  throttled,  ///< The service asked the client to slow down (429, 503 SlowDown).
-  unavailable,  ///< The service or the network is down: refused, reset, 5xx, DNS.
-  timed_out,  ///< A deadline or an idle timeout expired.
-  cancelled,  ///< The caller cancelled the operation.
-  corrupted,  ///< Data does not match its checksum, or a peer violated the protocol.
-  no_space,  ///< The disk is full or a quota is exhausted.
-  unsupported,  ///< The store lacks this feature (see its Capabilities).
-  limit_exceeded,  ///< One of godwit's own limits was reached (`--max-delete`, a queue).
-  internal,  ///< A bug in godwit. Please report it.
+  permission_denied,    ///< Credentials are missing, wrong, expired or insufficient.
+  throttled,            ///< The service asked the client to slow down (429, 503 SlowDown).
+  unavailable,          ///< The service or the network is down: refused, reset, 5xx, DNS.
+  timed_out,            ///< A deadline or an idle timeout expired.
+  cancelled,            ///< The caller cancelled the operation.
+  corrupted,            ///< Data does not match its checksum, or a peer violated the protocol.
+  no_space,             ///< The disk is full or a quota is exhausted.
+  unsupported,          ///< The store lacks this feature (see its Capabilities).
+  limit_exceeded,       ///< One of godwit's own limits was reached (`--max-delete`, a queue).
+  internal,             ///< A bug in godwit. Please report it.
 };
 
 /// Whether repeating the same call can succeed. Check `outcome()` before retrying a write.
@@ -36,8 +36,8 @@ enum class Retry : std::uint8_t {
 /// Whether a failed operation took effect at the store.
 enum class Outcome : std::uint8_t {
   not_applied,  ///< The operation certainly had no effect.
-  applied,  ///< The operation took effect; a later step failed.
-  unknown,  ///< The operation may have taken effect, or still may. Do not retry blindly.
+  applied,      ///< The operation took effect; a later step failed.
+  unknown,      ///< The operation may have taken effect, or still may. Do not retry blindly.
 };
 
 /// The location of an error. Empty fields are unknown.
@@ -80,7 +80,7 @@ class Error {
   /// Fills in the fields of `where()` that are still empty, so the innermost location wins.
   Error&& at(Where where) &&;
   /// Prepends "`context`: " to the message.
-  Error&& because_of(std::string_view context) &&;
+  Error&& with_context(std::string_view context) &&;
 
   /// Formats the error as one line: "STORE: OPERATION KEY: message (hint)".
   [[nodiscard]] std::string to_string() const;

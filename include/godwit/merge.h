@@ -41,12 +41,12 @@ enum class MergeLaw : std::uint8_t { commutative, associative, idempotent };
 struct BrokenLaw {
   MergeLaw law = MergeLaw::commutative;
   std::vector<MergeSide> on;  ///< the inputs: three for associativity, otherwise two
-  std::string one;  ///< the first result: a body or an error message
-  std::string other;  ///< the second result, which should have been equal
+  std::string one;            ///< the first result: a body or an error message
+  std::string other;          ///< the second result, which should have been equal
 };
 
 /// `check_merger` ignores samples beyond this number.
-inline constexpr std::size_t kMostMergeSamples = 24;
+inline constexpr std::size_t kMaxMergeSamples = 24;
 
 /// Tests `merger` on all pairs and triples of `samples` and returns the first violation found. Use
 /// realistic bodies, some with different versions and some with the same version. Passing does not

@@ -17,8 +17,8 @@ struct Metadata {
   std::string content_disposition;
   std::string content_encoding;
   std::string content_language;
-  std::string expires;  ///< an HTTP date, stored verbatim
-  std::string storage_class;  ///< store-specific; not compared between stores
+  std::string expires;                      ///< an HTTP date, stored verbatim
+  std::string storage_class;                ///< store-specific; not compared between stores
   std::map<std::string, std::string> user;  ///< names in lower case
   std::map<std::string, std::string> tags;
 
@@ -65,7 +65,7 @@ struct ObjectInfo {
   WallTime modified{};
   Metadata metadata;
   std::optional<Permissions> permissions;  ///< files only
-  std::optional<std::uint32_t> parts;  ///< part count of a multipart object, if reported
+  std::optional<std::uint32_t> parts;      ///< part count of a multipart object, if reported
   /// The size of every part except the last, or 0 if the sizes differ. `head` sets this field for a
   /// multipart object if the store reports part sizes, which may cost an extra request.
   std::optional<Bytes> part_size;

@@ -80,9 +80,9 @@ struct WriteOptions {
 };
 
 struct ReadOptions {
-  std::optional<Token> token;  ///< the read sees this write and all earlier writes
+  std::optional<Token> token;       ///< the read sees this write and all earlier writes
   std::optional<Duration> max_lag;  ///< maximum standby lag; default: `ClusterOptions::max_lag`
-  Duration timeout{};  ///< for the whole call; 0: `ClusterOptions::timeout`
+  Duration timeout{};               ///< for the whole call; 0: `ClusterOptions::timeout`
 };
 
 struct Written {
@@ -110,7 +110,7 @@ struct ServerStatus {
 
 struct ClusterStatus {
   std::uint64_t cluster = 0;  ///< PostgreSQL's system identifier; 0 until a server responds
-  std::string primary;  ///< name of the current primary; empty if there is none
+  std::string primary;        ///< name of the current primary; empty if there is none
   std::vector<ServerStatus> servers;
   std::vector<std::string> alarms;  ///< for example, two servers that both claim to be primary
 };

@@ -33,7 +33,7 @@ struct WriteOptions {
   /// expected version. Costs one extra request to the primary.
   std::optional<Expected> expected;
   std::optional<Mode> mode;  ///< default: the group's mode
-  std::string region = {};  ///< multi-primary: the region to write to; empty: this node's
+  std::string region = {};   ///< multi-primary: the region to write to; empty: this node's
   /// Multi-primary only: backdates the put to this time. If the key already has a version with the
   /// same or a later time, that version stays and the receipt reports `superseded`. Deletes keep no
   /// timestamp, so a put after a delete always applies.
@@ -70,7 +70,7 @@ struct ReadOptions {
   std::optional<ByteRange> range;
   Bytes max_bytes = Bytes{256} << 20;  ///< size limit for a body that is read into memory
   Duration timeout{};                  ///< 0: `ReplicationConfig::call_timeout`
-  std::string request_id = {};  ///< see `WriteOptions::request_id`
+  std::string request_id = {};         ///< see `WriteOptions::request_id`
 };
 
 /// An object's attributes and version, without its body.
@@ -86,7 +86,7 @@ struct Object {
 };
 
 struct ListRange {
-  std::string prefix;  ///< key prefix; empty: all keys
+  std::string prefix;       ///< key prefix; empty: all keys
   std::string start_after;  ///< exclusive; empty: start at the first key
 };
 
@@ -106,7 +106,7 @@ struct TargetBacklog {
 
 /// The work outstanding when a store was closed. The work is durable and resumes at the next open.
 struct CloseReport {
-  bool drained = false;  ///< true if no work is outstanding
+  bool drained = false;                 ///< true if no work is outstanding
   std::uint64_t in_doubt = 0;           ///< see GroupStatus
   std::vector<TargetBacklog> backlogs;  ///< only targets that have a backlog
 };

@@ -18,26 +18,26 @@ namespace godwit {
 struct ReplicationStatus {
   bool running = false;  ///< false after the store is closed; the other fields are then empty
   std::string primary;
-  std::string primary_region;  ///< region of the current primary
+  std::string primary_region;                  ///< region of the current primary
   std::vector<std::string> secondary_regions;  ///< distinct target regions, sorted
-  std::uint64_t queue_size = 0;  ///< queued and in-flight tasks of all targets
-  std::uint64_t active_replications = 0;  ///< copies in flight
-  std::uint64_t workers = 0;  ///< sum over all targets
+  std::uint64_t queue_size = 0;                ///< queued and in-flight tasks of all targets
+  std::uint64_t active_replications = 0;       ///< copies in flight
+  std::uint64_t workers = 0;                   ///< sum over all targets
   std::uint64_t total_replicated = 0;
   std::uint64_t total_failed = 0;  ///< writes that became dead letters
   Bytes total_bytes = 0;
-  Duration average_duration{};  ///< from acknowledgement to arrival; 0 without samples
-  Duration replication_lag{};  ///< the largest lag of any target
-  std::uint64_t healthy_count = 0;  ///< number of healthy targets
+  Duration average_duration{};        ///< from acknowledgement to arrival; 0 without samples
+  Duration replication_lag{};         ///< the largest lag of any target
+  std::uint64_t healthy_count = 0;    ///< number of healthy targets
   std::optional<WallTime> last_sync;  ///< see GroupStatus::last_sync_time
 };
 
 /// Thresholds for a group's key performance indicators (KPIs).
 struct KpiLimits {
   Duration lag = std::chrono::seconds(300);  ///< upper limit for the lag of each target
-  double success_rate_percent = 99.9;  ///< lower limit, as a share of finished writes
-  std::uint64_t queue = 10;  ///< upper limit for the tasks of all targets
-  double bytes_per_second = 10e6;  ///< lower limit for total copy throughput
+  double success_rate_percent = 99.9;        ///< lower limit, as a share of finished writes
+  std::uint64_t queue = 10;                  ///< upper limit for the tasks of all targets
+  double bytes_per_second = 10e6;            ///< lower limit for total copy throughput
 };
 
 /// A measured value and its threshold.

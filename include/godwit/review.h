@@ -26,9 +26,9 @@ enum class ReviewKind : std::uint8_t {
 
 /// The ways in which an operator can resolve a review item.
 enum class ReviewAction : std::uint8_t {
-  retry,  ///< retry a dead letter now
+  retry,    ///< retry a dead letter now
   restore,  ///< write a conflict's loser as a new version, or restore a deleted object
-  drop  ///< discard a conflict's loser permanently, or apply a delete to all stores
+  drop      ///< discard a conflict's loser permanently, or apply a delete to all stores
 };
 
 // Return the names used in JSON and on the command line, such as "dead_letter".
@@ -45,12 +45,12 @@ struct ReviewItem {
   std::string id;
   ReviewKind kind = ReviewKind::conflict;
   std::string key;
-  std::string store;  ///< the affected store; for a conflict, the first that has the loser
-  std::string region;  ///< conflicts: where the loser was written; empty if external
-  std::string reason;  ///< human-readable; for a dead letter, the error
-  Bytes size = 0;  ///< size of the affected version; 0 if unknown
-  WallTime written{};  ///< when the affected version was written
-  WallTime since{};  ///< when the item was added to the list
+  std::string store;        ///< the affected store; for a conflict, the first that has the loser
+  std::string region;       ///< conflicts: where the loser was written; empty if external
+  std::string reason;       ///< human-readable; for a dead letter, the error
+  Bytes size = 0;           ///< size of the affected version; 0 if unknown
+  WallTime written{};       ///< when the affected version was written
+  WallTime since{};         ///< when the item was added to the list
   std::uint32_t tries = 0;  ///< dead letters: attempts since the process started
   std::optional<WallTime> next_try = {};  ///< time of the next automatic retry, if any
 };
@@ -58,13 +58,13 @@ struct ReviewItem {
 /// Filters and pagination for `ReplicatedStore::review`.
 struct ReviewQuery {
   std::optional<ReviewKind> kind = {};  ///< absent: all kinds
-  std::string store = {};  ///< empty: all stores that this node serves
-  std::string start_after = {};  ///< an item ID; empty: start at the first item
+  std::string store = {};               ///< empty: all stores that this node serves
+  std::string start_after = {};         ///< an item ID; empty: start at the first item
   std::size_t most = 1000;
 };
 
 struct ReviewPage {
-  std::vector<ReviewItem> items;  ///< sorted by ID; fewer than `most` on the last page
+  std::vector<ReviewItem> items;     ///< sorted by ID; fewer than `most` on the last page
   std::vector<std::string> skipped;  ///< unreachable stores, whose conflicts are omitted
 };
 

@@ -17,10 +17,10 @@ namespace godwit {
 struct TargetCounts {
   std::uint64_t replicated = 0;  ///< writes applied, each counted once
   std::uint64_t failed = 0;      ///< writes that became dead letters
-  std::uint64_t attempts = 0;  ///< copy attempts
-  std::uint64_t conflicts = 0;  ///< conflicts detected at the target, each counted once
-  std::uint64_t put_back = 0;  ///< objects restored after a loss or an external delete
-  Bytes bytes = 0;  ///< body bytes copied
+  std::uint64_t attempts = 0;    ///< copy attempts
+  std::uint64_t conflicts = 0;   ///< conflicts detected at the target, each counted once
+  std::uint64_t put_back = 0;    ///< objects restored after a loss or an external delete
+  Bytes bytes = 0;               ///< body bytes copied
   /// Time from the acknowledgement of a write to its arrival at the target.
   DurationHistogram replication_time;
 
@@ -71,11 +71,11 @@ struct TargetStatus {
   State state = State::active;
   std::string why_failed;  ///< the reason for State::failed
   std::string last_error;  ///< the most recent error while not healthy; otherwise empty
-  bool is_full = false;  ///< out of space: puts wait until one succeeds, deletes continue
+  bool is_full = false;    ///< out of space: puts wait until one succeeds, deletes continue
   TargetCounts counts;
   /// start of `counts`: when the group was opened or the store became a target
   WallTime counted_since{};
-  std::uint64_t tasks = 0;  ///< unreplicated writes; writes of one key may count as one
+  std::uint64_t tasks = 0;         ///< unreplicated writes; writes of one key may count as one
   std::uint64_t dead_letters = 0;  ///< see ReviewKind
   /// Keys with an in-doubt write: the response was lost, and the store may still apply the write.
   /// Further writes of these keys wait until `ReplicationConfig::late_write_window` has passed.
@@ -86,9 +86,9 @@ struct TargetStatus {
   /// The age of the oldest acknowledged write, or detected external change at the primary, that has
   /// not reached the target. 0 if there is none.
   Duration lag{};
-  Duration round_trip{};  ///< smoothed health-check latency; 0: not measured yet
+  Duration round_trip{};      ///< smoothed health-check latency; 0: not measured yet
   std::uint64_t workers = 0;  ///< maximum number of concurrent copies
-  std::uint64_t active = 0;  ///< copies in flight
+  std::uint64_t active = 0;   ///< copies in flight
 
   /// Returns the end time of the last comparison of all keys, provided that the target now has
   /// everything that the comparison found missing.
@@ -99,7 +99,7 @@ struct TargetStatus {
 struct Refusal {
   WallTime since{};
   std::string store;  ///< the primary's name, or empty for the disk of `data_dir`
-  std::string why;  ///< the error of the last rejected write
+  std::string why;    ///< the error of the last rejected write
 };
 
 /// Describes why no failover happens although the primary is unreachable.
@@ -112,12 +112,12 @@ struct FailoverHold {
 struct GroupStatus {
   std::string name;
   Topology topology = Topology::primary_replica;
-  WallTime at{};  ///< when the status was taken
+  WallTime at{};        ///< when the status was taken
   std::string primary;  ///< the current primary; empty if all `targets` accept writes
   std::string primary_region;
   Health primary_health = Health::unknown;
   std::string primary_error;  ///< why the primary is not healthy, if known
-  std::uint32_t epoch = 0;  ///< incremented by each switchover or failover
+  std::uint32_t epoch = 0;    ///< incremented by each switchover or failover
   /// In a group without a primary: the number of stores that must hold a write in the group's mode,
   /// and the number that must respond to a read.
   std::size_t write_quorum = 0;
@@ -131,10 +131,10 @@ struct GroupStatus {
   /// changing, or after `Detection::longest_settle`.
   std::uint64_t being_written = 0;
   std::uint64_t writes_degraded = 0;          ///< see ReplicationMetrics
-  std::optional<Refusal> refusal;  ///< set until a put succeeds again
+  std::optional<Refusal> refusal;             ///< set until a put succeeds again
   std::optional<FailoverHold> failover_hold;  ///< set while the primary is down
-  std::optional<WallTime> last_failover;  ///< absent if there was no failover
-  bool failover_is_paused = false;  ///< an operator has disabled automatic failover
+  std::optional<WallTime> last_failover;      ///< absent if there was no failover
+  bool failover_is_paused = false;            ///< an operator has disabled automatic failover
   std::string etcd_error;  ///< why this node cannot use etcd; empty if it can, or without etcd
   std::vector<TargetStatus> targets;
   std::uint64_t handler_errors = 0;  ///< exceptions thrown by callbacks and event handlers
@@ -150,7 +150,7 @@ struct GroupStatus {
 /// The result of a test write to one store.
 struct StoreProbe {
   std::string store;
-  bool asked = true;  ///< false: skipped, because the store is paused or remote
+  bool asked = true;           ///< false: skipped, because the store is paused or remote
   std::optional<Error> error;  ///< from the PUT, HEAD or DELETE; see `where()`
   /// The store's clock minus the local clock. Accurate to one second plus the write's latency.
   std::optional<Duration> clock_offset;
@@ -178,12 +178,12 @@ struct ReplicationMetrics {
   std::uint64_t writes_degraded = 0;
   std::uint64_t conflicts_detected = 0;
   std::uint64_t conflicts_resolved = 0;  ///< by the conflict policy or by an operator
-  std::uint64_t failovers = 0;  ///< unplanned changes of the primary
+  std::uint64_t failovers = 0;           ///< unplanned changes of the primary
   /// ReadPreference::any reads that were also sent to a second store because the first was slow.
   std::uint64_t hedged_reads = 0;
   std::uint64_t hedges_won = 0;  ///< hedged reads to which the second store responded first
   DurationHistogram write_time;  ///< latency of successful writes
-  DurationHistogram read_time;  ///< time to first byte of successful reads
+  DurationHistogram read_time;   ///< time to first byte of successful reads
   /// Mean time from the acknowledgement of a write to its arrival at a target; 0 without samples.
   Duration average_replication_time{};
   Bytes bytes_replicated = 0;

@@ -16,15 +16,15 @@ namespace godwit {
 /// Which stores of a group accept writes.
 enum class Topology : std::uint8_t {
   primary_replica,  ///< only the primary; the other stores are its targets
-  multi_primary,  ///< all stores; they replicate to each other and resolve conflicts by policy
-  leaderless  ///< all stores; reads and writes use quorums
+  multi_primary,    ///< all stores; they replicate to each other and resolve conflicts by policy
+  leaderless        ///< all stores; reads and writes use quorums
 };
 
 /// When a write is acknowledged. The wait for each target is limited by its `sync_timeout`.
 enum class Mode : std::uint8_t {
-  sync,  ///< when every target that is not paused holds the write
+  sync,       ///< when every target that is not paused holds the write
   semi_sync,  ///< when `min_sync_replicas` targets hold the write; read replicas do not count
-  async  ///< when the primary holds the write; targets catch up in the background
+  async       ///< when the primary holds the write; targets catch up in the background
 };
 
 /// What a write call returns if too few targets acknowledge it in time. In both cases the write is
@@ -39,7 +39,7 @@ enum class OnInsufficientAcks : std::uint8_t {
 enum class ReadPreference : std::uint8_t {
   primary,    ///< the primary
   secondary,  ///< the targets, round-robin; the primary if no target qualifies
-  nearest,  ///< the caller's region, then the lowest measured latency
+  nearest,    ///< the caller's region, then the lowest measured latency
   /// A hedged read: query the store with the lowest measured latency, and a second store if the
   /// first takes three times its usual time. The first response wins.
   any,
@@ -50,8 +50,8 @@ enum class ReadPreference : std::uint8_t {
 
 /// The observed health of a store, from health checks and regular requests.
 enum class Health : std::uint8_t {
-  unknown,  ///< not checked yet
-  healthy,  ///< the store responds
+  unknown,   ///< not checked yet
+  healthy,   ///< the store responds
   degraded,  ///< the last one or two requests failed
   /// never responded, or failed three times in a row and has not recovered (two consecutive
   /// successes)
@@ -60,26 +60,26 @@ enum class Health : std::uint8_t {
 
 /// The replication state of a target.
 enum class State : std::uint8_t {
-  active,  ///< receives all writes and may serve reads
-  paused,  ///< paused by an operator: no writes or reads; missed writes are queued
+  active,   ///< receives all writes and may serve reads
+  paused,   ///< paused by an operator: no writes or reads; missed writes are queued
   syncing,  ///< new, emptied or restored from a backup; being compared with its catalog
-  failed,  ///< belongs to another group or process and receives no writes; see `why_failed`
-  removed  ///< no longer a target; never appears in a status
+  failed,   ///< belongs to another group or process and receives no writes; see `why_failed`
+  removed   ///< no longer a target; never appears in a status
 };
 
 /// How concurrent writes of one key are resolved.
 enum class ConflictPolicy : std::uint8_t {
-  last_write_wins,  ///< the newer version wins
+  last_write_wins,   ///< the newer version wins
   first_write_wins,  ///< the older version wins, regardless of arrival order
-  primary_wins,  ///< the version with the higher epoch wins, then the newer version
-  merge,  ///< the bodies are merged (godwit/merge.h); a put wins over a delete
-  manual  ///< reads return the newer version; the other awaits review (godwit/review.h)
+  primary_wins,      ///< the version with the higher epoch wins, then the newer version
+  merge,             ///< the bodies are merged (godwit/merge.h); a put wins over a delete
+  manual             ///< reads return the newer version; the other awaits review (godwit/review.h)
 };
 
 /// The replication priority of a write.
 enum class Priority : std::uint8_t {
   urgent,  ///< replicated immediately, ahead of the backlog
-  normal  ///< replicated in write order
+  normal   ///< replicated in write order
 };
 
 // Return the names used in the config, logs and JSON, such as "semi_sync".
@@ -97,9 +97,9 @@ enum class Priority : std::uint8_t {
 
 /// How thoroughly two stores are compared.
 enum class VerifyLevel : std::uint8_t {
-  listing,  ///< listings only
+  listing,   ///< listings only
   checksum,  ///< also metadata and stored checksums; reads only objects without a checksum
-  content  ///< also every byte of both copies
+  content    ///< also every byte of both copies
 };
 
 /// What a repair does with objects that exist only at the target.
@@ -108,7 +108,7 @@ enum class Extra : std::uint8_t { keep, remove };
 /// Thresholds for the `lag_exceeded` and `queue_exceeded` events. An event fires once per target,
 /// and fires again only after the value has dropped to half the threshold.
 struct AlertLimits {
-  std::optional<Duration> lag;  ///< default: `max_replication_lag`
+  std::optional<Duration> lag;   ///< default: `max_replication_lag`
   std::uint64_t queue = 10'000;  ///< writes queued for one target
 };
 
@@ -124,7 +124,7 @@ struct FailoverConfig {
   Duration detection_window = std::chrono::milliseconds(1500);
   // Rate limits for automatic failover. Manual failovers count toward them but are never blocked.
   Duration cooldown = std::chrono::minutes(5);  ///< minimum time between failovers
-  std::uint32_t most_per_day = 5;  ///< maximum failovers per UTC day
+  std::uint32_t most_per_day = 5;               ///< maximum failovers per UTC day
 };
 
 /// How to treat external changes: writes and deletes that other programs make directly at a
@@ -149,12 +149,12 @@ struct Detection {
 
 /// The result of checking a key for an external change.
 enum class ExternalChange : std::uint8_t {
-  none,  ///< the object matches the catalog
+  none,       ///< the object matches the catalog
   own_write,  ///< the hint describes the group's own last write; the store was not queried
-  written,  ///< an external write was imported
-  removed,  ///< an external delete was imported
-  kept,  ///< the object is missing here, and is kept in the other stores; see Detection
-  held  ///< the delete awaits review; see Detection::most_removals
+  written,    ///< an external write was imported
+  removed,    ///< an external delete was imported
+  kept,       ///< the object is missing here, and is kept in the other stores; see Detection
+  held        ///< the delete awaits review; see Detection::most_removals
 };
 
 /// Returns the name used in logs and JSON, such as "own_write".
@@ -171,8 +171,8 @@ struct ChangeHint {
 /// The state of a write at one target when the write call returns.
 enum class Ack : std::uint8_t {
   acknowledged,  ///< the target holds this write or a newer one
-  pending,  ///< the write will be replicated in the background
-  excluded  ///< the target is paused and receives the write when resumed
+  pending,       ///< the write will be replicated in the background
+  excluded       ///< the target is paused and receives the write when resumed
 };
 
 struct TargetAck {
@@ -182,7 +182,7 @@ struct TargetAck {
 
 /// The result of a write: its version and the targets that hold it.
 struct Receipt {
-  Version version;  ///< also a session token: reads that pass it see this write or a newer one
+  Version version;   ///< also a session token: reads that pass it see this write or a newer one
   std::string etag;  ///< the ETag at the primary; empty for a delete
   /// True if a concurrent write was ordered after this write and overwrote it immediately.
   bool superseded = false;
@@ -196,12 +196,12 @@ struct Expected {
 
 enum class MoveKind : std::uint8_t {
   switchover,  ///< planned: writes block until the new primary has caught up; no write is lost
-  failover  ///< unplanned: writes that only the old primary holds are reported as at risk
+  failover     ///< unplanned: writes that only the old primary holds are reported as at risk
 };
 
 struct MoveOptions {
   MoveKind kind = MoveKind::switchover;
-  std::string to;  ///< the target to promote; empty: the best candidate
+  std::string to;        ///< the target to promote; empty: the best candidate
   bool dry_run = false;  ///< report the result without changing anything
   /// True if godwit initiated the change. It is then abandoned if too few other stores respond.
   bool automatic = false;

@@ -17,11 +17,11 @@ namespace godwit {
 
 /// How an object at a target differs from the primary's copy.
 enum class FindingKind : std::uint8_t {
-  missing,  ///< the object exists only at the primary
-  extra,  ///< the object exists only at the target
-  different,  ///< size or content differs
+  missing,        ///< the object exists only at the primary
+  extra,          ///< the object exists only at the target
+  different,      ///< size or content differs
   metadata_only,  ///< same content, different metadata (checksum level and above)
-  unreadable  ///< one of the copies could not be read
+  unreadable      ///< one of the copies could not be read
 };
 
 /// Returns the name used in logs and JSON, such as "metadata_only".
@@ -54,10 +54,10 @@ using ProgressSink = std::function<void(const WorkProgress&)>;
 struct VerifyOptions {
   VerifyLevel level = VerifyLevel::checksum;
   Duration timeout = std::chrono::hours(1);
-  std::string prefix;  ///< restricts the comparison to this key prefix; empty: all keys
-  std::stop_token stop = {};  ///< cancels the operation; the report then has `cancelled`
+  std::string prefix;           ///< restricts the comparison to this key prefix; empty: all keys
+  std::stop_token stop = {};    ///< cancels the operation; the report then has `cancelled`
   std::string request_id = {};  ///< see `WriteOptions::request_id`
-  ProgressSink progress = {};  ///< called on the calling thread
+  ProgressSink progress = {};   ///< called on the calling thread
 };
 
 /// The result of comparing a target with the primary. Each key is in exactly one category.
@@ -65,9 +65,9 @@ struct VerifyReport {
   std::string target;
   std::uint64_t primary_count = 0;  ///< objects in the primary's listing
   std::uint64_t target_count = 0;
-  std::uint64_t total = 0;  ///< keys present in either store
-  std::uint64_t same = 0;  ///< verified equal at the requested level
-  std::uint64_t unproven = 0;  ///< equal in size, but not verifiable at this level
+  std::uint64_t total = 0;      ///< keys present in either store
+  std::uint64_t same = 0;       ///< verified equal at the requested level
+  std::uint64_t unproven = 0;   ///< equal in size, but not verifiable at this level
   std::uint64_t in_flight = 0;  ///< differed, but being written or awaiting replication
   std::uint64_t missing = 0;
   std::uint64_t extra = 0;
@@ -90,12 +90,12 @@ struct VerifyReport {
 
 /// The external changes that a scan found. Keys that match the catalog count only in `total`.
 struct ScanReport {
-  std::uint64_t total = 0;  ///< keys present in the store or the catalog
+  std::uint64_t total = 0;    ///< keys present in the store or the catalog
   std::uint64_t written = 0;  ///< external writes imported
   std::uint64_t removed = 0;
-  std::uint64_t kept = 0;  ///< deleted externally, and kept at the targets
-  std::uint64_t held = 0;  ///< deleted externally, and awaiting review
-  std::uint64_t failed = 0;  ///< could not be checked; the next scan retries them
+  std::uint64_t kept = 0;            ///< deleted externally, and kept at the targets
+  std::uint64_t held = 0;            ///< deleted externally, and awaiting review
+  std::uint64_t failed = 0;          ///< could not be checked; the next scan retries them
   std::vector<std::string> skipped;  ///< stores that could not be queried
   Duration duration{};
   std::optional<Error> error;  ///< the error that aborted the scan, if any
@@ -110,20 +110,20 @@ struct RepairOptions {
   /// target's objects, because so many extras suggest that the primary has lost data.
   std::optional<std::uint64_t> max_delete = {};
   Duration timeout = std::chrono::hours(1);
-  std::string prefix;  ///< see `VerifyOptions::prefix`
-  std::stop_token stop = {};  ///< cancels; findings so far are repaired, but extras are kept
+  std::string prefix;           ///< see `VerifyOptions::prefix`
+  std::stop_token stop = {};    ///< cancels; findings so far are repaired, but extras are kept
   std::string request_id = {};  ///< see `WriteOptions::request_id`
-  ProgressSink progress = {};  ///< see `VerifyOptions::progress`
+  ProgressSink progress = {};   ///< see `VerifyOptions::progress`
 };
 
 /// The result of a repair.
 struct RepairReport {
   VerifyReport found;
-  std::uint64_t repaired = 0;  ///< copied again, or deleted
+  std::uint64_t repaired = 0;   ///< copied again, or deleted
   std::uint64_t unchanged = 0;  ///< extras that were kept, and objects that had become correct
-  std::uint64_t failed = 0;  ///< could not be repaired
-  std::uint64_t pending = 0;  ///< unfinished when the repair was aborted; 0 without `error`
-  std::optional<Error> error;  ///< why the repair was aborted; pending copies continue
+  std::uint64_t failed = 0;     ///< could not be repaired
+  std::uint64_t pending = 0;    ///< unfinished when the repair was aborted; 0 without `error`
+  std::optional<Error> error;   ///< why the repair was aborted; pending copies continue
   /// Returns true if every finding was repaired.
   [[nodiscard]] bool is_complete() const {
     return !error && !found.error && failed + unchanged + pending == 0;
@@ -133,11 +133,11 @@ struct RepairReport {
 /// The result of syncing one target. replicated + skipped + failed + pending == total.
 struct TargetSync {
   std::string target;
-  std::uint64_t total = 0;  ///< keys present in either store
+  std::uint64_t total = 0;       ///< keys present in either store
   std::uint64_t replicated = 0;  ///< copied or deleted
-  std::uint64_t skipped = 0;  ///< already equal, or unmanaged
-  std::uint64_t failed = 0;  ///< became dead letters
-  std::uint64_t pending = 0;  ///< unfinished when the sync was aborted; 0 without `error`
+  std::uint64_t skipped = 0;     ///< already equal, or unmanaged
+  std::uint64_t failed = 0;      ///< became dead letters
+  std::uint64_t pending = 0;     ///< unfinished when the sync was aborted; 0 without `error`
   Bytes bytes = 0;
   Duration duration{};
   std::optional<Error> error;  ///< why the sync was aborted; pending copies continue
@@ -158,10 +158,10 @@ struct SyncAllReport {
 
 /// The state of a job that replicates one object to the targets.
 enum class JobState : std::uint8_t {
-  pending,  ///< no copy has started
+  pending,      ///< no copy has started
   in_progress,  ///< started but not finished; a failed copy may be waiting for a retry
-  completed,  ///< all targets hold the primary's version
-  failed  ///< finished at all targets, and failed at one or more
+  completed,    ///< all targets hold the primary's version
+  failed        ///< finished at all targets, and failed at one or more
 };
 [[nodiscard]] std::string_view to_string(JobState state);
 
@@ -177,9 +177,9 @@ struct JobStatus {
   JobState state = JobState::pending;
   Bytes size = 0;  ///< size of the primary's object when the job was created
   WallTime asked{};
-  std::optional<WallTime> started_at;  ///< start of the first copy, if any
+  std::optional<WallTime> started_at;    ///< start of the first copy, if any
   std::optional<WallTime> completed_at;  ///< when the job finished at all targets, if it has
-  std::uint64_t retry_count = 0;  ///< attempts beyond the first at each target
+  std::uint64_t retry_count = 0;         ///< attempts beyond the first at each target
   std::vector<TargetJob> targets;
 };
 

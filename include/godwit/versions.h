@@ -27,7 +27,7 @@ struct ObjectVersion {
 
 /// Selects the keys and the state to restore. Set exactly one of `at` and `version`.
 struct RestoreOptions {
-  std::string key;  ///< the key, or with `is_prefix` a key prefix (empty: all keys)
+  std::string key;         ///< the key, or with `is_prefix` a key prefix (empty: all keys)
   bool is_prefix = false;  ///< requires `at`
   std::optional<WallTime> at = {};
   std::string version = {};  ///< ObjectVersion::id
@@ -51,7 +51,7 @@ struct RestoreStep {
 
 struct RestoreReport {
   std::vector<RestoreStep> steps;  ///< omits keys that have not changed
-  std::string next;  ///< empty when done; otherwise pass as `start_after`
+  std::string next;                ///< empty when done; otherwise pass as `start_after`
 };
 
 }  // namespace godwit

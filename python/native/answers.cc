@@ -8,7 +8,7 @@
 
 namespace godwit::python {
 
-Answers::~Answers() {
+CallbackQueue::~CallbackQueue() {
   {
     const std::scoped_lock lock(mutex_);
     ends_ = true;
@@ -17,13 +17,13 @@ Answers::~Answers() {
   thread_.join();
 }
 
-void Answers::add(Answer answer) {
+void CallbackQueue::add(Answer answer) {
   const std::scoped_lock lock(mutex_);
   waiting_.push_back(std::move(answer));
   if (waiting_.size() == 1) changed_.notify_one();
 }
 
-void Answers::work() {
+void CallbackQueue::work() {
   const CallsPython calls;
   while (true) {
     std::vector<Answer> answers;

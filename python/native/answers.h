@@ -11,14 +11,14 @@ namespace godwit::python {
 /// Runs completion callbacks on a dedicated thread, so that the engine never waits for the GIL. One
 /// acquisition of the GIL serves all queued callbacks.
 /// Concurrency: call `add` from any thread, without the GIL.
-class Answers {
+class CallbackQueue {
  public:
   using Answer = std::move_only_function<void()>;  ///< called and destroyed with the GIL held
 
-  Answers() : thread_([this] { work(); }) {}
-  Answers(Answers&&) = delete;
+  CallbackQueue() : thread_([this] { work(); }) {}
+  CallbackQueue(CallbackQueue&&) = delete;
   /// Runs the remaining callbacks. The caller must not hold the GIL.
-  ~Answers();
+  ~CallbackQueue();
   void add(Answer answer);
 
  private:

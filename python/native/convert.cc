@@ -44,7 +44,7 @@ class Fields {
     take(field, word);
     if (word.empty()) return;
     auto parsed = parse(word);
-    if (!parsed) raise(Error(std::move(parsed).error()).because_of(name_ + field));
+    if (!parsed) raise(Error(std::move(parsed).error()).with_context(name_ + field));
     into = *parsed;
   }
   /// Removes and returns a field. Returns a null object if the field is absent.
@@ -101,13 +101,14 @@ Merger merger_of(const py::object& merge) {
 Result<OnInsufficientAcks> parse_on_insufficient_acks(std::string_view word) {
   if (word == "fail") return OnInsufficientAcks::fail;
   if (word == "degrade") return OnInsufficientAcks::degrade;
-  return std::unexpected(Error(Code::invalid_argument, "'" + std::string(word) +
-      "' is not a valid value for on_insufficient_acks")
-                             .with_hint("use fail or degrade"));
+  return std::unexpected(
+      Error(Code::invalid_argument,
+            "'" + std::string(word) + "' is not a valid value for on_insufficient_acks")
+          .with_hint("use fail or degrade"));
 }
 
-PrimaryStore primary_of(const std::string& name, const py::dict& spec) {
-  PrimaryStore primary;
+StoreConfig primary_of(const std::string& name, const py::dict& spec) {
+  StoreConfig primary;
   Fields from(name, spec);
   take_store(from, primary);
   from.end();

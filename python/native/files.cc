@@ -29,9 +29,9 @@ std::unexpected<Error> failed(const std::string& path) {
 
 /// Returns the error for a file whose size changed after it was opened.
 std::unexpected<Error> changes(const std::string& path) {
-  return std::unexpected(Error(Code::invalid_argument, "'" + path +
-      "' changed while it was being read")
-                             .with_hint("upload a copy of the file instead"));
+  return std::unexpected(
+      Error(Code::invalid_argument, "'" + path + "' changed while it was being read")
+          .with_hint("upload a copy of the file instead"));
 }
 
 }  // namespace

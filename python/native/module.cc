@@ -25,7 +25,7 @@ namespace godwit::python {
 namespace {
 
 /// Interval at which a blocked call checks for a Ctrl-C that was delivered to another thread.
-constexpr PY_TIMEOUT_T kLookForSignals = 50'000;  // microseconds
+constexpr PY_TIMEOUT_T kSignalPollInterval = 50'000;  // microseconds
 
 /// Detects use after fork() of an object that owns threads, which the child does not inherit.
 class OneProcess {
@@ -64,14 +64,14 @@ class OneProcess {
 
 /// Counts a call in flight. Interpreter shutdown waits for these calls, because their threads could
 /// not reacquire the GIL afterwards.
-class UnderWay {
+class InFlightCall {
  public:
-  UnderWay() {
+  InFlightCall() {
     check();
     ++count_;
   }
-  UnderWay(UnderWay&&) = delete;
-  ~UnderWay() { --count_; }
+  InFlightCall(InFlightCall&&) = delete;
+  ~InFlightCall() { --count_; }
   static void check() {
     if (is_over_) raise(Error(Code::precondition_failed, "the interpreter is shutting down"));
   }
@@ -97,7 +97,7 @@ class UnderWay {
 /// Runs `work` with the GIL released and returns the result.
 template <class F>
 auto without_gil(F work) {
-  const UnderWay call;
+  const InFlightCall call;
   auto result = [&] {
     const py::gil_scoped_release released;
     return work();
@@ -111,15 +111,15 @@ int long_calls = 0;  ///< `at_length` calls in flight; guarded by the GIL
 /// them.
 template <class F>
 auto at_length(F work) {
-  UnderWay::check();
+  InFlightCall::check();
   ++long_calls;
   auto result = [&] {
     const py::gil_scoped_release released;
     auto opened = work();
-    UnderWay::come_back();
+    InFlightCall::come_back();
     return opened;
   }();
-  UnderWay::came_back();
+  InFlightCall::came_back();
   --long_calls;
   return value_of(std::move(result));
 }
@@ -129,8 +129,8 @@ constexpr std::size_t kLargeBody = 1 << 20;
 
 template <class F>
 void copy_body(std::size_t size, F copy) {
-  if (size < kLargeBody || UnderWay::refused()) return copy();
-  const UnderWay call;
+  if (size < kLargeBody || InFlightCall::refused()) return copy();
+  const InFlightCall call;
   const py::gil_scoped_release released;
   copy();
 }
@@ -274,12 +274,12 @@ class NativeReplicatedStore {
     for (NativeReplicatedStore* store : std::set(open_stores())) {
       if (store->process_.is_here()) quietly([store] { store->close(0); });
     }
-    UnderWay::refuse();
+    InFlightCall::refuse();
     if (long_calls > 0) OneProcess::leave_out_end();  // their threads are still running
     constexpr auto kLook = std::chrono::milliseconds(10);
-    constexpr int kMostLooks = 1000;
+    constexpr int kMaxPolls = 1000;
     const py::gil_scoped_release released;
-    for (int i = 0; i < kMostLooks && UnderWay::count() > 0; ++i)
+    for (int i = 0; i < kMaxPolls && InFlightCall::count() > 0; ++i)
       std::this_thread::sleep_for(kLook);
   }
 
@@ -514,7 +514,7 @@ class NativeReplicatedStore {
 
  private:
   void leave_to_another_thread() {
-    auto call = std::make_shared<UnderWay>();
+    auto call = std::make_shared<InFlightCall>();
     std::thread([call, answers = std::move(answers_), store = std::move(store_)]() mutable {
       store.reset();
       answers.reset();
@@ -563,7 +563,7 @@ class NativeReplicatedStore {
     }));
     const auto is_there = [&answer] {
       const py::gil_scoped_release released;
-      return PyThread_acquire_lock_timed(answer->lock.get(), kLookForSignals, 1) ==
+      return PyThread_acquire_lock_timed(answer->lock.get(), kSignalPollInterval, 1) ==
              PY_LOCK_ACQUIRED;
     };
     while (!is_there()) {
@@ -609,8 +609,9 @@ class NativeReplicatedStore {
   }
 
   OneProcess process_;
-  bool is_closed_ = false;                                          ///< guarded by the GIL
-  std::unique_ptr<Answers> answers_ = std::make_unique<Answers>();  ///< outlives the store
+  bool is_closed_ = false;  ///< guarded by the GIL
+  std::unique_ptr<CallbackQueue> answers_ =
+      std::make_unique<CallbackQueue>();  ///< outlives the store
   std::unique_ptr<ReplicatedStore> store_;
 };
 

@@ -9,7 +9,7 @@ namespace {
 
 class OwnLog final : public LogSink {
  public:
-  explicit OwnLog(Answers& answers) : answers_(answers) {}
+  explicit OwnLog(CallbackQueue& answers) : answers_(answers) {}
 
   bool wants(LogLevel level) const override { return level >= LogLevel::warning; }
   void write(LogLevel level, std::string_view message,
@@ -26,12 +26,12 @@ class OwnLog final : public LogSink {
   }
 
  private:
-  Answers& answers_;
+  CallbackQueue& answers_;
 };
 
 }  // namespace
 
-std::shared_ptr<LogSink> make_own_log(Answers& answers) {
+std::shared_ptr<LogSink> make_own_log(CallbackQueue& answers) {
   return std::make_shared<OwnLog>(answers);
 }
 

@@ -9,6 +9,6 @@ namespace godwit::python {
 
 /// Returns a sink that forwards the engine's warnings and errors to the Python logger "godwit".
 /// Logging runs on the thread of `answers`, which must outlive the sink.
-[[nodiscard]] std::shared_ptr<LogSink> make_own_log(Answers& answers);
+[[nodiscard]] std::shared_ptr<LogSink> make_own_log(CallbackQueue& answers);
 
 }  // namespace godwit::python

@@ -115,8 +115,8 @@ class NativeCluster {
       }
       own->end();
       if (!thrown) return {};
-      return std::unexpected(Error(Code::cancelled,
-          "the transaction function raised an exception"));
+      return std::unexpected(
+          Error(Code::cancelled, "the transaction function raised an exception"));
     };
     const postgres::WriteOptions options{.timeout = to_duration(timeout)};
     auto token = without_gil([&] { return cluster_->transaction(call, options); });

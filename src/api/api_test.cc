@@ -9,7 +9,7 @@
 namespace godwit {
 namespace {
 
-TEST_F(StoreTest, what_is_put_is_read_headed_listed_and_removed_everywhere) {
+TEST_F(StoreTest, put_get_head_list_and_remove_work_on_all_stores) {
   open();
   const auto receipt = store_->put("a/k", "body", {.metadata = {.content_type = "text/x"}});
   ASSERT_TRUE(receipt);
@@ -34,7 +34,7 @@ TEST_F(StoreTest, what_is_put_is_read_headed_listed_and_removed_everywhere) {
   EXPECT_FALSE(fs::exists(path("b/a/k")));
 }
 
-TEST_F(StoreTest, a_listing_is_in_key_order_below_a_prefix_from_a_key_on_until_told_to_stop) {
+TEST_F(StoreTest, listing_is_sorted_and_honours_prefix_start_key_and_early_stop) {
   open();
   for (const char* key : {"b", "a/3", "a/1", "a/2"}) ASSERT_TRUE(store_->put(key, "x"));
   std::vector<std::string> keys;
@@ -52,7 +52,7 @@ TEST_F(StoreTest, a_listing_is_in_key_order_below_a_prefix_from_a_key_on_until_t
   EXPECT_EQ(calls, 2);
 }
 
-TEST_F(StoreTest, a_listing_may_be_of_a_target) {
+TEST_F(StoreTest, a_target_can_be_listed) {
   open();
   ASSERT_TRUE(store_->put("k", "x"));
   ASSERT_TRUE(eventually([&] { return settled(); }));
@@ -67,7 +67,7 @@ TEST_F(StoreTest, a_listing_may_be_of_a_target) {
   EXPECT_EQ(refused.error().code(), Code::invalid_argument);
 }
 
-TEST_F(StoreTest, a_body_comes_in_pieces_on_the_callers_thread) {
+TEST_F(StoreTest, streaming_get_runs_on_the_callers_thread) {
   open();
   std::string body(1'000'000, 'x');
   for (std::size_t i = 0; i < body.size(); ++i) body[i] = static_cast<char>(i * i);
@@ -92,7 +92,7 @@ TEST_F(StoreTest, a_body_comes_in_pieces_on_the_callers_thread) {
   EXPECT_EQ(get("k", {.range = ByteRange{.offset = 0, .size = 2}}), body.substr(0, 2));
 }
 
-TEST_F(StoreTest, a_body_is_made_in_pieces_on_the_callers_thread) {
+TEST_F(StoreTest, streaming_put_runs_on_the_callers_thread) {
   open();
   const std::string body = test::random_bytes(20'000'000, 1);
   std::size_t given = 0;
@@ -139,7 +139,7 @@ TEST_F(StoreTest, closing_ends_a_put_whose_source_hangs) {
   EXPECT_EQ(put.get().error().code(), Code::cancelled);
 }
 
-TEST_F(StoreTest, a_write_may_depend_on_what_is_there) {
+TEST_F(StoreTest, conditional_writes_check_the_current_object) {
   open();
   const auto first = store_->put("k", "1", {.expected = Expected{}});
   ASSERT_TRUE(first);
@@ -148,7 +148,7 @@ TEST_F(StoreTest, a_write_may_depend_on_what_is_there) {
   EXPECT_TRUE(store_->put("k", "2", {.expected = Expected{first->version}}));
 }
 
-TEST_F(StoreTest, what_a_paused_target_missed_is_kept_over_a_restart_and_delivered) {
+TEST_F(StoreTest, a_paused_targets_backlog_survives_a_restart) {
   open();
   ASSERT_TRUE(store_->pause("b"));
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(store_->put("k" + std::to_string(i), "x"));
@@ -184,7 +184,7 @@ TEST_F(StoreTest, a_clean_close_drains_within_its_time) {
             Code::precondition_failed);
 }
 
-TEST_F(StoreTest, a_data_dir_is_of_one_store_at_a_time) {
+TEST_F(StoreTest, a_data_dir_cannot_be_opened_twice) {
   open();
   const auto second = ReplicatedStore::open(config_);
   ASSERT_FALSE(second);
@@ -205,7 +205,7 @@ TEST_F(StoreTest, a_data_dir_in_use_by_another_process_is_refused) {
   open();
 }
 
-TEST_F(StoreTest, a_store_that_nobody_wrote_to_is_opened_again_and_may_become_primary) {
+TEST_F(StoreTest, an_unwritten_store_reopens_and_can_become_primary) {
   open();
   reopen();
   ASSERT_TRUE(store_->move_primary({.to = "b"}));
@@ -216,7 +216,7 @@ TEST_F(StoreTest, a_store_that_nobody_wrote_to_is_opened_again_and_may_become_pr
   EXPECT_EQ(get("k"), "1");
 }
 
-TEST_F(StoreTest, a_primary_that_is_gone_is_lost_and_not_empty) {
+TEST_F(StoreTest, a_missing_primary_is_treated_as_lost_not_empty) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   ASSERT_TRUE(store_->close(kHangLimit));
@@ -228,7 +228,7 @@ TEST_F(StoreTest, a_primary_that_is_gone_is_lost_and_not_empty) {
   EXPECT_EQ(held("k"), "1");
 }
 
-TEST_F(StoreTest, a_primary_that_goes_away_is_replaced_and_writes_go_on) {
+TEST_F(StoreTest, an_unreachable_primary_is_replaced_and_writes_continue) {
   config_.failover.check_interval = 50ms;
   config_.failover.detection_window = 300ms;
   open();
@@ -242,7 +242,7 @@ TEST_F(StoreTest, a_primary_that_goes_away_is_replaced_and_writes_go_on) {
   EXPECT_EQ(get("k"), "2");
 }
 
-TEST_F(StoreTest, says_what_is_wrong_with_a_config_by_its_field_and_the_nearest_match) {
+TEST_F(StoreTest, config_errors_name_the_field_and_the_nearest_match) {
   const ReplicationConfig good = config_;
   config_.targets[0].url = "rokcsdb:///x";
   EXPECT_EQ(refusal(),
@@ -261,8 +261,7 @@ TEST_F(StoreTest, says_what_is_wrong_with_a_config_by_its_field_and_the_nearest_
   config_.targets[1].url = config_.primary.url;
   EXPECT_NE(refusal().find("the same location"), std::string::npos) << refusal();
   config_.targets[1].url = config_.primary.url + "/copies";
-  EXPECT_NE(refusal().find("'p' and 'b': the locations overlap"), std::string::npos)
-      << refusal();
+  EXPECT_NE(refusal().find("'p' and 'b': the locations overlap"), std::string::npos) << refusal();
   config_ = good;
   config_.mode = Mode::semi_sync;
   config_.min_sync_replicas = 3;
@@ -332,7 +331,7 @@ TEST_F(StoreTest, a_full_sync_ends_when_its_target_is_paused_or_removed) {
   EXPECT_EQ(removed.get().error().code(), Code::not_found);
 }
 
-TEST_F(StoreTest, a_switchover_and_back_and_a_dry_run) {
+TEST_F(StoreTest, switchover_failback_and_dry_run_work) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   const auto plan = store_->move_primary({.to = "a", .dry_run = true});
@@ -368,7 +367,7 @@ TEST_F(StoreTest, a_failover_names_what_is_at_risk) {
   EXPECT_EQ(get("k").size(), 5'000'000U) << "the object was recovered from the old primary";
 }
 
-TEST_F(StoreTest, targets_come_and_go_while_it_is_open) {
+TEST_F(StoreTest, targets_can_be_added_and_removed_while_open) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   ReplicaTarget more{.name = "c", .url = "file://" + path("c"), .region = "new"};
@@ -379,14 +378,14 @@ TEST_F(StoreTest, targets_come_and_go_while_it_is_open) {
   more = {.name = "d", .url = "fiel:///d", .region = "new"};
   EXPECT_EQ(store_->add_target(more).error().hint(), "did you mean 'file'?");
   more = {.name = "d", .url = "file://" + path("c/d"), .region = "new"};
-  EXPECT_EQ(store_->add_target(more).error().code(), Code::invalid_argument) <<
-      "the directory is inside c";
+  EXPECT_EQ(store_->add_target(more).error().code(), Code::invalid_argument)
+      << "the directory is inside c";
   ASSERT_TRUE(store_->remove_target("c"));
   EXPECT_EQ(store_->status()->targets.size(), 2U);
   EXPECT_EQ(store_->remove_target("c").error().code(), Code::not_found);
 }
 
-TEST_F(StoreTest, stores_that_share_an_event_loop_live_and_end_on_their_own) {
+TEST_F(StoreTest, stores_that_share_an_event_loop_close_independently) {
   config_.event_loop = make_event_loop();
   open();
   ReplicationConfig other = config_;
@@ -417,7 +416,7 @@ TEST_F(StoreTest, stores_that_share_an_event_loop_live_and_end_on_their_own) {
 
 TEST_F(StoreTest, the_loser_of_a_conflict_is_kept_in_its_directory) {
   open();
-  behind_our_back("k", "theirs");
+  write_externally("k", "theirs");
   ASSERT_TRUE(store_->put("k", "ours"));
   ASSERT_TRUE(eventually([&] { return settled() && held("k") == "ours"; })) << what_is_known();
   std::vector<std::string> kept;
@@ -432,7 +431,7 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_kept_in_its_directory) {
 TEST_F(StoreTest, the_loser_of_a_conflict_is_restored_or_dropped) {
   open();
   const auto begun = std::chrono::system_clock::now();
-  behind_our_back("k", "theirs");
+  write_externally("k", "theirs");
   fs::last_write_time(path("b/k"), fs::file_time_type::clock::now() - 1000h);
   ASSERT_TRUE(store_->put("k", "ours"));
   ASSERT_TRUE(eventually([&] { return settled() && held("k") == "ours"; })) << what_is_known();
@@ -451,7 +450,7 @@ TEST_F(StoreTest, the_loser_of_a_conflict_is_restored_or_dropped) {
   EXPECT_EQ(store_->review({.store = "c"}).error().code(), Code::not_found);
 }
 
-TEST_F(StoreTest, an_overwritten_object_is_brought_back_in_directories_and_databases) {
+TEST_F(StoreTest, an_overwritten_object_is_restored_in_directories_and_databases) {
   config_.keep_versions = 24h;
   open();
   for (const char* body : {"first", "second"}) ASSERT_TRUE(store_->put("dir/k", body));
@@ -467,7 +466,7 @@ TEST_F(StoreTest, an_overwritten_object_is_brought_back_in_directories_and_datab
   EXPECT_EQ(store_->versions("dir/k")->size(), 3U);
 }
 
-TEST_F(StoreTest, conflicts_are_merged_by_a_merger_of_the_callers) {
+TEST_F(StoreTest, conflicts_are_merged_by_a_custom_merger) {
   config_.conflict_resolution = ConflictPolicy::merge;
   config_.merger = "longest";
   config_.mergers["longest"] = [](const MergeInput& input) -> Result<std::string> {
@@ -476,19 +475,19 @@ TEST_F(StoreTest, conflicts_are_merged_by_a_merger_of_the_callers) {
     });
   };
   open();
-  behind_our_back("k", "the longer one");
+  write_externally("k", "the longer one");
   ASSERT_TRUE(store_->put("k", "short"));
   ASSERT_TRUE(eventually([&] { return get("k") == "the longer one" && settled(); }))
       << what_is_known();
 }
 
-TEST_F(StoreTest, callbacks_are_called_once_and_may_call_on) {
+TEST_F(StoreTest, callbacks_run_once_and_may_start_further_calls) {
   open();
   std::promise<std::string> body;
   ASSERT_TRUE(store_->put_async("k", "1", {}, [&](Result<Receipt> put) {
     ASSERT_TRUE(put);
-    EXPECT_EQ(store_->get("k").error().code(), Code::precondition_failed) <<
-        "a blocking call would deadlock";
+    EXPECT_EQ(store_->get("k").error().code(), Code::precondition_failed)
+        << "a blocking call would deadlock";
     ASSERT_TRUE(store_->get_async("k", {}, [&](Result<Object> got) {
       ASSERT_TRUE(got);
       body.set_value(got->body);
@@ -513,7 +512,7 @@ TEST_F(StoreTest, a_callback_that_throws_is_logged_and_counted) {
   EXPECT_EQ(get("k"), "1");
 }
 
-TEST_F(StoreTest, more_calls_than_agreed_are_refused) {
+TEST_F(StoreTest, calls_beyond_max_pending_calls_are_rejected) {
   config_.max_pending_calls = 1;
   open();
   std::promise<void> go_on;
@@ -530,7 +529,7 @@ TEST_F(StoreTest, more_calls_than_agreed_are_refused) {
   ASSERT_TRUE(eventually([&] { return store_->put("k", "2").has_value(); }));
 }
 
-TEST_F(StoreTest, many_threads_write_and_read_at_once) {
+TEST_F(StoreTest, many_threads_write_and_read_concurrently) {
   open();
   std::vector<std::thread> threads;
   std::atomic<int> wrong = 0;
@@ -575,7 +574,7 @@ TEST_F(StoreTest, a_thousand_saves_at_once_are_all_kept) {
   EXPECT_EQ(held("shared"), get("shared")) << "the same write wins in every store";
 }
 
-TEST_F(StoreTest, events_are_kept_and_handlers_hear_them) {
+TEST_F(StoreTest, events_are_recorded_and_delivered_to_handlers) {
   open();
   std::promise<Event> heard;
   std::atomic<bool> first = true;
@@ -592,7 +591,7 @@ TEST_F(StoreTest, events_are_kept_and_handlers_hear_them) {
   EXPECT_NE(to_json(events.back()).find("\"event\":\""), std::string::npos);
 }
 
-TEST_F(StoreTest, status_and_metrics_are_told_as_json_too) {
+TEST_F(StoreTest, status_and_metrics_serialize_to_json) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   ASSERT_TRUE(eventually([&] { return store_->metrics()->writes_replicated == 2; }));
@@ -612,7 +611,7 @@ TEST_F(StoreTest, status_and_metrics_are_told_as_json_too) {
       << status;
 }
 
-TEST_F(StoreTest, closing_ends_what_is_under_way) {
+TEST_F(StoreTest, closing_cancels_calls_in_flight) {
   config_.mode = Mode::sync;
   config_.targets[1].url = "s3://bucket?endpoint=http://127.0.0.1:9&region=x";
   auto opened = ReplicatedStore::open(config_);

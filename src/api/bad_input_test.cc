@@ -41,8 +41,8 @@ class BadInput : public StoreTest {
   }
   [[nodiscard]] Error refused() const {
     auto opened = ReplicatedStore::open(config_);
-    return opened ? Error(Code::internal,
-        "the open succeeded unexpectedly") : std::move(opened).error();
+    return opened ? Error(Code::internal, "the open succeeded unexpectedly")
+                  : std::move(opened).error();
   }
   [[nodiscard]] Error refused_to_nobody() const {
     const AsNobody nobody;
@@ -115,8 +115,7 @@ class SmallDisk {
   bool is_there_;
 };
 
-TEST_F(BadInput,
-       a_full_catalog_refuses_writes_keeps_what_it_promised_and_goes_on_when_there_is_room) {
+TEST_F(BadInput, a_full_catalog_rejects_writes_keeps_acknowledged_data_and_recovers) {
   const SmallDisk disk(path("data"));
   if (!disk.is_there()) GTEST_SKIP() << "needs the right to mount a tmpfs";
   open();
@@ -152,7 +151,7 @@ TEST_F(BadInput,
   ASSERT_TRUE(store_->close());
 }
 
-TEST_F(BadInput, only_several_primaries_take_the_region_and_the_time_of_a_write) {
+TEST_F(BadInput, only_multi_primary_accepts_a_write_region_and_time) {
   open();
   for (const WriteOptions& options :
        {WriteOptions{.region = "here"}, WriteOptions{.time = WallTime()}}) {
@@ -294,14 +293,14 @@ class BadTarget : public BadInput {
   }
 };
 
-TEST_F(BadTarget, one_that_answers_200_and_stores_nothing_is_found_by_verify) {
+TEST_F(BadTarget, verify_detects_a_target_that_returns_200_and_stores_nothing) {
   const ForgetfulS3 forgetful;
   config_.targets[1].url = forgetful.url();
   config_.mode = Mode::sync;
   open();
   for (int i = 0; i < 5; ++i) {
-    ASSERT_TRUE(store_->put("k" + std::to_string(i), "body")) <<
-        "the target acknowledges the write";
+    ASSERT_TRUE(store_->put("k" + std::to_string(i), "body"))
+        << "the target acknowledges the write";
   }
   EXPECT_GE(forgetful.forgotten(), 5);
   EXPECT_TRUE(eventually([&] { return settled(); }));
@@ -319,7 +318,7 @@ TEST_F(BadTarget, one_that_answers_200_and_stores_nothing_is_found_by_verify) {
   EXPECT_TRUE(manager.verify("a")->is_consistent()) << "the other target is complete";
 }
 
-TEST_F(BadTarget, one_that_hangs_for_ever_holds_up_nobody_else) {
+TEST_F(BadTarget, a_hung_target_does_not_block_other_targets) {
   test::PeerServer silent([](test::Peer& peer, int) { peer.wait_for_close(); });
   config_.targets[1].url =
       "s3://bucket?endpoint=http://127.0.0.1:" + std::to_string(silent.port()) + "&region=x";

@@ -66,7 +66,7 @@ TEST_F(WrongClock, DISABLED_another_process) {
   root_ = "/nowhere";  // keep the test directory
 }
 
-TEST_F(WrongClock, an_hour_ahead_or_back_takes_no_write_away_and_turns_no_version_back) {
+TEST_F(WrongClock, an_hour_of_clock_skew_loses_no_write_and_keeps_versions_ordered) {
   if (!can_fake()) GTEST_SKIP() << "needs libfaketime";
   open();
   ASSERT_TRUE(store_->put("k", "now"));

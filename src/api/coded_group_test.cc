@@ -40,7 +40,7 @@ class CodedGroup : public StoreTest {
   std::map<std::string, std::string> bodies_;
 };
 
-TEST_F(CodedGroup, serves_reads_takes_over_and_gives_back_with_small_and_large_bodies) {
+TEST_F(CodedGroup, reads_failover_and_failback_work_with_small_and_large_bodies) {
   open();
   put("small", "attack at dawn");
   put("text", text_of(3'000'000, 'a'));
@@ -68,8 +68,7 @@ TEST_F(CodedGroup, serves_reads_takes_over_and_gives_back_with_small_and_large_b
 
 TEST_F(CodedGroup, does_not_open_without_its_keys_and_says_which_file) {
   fs::permissions(path("keys"), fs::perms(0644));
-  EXPECT_NE(refusal().find(path("keys") + " is readable by other users"),
-            std::string::npos)
+  EXPECT_NE(refusal().find(path("keys") + " is readable by other users"), std::string::npos)
       << refusal();
   config_.targets[0].url = "file://" + path("b") + "?compression=zst";
   EXPECT_NE(refusal().find("'zst' is not a value of option 'compression'"), std::string::npos)

@@ -24,14 +24,14 @@ Result<std::uint64_t> EventPump::add(EventHandler handler) {
 void EventPump::remove(std::uint64_t handler) {
   std::unique_lock lock(mutex_);
   handlers_.erase(handler);
-  if (thread_.is_this()) return;
+  if (thread_.is_current()) return;
   changed_.wait(lock, [&] { return running_ != handler; });
 }
 
 void EventPump::push(const Event& event) {
   const std::lock_guard lock(mutex_);
   if (handlers_.empty() || stopped_) return;
-  if (waiting_.size() == kMostWaiting) {
+  if (waiting_.size() == kMaxQueued) {
     waiting_.pop_front();
     ++dropped_;
   }

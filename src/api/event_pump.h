@@ -20,7 +20,7 @@ namespace godwit::api {
 class EventPump {
  public:
   /// Maximum number of queued events. Beyond this, the oldest are dropped.
-  static constexpr std::size_t kMostWaiting = 10'000;
+  static constexpr std::size_t kMaxQueued = 10'000;
 
   /// `log` must outlive this object.
   explicit EventPump(LogSink& log) : log_(log) {}

@@ -10,7 +10,7 @@ namespace {
 
 Event numbered(std::uint64_t number) { return {.number = number}; }
 
-TEST(EventPumpTest, handlers_hear_events_in_order_on_another_thread) {
+TEST(EventPumpTest, handlers_receive_events_in_order_on_another_thread) {
   EventPump pump(null_log());
   std::promise<void> done;
   std::vector<std::uint64_t> heard;
@@ -23,7 +23,7 @@ TEST(EventPumpTest, handlers_hear_events_in_order_on_another_thread) {
   EXPECT_EQ(heard, (std::vector<std::uint64_t>{1, 2, 3}));
 }
 
-TEST(EventPumpTest, a_slow_handler_delays_nobody_who_pushes_and_the_oldest_are_dropped) {
+TEST(EventPumpTest, a_slow_handler_does_not_block_producers_and_old_events_are_dropped) {
   EventPump pump(null_log());
   std::promise<void> go_on;
   std::promise<void> begun;
@@ -40,7 +40,7 @@ TEST(EventPumpTest, a_slow_handler_delays_nobody_who_pushes_and_the_oldest_are_d
   });
   pump.push(numbered(0));
   begun.get_future().wait();
-  for (std::uint64_t i = 1; i <= EventPump::kMostWaiting + 5; ++i) pump.push(numbered(i));
+  for (std::uint64_t i = 1; i <= EventPump::kMaxQueued + 5; ++i) pump.push(numbered(i));
   EXPECT_EQ(pump.dropped(), 5U);
   go_on.set_value();
   EXPECT_EQ(next.get_future().get(), 6U) << "1 to 5 were the oldest";

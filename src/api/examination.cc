@@ -4,7 +4,7 @@
 
 namespace godwit::api {
 
-Examination::Examination(const Context& context, Work work)
+BackgroundVerify::BackgroundVerify(const Context& context, Work work)
     : cancel_(context.cancel()),
       context_(context.with_cancel(cancel_.token())),
       work_(std::move(work)),
@@ -17,17 +17,17 @@ Examination::Examination(const Context& context, Work work)
       changed_(context.world().executor()),
       task_(context.world().executor()) {}
 
-void Examination::start() { task_.spawn(run()); }
+void BackgroundVerify::start() { task_.spawn(run()); }
 
-asio::awaitable<void> Examination::run() {
+asio::awaitable<void> BackgroundVerify::run() {
   result_ = co_await work_(context_, sinks_);
   ended_ = true;
   changed_.notify_all();
 }
 
-Task<void> Examination::take(Finding finding) {
+Task<void> BackgroundVerify::take(Finding finding) {
   const auto registration = context_.cancel().on_cancel([this] { changed_.notify_all(); });
-  while (waiting_.size() >= kMostWaiting) {
+  while (waiting_.size() >= kMaxQueued) {
     GODWIT_CO_CHECK(context_.check());
     co_await changed_.wait();
   }
@@ -36,7 +36,7 @@ Task<void> Examination::take(Finding finding) {
   co_return Result<void>();
 }
 
-Task<Examination::News> Examination::next() {
+Task<BackgroundVerify::News> BackgroundVerify::next() {
   while (waiting_.empty() && !progress_ && !ended_) co_await changed_.wait();
   News news{.findings = std::exchange(waiting_, {}),
             .progress = std::exchange(progress_, std::nullopt),
@@ -45,7 +45,7 @@ Task<Examination::News> Examination::next() {
   co_return news;
 }
 
-asio::awaitable<void> Examination::stop() {
+asio::awaitable<void> BackgroundVerify::stop() {
   cancel_.cancel();
   co_await task_.join();
 }

@@ -13,10 +13,10 @@ namespace godwit::api {
 
 /// A verify, repair or sync that runs in the background while a caller fetches its findings.
 /// Thread safety: engine executor only.
-class Examination {
+class BackgroundVerify {
  public:
   /// Maximum number of buffered findings. The work pauses when the buffer is full.
-  static constexpr std::size_t kMostWaiting = 1000;
+  static constexpr std::size_t kMaxQueued = 1000;
   /// The callbacks through which the work reports findings and progress.
   struct Sinks {
     topology::FindingSink finding;
@@ -31,8 +31,8 @@ class Examination {
     bool ended = false;  ///< the work has finished, and no more findings follow
   };
 
-  Examination(const Context& context, Work work);
-  Examination(Examination&&) = delete;
+  BackgroundVerify(const Context& context, Work work);
+  BackgroundVerify(BackgroundVerify&&) = delete;
 
   void start();
   /// Waits for findings, progress or the end of the work. One call at a time.

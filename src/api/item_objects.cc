@@ -79,7 +79,7 @@ class ItemObjects final : public Driver {
       : world_(world), items_(std::move(items)), locks_(world) {
     const std::string url = items_->url();
     identity_ = {.scheme = "items", .url = url, .service = url, .place = url + "/"};
-    capabilities_.list_has_etag = capabilities_.etag_is_md5 = capabilities_.put_tells_md5 = true;
+    capabilities_.list_has_etag = capabilities_.etag_is_md5 = capabilities_.put_returns_md5 = true;
     capabilities_.list_after_write = capabilities_.user_metadata = capabilities_.tags = true;
     capabilities_.max_put_size = kLargest;
   }
@@ -111,9 +111,8 @@ class ItemObjects final : public Driver {
 
   Task<PutResult> copy(const Context& /*context*/, const std::string& key,
                        const CopySource& /*source*/, const PutOptions& /*options*/) override {
-    co_return placed<PutResult>(fail(Code::unsupported,
-        "the store does not support server-side copies"), "copy",
-                                key);
+    co_return placed<PutResult>(
+        fail(Code::unsupported, "the store does not support server-side copies"), "copy", key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
@@ -144,7 +143,7 @@ class ItemObjects final : public Driver {
     GODWIT_CO_CHECK(context.check());
     const auto call = std::make_shared<Call<T>>();
     call->waits = world_.executor();
-    RealThread::leave_alone(
+    RealThread::spawn_detached(
         [call, items = items_, work = std::move(work)]() mutable { make(call, *items, work); });
     const Context patient = context.with_timeout(kLongestCall);
     const CancelScope scope(patient, call->answered.token());
@@ -153,9 +152,9 @@ class ItemObjects final : public Driver {
     call->waits.reset();
     if (call->result) co_return *std::move(call->result);
     const bool is_unwanted = context.cancel().cancelled();
-    co_return fail(Error(is_unwanted ? Code::cancelled : Code::timed_out,
-        "the store has not responded")
-                       .with(Outcome::unknown));
+    co_return fail(
+        Error(is_unwanted ? Code::cancelled : Code::timed_out, "the store has not responded")
+            .with(Outcome::unknown));
   }
 
   Task<std::optional<std::string>> read(const Context& context, const std::string& id) {

@@ -93,7 +93,7 @@ TEST_F(ItemObjects, a_programs_own_store_can_become_the_primary) {
   ASSERT_TRUE(eventually([&] { return settled(); }));
 }
 
-TEST_F(ItemObjects, one_that_throws_or_hangs_is_an_outage_and_holds_up_nothing_else) {
+TEST_F(ItemObjects, a_custom_store_that_throws_or_hangs_is_an_isolated_outage) {
   config_.health_check_interval = 100ms;
   open_with_own_target();
   const std::string name = config_.targets[0].name;
@@ -109,7 +109,7 @@ TEST_F(ItemObjects, one_that_throws_or_hangs_is_an_outage_and_holds_up_nothing_e
   EXPECT_TRUE(eventually([&] { return own_->held("k") == "2"; }));
 }
 
-TEST_F(ItemObjects, an_url_and_a_store_are_one_too_many) {
+TEST_F(ItemObjects, setting_both_url_and_store_is_rejected) {
   config_.targets[0].store = own_;
   const auto refused = config_.validate();
   ASSERT_FALSE(refused);

@@ -38,7 +38,7 @@ struct JsonValue {
   // Implicit, so that a field can be written as {"name", value}.
   JsonValue(Shape shape);
   JsonValue(const std::string& text);
-  JsonValue(Duration duration);  ///< in fractional milliseconds
+  JsonValue(Duration duration);                  ///< in fractional milliseconds
   JsonValue(WallTime time);                      ///< ISO 8601
   JsonValue(const std::optional<Error>& error);  ///< the error message
   JsonValue(std::same_as<bool> auto truth) : JsonValue(truth, "boolean") {}

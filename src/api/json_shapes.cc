@@ -29,37 +29,36 @@ Shape shape_of(const LastComparison& comparison) {
 }
 
 Shape shape_of(const TargetStatus& target) {
-  return {"Target",
-          {{"name", target.name},
-           {"region", target.region},
-           {"remote", target.is_remote, "the target is served by another node"},
-           {"health", target.health},
-           {"state", target.state},
-           {"caught_up", target.caught_up, "the target holds every write made through godwit"},
-           {"in_doubt", target.in_doubt,
-               "keys with an in-doubt write that the store may still apply"},
-           {"lag_ms", or_null(only_if(target.is_known, target.lag)),
-            "age of the oldest unreplicated write; null: unknown"},
-           {"tasks", or_null(only_if(target.is_known, target.tasks)),
-            "unreplicated writes; null: unknown"},
-           {"dead_letters", target.dead_letters},
-           {"replicated", target.counts.replicated},
-           {"failed", target.counts.failed},
-           {"attempts", target.counts.attempts},
-           {"conflicts", target.counts.conflicts, "conflicts detected at the target"},
-           {"put_back", target.counts.put_back,
-            "objects restored after a loss or an external delete"},
-           {"counted_since_ms", since_1970(target.counted_since),
-            "Unix time at which the store became a target or the group was opened"},
-           {"workers", target.workers},
-           {"active", target.active, "copies in flight"},
-           {"is_full", only_if(target.is_full, true)},
-           {"last_comparison", target.last_comparison, "absent: the target was never compared"},
-           {"last_sync_time", target.last_sync_time(),
-            "end of the last comparison, if it covered all keys and the target misses no object"},
-           {"why_failed", if_any(target.why_failed)},
-           {"last_error", if_any(target.last_error)},
-           {"round_trip_ms", only_if(target.round_trip > Duration::zero(), target.round_trip)}}};
+  return {
+      "Target",
+      {{"name", target.name},
+       {"region", target.region},
+       {"remote", target.is_remote, "the target is served by another node"},
+       {"health", target.health},
+       {"state", target.state},
+       {"caught_up", target.caught_up, "the target holds every write made through godwit"},
+       {"in_doubt", target.in_doubt, "keys with an in-doubt write that the store may still apply"},
+       {"lag_ms", or_null(only_if(target.is_known, target.lag)),
+        "age of the oldest unreplicated write; null: unknown"},
+       {"tasks", or_null(only_if(target.is_known, target.tasks)),
+        "unreplicated writes; null: unknown"},
+       {"dead_letters", target.dead_letters},
+       {"replicated", target.counts.replicated},
+       {"failed", target.counts.failed},
+       {"attempts", target.counts.attempts},
+       {"conflicts", target.counts.conflicts, "conflicts detected at the target"},
+       {"put_back", target.counts.put_back, "objects restored after a loss or an external delete"},
+       {"counted_since_ms", since_1970(target.counted_since),
+        "Unix time at which the store became a target or the group was opened"},
+       {"workers", target.workers},
+       {"active", target.active, "copies in flight"},
+       {"is_full", only_if(target.is_full, true)},
+       {"last_comparison", target.last_comparison, "absent: the target was never compared"},
+       {"last_sync_time", target.last_sync_time(),
+        "end of the last comparison, if it covered all keys and the target misses no object"},
+       {"why_failed", if_any(target.why_failed)},
+       {"last_error", if_any(target.last_error)},
+       {"round_trip_ms", only_if(target.round_trip > Duration::zero(), target.round_trip)}}};
 }
 
 Shape shape_of(const Refusal& refusal) {
@@ -71,8 +70,8 @@ Shape shape_of(const Refusal& refusal) {
 
 Shape shape_of(const FailoverHold& hold) {
   return {"FailoverHold",
-          {{"why", hold.why}, {"until", hold.until,
-              "when a failover becomes possible; absent: unknown"}}};
+          {{"why", hold.why},
+           {"until", hold.until, "when a failover becomes possible; absent: unknown"}}};
 }
 
 Shape shape_of(const GroupStatus& status) {
@@ -88,9 +87,8 @@ Shape shape_of(const GroupStatus& status) {
        {"write_quorum", status.write_quorum,
         "stores that must hold a write; 0: the group has a primary"},
        {"read_quorum", status.read_quorum,
-           "stores that must respond to a read; 0: the group has a primary"},
-       {"in_doubt", status.in_doubt,
-        "writes whose outcome is not yet known"},
+        "stores that must respond to a read; 0: the group has a primary"},
+       {"in_doubt", status.in_doubt, "writes whose outcome is not yet known"},
        {"conflicts", status.conflicts, "conflicts awaiting review under the policy `manual`"},
        {"removals_held", status.removals_held,
         "external deletes beyond `most_removals`, awaiting review"},
@@ -98,9 +96,8 @@ Shape shape_of(const GroupStatus& status) {
         "objects that another program is still writing to the primary; imported when stable or "
         "after a timeout"},
        {"writes_degraded", status.writes_degraded,
-           "writes that succeeded with too few acknowledgements"},
-       {"failover_paused", status.failover_is_paused,
-        "an operator has paused automatic failover"},
+        "writes that succeeded with too few acknowledgements"},
+       {"failover_paused", status.failover_is_paused, "an operator has paused automatic failover"},
        {"targets", status.targets},
        {"handler_errors", status.handler_errors},
        {"events_dropped", status.events_dropped},
@@ -108,7 +105,7 @@ Shape shape_of(const GroupStatus& status) {
        {"failover_hold", status.failover_hold,
         "why no failover happens although the primary is down"},
        {"last_failover", status.last_failover,
-           "time of the last failover; absent: there was no failover"},
+        "time of the last failover; absent: there was no failover"},
        {"last_sync_time", status.last_sync_time(),
         "the oldest last_sync_time of the targets; absent if any target has none"}}};
 }
@@ -162,8 +159,7 @@ Shape shape_of(const ReplicationStatus& status) {
   return {"Replication",
           {{"running", status.running},
            {"primary", status.primary},
-           {"primary_region", status.primary_region,
-            "the store's name if no region is configured"},
+           {"primary_region", status.primary_region, "the store's name if no region is configured"},
            {"secondary_regions", status.secondary_regions, "the distinct regions of the targets"},
            {"queue_size", status.queue_size},
            {"active_replications", status.active_replications},
@@ -267,7 +263,7 @@ Shape shape_of(const JobStatus& status) {
            {"state", status.state},
            {"size_bytes", status.size},
            {"retry_count", status.retry_count,
-               "delivery attempts after the first, summed over all targets"},
+            "delivery attempts after the first, summed over all targets"},
            {"targets", status.targets},
            {"started_at", status.started_at, "when the first delivery began"},
            {"completed_at", status.completed_at, "when the last target finished"}}};
@@ -299,21 +295,20 @@ Shape shape_of(const WriteAtRisk& write) {
 }
 
 Shape shape_of(const ReviewItem& item) {
-  return {
-      "ReviewItem",
-      {{"id", item.id, "identifies the item when it is resolved"},
-       {"kind", item.kind},
-       {"key", item.key},
-       {"store", item.store,
-           "the affected store; for a conflict, the first store that keeps the losing version"},
-       {"region", item.region,
-           "for a conflict, the region that wrote the losing version; \"\": an external write"},
-       {"reason", item.reason},
-       {"size", item.size, "size of the affected version; 0 if unknown"},
-       {"written", item.written, "when the affected version was written"},
-       {"since", item.since, "when the item was added to the list"},
-       {"tries", item.tries, "for a dead letter, the attempts since the daemon started"},
-       {"next_try", item.next_try, "time of the next automatic retry, if any"}}};
+  return {"ReviewItem",
+          {{"id", item.id, "identifies the item when it is resolved"},
+           {"kind", item.kind},
+           {"key", item.key},
+           {"store", item.store,
+            "the affected store; for a conflict, the first store that keeps the losing version"},
+           {"region", item.region,
+            "for a conflict, the region that wrote the losing version; \"\": an external write"},
+           {"reason", item.reason},
+           {"size", item.size, "size of the affected version; 0 if unknown"},
+           {"written", item.written, "when the affected version was written"},
+           {"since", item.since, "when the item was added to the list"},
+           {"tries", item.tries, "for a dead letter, the attempts since the daemon started"},
+           {"next_try", item.next_try, "time of the next automatic retry, if any"}}};
 }
 
 Shape shape_of(const ReviewPage& page) {
@@ -348,7 +343,7 @@ Shape shape_of(const MoveReport& report, const MoveOptions& options) {
            {"kind", report.kind},
            {"lacking", report.lacking, "writes that the new primary is missing"},
            {"backfilled", report.backfilled,
-               "missing writes that the new primary copies from other stores"},
+            "missing writes that the new primary copies from other stores"},
            {"at_risk", report.at_risk},
            {"exact", report.exact, "false: more writes may be at risk"},
            {"dry_run", options.dry_run}}};
@@ -360,7 +355,7 @@ Shape shape_of(const RestoreReport& report, const RestoreOptions& options) {
            {"at", options.at, "the point in time that was restored; pass as `at` in the next call"},
            {"steps", report.steps, "unchanged keys have no step"},
            {"next", report.next,
-               "pass as `start_after` in the next call; \"\": the restore is complete"}}};
+            "pass as `start_after` in the next call; \"\": the restore is complete"}}};
 }
 
 std::string to_json(const Event& event) { return shape_of(event).text(); }

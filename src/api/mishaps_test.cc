@@ -22,7 +22,7 @@ class Mishaps : public StoreTest {
   }
 };
 
-TEST_F(Mishaps, a_restored_data_dir_is_not_believed_and_every_target_is_compared) {
+TEST_F(Mishaps, a_restored_data_dir_is_distrusted_and_every_target_is_compared) {
   open();
   ASSERT_TRUE(store_->pause("b"));
   copy_data_dir_in_use();
@@ -35,7 +35,7 @@ TEST_F(Mishaps, a_restored_data_dir_is_not_believed_and_every_target_is_compared
   EXPECT_EQ(held("k"), "missed by b");
 }
 
-TEST_F(Mishaps, a_data_dir_that_was_removed_is_told) {
+TEST_F(Mishaps, a_removed_data_dir_is_reported) {
   open();
   fs::rename(path("data"), path("removed"));
   const auto closed = store_->close();
@@ -43,7 +43,7 @@ TEST_F(Mishaps, a_data_dir_that_was_removed_is_told) {
   EXPECT_EQ(closed.error().message(), "data_dir was removed while it was in use");
 }
 
-TEST_F(Mishaps, a_copy_of_a_data_dir_beside_its_living_store_is_refused) {
+TEST_F(Mishaps, a_copied_data_dir_is_rejected_while_the_original_is_in_use) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   copy_data_dir_in_use();
@@ -66,7 +66,7 @@ TEST_F(Mishaps, nothing_is_written_beneath_a_target_that_is_not_mounted) {
   EXPECT_TRUE(eventually([&] { return held("k") == "2"; })) << what_is_known();
 }
 
-TEST_F(Mishaps, a_target_that_is_not_there_at_the_start_is_not_made_anew) {
+TEST_F(Mishaps, a_target_missing_at_startup_is_not_recreated) {
   open();
   ASSERT_TRUE(store_->put("k", "1"));
   ASSERT_TRUE(eventually([&] { return settled(); }));
@@ -80,7 +80,7 @@ TEST_F(Mishaps, a_target_that_is_not_there_at_the_start_is_not_made_anew) {
   EXPECT_TRUE(eventually([&] { return held("k") == "2"; })) << what_is_known();
 }
 
-TEST_F(Mishaps, a_target_that_is_set_back_to_an_older_copy_is_compared) {
+TEST_F(Mishaps, a_rolled_back_target_is_compared) {
   open();
   ASSERT_TRUE(store_->put("old", "1"));
   ASSERT_TRUE(eventually([&] { return held("old") == "1"; }));
@@ -94,7 +94,7 @@ TEST_F(Mishaps, a_target_that_is_set_back_to_an_older_copy_is_compared) {
       << what_is_known();
 }
 
-TEST_F(Mishaps, a_primary_that_is_away_for_a_moment_loses_no_write) {
+TEST_F(Mishaps, a_brief_primary_outage_loses_no_write) {
   config_.failover.detection_window = test::kNever;
   open();
   ASSERT_TRUE(store_->put("k", "0"));

@@ -23,7 +23,7 @@ class MultiPrimary : public StoreTest {
   /// Returns each region's body of `key`, such as "1|1|-".
   std::string shown(const std::string& key) {
     std::string all;
-    for (const PrimaryStore& replica : config_.replicas) {
+    for (const StoreConfig& replica : config_.replicas) {
       const auto got = store_->get(key, {.from = replica.name});
       if (!all.empty()) all += '|';
       if (got) {
@@ -44,7 +44,7 @@ class MultiPrimary : public StoreTest {
   }
 };
 
-TEST_F(MultiPrimary, each_region_takes_writes_and_all_get_them) {
+TEST_F(MultiPrimary, writes_in_each_region_reach_all_regions) {
   open();
   put("sgp1", "a", "1");
   put("nyc3", "b", "2");
@@ -55,7 +55,7 @@ TEST_F(MultiPrimary, each_region_takes_writes_and_all_get_them) {
   EXPECT_TRUE(eventually([&] { return is_equal(); }));
 }
 
-TEST_F(MultiPrimary, a_removal_in_one_region_is_one_everywhere_and_stays_so) {
+TEST_F(MultiPrimary, a_delete_in_one_region_is_permanent_everywhere) {
   open();
   put("sgp1", "k", "1");
   ASSERT_TRUE(eventually([&] { return shown("k") == "1|1|1"; })) << shown("k");
@@ -67,7 +67,7 @@ TEST_F(MultiPrimary, a_removal_in_one_region_is_one_everywhere_and_stays_so) {
   EXPECT_EQ(shown("k"), "-|-|-");
 }
 
-TEST_F(MultiPrimary, a_read_that_names_a_version_is_answered_by_who_has_it) {
+TEST_F(MultiPrimary, a_read_of_a_version_is_served_by_a_store_that_holds_it) {
   open();
   for (int i = 0; i < 50; ++i) {
     const auto receipt = store_->put("k", std::to_string(i), {.region = "fra1"});
@@ -78,7 +78,7 @@ TEST_F(MultiPrimary, a_read_that_names_a_version_is_answered_by_who_has_it) {
   }
 }
 
-TEST_F(MultiPrimary, what_loses_a_conflict_is_kept_and_can_be_restored) {
+TEST_F(MultiPrimary, a_losing_version_is_kept_and_can_be_restored) {
   open();
   put("sgp1", "k", "0");
   ASSERT_TRUE(eventually([&] { return is_equal(); }));
@@ -119,7 +119,7 @@ TEST_F(MultiPrimary, a_write_that_was_made_earlier_does_not_replace_a_newer_one)
   EXPECT_TRUE(eventually([&] { return shown("k") == "4|4|4"; })) << shown("k");
 }
 
-TEST_F(MultiPrimary, a_write_is_not_of_the_future_and_a_removal_of_no_other_time_than_now) {
+TEST_F(MultiPrimary, future_writes_and_deletes_with_a_time_are_rejected) {
   open();
   const WallTime now = std::chrono::system_clock::now();
   EXPECT_EQ(store_->put("k", "1", {.time = now + 1h}).error().code(), Code::invalid_argument);
@@ -146,7 +146,7 @@ TEST_F(MultiPrimary, stores_that_have_the_same_objects_already_copy_nothing) {
   EXPECT_TRUE(review().empty());
 }
 
-TEST_F(MultiPrimary, a_scan_finds_what_others_have_written_also_in_place) {
+TEST_F(MultiPrimary, a_scan_finds_external_writes_including_in_place_edits) {
   open();
   put("sgp1", "edited", "1");
   put("sgp1", "removed", "1");
@@ -164,7 +164,7 @@ TEST_F(MultiPrimary, a_scan_finds_what_others_have_written_also_in_place) {
   EXPECT_EQ(store_->scan()->written, 0);
 }
 
-TEST_F(MultiPrimary, what_an_expiry_rule_removes_in_one_region_goes_everywhere_if_that_is_wanted) {
+TEST_F(MultiPrimary, expiry_deletes_propagate_when_configured) {
   config_.detection.propagate_removals = true;
   open();
   put("sgp1", "k", "1");
@@ -177,7 +177,7 @@ TEST_F(MultiPrimary, what_an_expiry_rule_removes_in_one_region_goes_everywhere_i
 
 // Common accidents.
 
-TEST_F(MultiPrimary, of_two_processes_that_serve_a_store_the_first_one_stands_down) {
+TEST_F(MultiPrimary, the_first_of_two_processes_serving_a_store_steps_down) {
   config_.health_check_interval = 200ms;
   open();
   put("sgp1", "k", "1");
@@ -211,7 +211,7 @@ TEST_F(MultiPrimary, nothing_is_written_beneath_a_store_that_is_not_mounted) {
   EXPECT_TRUE(eventually([&] { return shown("k") == "3|3|3"; })) << shown("k");
 }
 
-TEST_F(MultiPrimary, a_store_that_was_emptied_or_set_back_is_filled_again) {
+TEST_F(MultiPrimary, an_emptied_or_rolled_back_store_is_refilled) {
   config_.health_check_interval = 1s;  // a second check confirms the store is intact
   open();
   put("sgp1", "old", "1");
@@ -251,7 +251,7 @@ TEST_F(MultiPrimary, a_data_dir_that_is_lost_or_an_old_copy_loses_no_write) {
   EXPECT_EQ(shown("a"), "2|2|2");
 }
 
-TEST_F(MultiPrimary, a_machine_that_is_restored_with_one_of_the_stores_uses_no_number_twice) {
+TEST_F(MultiPrimary, a_restored_machine_reuses_no_sequence_number) {
   config_.health_check_interval = 1s;  // a second check confirms the store is intact
   open();
   put("sgp1", "old", "1");
@@ -280,7 +280,7 @@ TEST_F(MultiPrimary, a_group_that_had_a_primary_compares_its_stores) {
   before.topology = Topology::primary_replica;
   before.replicas.clear();
   before.primary = config_.replicas[0];
-  for (const PrimaryStore& store : std::span(config_.replicas).subspan(1)) {
+  for (const StoreConfig& store : std::span(config_.replicas).subspan(1)) {
     before.targets.push_back({.name = store.name, .url = store.url, .region = store.region});
   }
   auto store = ReplicatedStore::open(before).value();
@@ -300,7 +300,7 @@ TEST_F(MultiPrimary, each_change_is_followed_by_a_marker_so_that_an_older_snapsh
   EXPECT_TRUE(eventually([&] { return held("sgp1/.godwit/group") != before; }));
 }
 
-TEST_F(MultiPrimary, what_others_write_and_remove_is_taken_in_or_put_back) {
+TEST_F(MultiPrimary, external_changes_are_imported_or_reverted) {
   open();
   put("sgp1", "k", "1");
   ASSERT_TRUE(eventually([&] { return is_equal(); }));
@@ -313,7 +313,7 @@ TEST_F(MultiPrimary, what_others_write_and_remove_is_taken_in_or_put_back) {
       << shown("k") << what_is_known();
 }
 
-TEST_F(MultiPrimary, a_leaderless_group_reads_what_was_written_before_wherever_that_was) {
+TEST_F(MultiPrimary, a_leaderless_read_sees_earlier_writes_from_any_region) {
   config_.topology = Topology::leaderless;
   open();
   const std::vector<std::string> regions = {"sgp1", "nyc3", "fra1"};
@@ -359,7 +359,7 @@ TEST_F(MultiPrimary, a_write_may_wait_for_the_other_regions) {
   EXPECT_EQ(shown("k"), "2|2|2");
 }
 
-TEST_F(MultiPrimary, what_regions_change_at_once_is_merged_when_it_is_read) {
+TEST_F(MultiPrimary, concurrent_changes_are_merged_on_read) {
   config_.conflict_resolution = ConflictPolicy::merge;
   config_.merger = "join";
   open();
@@ -380,7 +380,7 @@ TEST_F(MultiPrimary, what_regions_change_at_once_is_merged_when_it_is_read) {
   EXPECT_TRUE(eventually([&] { return shown("visits") == "{}|{}|{}"; })) << shown("visits");
 }
 
-TEST_F(MultiPrimary, no_change_is_lost_that_many_merge_at_once) {
+TEST_F(MultiPrimary, concurrent_merges_lose_no_change) {
   config_.conflict_resolution = ConflictPolicy::merge;
   config_.merger = "join";
   for (const Topology topology : {Topology::multi_primary, Topology::leaderless}) {
@@ -400,13 +400,13 @@ TEST_F(MultiPrimary, no_change_is_lost_that_many_merge_at_once) {
   }
 }
 
-TEST_F(MultiPrimary, a_leaderless_read_has_all_that_was_merged_before_it_whoever_merges_too) {
+TEST_F(MultiPrimary, a_leaderless_read_includes_all_earlier_merges) {
   config_.topology = Topology::leaderless;
   config_.conflict_resolution = ConflictPolicy::merge;
   config_.merger = "join";
   open();
   std::vector<std::jthread> writers;
-  for (const PrimaryStore& replica : config_.replicas) {
+  for (const StoreConfig& replica : config_.replicas) {
     writers.emplace_back([&] {
       for (int i = 100; i < 120; ++i) {
         const std::string own = "\"" + replica.name + "\":" + std::to_string(i);
@@ -420,7 +420,7 @@ TEST_F(MultiPrimary, a_leaderless_read_has_all_that_was_merged_before_it_whoever
   }
 }
 
-TEST_F(MultiPrimary, a_body_that_cannot_be_merged_hides_no_other) {
+TEST_F(MultiPrimary, an_unmergeable_body_does_not_hide_other_versions) {
   config_.conflict_resolution = ConflictPolicy::merge;
   config_.merger = "join";
   open();
@@ -432,7 +432,7 @@ TEST_F(MultiPrimary, a_body_that_cannot_be_merged_hides_no_other) {
   EXPECT_TRUE(eventually([&] { return shown("k") == "{}|{}|{}"; })) << shown("k").substr(0, 100);
 }
 
-TEST_F(MultiPrimary, only_groups_that_merge_do_so_on_demand) {
+TEST_F(MultiPrimary, a_merging_put_requires_the_merge_policy) {
   open();
   const auto refused = store_->put("k", "1", {.merge = true});
   EXPECT_EQ(refused.error().code(), Code::unsupported);

@@ -23,7 +23,7 @@ class Nodes : public StoreTest {
                              .late_write_window = 1s};
     for (std::size_t i = 0; i < kNames.size(); ++i) {
       const std::string at = "127.0.0.1:" + std::to_string(ports_[i].number());
-      PrimaryStore replica{.name = kNames[i], .region = kNames[i]};
+      StoreConfig replica{.name = kNames[i], .region = kNames[i]};
       if (name == kNames[i]) {
         replica.url = path(name);
         config.nodes = {.listen = at, .token = "secret"};
@@ -75,7 +75,7 @@ class Nodes : public StoreTest {
   std::array<test::ReservedPort, 3> ports_;
 };
 
-TEST_F(Nodes, each_region_writes_at_home_and_all_have_the_same) {
+TEST_F(Nodes, each_region_writes_locally_and_all_converge) {
   const Node sgp1 = start("sgp1");
   const Node nyc3 = start("nyc3");
   const Node fra1 = start("fra1");
@@ -93,7 +93,7 @@ TEST_F(Nodes, each_region_writes_at_home_and_all_have_the_same) {
   EXPECT_TRUE(eventually([&] { return has_all(sgp1) && has_all(nyc3) && has_all(fra1); }));
 }
 
-TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
+TEST_F(Nodes, a_partitioned_region_keeps_working_and_converges_afterwards) {
   Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(sgp1->put("both", "0"));
@@ -112,11 +112,11 @@ TEST_F(Nodes, a_region_that_is_cut_off_goes_on_and_all_agree_afterwards) {
     EXPECT_TRUE(eventually([&] { return shown(*node, "both") == "late"; })) << shown(*node, "both");
     EXPECT_TRUE(eventually([&] { return shown(*node, "removed") == "not_found"; }));
   }
-  EXPECT_TRUE(eventually([&] { return sgp1->review()->items.size() == 1; })) <<
-      "the losing version is kept";
+  EXPECT_TRUE(eventually([&] { return sgp1->review()->items.size() == 1; }))
+      << "the losing version is kept";
 }
 
-TEST_F(Nodes, each_tells_of_a_region_that_goes_how_much_waits_for_it_and_when_it_is_back) {
+TEST_F(Nodes, every_node_reports_a_regions_outage_backlog_and_recovery) {
   const Node sgp1 = start("sgp1");
   EXPECT_FALSE(seen_by(sgp1, "nyc3").is_known);
   Node nyc3 = start("nyc3");
@@ -136,7 +136,7 @@ TEST_F(Nodes, each_tells_of_a_region_that_goes_how_much_waits_for_it_and_when_it
   EXPECT_TRUE(eventually([&] { return seen_by(fra1, "nyc3").tasks == 0; }));
 }
 
-TEST_F(Nodes, a_region_whose_disk_is_not_mounted_is_told_by_all_in_its_own_words) {
+TEST_F(Nodes, every_node_reports_the_error_of_a_region_with_an_unmounted_disk) {
   const Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(sgp1->put("k", "1"));
@@ -157,7 +157,7 @@ TEST_F(Nodes, a_region_whose_disk_is_not_mounted_is_told_by_all_in_its_own_words
   EXPECT_TRUE(eventually([&] { return seen_by(sgp1, "nyc3").health == Health::healthy; }));
 }
 
-TEST_F(Nodes, a_node_that_has_lost_its_data_dir_gets_all_that_it_lacks) {
+TEST_F(Nodes, a_node_that_lost_its_data_dir_catches_up) {
   const Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   ASSERT_TRUE(nyc3->put("own", "1"));
@@ -174,7 +174,7 @@ TEST_F(Nodes, a_node_that_has_lost_its_data_dir_gets_all_that_it_lacks) {
   EXPECT_EQ(shown(sgp1, "removed"), "not_found") << "the deleted object does not reappear";
 }
 
-TEST_F(Nodes, a_write_waits_for_the_other_regions_where_it_is_told_to) {
+TEST_F(Nodes, a_write_waits_for_the_other_regions_on_request) {
   const Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   const Node fra1 = start("fra1");
@@ -220,15 +220,15 @@ TEST_F(Nodes, each_read_sees_what_any_node_has_acknowledged) {
   EXPECT_EQ(shown(nodes[0], "k"), "unavailable") << "another region may have a newer version";
 }
 
-TEST_F(Nodes, one_with_an_empty_disk_votes_only_once_it_has_read_all_others) {
+TEST_F(Nodes, a_node_with_an_empty_disk_votes_only_after_initial_sync) {
   topology_ = Topology::leaderless;
   patience_ = 1s;
   Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
   Node fra1 = start("fra1");
   ASSERT_TRUE(eventually([&] { return sgp1->put("k", "old", {.mode = Mode::sync}).has_value(); }));
-  ASSERT_TRUE(eventually([&] { return seen_by(nyc3, "sgp1").caught_up; })) <<
-      "the node votes once it has caught up";
+  ASSERT_TRUE(eventually([&] { return seen_by(nyc3, "sgp1").caught_up; }))
+      << "the node votes once it has caught up";
   fra1.reset();
   ASSERT_TRUE(eventually([&] { return nyc3->put("k", "new").has_value(); }));
   sgp1.reset();
@@ -243,8 +243,8 @@ TEST_F(Nodes, one_with_an_empty_disk_votes_only_once_it_has_read_all_others) {
     EXPECT_NE(got.error().to_string().find("no quorum"), std::string::npos)
         << got.error().to_string();
   }
-  EXPECT_EQ(fra1->remove("k").error().code(), Code::unavailable) <<
-      "the delete would miss the newest version";
+  EXPECT_EQ(fra1->remove("k").error().code(), Code::unavailable)
+      << "the delete would miss the newest version";
   const std::string told = status_of(sgp1, "sgp1").last_error;
   EXPECT_NE(told.find("nyc3 has not responded"), std::string::npos) << told;
   nyc3 = start("nyc3");
@@ -273,15 +273,15 @@ TEST_F(Nodes, a_cloned_machine_is_refused_and_named_everywhere) {
   EXPECT_TRUE(sgp1->put("k1", "1", {.mode = Mode::sync, .timeout = kHangLimit}));
   EXPECT_FALSE(clone->put("k2", "2", {.mode = Mode::sync, .timeout = 10s}));
   EXPECT_EQ(shown(nyc3, "k2"), "not_found");
-  EXPECT_TRUE(eventually([&] { return !clone->put("k3", "3"); })) <<
-      "no node would replicate from the clone";
+  EXPECT_TRUE(eventually([&] { return !clone->put("k3", "3"); }))
+      << "no node would replicate from the clone";
   EXPECT_TRUE(eventually([&] { return !status_of(nyc3, "sgp1").last_error.empty(); }));
   EXPECT_TRUE(eventually([&] { return !status_of(sgp1, "sgp1").last_error.empty(); }));
   EXPECT_EQ(status_of(clone, "sgp1").health, Health::unhealthy);
   EXPECT_TRUE(sgp1->put("k4", "4", {.mode = Mode::sync, .timeout = kHangLimit}));
 }
 
-TEST_F(Nodes, one_that_has_other_settings_is_refused_and_both_values_are_named) {
+TEST_F(Nodes, a_node_with_different_settings_is_rejected_with_both_values) {
   topology_ = Topology::leaderless;
   Node sgp1 = start("sgp1");
   Node nyc3 = start("nyc3");
@@ -300,7 +300,7 @@ TEST_F(Nodes, one_that_has_other_settings_is_refused_and_both_values_are_named) 
   EXPECT_TRUE(names_both(refused.error().to_string())) << refused.error().to_string();
 }
 
-TEST_F(Nodes, none_takes_a_write_that_needs_one_winner) {
+TEST_F(Nodes, conditional_writes_are_rejected_on_all_nodes) {
   const Node sgp1 = start("sgp1");
   const auto refused = sgp1->put("lock", "1", {.expected = Expected{}});
   ASSERT_FALSE(refused);
@@ -308,7 +308,7 @@ TEST_F(Nodes, none_takes_a_write_that_needs_one_winner) {
   EXPECT_NE(refused.error().hint().find("a group with a primary"), std::string::npos);
 }
 
-TEST_F(Nodes, who_has_another_token_hears_nothing) {
+TEST_F(Nodes, a_node_with_the_wrong_token_receives_no_data) {
   const Node sgp1 = start("sgp1");
   ReplicationConfig config = config_of("nyc3");
   config.nodes.token = "another";
@@ -319,7 +319,7 @@ TEST_F(Nodes, who_has_another_token_hears_nothing) {
   EXPECT_EQ(shown(nyc3, "k"), "not_found");
 }
 
-TEST_F(Nodes, a_token_is_exchanged_while_writes_go_on) {
+TEST_F(Nodes, a_token_is_rotated_during_writes) {
   const Node sgp1 = start("sgp1");
   const Node nyc3 = start("nyc3");
   const auto both_write = [&](const std::string& value) {
@@ -340,7 +340,7 @@ TEST_F(Nodes, a_token_is_exchanged_while_writes_go_on) {
   EXPECT_EQ(shown(fra1, "a"), "not_found") << "the old token is still accepted";
 }
 
-TEST_F(Nodes, a_certificate_and_its_authority_are_renewed_in_their_files) {
+TEST_F(Nodes, a_certificate_and_its_ca_are_reloaded_from_their_files) {
   const auto write = [&](const std::string& name, const test::Identity& identity) {
     test::write_pem(path(name), identity);
   };
@@ -354,7 +354,7 @@ TEST_F(Nodes, a_certificate_and_its_authority_are_renewed_in_their_files) {
     ReplicationConfig config = config_of(name);
     config.ca_file = path("ca.pem");
     config.nodes.certificate_file = path("own.pem");
-    for (PrimaryStore& replica : config.replicas) {
+    for (StoreConfig& replica : config.replicas) {
       if (!replica.node.empty()) replica.node.insert(4, "s");
     }
     return ReplicatedStore::open(config).value();
@@ -368,8 +368,8 @@ TEST_F(Nodes, a_certificate_and_its_authority_are_renewed_in_their_files) {
   EXPECT_TRUE(eventually([&] { return shown(nyc3, "k") == "1"; }))
       << "the node still presents the old certificate";
   ASSERT_TRUE(nyc3->put("k", "2"));
-  EXPECT_TRUE(eventually([&] { return shown(sgp1, "k") == "2"; })) <<
-      "the node still trusts the old CA";
+  EXPECT_TRUE(eventually([&] { return shown(sgp1, "k") == "2"; }))
+      << "the node still trusts the old CA";
 }
 
 TEST_F(Nodes, the_url_of_a_node_may_have_a_path_and_nothing_more) {
@@ -404,8 +404,8 @@ TEST_F(Nodes, configs_that_cannot_work_are_refused) {
   config.nodes = {.listen = "0.0.0.0:7071"};
   EXPECT_NE(config.validate().error().hint().find("set a token"), std::string::npos);
   config = config_of("nobody");
-  EXPECT_NE(config.validate().error().to_string().find(
-      "every store is served by another node"), std::string::npos);
+  EXPECT_NE(config.validate().error().to_string().find("every store is served by another node"),
+            std::string::npos);
 }
 
 }  // namespace

@@ -51,10 +51,10 @@ Task<Beginning> read_beginning(const Context& context, Session& session, const s
 /// Starts a get. `call` can cancel it until its body has been read.
 Task<Beginning> begin_get(Session& session, const std::string& key, const ReadOptions& options,
                           std::shared_ptr<CancelSource> call) {
-  const Context context = session.at_callers_pace(options.timeout, options.request_id);
+  const Context context = session.streaming_context(options.timeout, options.request_id);
   auto closing = context.cancel().on_cancel([call] { call->cancel(); });
   const Context own = context.with_cancel(call->token());
-  const ReadOptions how = session.from_here(options);
+  const ReadOptions how = session.with_default_region(options);
   std::unique_ptr<Body> rest;
   auto beginning = co_await read_beginning(own, session, key, how, rest);
   if (rest) {
@@ -65,9 +65,9 @@ Task<Beginning> begin_get(Session& session, const std::string& key, const ReadOp
 }
 
 /// Reads a body that belongs to another event loop, starting with the already buffered `begun`.
-class FarBody final : public Body {
+class CrossLoopBody final : public Body {
  public:
-  FarBody(World& home, std::string begun, Body& rest)
+  CrossLoopBody(World& home, std::string begun, Body& rest)
       : home_(home), begun_(std::move(begun)), rest_(rest) {}
 
   Task<std::size_t> read(MutableByteSpan into) override {
@@ -84,8 +84,8 @@ class FarBody final : public Body {
 };
 
 Task<Receipt> put_far(Session& session, const std::string& key, World& home, const SentBody& sent,
-                      FarBody& body, const WriteOptions& options) {
-  const Context context = session.at_callers_pace(options.timeout, options.request_id);
+                      CrossLoopBody& body, const WriteOptions& options) {
+  const Context context = session.streaming_context(options.timeout, options.request_id);
   // The posted call runs before this call's completion, so `sent` is still alive.
   const CancelRegistration leaving = context.cancel().on_cancel(
       [&home, &sent] { asio::post(home.executor(), [&sent] { sent.give_up(); }); });
@@ -137,7 +137,7 @@ ObjectCalls::ObjectCalls(World& caller, ReplicatedStore& store, CancelToken unwa
 
 GroupOnLoop ObjectCalls::on_loop(ReplicatedStore& store) {
   Session& session = store.impl_->session;
-  return {session.group(), session.at_callers_pace({}, {})};
+  return {session.group(), session.streaming_context({}, {})};
 }
 
 Task<OpenObject> ObjectCalls::get(const std::string& key, const ReadOptions& options) {
@@ -158,16 +158,16 @@ Task<Head> ObjectCalls::head(const std::string& key, const ReadOptions& options)
 
 Task<Receipt> ObjectCalls::put(const std::string& key, const SentBody& sent,
                                const WriteOptions& options) {
-  const Bytes most = sent.size.value_or(kHeldBody);
+  const Bytes most = sent.size.value_or(kMaxBufferedBody);
   std::string begun;
-  if (most <= kHeldBody) {
+  if (most <= kMaxBufferedBody) {
     GODWIT_CO_TRY(begun, co_await read_up_to(*sent.body, {}, most + 1));
     if (begun.size() <= most) {
       auto work = in_.session.put(key, begun, options);
       co_return co_await in_.runner.await(std::move(work));
     }
   }
-  FarBody far(caller_, std::move(begun), *sent.body);
+  CrossLoopBody far(caller_, std::move(begun), *sent.body);
   auto work = put_far(in_.session, key, caller_, sent, far, options);
   co_return co_await in_.runner.await(std::move(work));
 }

@@ -25,14 +25,14 @@ struct GroupOnLoop {
 /// An object whose body is streamed to the reader.
 struct OpenObject {
   Head head;
-  std::string begun;  ///< the first bytes of the body
+  std::string begun;           ///< the first bytes of the body
   std::unique_ptr<Body> rest;  ///< the remaining bytes; null if there are none
 };
 
 /// A request body that is streamed from its sender.
 struct SentBody {
   Body* body = nullptr;
-  std::optional<Bytes> size;  ///< the required size; absent: read until the end
+  std::optional<Bytes> size;      ///< the required size; absent: read until the end
   std::function<void()> give_up;  ///< aborts a read in progress
 };
 
@@ -54,7 +54,7 @@ class ObjectCalls {
   /// The number of bytes read per thread switch.
   static constexpr std::size_t kPiece = 256 * kKiB;
   /// Request bodies up to this size are buffered. Larger bodies are streamed.
-  static constexpr Bytes kHeldBody = 4 * kMiB;
+  static constexpr Bytes kMaxBufferedBody = 4 * kMiB;
 
   /// `unwanted` cancels a `get` that is still waiting for its first bytes.
   ObjectCalls(World& caller, ReplicatedStore& store, CancelToken unwanted = {});

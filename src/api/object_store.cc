@@ -21,17 +21,17 @@
 namespace godwit {
 namespace {
 
-constexpr std::size_t kMostCalls = 10'000;
+constexpr std::size_t kMaxCalls = 10'000;
 constexpr Bytes kLargest = kGiB;
 
 /// Interval between progress reports.
-constexpr auto kLook = std::chrono::milliseconds(200);
+constexpr auto kPollInterval = std::chrono::milliseconds(200);
 
 }  // namespace
 
 /// The implementation of ObjectStore. Its coroutines run on the engine thread.
 struct ObjectStore::Impl {
-  Impl() : runner(kMostCalls, nullptr) {}
+  Impl() : runner(kMaxCalls, nullptr) {}
 
   Task<void> open(StoreSpec spec) {
     client = http::make_client(runner.world(), {});
@@ -72,7 +72,7 @@ struct ObjectStore::Impl {
     auto tell = [&](Result<void> result) { promise.set_value(std::move(result)); };
     GODWIT_CHECK(runner.start<void>(work, tell));
     try {
-      while (done.wait_for(kLook) != std::future_status::ready) {
+      while (done.wait_for(kPollInterval) != std::future_status::ready) {
         const auto bytes = runner.call<Bytes>([&] { return bytes_of(copies); });
         if (bytes && progress) progress(*bytes);
       }

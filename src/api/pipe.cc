@@ -97,7 +97,7 @@ void Pipe::serve(const Source& source, const asio::any_io_executor& engine) cons
       Result<std::size_t> size = source(room);
       if (size && *size > room.size()) {
         size = fail(Code::invalid_argument,
-            "the body source returned more bytes than the buffer holds");
+                    "the body source returned more bytes than the buffer holds");
       }
       answer(std::move(size));
     } catch (...) {

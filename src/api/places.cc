@@ -33,16 +33,15 @@ Result<void> check_apart(const PlacedStore& one, const PlacedStore& other) {
   const auto name = [](const PlacedStore& place) {
     return "'" + place.store + "' of " + place.group;
   };
-  return fail(std::move(apart).error().because_of(name(one) + " and " + name(other)));
+  return fail(std::move(apart).error().with_context(name(one) + " and " + name(other)));
 }
 
 /// Requires a trailing '/'. With "s3://b/photos", the key "cat.jpg" would become "photoscat.jpg".
 Result<void> check_prefix(const api::Member& member) {
   const std::string& prefix = member.spec.prefix;
   if (member.spec.scheme == "file" || prefix.empty() || prefix.ends_with('/')) return {};
-  return fail(Error(Code::invalid_argument,
-                    "the prefix '" + prefix + "' of the store '" + member.name +
-                        "' is not a folder")
+  return fail(Error(Code::invalid_argument, "the prefix '" + prefix + "' of the store '" +
+                                                member.name + "' is not a folder")
                   .with_hint("end the path in the store's url with '/'"));
 }
 
@@ -95,7 +94,7 @@ Result<void> check_places(std::span<const ReplicationConfig> groups, const std::
       }
       GODWIT_CHECK(coding::take_coding(member.spec));
       auto store = registry.open(world, member.spec);
-      if (!store) return fail(std::move(store).error().because_of(member.name));
+      if (!store) return fail(std::move(store).error().with_context(member.name));
       PlacedStore place{
           .group = group.name, .store = member.name, .identity = (*store)->identity()};
       for (const PlacedStore& other : places) GODWIT_CHECK(check_apart(place, other));

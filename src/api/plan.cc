@@ -34,7 +34,7 @@ Result<Member> make_member(const std::string& field, const S& store) {
                   .items = store.store};
   }
   auto spec = parse_url(store.url);
-  if (!spec) return fail(std::move(spec).error().because_of(field + ".url"));
+  if (!spec) return fail(std::move(spec).error().with_context(field + ".url"));
   spec->secrets = store.secrets;
   return Member{.name = store.name, .spec = *std::move(spec)};
 }
@@ -49,7 +49,7 @@ Result<void> check_mergers(const ReplicationConfig& config) {
   }
   if (config.conflict_resolution != ConflictPolicy::merge) return {};
   auto found = mergers.find(config.merger);
-  if (!found) return fail(std::move(found).error().because_of("merger"));
+  if (!found) return fail(std::move(found).error().with_context("merger"));
   return {};
 }
 
@@ -85,16 +85,16 @@ Result<void> check_quorums(const ReplicationConfig& config) {
   const std::size_t stores = config.replicas.size();
   if (config.topology != Topology::leaderless) {
     const bool is_set = config.write_quorum > 0 || config.read_quorum > 0;
-    if (is_set) return wrong("quorums apply only to the leaderless topology",
-        "remove write_quorum and read_quorum");
+    if (is_set)
+      return wrong("quorums apply only to the leaderless topology",
+                   "remove write_quorum and read_quorum");
     const bool is_enough = config.mode != Mode::semi_sync || config.min_sync_replicas < stores;
     if (is_enough && config.min_sync_replicas > 0) return {};
     return wrong("min_sync_replicas is " + std::to_string(config.min_sync_replicas),
                  "the store that accepts the write is not counted");
   }
   if (config.mode != Mode::async) {
-    return wrong("mode does not apply to a leaderless group",
-        "set `write_quorum` instead");
+    return wrong("mode does not apply to a leaderless group", "set `write_quorum` instead");
   }
   GODWIT_CHECK(check_quorum("write_quorum", config.write_quorum, stores));
   GODWIT_CHECK(check_quorum("read_quorum", config.read_quorum, stores));
@@ -107,12 +107,12 @@ Result<void> check_quorums(const ReplicationConfig& config) {
 }
 
 /// Validates the URL of the node that serves a remote store.
-Result<void> check_node_url(const std::string& name, const PrimaryStore& store) {
+Result<void> check_node_url(const std::string& name, const StoreConfig& store) {
   if (!store.url.empty() || store.store)
     return wrong(name + ": give a `url` or a `node`", "not both");
   const std::string field = name + ".node";
   const Result<http::Url> url = http::parse_url(store.node);
-  if (!url) return fail(Error(url.error()).because_of(field));
+  if (!url) return fail(Error(url.error()).with_context(field));
   if (store.node.find_first_of("?#") == std::string::npos) return {};
   return wrong(field + ": '" + store.node + "' may contain only an address and a path",
                "such as https://nyc3.example.com:7071");
@@ -127,20 +127,20 @@ Result<void> check_nodes(const ReplicationConfig& config) {
     return wrong("nodes.listen: anyone who can reach " + listen + " could read all objects",
                  "set a token, the same on all nodes");
   }
-  const std::vector<PrimaryStore> remote = config.remote_stores();
+  const std::vector<StoreConfig> remote = config.remote_stores();
   const bool has_primary = config.topology == Topology::primary_replica;
   if (!config.etcd.endpoints.empty() && (remote.empty() || !has_primary)) {
     return wrong("etcd applies only to a group with a primary and several nodes",
-        "remove the setting");
+                 "remove the setting");
   }
   for (const std::string& each : config.etcd.endpoints) {
     if (auto url = http::parse_url(each); !url)
-      return fail(std::move(url).error().because_of("etcd"));
+      return fail(std::move(url).error().with_context("etcd"));
   }
-  for (const PrimaryStore& store : remote) {
-    if (has_primary && std::ranges::count(remote, store.node, &PrimaryStore::node) > 1) {
+  for (const StoreConfig& store : remote) {
+    if (has_primary && std::ranges::count(remote, store.node, &StoreConfig::node) > 1) {
       return wrong("targets: two stores have the node " + store.node,
-          "each store needs its own node");
+                   "each store needs its own node");
     }
     const std::string name = (has_primary ? "targets." : "replicas.") + store.name;
     GODWIT_CHECK(
@@ -148,13 +148,13 @@ Result<void> check_nodes(const ReplicationConfig& config) {
   }
   if (!has_primary) {
     if (remote.size() < config.replicas.size()) return {};
-    return wrong(
-        "replicas: every store is served by another node", "give this node's store a `url`");
+    return wrong("replicas: every store is served by another node",
+                 "give this node's store a `url`");
   }
   if (remote.empty()) {
     if (listen.empty()) return {};
     return wrong("nodes.listen: no store of the group has a `node`",
-        "set `node` on the remote stores, or remove nodes.listen");
+                 "set `node` on the remote stores, or remove nodes.listen");
   }
   if (remote.size() != config.targets.size()) {
     return wrong("targets: this node serves " +
@@ -174,31 +174,31 @@ Result<void> check_replicas(const ReplicationConfig& config) {
     return wrong("the topology " + topology + " has no `primary` and no `targets`",
                  "list all stores in `replicas`");
   }
-  if (config.replicas.empty()) return wrong(
-      "replicas: the list is empty", "add at least one store");
+  if (config.replicas.empty())
+    return wrong("replicas: the list is empty", "add at least one store");
   std::set<std::string> names;
-  for (const PrimaryStore& store : config.replicas) {
+  for (const StoreConfig& store : config.replicas) {
     if (auto legal = check_name("a store", store.name); !legal) {
-      return fail(std::move(legal).error().because_of("replicas.name"));
+      return fail(std::move(legal).error().with_context("replicas.name"));
     }
     if (!names.insert(store.name).second) {
       return wrong("replicas.name: '" + store.name + "' is used twice",
-          "store names must be unique");
+                   "store names must be unique");
     }
     if (auto legal = check_region(store.region); !legal) {
-      return fail(std::move(legal).error().because_of("replicas." + store.name + ".region"));
+      return fail(std::move(legal).error().with_context("replicas." + store.name + ".region"));
     }
   }
   GODWIT_CHECK(check_quorums(config));
   GODWIT_CHECK(check_nodes(config));
   if (config.on_insufficient_acks != OnInsufficientAcks::fail) {
-    return wrong(
-        "on_insufficient_acks applies only to a group with a primary", "remove the setting");
+    return wrong("on_insufficient_acks applies only to a group with a primary",
+                 "remove the setting");
   }
   const ReadPreference reads = config.read_preference;
   if (reads != ReadPreference::primary && reads != ReadPreference::nearest) {
     return wrong("read_preference: a group without a primary always reads from the nearest store",
-        "remove the setting");
+                 "remove the setting");
   }
   if (config.conflict_resolution != ConflictPolicy::primary_wins) return check_mergers(config);
   return fail(
@@ -211,10 +211,10 @@ Result<void> check_target(const ReplicaTarget& target) {
     return fail(Code::invalid_argument, "targets." + target.name + "." + what);
   };
   if (auto legal = check_name("a store", target.name); !legal) {
-    return fail(std::move(legal).error().because_of("targets.name"));
+    return fail(std::move(legal).error().with_context("targets.name"));
   }
   if (auto legal = check_region(target.region); !legal) {
-    return fail(std::move(legal).error().because_of("targets." + target.name + ".region"));
+    return fail(std::move(legal).error().with_context("targets." + target.name + ".region"));
   }
   if (target.sync_timeout <= Duration::zero()) return bad("sync_timeout must be > 0");
   if (target.max_retry_attempts == 0) return bad("max_retry_attempts must be at least 1");
@@ -228,18 +228,18 @@ Result<void> check_target(const ReplicaTarget& target) {
 Result<void> check_primary_and_targets(const ReplicationConfig& config) {
   const auto bad = [](const std::string& what) { return fail(Code::invalid_argument, what); };
   if (config.write_quorum > 0 || config.read_quorum > 0) {
-    return wrong(
-        "quorums apply only to the leaderless topology", "remove write_quorum and read_quorum");
+    return wrong("quorums apply only to the leaderless topology",
+                 "remove write_quorum and read_quorum");
   }
   if (!config.replicas.empty()) {
     return wrong("`replicas` applies only to a topology without a primary",
                  "set the `topology`, or name a `primary` and `targets`");
   }
   if (auto legal = check_region(config.primary.region); !legal) {
-    return fail(std::move(legal).error().because_of("primary_region"));
+    return fail(std::move(legal).error().with_context("primary_region"));
   }
   if (auto legal = check_name("a store", config.primary.name); !legal) {
-    return fail(std::move(legal).error().because_of("primary"));
+    return fail(std::move(legal).error().with_context("primary"));
   }
   std::set<std::string> names{config.primary.name};
   for (const ReplicaTarget& target : config.targets) {
@@ -286,8 +286,8 @@ Result<StoreSpec> parse_url(const std::string& url) {
 }
 
 Result<void> check_workers(const std::string& target, std::size_t workers) {
-  constexpr std::size_t kMost = 128;
-  if (workers >= 1 && workers <= kMost) return {};
+  constexpr std::size_t kMaxWorkers = 128;
+  if (workers >= 1 && workers <= kMaxWorkers) return {};
   return fail(Code::invalid_argument, "targets." + target + ".workers must be at " +
                                           (workers == 0 ? "least 1" : "most 128"));
 }
@@ -300,14 +300,14 @@ Result<Member> member_of(const ReplicaTarget& target) {
 Result<Plan> make_plan(const ReplicationConfig& config) {
   Plan plan;
   if (auto legal = check_name("a group", config.name); !legal) {
-    return fail(std::move(legal).error().because_of("name"));
+    return fail(std::move(legal).error().with_context("name"));
   }
   if (config.data_dir.empty()) return fail(Code::invalid_argument, "data_dir is empty");
   GODWIT_TRY(plan.data_dir, absolute(config.data_dir));
   GODWIT_CHECK(check_numbers(config));
   if (config.topology != Topology::primary_replica) {
     GODWIT_CHECK(check_replicas(config));
-    for (const PrimaryStore& store : config.replicas) {
+    for (const StoreConfig& store : config.replicas) {
       if (!store.node.empty()) continue;
       GODWIT_TRY(Member member, make_member("replicas." + store.name, store));
       plan.members.push_back(std::move(member));
@@ -329,8 +329,8 @@ Result<Plan> make_plan(const ReplicationConfig& config) {
 
 }  // namespace api
 
-std::vector<PrimaryStore> ReplicationConfig::remote_stores() const {
-  std::vector<PrimaryStore> stores = replicas;
+std::vector<StoreConfig> ReplicationConfig::remote_stores() const {
+  std::vector<StoreConfig> stores = replicas;
   stores.push_back(primary);
   for (const ReplicaTarget& each : targets) {
     stores.push_back({.name = each.name,
@@ -339,7 +339,7 @@ std::vector<PrimaryStore> ReplicationConfig::remote_stores() const {
                       .store = each.store,
                       .node = each.node});
   }
-  std::erase_if(stores, [](const PrimaryStore& each) { return each.node.empty(); });
+  std::erase_if(stores, [](const StoreConfig& each) { return each.node.empty(); });
   return stores;
 }
 

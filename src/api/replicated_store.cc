@@ -92,7 +92,7 @@ Result<Head> ReplicatedStore::get(std::string_view key, const Sink& sink,
   const std::string name(key);
   GODWIT_TRY(api::OpenBody open,
              in.call<api::OpenBody>([&] { return in.session.open_body(name, options); }));
-  const Impl::Ending ending(in, open.ticket);
+  const Impl::HandleGuard ending(in, open.ticket);
   std::vector<std::byte> piece(kPiece);
   while (true) {
     GODWIT_TRY(const std::size_t size,
@@ -119,7 +119,7 @@ Result<void> ReplicatedStore::list(const ListRange& range, const ListSink& sink,
   Impl& in = *impl_;
   GODWIT_TRY(const api::Ticket ticket,
              in.call<api::Ticket>([&] { return in.session.open_listing(range, options); }));
-  const Impl::Ending ending(in, ticket);
+  const Impl::HandleGuard ending(in, ticket);
   using Page = std::vector<ListEntry>;
   while (true) {
     GODWIT_TRY(const Page page,

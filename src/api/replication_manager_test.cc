@@ -42,14 +42,14 @@ class ManagerTest : public StoreTest {
   VerifyReport report_;
 };
 
-TEST_F(ManagerTest, verify_says_of_each_object_how_it_differs) {
+TEST_F(ManagerTest, verify_reports_how_each_object_differs) {
   begin();
   fill(6);
   EXPECT_TRUE(found("b", VerifyLevel::content).empty());
   EXPECT_TRUE(report_.is_consistent()) << to_json(report_);
   EXPECT_EQ(report_.same, 6U);
   fs::remove(path("b/k0"));
-  behind_our_back("zombie", "x");
+  write_externally("zombie", "x");
   damage("k1");
   std::ofstream(path("b/k2"), std::ios::app) << "more";
   const std::map<std::string, FindingKind> listed{
@@ -72,7 +72,7 @@ TEST_F(ManagerTest, verify_says_of_each_object_how_it_differs) {
 }
 
 /// Records progress reports.
-class Heard {
+class ProgressLog {
  public:
   ProgressSink sink() {
     return [this, caller = std::this_thread::get_id()](const WorkProgress& progress) {
@@ -87,21 +87,21 @@ class Heard {
   std::vector<WorkProgress> all_;
 };
 
-TEST_F(ManagerTest, verify_repair_and_sync_tell_on_the_callers_thread_how_far_they_are) {
+TEST_F(ManagerTest, verify_repair_and_sync_report_progress_on_the_callers_thread) {
   begin();
   fill(6);
   fs::remove(path("b/k0"));
-  Heard verified;
+  ProgressLog verified;
   ASSERT_TRUE(manager_->verify("b", {.progress = verified.sink()}));
   ASSERT_FALSE(verified.empty());
   EXPECT_EQ(verified.last().done, 6U);
   EXPECT_EQ(verified.last().total, 6U);
   EXPECT_EQ(verified.last().percent(), 100U);
-  Heard repaired;
+  ProgressLog repaired;
   ASSERT_TRUE(manager_->repair("b", {.progress = repaired.sink()}));
   EXPECT_EQ(repaired.last().done, 6U);
   EXPECT_EQ(repaired.last().percent(), 100U);
-  Heard synced;
+  ProgressLog synced;
   ASSERT_TRUE(manager_->sync_all(1min, {}, synced.sink())->is_complete());
   EXPECT_EQ(synced.last().done, 12U);
   EXPECT_EQ(synced.last().total, 12U) << "the total covers both targets";
@@ -110,7 +110,7 @@ TEST_F(ManagerTest, verify_repair_and_sync_tell_on_the_callers_thread_how_far_th
   EXPECT_TRUE(store_->full_sync("b", 1min, {}, synced.sink()));
 }
 
-TEST(WorkProgress, claims_no_share_where_nobody_knows_of_how_much_and_no_end_of_an_estimate) {
+TEST(WorkProgress, reports_no_fraction_without_a_total_and_no_completion_from_an_estimate) {
   EXPECT_FALSE(WorkProgress{.done = 5}.percent());
   EXPECT_EQ((WorkProgress{.done = 5, .total = 10}.percent()), 50U);
   EXPECT_EQ((WorkProgress{.done = 0, .total = 0}.percent()), 100U);
@@ -134,8 +134,8 @@ TEST_F(ManagerTest, verify_and_repair_below_a_prefix_leave_the_rest_alone) {
   EXPECT_EQ(found, std::vector<std::string>{"a/1"});
   EXPECT_EQ(below->total, 2U) << "only keys under the prefix are counted";
   EXPECT_EQ(below->missing, 1U);
-  EXPECT_EQ(manager_->verify("b", {.prefix = "a\xc3"})->total, 1U) <<
-      "the prefix ends inside a UTF-8 character";
+  EXPECT_EQ(manager_->verify("b", {.prefix = "a\xc3"})->total, 1U)
+      << "the prefix ends inside a UTF-8 character";
   EXPECT_EQ(manager_->verify("b", {.prefix = "none"})->total, 0U);
   const auto repaired = manager_->repair("b", {.prefix = "a/"});
   ASSERT_TRUE(repaired);
@@ -146,11 +146,11 @@ TEST_F(ManagerTest, verify_and_repair_below_a_prefix_leave_the_rest_alone) {
   EXPECT_EQ(manager_->verify("b")->missing, 1U);
 }
 
-TEST_F(ManagerTest, repair_delivers_anew_just_what_verify_found) {
+TEST_F(ManagerTest, repair_copies_only_the_objects_that_verify_found) {
   begin();
   fill(6);
   fs::remove(path("b/k0"));
-  behind_our_back("zombie", "x");
+  write_externally("zombie", "x");
   damage("k1");
   std::ofstream(path("b/k2"), std::ios::app) << "more";
   const auto report = manager_->repair("b", {.level = VerifyLevel::content});
@@ -163,11 +163,11 @@ TEST_F(ManagerTest, repair_delivers_anew_just_what_verify_found) {
   EXPECT_EQ(found("b", VerifyLevel::content).size(), 1U);
   ASSERT_TRUE(manager_->repair("b", {.level = VerifyLevel::content, .extra = Extra::remove}));
   EXPECT_FALSE(fs::exists(path("b/zombie")));
-  EXPECT_EQ(std::ranges::count(review(), "zombie", &ReviewItem::key), 1) <<
-      "the replaced object is archived";
+  EXPECT_EQ(std::ranges::count(review(), "zombie", &ReviewItem::key), 1)
+      << "the replaced object is archived";
 }
 
-TEST_F(ManagerTest, repair_keeps_what_it_replaces_where_nobody_knows_which_side_is_damaged) {
+TEST_F(ManagerTest, repair_archives_the_replaced_object_if_either_side_may_be_corrupt) {
   begin();
   fill(1);
   damage("k0");
@@ -182,7 +182,7 @@ TEST_F(ManagerTest, repair_keeps_what_it_replaces_where_nobody_knows_which_side_
   EXPECT_TRUE(found("b", VerifyLevel::content).empty()) << "archived objects are not compared";
 }
 
-TEST_F(ManagerTest, what_is_still_owed_is_in_flight_and_not_found) {
+TEST_F(ManagerTest, pending_writes_count_as_in_flight_not_as_differences) {
   begin();
   fill(2);
   ASSERT_TRUE(store_->pause("b"));
@@ -200,7 +200,7 @@ TEST_F(ManagerTest, what_is_still_owed_is_in_flight_and_not_found) {
   EXPECT_TRUE(report_.is_consistent()) << to_json(report_);
 }
 
-TEST_F(ManagerTest, writes_beside_a_verify_are_not_found_to_differ) {
+TEST_F(ManagerTest, writes_during_a_verify_are_not_reported_as_differences) {
   begin();
   fill(50);
   std::atomic<bool> stop = false;
@@ -237,7 +237,7 @@ TEST_F(ManagerTest, a_sink_that_fails_ends_the_verify) {
 TEST_F(ManagerTest, a_verify_ends_when_it_is_asked_to_stop) {
   begin();
   constexpr int kMany = 3000;
-  for (int i = 0; i < kMany; ++i) behind_our_back("x" + std::to_string(i), "");
+  for (int i = 0; i < kMany; ++i) write_externally("x" + std::to_string(i), "");
   std::stop_source stop;
   int heard = 0;
   const auto sink = [&](const Finding&) -> Result<void> {
@@ -267,10 +267,10 @@ TEST_F(ManagerTest, syncs_end_when_they_are_asked_to_stop) {
   EXPECT_EQ(full.error().code(), Code::cancelled);
 }
 
-TEST_F(ManagerTest, more_findings_than_memory_should_hold_are_handed_out_all) {
+TEST_F(ManagerTest, all_findings_are_delivered_even_beyond_the_buffer_limit) {
   begin();
   constexpr int kMany = 3000;
-  for (int i = 0; i < kMany; ++i) behind_our_back("x" + std::to_string(i), "");
+  for (int i = 0; i < kMany; ++i) write_externally("x" + std::to_string(i), "");
   EXPECT_EQ(found("b", VerifyLevel::listing).size(), static_cast<std::size_t>(kMany));
   EXPECT_EQ(report_.extra, static_cast<std::uint64_t>(kMany));
 }
@@ -321,7 +321,7 @@ TEST_F(ManagerTest, an_object_of_another_tool_is_replicated_when_asked_for) {
   EXPECT_EQ(manager_->replicate(".godwit/group").error().code(), Code::invalid_argument);
 }
 
-TEST_F(ManagerTest, what_was_asked_for_is_delivered_after_a_restart) {
+TEST_F(ManagerTest, a_requested_replication_survives_a_restart) {
   begin();
   ASSERT_TRUE(store_->pause("a"));
   ASSERT_TRUE(store_->pause("b"));
@@ -351,7 +351,7 @@ TEST_F(ManagerTest, a_job_that_fails_says_why) {
       [&] { return store_->review({.kind = ReviewKind::dead_letter})->items.size() == 1; }));
 }
 
-TEST_F(ManagerTest, two_syncs_at_once_copy_nothing_twice) {
+TEST_F(ManagerTest, concurrent_syncs_copy_nothing_twice) {
   begin();
   fill(100);
   for (int i = 0; i < 100; ++i) fs::remove(path("b/k" + std::to_string(i)));
@@ -366,7 +366,7 @@ TEST_F(ManagerTest, two_syncs_at_once_copy_nothing_twice) {
   EXPECT_EQ(status("b").counts.put_back, 100U);
 }
 
-TEST_F(ManagerTest, a_sync_says_of_each_target_why_it_is_not_done) {
+TEST_F(ManagerTest, a_sync_reports_why_each_target_is_incomplete) {
   begin();
   fill(3);
   ASSERT_TRUE(store_->pause("b"));
@@ -406,7 +406,7 @@ TEST_F(ManagerTest, workers_change_under_load_and_no_write_is_lost_or_doubled) {
   EXPECT_EQ(manager_->set_workers("nobody", 1).error().code(), Code::not_found);
 }
 
-TEST_F(ManagerTest, tells_when_a_target_was_last_found_to_have_everything) {
+TEST_F(ManagerTest, reports_the_last_sync_time_of_a_target) {
   begin();
   fill(3);
   const auto first = status("b").last_sync_time();
@@ -448,7 +448,7 @@ TEST(Kpis, throughput_is_judged_only_under_load) {
   EXPECT_FALSE(make_kpis(group, metrics, limits).bytes_per_second.met) << "large bodies";
 }
 
-TEST_F(ManagerTest, status_and_kpis_are_of_real_bytes_and_times) {
+TEST_F(ManagerTest, status_and_kpis_reflect_real_bytes_and_times) {
   begin();
   auto kpis = manager_->kpis().value();
   EXPECT_TRUE(kpis.all_met());

@@ -8,11 +8,11 @@
 
 namespace godwit::api {
 
-Runner::Runner(std::size_t most_calls, std::shared_ptr<EventLoop> loop)
+Runner::Runner(std::size_t max_calls, std::shared_ptr<EventLoop> loop)
     : loop_(loop ? std::move(loop) : make_event_loop()),
       world_({.loop = loop_}),
       tasks_(world_.executor()),
-      most_calls_(most_calls) {}
+      max_calls_(max_calls) {}
 
 Runner::~Runner() {
   (void)thrown_by([this] {
@@ -29,16 +29,16 @@ asio::awaitable<void> Runner::leave(TaskGroup& tasks, std::promise<void> left) {
   left.set_value();
 }
 
-Result<Runner::Pass> Runner::enter() {
+Result<Runner::CallGuard> Runner::enter() {
   // Increment first, so that a thread that refuses calls and then counts them misses none.
-  if (++calls_ > most_calls_) {
+  if (++calls_ > max_calls_) {
     --calls_;
     return fail(Error(Code::limit_exceeded,
-                      std::to_string(most_calls_) + " calls are in flight, which is the limit")
+                      std::to_string(max_calls_) + " calls are in flight, which is the limit")
                     .with(Retry::later)
                     .with_hint("wait for calls to finish, or raise max_pending_calls"));
   }
-  Pass pass(&calls_);
+  CallGuard pass(&calls_);
   if (accepting_) return pass;
   return fail(Code::precondition_failed, "the store is closed");
 }

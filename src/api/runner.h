@@ -26,14 +26,14 @@ namespace godwit::api {
 /// Thread safety: thread-safe unless stated otherwise.
 class Runner {
  public:
-  /// Allows at most `most_calls` concurrent calls. Creates its own loop if `loop` is null.
-  Runner(std::size_t most_calls, std::shared_ptr<EventLoop> loop);
+  /// Allows at most `max_calls` concurrent calls. Creates its own loop if `loop` is null.
+  Runner(std::size_t max_calls, std::shared_ptr<EventLoop> loop);
   Runner(Runner&&) = delete;
   /// REQUIRES: no call is in flight, and the caller is not the engine thread.
   ~Runner();
 
   [[nodiscard]] World& world() { return world_; }
-  [[nodiscard]] bool on_engine_thread() const { return loop_->is_this(); }
+  [[nodiscard]] bool on_engine_thread() const { return loop_->is_current(); }
 
   /// The body of a call, invoked and awaited on the engine thread. It may refer to anything that
   /// lives until the call ends.
@@ -66,12 +66,12 @@ class Runner {
 
  private:
   /// Counts one call as in flight until it is destroyed.
-  class Pass {
+  class CallGuard {
    public:
-    explicit Pass(std::atomic<std::size_t>* count) : count_(count) {}
-    Pass(Pass&& other) noexcept : count_(std::exchange(other.count_, nullptr)) {}
-    Pass& operator=(Pass&&) = delete;
-    ~Pass() {
+    explicit CallGuard(std::atomic<std::size_t>* count) : count_(count) {}
+    CallGuard(CallGuard&& other) noexcept : count_(std::exchange(other.count_, nullptr)) {}
+    CallGuard& operator=(CallGuard&&) = delete;
+    ~CallGuard() {
       if (count_ != nullptr) --*count_;
     }
 
@@ -79,25 +79,25 @@ class Runner {
     std::atomic<std::size_t>* count_;
   };
 
-  [[nodiscard]] Result<Pass> enter();
+  [[nodiscard]] Result<CallGuard> enter();
   static asio::awaitable<void> leave(TaskGroup& tasks, std::promise<void> left);
   void spawn(asio::awaitable<void> work) { tasks_.spawn(std::move(work)); }
   template <class T>
   static asio::awaitable<void> answer(Work<T> work, std::promise<Result<T>> promise);
   template <class T>
-  static asio::awaitable<void> call_back(Work<T> work, Callback<T> callback, Pass pass);
+  static asio::awaitable<void> call_back(Work<T> work, Callback<T> callback, CallGuard pass);
 
   std::shared_ptr<EventLoop> loop_;
   RealWorld world_;
   TaskGroup tasks_;
-  std::size_t most_calls_;
+  std::size_t max_calls_;
   std::atomic<std::size_t> calls_ = 0;
   std::atomic<bool> accepting_ = true;
 };
 
 template <class T>
 Task<T> Runner::await(Task<T> work) {
-  GODWIT_CO_TRY(const Pass pass, enter());
+  GODWIT_CO_TRY(const CallGuard pass, enter());
   co_return co_await asio::co_spawn(world_.executor(), std::move(work), asio::use_awaitable);
 }
 
@@ -110,8 +110,8 @@ asio::awaitable<void> Runner::answer(Work<T> work, std::promise<Result<T>> promi
 }
 
 template <class T>
-asio::awaitable<void> Runner::call_back(Work<T> work, Callback<T> callback, Pass pass) {
-  const Pass until_the_end = std::move(pass);
+asio::awaitable<void> Runner::call_back(Work<T> work, Callback<T> callback, CallGuard pass) {
+  const CallGuard until_the_end = std::move(pass);
   Result<T> result = co_await work();
   callback(std::move(result));
   callback = nullptr;
@@ -131,13 +131,13 @@ Result<T> Runner::call_anyway(Work<T> work) {
 template <class T>
 Result<T> Runner::call(Work<T> work) {
   if (on_engine_thread()) return would_wait_for_itself();
-  GODWIT_TRY(const Pass pass, enter());
+  GODWIT_TRY(const CallGuard pass, enter());
   return call_anyway<T>(std::move(work));
 }
 
 template <class T>
 Result<void> Runner::start(Work<T> work, Callback<T> callback) {
-  GODWIT_TRY(Pass pass, enter());
+  GODWIT_TRY(CallGuard pass, enter());
   asio::post(world_.executor(), [this, work = std::move(work), callback = std::move(callback),
                                  pass = std::move(pass)]() mutable {
     spawn(call_back<T>(std::move(work), std::move(callback), std::move(pass)));

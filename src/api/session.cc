@@ -17,7 +17,7 @@ namespace godwit::api {
 namespace {
 
 /// Poll interval for conditions that have no signal.
-constexpr Duration kLook = std::chrono::milliseconds(5);
+constexpr Duration kPollInterval = std::chrono::milliseconds(5);
 
 Result<void> take_data_dir(Disk& disk, const Plan& plan) {
   for (const Member& member : plan.members) {
@@ -26,7 +26,7 @@ Result<void> take_data_dir(Disk& disk, const Plan& plan) {
   const std::array known{plan.data_dir + "/coordinator"};
   auto taken = make_private_directory(disk, plan.data_dir, known);
   if (taken) return taken;
-  return fail(std::move(taken).error().because_of("data_dir"));
+  return fail(std::move(taken).error().with_context("data_dir"));
 }
 
 topology::TargetRole role_of(const ReplicaTarget& target) {
@@ -66,7 +66,7 @@ peers::NodeInfo info_of(const ReplicationConfig& config, const Plan& plan) {
 }
 
 std::string region_of(const ReplicationConfig& config, const std::string& store) {
-  const auto replica = std::ranges::find(config.replicas, store, &PrimaryStore::name);
+  const auto replica = std::ranges::find(config.replicas, store, &StoreConfig::name);
   if (replica != config.replicas.end()) return replica->region;
   const auto target = std::ranges::find(config.targets, store, &ReplicaTarget::name);
   return target == config.targets.end() ? config.primary.region : target->region;
@@ -121,7 +121,7 @@ Task<void> Session::open(const ReplicationConfig& config) {
 Result<std::vector<peers::RemoteOptions>> Session::remote_of(
     const ReplicationConfig& config) const {
   std::vector<peers::RemoteOptions> remote;
-  for (const PrimaryStore& replica : config.remote_stores()) {
+  for (const StoreConfig& replica : config.remote_stores()) {
     GODWIT_TRY(const http::Url url, http::parse_url(replica.node));
     const std::string path = url.target.substr(0, url.target.find_last_not_of('/') + 1);
     remote.push_back({.node = {.endpoint = url.endpoint, .token = config.nodes.token},
@@ -142,7 +142,7 @@ Result<void> Session::listen_to_nodes(const ReplicationConfig& config) {
                                             .key_file = config.nodes.key_file},
                                    .token = config.nodes.token};
   auto listens = links_->listen(std::move(options), {*stores_, with_primary_});
-  if (!listens) return fail(std::move(listens).error().because_of("nodes.listen"));
+  if (!listens) return fail(std::move(listens).error().with_context("nodes.listen"));
   return {};
 }
 
@@ -172,7 +172,7 @@ Result<topology::MultiPrimaryOptions> Session::group_options(
   }
   if (config.topology == Topology::primary_replica && options.remote.empty()) {
     const FailoverConfig& checks = config.failover;
-    options.other_process_patience = 3 * checks.check_interval + checks.check_timeout;
+    options.other_process_timeout = 3 * checks.check_interval + checks.check_timeout;
     options.on_wait = [log = config.log](Duration longest) {
       if (!log) return;
       log->write(LogLevel::warning,
@@ -197,7 +197,7 @@ Result<topology::MultiPrimaryOptions> Session::group_options(
 Task<void> Session::open_coordinator(const Context& context, const ReplicationConfig& config) {
   if (config.etcd.endpoints.empty()) {
     auto local = co_await LocalCoordinator::open(context, plan_.data_dir + "/coordinator");
-    if (!local) co_return fail(std::move(local).error().because_of("data_dir"));
+    if (!local) co_return fail(std::move(local).error().with_context("data_dir"));
     coordinator_ = *std::move(local);
     co_return Result<void>();
   }
@@ -265,12 +265,12 @@ Result<std::unique_ptr<Store>> Session::open_store(const Member& member) {
   if (spec.on_disk()) spec.options.try_emplace("missing", "empty");
   if (spec.scheme == "file") spec.options.try_emplace("odd_names", "skip");
   const auto coding = coding::take_coding(spec);
-  if (!coding) return fail(Error(coding.error()).because_of(member.name));
+  if (!coding) return fail(Error(coding.error()).with_context(member.name));
   auto store = registry_.open(world_, spec);
-  if (!store) return fail(std::move(store).error().because_of(member.name));
+  if (!store) return fail(std::move(store).error().with_context(member.name));
   auto coded = coding::with_coding(world_, with_layers(*std::move(store), layers), *coding,
                                    coding::Listed::often);
-  if (!coded) return fail(std::move(coded).error().because_of(member.name));
+  if (!coded) return fail(std::move(coded).error().with_context(member.name));
   return coded;
 }
 
@@ -298,11 +298,11 @@ Task<CloseReport> Session::close(Duration drain_for) {
     co_await links_->drain(handing_over);
   }
   while (runner_.calls() > 0 || !is_drained()) {
-    if (!co_await patient.sleep(kLook)) break;
+    if (!co_await patient.sleep(kPollInterval)) break;
   }
   cancel_.cancel();
   const Context unbounded(world_);
-  while (runner_.calls() > 0) (void)co_await unbounded.sleep(kLook);
+  while (runner_.calls() > 0) (void)co_await unbounded.sleep(kPollInterval);
   CloseReport left = report();
   auto ended_well = co_await let_go();
   if (!ended_well) co_return std::unexpected(std::move(ended_well).error());
@@ -375,7 +375,7 @@ Context Session::context(Duration timeout, const std::string& request_id) const 
   return own > Duration::zero() ? named.with_timeout(own) : named;
 }
 
-Context Session::at_callers_pace(Duration timeout, const std::string& request_id) const {
+Context Session::streaming_context(Duration timeout, const std::string& request_id) const {
   if (timeout > Duration::zero()) return context(timeout, request_id);
   return unbounded().with_request_id(request_id);
 }
@@ -392,7 +392,7 @@ Task<Receipt> Session::put(const std::string& key, std::string_view body,
 
 Task<Receipt> Session::put(const std::string& key, const Pipe& pipe, std::optional<Bytes> size,
                            const WriteOptions& options) {
-  const Context context = at_callers_pace(options.timeout, options.request_id);
+  const Context context = streaming_context(options.timeout, options.request_id);
   const std::unique_ptr<Body> body = pipe.body(context);
   const transfer::Incoming incoming{.body = body.get(), .size = size};
   co_return co_await group_->put(context, key, incoming, options);
@@ -405,7 +405,7 @@ Task<Receipt> Session::remove(const std::string& key, const WriteOptions& option
 
 Task<Object> Session::get(const std::string& key, const ReadOptions& options) {
   const Context context = this->context(options.timeout, options.request_id);
-  const ReadOptions how = from_here(options);
+  const ReadOptions how = with_default_region(options);
   GODWIT_CO_TRY(auto&& got, co_await group_->get(context, key, how));
   Bytes size = got.object.info.size;
   if (options.range) size = std::min(size, options.range->size);
@@ -418,13 +418,13 @@ Task<Object> Session::get(const std::string& key, const ReadOptions& options) {
 
 Task<Head> Session::head(const std::string& key, const ReadOptions& options) {
   const Context context = this->context(options.timeout, options.request_id);
-  const ReadOptions how = from_here(options);
+  const ReadOptions how = with_default_region(options);
   co_return co_await group_->head(context, key, how);
 }
 
 Task<OpenBody> Session::open_body(const std::string& key, const ReadOptions& options) {
-  const Context context = at_callers_pace(options.timeout, options.request_id);
-  const ReadOptions how = from_here(options);
+  const Context context = streaming_context(options.timeout, options.request_id);
+  const ReadOptions how = with_default_region(options);
   GODWIT_CO_TRY(topology::Answer got, co_await group_->get(context, key, how));
   OpenBody open{.ticket = ++last_ticket_};
   bodies_[open.ticket] = std::move(got.object.body);
@@ -443,10 +443,10 @@ Task<std::size_t> Session::read_body(Ticket ticket, MutableByteSpan into) {
 Task<Ticket> Session::open_listing(const ListRange& range, const ReadOptions& options) {
   if (options.at_least || options.range) {
     co_return fail(Code::invalid_argument,
-        "at_least and range apply to a single object, not to a listing");
+                   "at_least and range apply to a single object, not to a listing");
   }
   const ListOptions what{.prefix = range.prefix, .start_after = range.start_after};
-  listings_[++last_ticket_] = group_->list(what, from_here(options));
+  listings_[++last_ticket_] = group_->list(what, with_default_region(options));
   co_return last_ticket_;
 }
 
@@ -462,13 +462,13 @@ Task<void> Session::end(Ticket ticket) {
   listings_.erase(ticket);
   const auto found = examinations_.find(ticket);
   if (found == examinations_.end()) co_return Result<void>();
-  const std::unique_ptr<Examination> examination = std::move(found->second);
+  const std::unique_ptr<BackgroundVerify> examination = std::move(found->second);
   examinations_.erase(found);
   co_await examination->stop();
   co_return Result<void>();
 }
 
-ReadOptions Session::from_here(const ReadOptions& options) const {
+ReadOptions Session::with_default_region(const ReadOptions& options) const {
   ReadOptions how = options;
   if (how.region.empty()) how.region = region_;
   return how;
@@ -535,7 +535,7 @@ Task<ReviewPage> Session::review(const ReviewQuery& query) {
 }
 
 Task<void> Session::resolve(const std::string& id, ReviewAction action) {
-  const Context context = at_callers_pace({}, "resolve");
+  const Context context = streaming_context({}, "resolve");
   co_return co_await stores_->resolve(context, id, action);
 }
 
@@ -545,7 +545,7 @@ Task<std::vector<ObjectVersion>> Session::versions(const std::string& key) {
 }
 
 Task<RestoreReport> Session::restore(const RestoreOptions& options) {
-  const Context context = at_callers_pace({}, "restore");
+  const Context context = streaming_context({}, "restore");
   co_return co_await topology::restore(context, *group_, *stores_, options);
 }
 

@@ -92,7 +92,7 @@ class Session {
   /// Cancels an Examination. Its result then reports the cancellation.
   void cancel(Ticket ticket);
   /// See Examination::next and Examination::result.
-  [[nodiscard]] Task<Examination::News> next_news(Ticket ticket);
+  [[nodiscard]] Task<BackgroundVerify::News> next_news(Ticket ticket);
   [[nodiscard]] Task<RepairReport> examined(Ticket ticket);
 
   /// Returns the status, except for the handler counters that ReplicatedStore adds.
@@ -107,9 +107,9 @@ class Session {
 
   [[nodiscard]] topology::ReplicaGroup& group() { return *group_; }
   /// Returns a context for streaming a body, which has no deadline if `timeout` is 0.
-  [[nodiscard]] Context at_callers_pace(Duration timeout, const std::string& request_id) const;
+  [[nodiscard]] Context streaming_context(Duration timeout, const std::string& request_id) const;
   /// Returns `options` with the region defaulting to this node's.
-  [[nodiscard]] ReadOptions from_here(const ReadOptions& options) const;
+  [[nodiscard]] ReadOptions with_default_region(const ReadOptions& options) const;
   /// Registers a body for `read_body`. The ticket is valid until `drop` or `close`.
   [[nodiscard]] Ticket keep(std::unique_ptr<Body> body) {
     bodies_[++last_ticket_] = std::move(body);
@@ -133,7 +133,7 @@ class Session {
   [[nodiscard]] Result<std::unique_ptr<Store>> open_store(const Member& member);
   [[nodiscard]] Task<void> make_place(const Context& context, const Member& member, Store& store);
   [[nodiscard]] Task<void> let_go();
-  [[nodiscard]] Task<Ticket> open_examination(const Context& context, Examination::Work work);
+  [[nodiscard]] Task<Ticket> open_examination(const Context& context, BackgroundVerify::Work work);
   [[nodiscard]] bool is_drained() const;
   [[nodiscard]] CloseReport report() const;
   [[nodiscard]] Result<void> check_has_primary() const;
@@ -152,14 +152,14 @@ class Session {
   StoreRegistry registry_;
   std::unique_ptr<Coordinator> coordinator_;
   std::unique_ptr<topology::ReplicaGroup> group_;
-  topology::MultiPrimary* stores_ = nullptr;  ///< `group_`, or the stores underneath it
+  topology::MultiPrimary* stores_ = nullptr;          ///< `group_`, or the stores underneath it
   topology::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary
   std::unique_ptr<topology::Jobs> jobs_;
   std::unique_ptr<peers::Links> links_;  ///< connections to other nodes
   Ticket last_ticket_ = 0;
   std::map<Ticket, std::unique_ptr<Body>> bodies_;
   std::map<Ticket, std::unique_ptr<Listing>> listings_;
-  std::map<Ticket, std::unique_ptr<Examination>> examinations_;
+  std::map<Ticket, std::unique_ptr<BackgroundVerify>> examinations_;
 };
 
 }  // namespace godwit::api

@@ -44,11 +44,11 @@ struct ReplicatedStore::Impl {
     return runner.start<T>(std::move(work), guarded<T>(std::move(callback)));
   }
   /// A scope guard that releases a ticket.
-  class Ending {
+  class HandleGuard {
    public:
-    Ending(Impl& impl, api::Ticket ticket) : impl_(impl), ticket_(ticket) {}
-    Ending(Ending&&) = delete;
-    ~Ending() {
+    HandleGuard(Impl& impl, api::Ticket ticket) : impl_(impl), ticket_(ticket) {}
+    HandleGuard(HandleGuard&&) = delete;
+    ~HandleGuard() {
       (void)api::thrown_by(
           [this] { (void)impl_.call<void>([this] { return impl_.session.end(ticket_); }); });
     }
@@ -62,10 +62,10 @@ struct ReplicatedStore::Impl {
   Result<RepairReport> follow(api::Ticket ticket,
                               const std::function<Result<void>(const Finding&)>& sink,
                               const ProgressSink& progress, const std::stop_token& stop) {
-    const Ending ending(*this, ticket);
+    const HandleGuard ending(*this, ticket);
     const std::stop_callback on_stop(
         stop, [this, ticket] { on_engine([this, ticket] { session.cancel(ticket); }); });
-    using News = api::Examination::News;
+    using News = api::BackgroundVerify::News;
     for (bool ended = false; !ended;) {
       GODWIT_TRY(const News news, call<News>([&] { return session.next_news(ticket); }));
       for (const Finding& finding : news.findings) {

@@ -47,17 +47,18 @@ Task<JobStatus> Session::wait_for_job(std::uint64_t number, Duration timeout) {
   co_return co_await jobs_->wait(context, number);
 }
 
-Task<Ticket> Session::open_examination(const Context& context, Examination::Work work) {
+Task<Ticket> Session::open_examination(const Context& context, BackgroundVerify::Work work) {
   const Ticket ticket = ++last_ticket_;
   auto& examination = examinations_[ticket];
-  examination = std::make_unique<Examination>(context, std::move(work));
+  examination = std::make_unique<BackgroundVerify>(context, std::move(work));
   examination->start();
   co_return ticket;
 }
 
 Task<Ticket> Session::open_verify(const std::string& target, const VerifyOptions& options) {
-  Examination::Work work = [this, target, options = options](
-                               const Context& context, const Examination::Sinks& sinks) mutable {
+  BackgroundVerify::Work work = [this, target, options = options](
+                                    const Context& context,
+                                    const BackgroundVerify::Sinks& sinks) mutable {
     if (options.progress) options.progress = sinks.progress;
     return topology::verify(context, *stores_, target, options, sinks.finding);
   };
@@ -66,8 +67,9 @@ Task<Ticket> Session::open_verify(const std::string& target, const VerifyOptions
 }
 
 Task<Ticket> Session::open_repair(const std::string& target, const RepairOptions& options) {
-  Examination::Work work = [this, target, options = options](
-                               const Context& context, const Examination::Sinks& sinks) mutable {
+  BackgroundVerify::Work work = [this, target, options = options](
+                                    const Context& context,
+                                    const BackgroundVerify::Sinks& sinks) mutable {
     if (options.progress) options.progress = sinks.progress;
     return topology::repair(context, *stores_, target, options, sinks.finding);
   };
@@ -77,8 +79,8 @@ Task<Ticket> Session::open_repair(const std::string& target, const RepairOptions
 
 Task<Ticket> Session::open_sync(const std::string& target, Duration timeout,
                                 std::shared_ptr<SyncAllReport> report) {
-  Examination::Work work = [this, target, report = std::move(report)](
-                               const Context& context, const Examination::Sinks& sinks) {
+  BackgroundVerify::Work work = [this, target, report = std::move(report)](
+                                    const Context& context, const BackgroundVerify::Sinks& sinks) {
     return sync_into(context, *stores_, target, report, sinks.progress);
   };
   const Context context = this->context(timeout, "sync");
@@ -90,7 +92,7 @@ void Session::cancel(Ticket ticket) {
   if (found != examinations_.end()) found->second->cancel();
 }
 
-Task<Examination::News> Session::next_news(Ticket ticket) {
+Task<BackgroundVerify::News> Session::next_news(Ticket ticket) {
   const auto found = examinations_.find(ticket);
   if (found == examinations_.end()) co_return fail(Code::cancelled, "the store is being closed");
   co_return co_await found->second->next();

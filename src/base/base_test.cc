@@ -25,7 +25,7 @@ TEST(Error, line_names_store_operation_key_cause_and_hint) {
   EXPECT_EQ(error.to_string(), "s3://b: put 'k': AccessDenied (check the credentials)");
 }
 
-TEST(Error, innermost_place_wins) {
+TEST(Error, innermost_location_wins) {
   const Error error = Error(Code::not_found, "gone")
                           .at({.region = {}, .store = "inner", .operation = "get", .key = {}})
                           .at({.region = "r", .store = "outer", .operation = "copy", .key = "k"});
@@ -35,7 +35,7 @@ TEST(Error, innermost_place_wins) {
   EXPECT_EQ(error.where().region, "r");
 }
 
-TEST(Error, codes_of_the_moment_may_be_retried_and_others_not) {
+TEST(Error, only_transient_codes_are_retryable) {
   EXPECT_EQ(Error(Code::throttled, "").retry(), Retry::later);
   EXPECT_EQ(Error(Code::unavailable, "").retry(), Retry::later);
   EXPECT_EQ(Error(Code::permission_denied, "").retry(), Retry::never);
@@ -57,11 +57,11 @@ TEST(Result, try_returns_the_first_error) {
   EXPECT_EQ(quarter(6).error().message(), "odd");
 }
 
-TEST(Bytes, the_first_text_after_all_that_begin_so) {
-  EXPECT_EQ(after_all_of("a/"), "a0");
-  EXPECT_EQ(after_all_of("a\xff"), "b");
-  EXPECT_EQ(after_all_of("\xff\xff"), "");
-  EXPECT_EQ(after_all_of(""), "");
+TEST(Bytes, prefix_end_follows_all_keys_with_the_prefix) {
+  EXPECT_EQ(prefix_upper_bound("a/"), "a0");
+  EXPECT_EQ(prefix_upper_bound("a\xff"), "b");
+  EXPECT_EQ(prefix_upper_bound("\xff\xff"), "");
+  EXPECT_EQ(prefix_upper_bound(""), "");
 }
 
 TEST(Bytes, reads_the_usual_forms) {
@@ -72,13 +72,13 @@ TEST(Bytes, reads_the_usual_forms) {
   EXPECT_EQ(parse_bytes("100MB").value(), 100'000'000);
 }
 
-TEST(Bytes, refuses_what_is_not_a_size) {
+TEST(Bytes, rejects_invalid_sizes) {
   for (const char* text : {"", "x", "-1", "1e3", "8MiBs", "1e999", "nan", "99999999TiB"}) {
     EXPECT_FALSE(parse_bytes(text)) << text;
   }
 }
 
-TEST(Bytes, prints_for_people) {
+TEST(Bytes, formats_human_readable_sizes) {
   EXPECT_EQ(format_bytes(0), "0 B");
   EXPECT_EQ(format_bytes(8 * kMiB), "8 MiB");
   EXPECT_EQ(format_bytes(1536), "1.50 KiB");
@@ -91,13 +91,13 @@ TEST(Duration, reads_the_usual_forms) {
   EXPECT_EQ(parse_duration("0").value(), 0s);
 }
 
-TEST(Duration, refuses_what_is_not_a_duration) {
+TEST(Duration, rejects_invalid_durations) {
   for (const char* text : {"", "5", "-1s", "s", "1x", "1e9d", "999999d"}) {
     EXPECT_FALSE(parse_duration(text)) << text;
   }
 }
 
-TEST(Text, is_taken_apart) {
+TEST(Text, splits_into_fields) {
   EXPECT_EQ(split("a,,b,", ','), (std::vector<std::string_view>{"a", "", "b"}));
   EXPECT_EQ(trim(" \ta b "), "a b");
   EXPECT_EQ(lower("ETag@[Ä"), "etag@[Ä");
@@ -105,7 +105,7 @@ TEST(Text, is_taken_apart) {
   EXPECT_FALSE(equals_ignoring_case("ETag", "etags"));
 }
 
-TEST(Time, is_written_as_strftime_writes_it) {
+TEST(Time, formats_like_strftime) {
   const char* const pattern = "%a %b %Y-%m-%d %H:%M:%S %%";
   for (std::time_t seconds = 0; seconds < 5'000'000'000; seconds += 7'654'321) {
     std::tm parts{};
@@ -135,7 +135,7 @@ TEST(Checksum, known_answers) {
   }
 }
 
-TEST(Checksum, incremental_equals_whole_and_starts_anew) {
+TEST(Checksum, incremental_equals_one_shot_and_resets) {
   Md5 hasher;
   hasher.update(as_bytes("a"));
   hasher.update(as_bytes("bc"));
@@ -143,7 +143,7 @@ TEST(Checksum, incremental_equals_whole_and_starts_anew) {
   EXPECT_EQ(hasher.finish(), md5({}));
 }
 
-TEST(Checksum, an_md5_goes_on_from_the_state_of_another) {
+TEST(Checksum, md5_resumes_from_a_saved_state) {
   const std::string text(10 * Md5::kBlock + 5, 'x');
   const std::size_t half = 4 * Md5::kBlock;
   Md5 first;
@@ -153,7 +153,7 @@ TEST(Checksum, an_md5_goes_on_from_the_state_of_another) {
   EXPECT_EQ(second.finish(), md5(as_bytes(text)));
 }
 
-TEST(Crc, known_answers_in_one_piece_and_in_any) {
+TEST(Crc, known_answers_for_any_chunking) {
   std::string text = "123456789";
   Crc32c castagnoli;
   Crc64Nvme nvme;
@@ -180,7 +180,7 @@ TEST(Crc, known_answers_in_one_piece_and_in_any) {
   }
 }
 
-TEST(Percent, escapes_are_taken_out_and_broken_ones_refused) {
+TEST(Percent, decodes_escapes_and_rejects_invalid_ones) {
   EXPECT_EQ(percent_encode("a/b c+%", "/"), "a/b%20c%2B%25");
   std::string text = "a%20b+c%2b%25";
   EXPECT_TRUE(percent_decode(text));
@@ -193,13 +193,13 @@ TEST(Percent, escapes_are_taken_out_and_broken_ones_refused) {
   }
 }
 
-TEST(Suggest, finds_the_near_word_and_lists_when_none_is_near) {
+TEST(Suggest, suggests_the_nearest_word_or_lists_all) {
   const std::array<std::string, 3> known = {"endpoint", "region", "profile"};
   EXPECT_EQ(suggest("endpiont", known), "did you mean 'endpoint'?");
   EXPECT_EQ(suggest("zzz", known), "known: endpoint, region, profile");
 }
 
-TEST(Timestamp, a_moment_is_told_in_utc) {
+TEST(Timestamp, formats_a_time_in_utc) {
   EXPECT_EQ(timestamp(WallTime(1'700'000'000'007ms)), "2023-11-14T22:13:20.007Z");
 }
 

@@ -58,7 +58,7 @@ Result<Bytes> parse_bytes(std::string_view text) {
   return static_cast<Bytes>(std::llround(bytes));
 }
 
-std::string after_all_of(std::string prefix) {
+std::string prefix_upper_bound(std::string prefix) {
   while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
   if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
   return prefix;

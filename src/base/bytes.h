@@ -24,7 +24,7 @@ using MutableByteSpan = std::span<std::byte>;
 
 /// Returns the smallest string that sorts bytewise after every string starting with `prefix`, or an
 /// empty string if there is no such bound.
-[[nodiscard]] std::string after_all_of(std::string prefix);
+[[nodiscard]] std::string prefix_upper_bound(std::string prefix);
 
 /// Parses a size such as "8MiB", "1.5GiB", "64k", "100MB" or "512" (bytes). K/M/G/T and KiB… are
 /// powers of 1024, KB/MB/GB/TB powers of 1000; case is ignored. Errors: invalid_argument.

@@ -82,7 +82,7 @@ Error&& Error::at(Where where) && {
   return std::move(*this);
 }
 
-Error&& Error::because_of(std::string_view context) && {
+Error&& Error::with_context(std::string_view context) && {
   detail_->message = std::string(context) + ": " + detail_->message;
   return std::move(*this);
 }

@@ -19,7 +19,7 @@ struct Catalog::Batch {
   std::vector<Read> reads;  ///< run after the steps are on stable storage
   kv::Durability durability = kv::Durability::later;
   Result<void> result;
-  ReplicaState self;  ///< the state after the commit
+  ReplicaState self;       ///< the state after the commit
   bool is_loaded = false;  ///< the tables were reloaded, so `pending` lists all intents
   std::vector<PendingWrite> pending;
   bool is_done = false;
@@ -97,8 +97,8 @@ Task<Page> Catalog::read_feed(FeedPosition after, std::size_t most) {
   co_return page;
 }
 
-Task<Offer> Catalog::read_key(const std::string& key) {
-  Offer offer;
+Task<FeedEntry> Catalog::read_key(const std::string& key) {
+  FeedEntry offer;
   Read read = [this, &offer, &key](const CatalogTables& tables) -> Result<void> {
     GODWIT_TRY(Entry entry, CatalogTables::find(Changes(*database_), key));
     entry.record.context.join(tables.self().clock);
@@ -116,7 +116,7 @@ Task<Known> Catalog::find(const std::string& key) const {
   if (pending != pending_.end()) {
     known.pending = pending->second.shows;
     known.change = pending->second.change;
-    known.foreseen = pending->second.foreseen;
+    known.expected_object = pending->second.expected_object;
   }
   auto work = [&database = *database_, &key]() -> Result<Entry> {
     GODWIT_TRY(const auto row, database.get(record_key(key)));

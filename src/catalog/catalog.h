@@ -23,9 +23,9 @@ namespace godwit::catalog {
 struct Known {
   Record record;
   StoredObject stored;
-  std::optional<Dot> pending;  ///< the version that an unfinished write is storing, if any
-  Record change = {};  ///< see PendingWrite
-  StoredObject foreseen = {};  ///< see PendingWrite
+  std::optional<Dot> pending;         ///< the version that an unfinished write is storing, if any
+  Record change = {};                 ///< see PendingWrite
+  StoredObject expected_object = {};  ///< see PendingWrite
 };
 /// A key and its catalog entry.
 struct Row {
@@ -69,7 +69,7 @@ class Catalog {
   /// Returns up to `most` feed rows after `after`. Syncs first, so peers see only durable state.
   [[nodiscard]] Task<Page> read_feed(FeedPosition after, std::size_t most);
   /// Like `read_feed`, for a single key.
-  [[nodiscard]] Task<Offer> read_key(const std::string& key);
+  [[nodiscard]] Task<FeedEntry> read_key(const std::string& key);
   /// Returns the committed state of `key` without waiting for queued writes.
   [[nodiscard]] Task<Known> find(const std::string& key) const;
 
@@ -115,7 +115,7 @@ class Catalog {
   std::unique_ptr<kv::Database> database_;
   ReplicaId fresh_id_;
   std::optional<CatalogTables> tables_;  ///< blocking pool only; empty: must be reloaded
-  bool is_synced_ = true;  ///< blocking pool only; all writes are on stable storage
+  bool is_synced_ = true;                ///< blocking pool only; all writes are on stable storage
   ReplicaState self_;
   std::unordered_map<std::string, PendingWrite> pending_;
   std::shared_ptr<Batch> next_;

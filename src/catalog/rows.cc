@@ -92,10 +92,11 @@ std::string encode(const Intent& intent) {
   pack_into(packer, intent.key, intent.number, intent.own.value_or(Dot{}));
   add_versions(packer, intent.change.versions);
   pack_into(packer, intent.change.context, intent.shows);
-  const StoredObject& foreseen = intent.foreseen;
-  const bool is_foreseen = foreseen != StoredObject();
-  if (is_foreseen || has_epochs(intent.change.versions)) add_epochs(packer, intent.change.versions);
-  if (is_foreseen) pack_into(packer, foreseen.etag, foreseen.cuts);
+  const StoredObject& expected_object = intent.expected_object;
+  const bool is_expected_object = expected_object != StoredObject();
+  if (is_expected_object || has_epochs(intent.change.versions))
+    add_epochs(packer, intent.change.versions);
+  if (is_expected_object) pack_into(packer, expected_object.etag, expected_object.cuts);
   return packer.take();
 }
 
@@ -144,7 +145,7 @@ Result<Intent> decode_intent(std::string_view text) {
   if (own.counter > 0) intent.own = own;
   read_epochs(row, intent.change.versions);
   const bool has_rest =
-      !goes_on(row) || unpack_from(row, intent.foreseen.etag, intent.foreseen.cuts);
+      !goes_on(row) || unpack_from(row, intent.expected_object.etag, intent.expected_object.cuts);
   return if_whole(is_read && has_rest && row.whole(), std::move(intent));
 }
 
@@ -182,7 +183,7 @@ Result<std::optional<std::string>> Changes::get(const std::string& key) const {
   return value;
 }
 
-void Changes::erase_once(const std::string& key) {
+void Changes::single_delete(const std::string& key) {
   const auto known = rows_.find(key);
   const bool is_new = known != rows_.end() && known->second.is_changed;
   if (is_new) {
@@ -199,7 +200,7 @@ kv::Batch Changes::take_batch() {
     if (row.value) {
       batch.put(key, *std::move(row.value));
     } else if (row.is_once) {
-      batch.erase_once(key);
+      batch.single_delete(key);
     } else {
       batch.erase(key);
     }

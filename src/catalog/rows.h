@@ -47,24 +47,24 @@ struct ReplicaState {
   Clock seen_in_records;  ///< covers the dots of all records, and so may be ahead of `clock`
   FeedPosition last = 0;  ///< the newest feed position
   std::map<ReplicaId, FeedPosition> read_from;  ///< how far this replica has read each peer's feed
-  std::map<ReplicaId, FeedPosition> read_by;  ///< how far each peer has read this replica's feed
-  bool is_paused = false;  ///< accepts local writes, but does not replicate
+  std::map<ReplicaId, FeedPosition> read_by;    ///< how far each peer has read this replica's feed
+  bool is_paused = false;                       ///< accepts local writes, but does not replicate
   bool is_complete = false;  ///< the store's pre-existing objects have all been recorded
   /// True once a new replica has read the feeds of all its peers. See replica/newcomer.h.
   bool may_vote = false;
   /// For each lagging peer in `read_by`, the position of its oldest unread change. Not persisted.
   std::map<ReplicaId, FeedPosition> missing = {};
   std::uint64_t refused = 0;  ///< number of keys with Gap::refused; not persisted
-  std::uint64_t held = 0;  ///< number of keys with Gap::held; not persisted
+  std::uint64_t held = 0;     ///< number of keys with Gap::held; not persisted
   bool operator==(const ReplicaState&) const = default;
 };
 
 /// Why a store has no object for a key although the key's record has a version.
 enum class Gap : std::uint8_t {
-  none,  ///< no gap: the store holds the object
+  none,     ///< no gap: the store holds the object
   refused,  ///< the store cannot hold an object under this key
-  kept,  ///< deleted externally from this store, and kept in the other stores
-  held  ///< like `kept`, until an operator decides whether to propagate the delete
+  kept,     ///< deleted externally from this store, and kept in the other stores
+  held      ///< like `kept`, until an operator decides whether to propagate the delete
 };
 
 /// The attributes of a key's object, as last reported by the store.
@@ -99,7 +99,7 @@ struct Intent {
   Dot shows;  ///< the version in the store after the write; counter 0 means no object
   /// The expected part sizes of an S3 client's object. For a multipart upload also the expected
   /// ETag, because S3 stores that object without version metadata.
-  StoredObject foreseen = {};
+  StoredObject expected_object = {};
   /// A cache of the key's entry, which cannot change while the intent exists. Not persisted.
   std::optional<Entry> entry = {};
 };
@@ -136,7 +136,7 @@ class Changes {
   void put(const std::string& key, std::string value) { rows_[key] = {std::move(value), true}; }
   void erase(const std::string& key) { rows_[key] = {std::nullopt, true}; }
   /// Deletes a row that was put exactly once, leaving no tombstone (RocksDB's SingleDelete).
-  void erase_once(const std::string& key);
+  void single_delete(const std::string& key);
   /// Returns all changes as a database batch. The object must not be used afterwards.
   [[nodiscard]] kv::Batch take_batch();
 

@@ -39,7 +39,7 @@ struct Rules : testing::Test {
   Region nyc{2};
 };
 
-TEST_F(Rules, a_write_replaces_what_its_writer_has_seen_whatever_the_times_say) {
+TEST_F(Rules, a_write_replaces_the_versions_it_observed_regardless_of_time) {
   sgp.put(20);
   nyc.hear(sgp);
   nyc.put(10);
@@ -47,7 +47,7 @@ TEST_F(Rules, a_write_replaces_what_its_writer_has_seen_whatever_the_times_say) 
   EXPECT_THAT(sgp.versions(), ElementsAre(10));
 }
 
-TEST_F(Rules, writes_that_have_not_seen_each_other_both_stay_and_the_policy_chooses) {
+TEST_F(Rules, concurrent_writes_both_stay_and_the_policy_picks_the_winner) {
   sgp.put(10);
   nyc.put(20);
   sgp.hear(nyc);
@@ -59,7 +59,7 @@ TEST_F(Rules, writes_that_have_not_seen_each_other_both_stay_and_the_policy_choo
   EXPECT_THAT(nyc.versions(), ElementsAre(30)) << "the next write ends the conflict";
 }
 
-TEST_F(Rules, a_removal_takes_only_what_it_has_seen) {
+TEST_F(Rules, a_delete_removes_only_the_versions_it_observed) {
   sgp.put(10);
   nyc.hear(sgp);
   nyc.remove();
@@ -68,7 +68,7 @@ TEST_F(Rules, a_removal_takes_only_what_it_has_seen) {
   EXPECT_THAT(nyc.versions(), ElementsAre(20));
 }
 
-TEST_F(Rules, the_clock_tells_removed_from_never_seen_without_a_tombstone) {
+TEST_F(Rules, the_version_vector_distinguishes_deleted_from_unseen_without_tombstones) {
   sgp.put(10);
   const Record no_row;
   EXPECT_EQ(merge(no_row, Clock(), sgp.record).versions, sgp.record.versions);
@@ -77,7 +77,7 @@ TEST_F(Rules, the_clock_tells_removed_from_never_seen_without_a_tombstone) {
   EXPECT_TRUE(removed.is_stale) << "the sender must learn of the delete";
 }
 
-TEST_F(Rules, order_and_repetition_of_news_do_not_matter) {
+TEST_F(Rules, merging_records_is_order_independent_and_idempotent) {
   sgp.put(10);
   nyc.put(20);
   const Record both = join(sgp.record, nyc.record);
@@ -85,7 +85,7 @@ TEST_F(Rules, order_and_repetition_of_news_do_not_matter) {
   EXPECT_EQ(join(both, sgp.record), both);
 }
 
-TEST_F(Rules, a_replica_is_behind_until_it_has_heard_of_the_last_write_or_removal) {
+TEST_F(Rules, a_replica_lags_until_it_has_the_last_write_or_delete) {
   sgp.put(10);
   nyc.hear(sgp);
   EXPECT_FALSE(is_news(sgp.record, nyc.record));
@@ -97,7 +97,7 @@ TEST_F(Rules, a_replica_is_behind_until_it_has_heard_of_the_last_write_or_remova
   EXPECT_EQ(sgp.record.context.lacks_of(nyc.record.context), 0U);
 }
 
-TEST(Rows, keep_gaps_and_epochs_and_tell_of_damage) {
+TEST(Rows, preserve_gaps_and_epochs_and_detect_corruption) {
   Entry entry{.record = {.versions = {{.dot = {1, 2}, .time = {3}, .epoch = 4}}}, .position = 5};
   entry.stored = {.size = 6, .etag = "e", .gap = Gap::held};
   const std::string row = encode(entry);

@@ -9,7 +9,7 @@ namespace godwit::catalog {
 namespace {
 
 /// An upper bound on the size of a feed row: a position plus the longest key.
-constexpr Bytes kLongestRow = 2 * kKiB;
+constexpr Bytes kMaxRowSize = 2 * kKiB;
 
 /// Returns the first key after all keys that start with `kind`.
 std::string end_of(char kind) { return {static_cast<char>(kind + 1)}; }
@@ -36,7 +36,7 @@ PendingWrite pending_of(const Intent& intent) {
   PendingWrite pending{.key = intent.key,
                        .shows = intent.shows,
                        .change = intent.change,
-                       .foreseen = intent.foreseen};
+                       .expected_object = intent.expected_object};
   if (intent.own) pending.change.context.raise(*intent.own);
   return pending;
 }
@@ -53,7 +53,7 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
   const auto load_intent = [&tables](const kv::Row& each) -> Result<void> {
     GODWIT_TRY(Intent intent, decode_intent(each.value));
     const bool is_own = intent.own && intent.own->replica == tables.self_.id;
-    if (is_own) tables.under_way_.insert(intent.own->counter);
+    if (is_own) tables.in_flight_.insert(intent.own->counter);
     tables.last_intent_ = intent.number;
     tables.pending_.push_back(pending_of(intent));
     tables.intents_[intent.key] = std::move(intent);
@@ -69,20 +69,20 @@ Result<CatalogTables> CatalogTables::load(kv::Database& database, ReplicaId fres
 
 Result<Intent> CatalogTables::begin(Changes& changes, const std::string& key,
                                     std::optional<HybridTime> time, std::optional<Clock> context,
-                                    std::uint32_t epoch, StoredObject foreseen) {
+                                    std::uint32_t epoch, StoredObject expected_object) {
   GODWIT_TRY(Entry old, find(changes, key));
   for (const Version& each : old.record.versions) epoch = std::max(epoch, each.epoch);
   if (!context) context = seen(old.record, self_.clock);
   const Dot dot{.replica = self_.id, .counter = ++self_.counter};
   Intent intent{.own = dot,
                 .change = {.context = *std::move(context)},
-                .foreseen = std::move(foreseen),
+                .expected_object = std::move(expected_object),
                 .entry = std::move(old)};
   if (time) {
     intent.change.versions.push_back({.dot = dot, .time = *time, .epoch = epoch});
     intent.shows = dot;
   }
-  under_way_.insert(dot.counter);
+  in_flight_.insert(dot.counter);
   return open(changes, key, std::move(intent));
 }
 
@@ -105,14 +105,14 @@ Result<void> CatalogTables::finish(Changes& changes, const std::string& key,
   auto ended = intents_.extract(key);
   if (ended.empty()) return {};
   const Intent& intent = ended.mapped();
-  changes.erase_once(intent_key(intent.number));
+  changes.single_delete(intent_key(intent.number));
   pending_.push_back({key, std::nullopt});
   if (!intent.own) {
     if (!stored) return {};
     GODWIT_CHECK(take(changes, key, intent.change));
     return note_stored(changes, key, *stored);
   }
-  if (intent.own->replica == self_.id) under_way_.erase(intent.own->counter);
+  if (intent.own->replica == self_.id) in_flight_.erase(intent.own->counter);
   // The clock may cover the dot even if the write failed, because no peer has seen that dot.
   know(*intent.own);
   if (!stored) return {};
@@ -184,7 +184,7 @@ Result<void> CatalogTables::find_missing(ReplicaId peer) {
 void CatalogTables::renew(ReplicaId id) {
   self_.id = id;
   self_.counter = 0;
-  under_way_.clear();
+  in_flight_.clear();
 }
 
 void CatalogTables::forget(ReplicaId peer) {
@@ -205,8 +205,8 @@ Result<void> CatalogTables::collect(Changes& changes, const std::vector<ReplicaI
     if (!is_there || !is_idle || !self_.clock.covers(entry.record.context)) return {};
     note_gap(changes, key, entry.stored, {});
     changes.erase(record_key(key));
-    changes.erase_once(feed_key(entry.position));
-    changes.erase_once(row.key);
+    changes.single_delete(feed_key(entry.position));
+    changes.single_delete(row.key);
     return {};
   });
 }
@@ -216,7 +216,7 @@ Result<Page> CatalogTables::page(FeedPosition after, std::size_t most) const {
   const kv::Range range{.first = feed_key(after + 1),
                         .end = end_of('f'),
                         .most = most,
-                        .most_bytes = most * kLongestRow};
+                        .most_bytes = most * kMaxRowSize};
   GODWIT_TRY(const auto rows, database_->scan(range));
   const Changes none(*database_);
   for (const kv::Row& row : rows) {
@@ -241,7 +241,7 @@ void CatalogTables::know(const Dot& dot) {
     if (dot.counter == self_.clock.of(dot.replica) + 1) self_.clock.raise(dot);
     return;
   }
-  const std::uint64_t oldest = under_way_.empty() ? self_.counter + 1 : *under_way_.begin();
+  const std::uint64_t oldest = in_flight_.empty() ? self_.counter + 1 : *in_flight_.begin();
   if (oldest > 1) self_.clock.raise({.replica = self_.id, .counter = oldest - 1});
 }
 
@@ -272,8 +272,8 @@ void CatalogTables::note_gap(Changes& changes, const std::string& key, const Sto
 void CatalogTables::replace(Changes& changes, const std::string& key, const Entry& old,
                             Record record, const StoredObject& stored) {
   if (old.position != 0) {
-    changes.erase_once(feed_key(old.position));
-    if (old.record.versions.empty()) changes.erase_once(removed_key(old.position));
+    changes.single_delete(feed_key(old.position));
+    if (old.record.versions.empty()) changes.single_delete(removed_key(old.position));
   }
   note_gap(changes, key, old.stored, stored);
   self_.seen_in_records.join(record.context);

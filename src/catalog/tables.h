@@ -12,7 +12,7 @@
 namespace godwit::catalog {
 
 /// One row of a change feed: a key and its state at the replica that offers it to peers.
-struct Offer {
+struct FeedEntry {
   std::string key;
   Record record;  ///< `context` is complete, except in a Page, where it omits the page's `clock`
   FeedPosition position = 0;
@@ -21,7 +21,7 @@ struct Offer {
 
 /// A page of a change feed, with the replica's clock at the time of the read.
 struct Page {
-  std::vector<Offer> offers;
+  std::vector<FeedEntry> offers;
   FeedPosition end = 0;  ///< the reader's feed position after applying all `offers`
   bool is_last = false;  ///< the feed ends here; only then may the reader join `clock`
   Clock clock;
@@ -32,7 +32,7 @@ struct PendingWrite {
   std::string key;
   std::optional<Dot> shows;
   Record change = {};  ///< the catalog change if the write is applied, in the form of an offer
-  StoredObject foreseen = {};  ///< see Intent
+  StoredObject expected_object = {};  ///< see Intent
 };
 
 /// The state and the transitions of a replica's catalog: the class `Node` of tests/model/catalog.py
@@ -51,7 +51,7 @@ class CatalogTables {
   /// versions. REQUIRES: the key has no intent.
   [[nodiscard]] Result<Intent> begin(Changes& changes, const std::string& key,
                                      std::optional<HybridTime> time, std::optional<Clock> context,
-                                     std::uint32_t epoch = 1, StoredObject foreseen = {});
+                                     std::uint32_t epoch = 1, StoredObject expected_object = {});
   /// Creates the intent for copying version `shows` of a peer's `offer` to the store.
   void begin_copy(Changes& changes, const std::string& key, Record offer, const Dot& shows);
   /// Ends the key's intent. `stored` describes the object that the store now holds, or is absent if
@@ -117,7 +117,7 @@ class CatalogTables {
   std::map<std::string, Intent> intents_;  ///< by key
   std::uint64_t last_intent_ = 0;
   std::vector<PendingWrite> pending_;
-  std::set<std::uint64_t> under_way_;  ///< counters of the local writes in `intents_`
+  std::set<std::uint64_t> in_flight_;  ///< counters of the local writes in `intents_`
   HybridTime now_;
 };
 

@@ -43,8 +43,8 @@ void add_globals(CLI::App& app, GlobalOptions& options) {
   app.add_flag_callback(
       "--progress", [&options] { options.progress = true; },
       "show a progress line (default: on a terminal)");
-  app.add_flag_callback("--no-progress", [&options] { options.progress = false; },
-      "do not show a progress line");
+  app.add_flag_callback(
+      "--no-progress", [&options] { options.progress = false; }, "do not show a progress line");
 }
 
 /// Suggests a command for an unknown word, including the three commands that `review` replaced.
@@ -94,14 +94,13 @@ std::string explain(const CLI::App& app, const CLI::ParseError& error,
 }
 
 int run_command(std::vector<std::string> arguments, const Streams& streams) {
-  CLI::App app("godwit: copies, compares and replicates objects between stores",
-               "godwit");
+  CLI::App app("godwit: copies, compares and replicates objects between stores", "godwit");
   app.footer(kFooter);
   app.set_version_flag("--version", std::string("godwit ") + kVersion);
   app.require_subcommand(1);
   app.fallthrough();
   GlobalOptions options;
-  Chosen chosen;
+  ChosenCommand chosen;
   add_globals(app, options);
   add_sync_commands(app, chosen);
   add_object_commands(app, chosen);

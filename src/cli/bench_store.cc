@@ -138,15 +138,15 @@ Task<int> run_bench(Session& session, SharedBench a) {
 
 }  // namespace
 
-void add_bench_command(CLI::App& app, Chosen& chosen) {
+void add_bench_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<BenchArguments>();
   CLI::App& command =
       *app.add_subcommand("bench-store", "benchmark a store under a temporary prefix");
   command.add_option("STORE", a->location, "store to benchmark")->required();
   command.add_option("--size", a->size, "size of each object")->capture_default_str();
   command.add_option("--objects", a->objects, "number of objects")->capture_default_str();
-  command.add_option("--concurrency", a->concurrency,
-      "number of concurrent requests")->capture_default_str();
+  command.add_option("--concurrency", a->concurrency, "number of concurrent requests")
+      ->capture_default_str();
   command.footer("\nExamples:\n  godwit bench-store --size 1MiB --objects 200 s3://b");
   command.callback(
       [&chosen, a] { chosen = [a](Session& session) { return run_bench(session, a); }; });

@@ -25,20 +25,20 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(Locations, a_prefix_means_the_keys_below_it) {
+TEST(Locations, prefix_selects_the_keys_under_it) {
   const Config config;
-  EXPECT_EQ(parse_location("s3://b/logs", Names::tree, config, "/w")->spec.prefix, "logs/");
-  EXPECT_EQ(parse_location("s3://b", Names::tree, config, "/w")->spec.prefix, "");
-  EXPECT_EQ(parse_location("x/y", Names::tree, config, "/w")->spec.prefix, "/w/x/y");
+  EXPECT_EQ(parse_location("s3://b/logs", LocationKind::tree, config, "/w")->spec.prefix, "logs/");
+  EXPECT_EQ(parse_location("s3://b", LocationKind::tree, config, "/w")->spec.prefix, "");
+  EXPECT_EQ(parse_location("x/y", LocationKind::tree, config, "/w")->spec.prefix, "/w/x/y");
 }
 
 TEST(Locations, an_object_has_a_key) {
   const Config config;
-  EXPECT_EQ(parse_location("s3://b/p/q", Names::object, config, "/w")->key, "p/q");
-  const Location file = parse_location("x/y", Names::object, config, "/w").value();
+  EXPECT_EQ(parse_location("s3://b/p/q", LocationKind::object, config, "/w")->key, "p/q");
+  const Location file = parse_location("x/y", LocationKind::object, config, "/w").value();
   EXPECT_EQ(file.key, "y");
   EXPECT_EQ(file.spec.prefix, "/w/x");
-  EXPECT_FALSE(parse_location("s3://b", Names::object, config, "/w"));
+  EXPECT_FALSE(parse_location("s3://b", LocationKind::object, config, "/w"));
 }
 
 TEST(Locations, a_destination_that_ends_in_a_slash_keeps_the_name) {
@@ -49,24 +49,26 @@ TEST(Locations, a_destination_that_ends_in_a_slash_keeps_the_name) {
   EXPECT_EQ(parse_destination("d/", "f", config, "/w")->spec.prefix, "/w/d");
 }
 
-TEST(Locations, have_options_only_in_urls) {
+TEST(Locations, options_are_allowed_only_in_urls) {
   Config config;
   config.remotes["prod"] = parse_store_url("s3://b", "/").value();
-  EXPECT_EQ(parse_location("s3://b/a%20b?region=x", Names::object, config, "/w")->key, "a%20b");
+  EXPECT_EQ(parse_location("s3://b/a%20b?region=x", LocationKind::object, config, "/w")->key,
+            "a%20b");
   EXPECT_EQ(parse_destination("file:///d/?fsync=never", "f", config, "/w")->spec.prefix, "/d");
   // Otherwise the options would become part of the name, and the copy would not be encrypted.
   for (const std::string place : {"prod:", "d/", "./"}) {
     for (const std::string key : {"a?encryption_key_file=k", "a?encryption_key_file", "?sse=x"}) {
-      const auto refused = parse_location(place + key, Names::tree, config, "/w");
+      const auto refused = parse_location(place + key, LocationKind::tree, config, "/w");
       EXPECT_EQ(refused.error().code(), Code::invalid_argument) << place << key;
-      EXPECT_EQ(parse_location(place + key + "?", Names::object, config, "/w")->key, key);
+      EXPECT_EQ(parse_location(place + key + "?", LocationKind::object, config, "/w")->key, key);
     }
-    EXPECT_EQ(parse_location(place + "what?.txt", Names::object, config, "/w")->key, "what?.txt");
+    EXPECT_EQ(parse_location(place + "what?.txt", LocationKind::object, config, "/w")->key,
+              "what?.txt");
   }
   EXPECT_EQ(parse_destination("d?fsync=x/?", "f", config, "/w")->spec.prefix, "/w/d?fsync=x");
 }
 
-TEST(Locations, know_every_option_behind_a_key) {
+TEST(Locations, every_option_is_recognized_after_a_key) {
   RealWorld world;
   const auto client = http::make_client(world, {});
   kv::RocksEngine engine;
@@ -82,24 +84,25 @@ TEST(Locations, know_every_option_behind_a_key) {
   }
 }
 
-TEST(Locations, a_file_with_a_colon_in_its_name_is_shown_how_to_be_meant) {
-  const auto unknown = parse_location("db-12:30.sql", Names::object, Config(), "/w");
+TEST(Locations, file_name_with_a_colon_gets_a_hint) {
+  const auto unknown = parse_location("db-12:30.sql", LocationKind::object, Config(), "/w");
   EXPECT_NE(unknown.error().to_string().find("'./db-12:30.sql'"), std::string::npos);
-  EXPECT_EQ(parse_location("./db-12:30.sql", Names::object, Config(), "/w")->key, "db-12:30.sql");
+  EXPECT_EQ(parse_location("./db-12:30.sql", LocationKind::object, Config(), "/w")->key,
+            "db-12:30.sql");
 }
 
-TEST(Locations, remotes_stand_for_stores_and_mistyped_ones_are_named) {
+TEST(Locations, resolves_remotes_and_suggests_the_nearest_name) {
   Config config;
   config.remotes["prod"] = parse_store_url("s3://b/base", "/").value();
   config.remotes["rc"].scheme = "s3";
-  EXPECT_EQ(parse_location("prod:x", Names::tree, config, "/w")->spec.prefix, "base/x/");
-  EXPECT_EQ(parse_location("rc:bucket/x", Names::tree, config, "/w")->spec.name, "bucket");
-  EXPECT_FALSE(parse_location("rc:", Names::tree, config, "/w"));
-  const auto unknown = parse_location("prd:x", Names::tree, config, "/w");
+  EXPECT_EQ(parse_location("prod:x", LocationKind::tree, config, "/w")->spec.prefix, "base/x/");
+  EXPECT_EQ(parse_location("rc:bucket/x", LocationKind::tree, config, "/w")->spec.name, "bucket");
+  EXPECT_FALSE(parse_location("rc:", LocationKind::tree, config, "/w"));
+  const auto unknown = parse_location("prd:x", LocationKind::tree, config, "/w");
   EXPECT_NE(unknown.error().to_string().find("did you mean 'prod'?"), std::string::npos);
 }
 
-TEST(Config, is_the_first_file_that_exists_or_the_one_that_is_named) {
+TEST(Config, loads_the_named_file_or_the_first_existing_file) {
   test::FakeWorld world;
   std::filesystem::create_directories(world.path(".config/godwit"));
   std::filesystem::create_directory(world.path("here"));
@@ -113,7 +116,7 @@ TEST(Config, is_the_first_file_that_exists_or_the_one_that_is_named) {
   EXPECT_FALSE(load_config(world, "/nonexistent", "/"));
 }
 
-TEST(Config, says_where_its_daemon_answers) {
+TEST(Config, derives_the_api_url_from_listen) {
   test::FakeWorld world;
   const auto api = [&world](const std::string& text) {
     world.write("godwit.toml", text);
@@ -126,7 +129,7 @@ TEST(Config, says_where_its_daemon_answers) {
   EXPECT_EQ(api("[api]\nlisten = \"[::]:8080\"\n"), "http://[::1]:8080");
 }
 
-TEST(Config, remotes_of_rclone_are_read_and_other_kinds_left_alone) {
+TEST(Config, reads_s3_and_local_rclone_remotes_only) {
   const auto remotes = parse_rclone(
       "[a]\ntype = s3\nendpoint = h:1\nregion = r\naccess_key_id = K\n"
       "secret_access_key = S\n[b]\ntype = drive\n[c]\ntype=local\n",
@@ -139,14 +142,14 @@ TEST(Config, remotes_of_rclone_are_read_and_other_kinds_left_alone) {
   EXPECT_EQ(remotes->at("c")->scheme, "file");
 }
 
-TEST(Config, of_rclone_is_in_the_way_only_of_who_names_its_remotes) {
+TEST(Config, bad_rclone_config_fails_only_its_own_remotes) {
   test::FakeWorld world;
   const auto refusal = [&world](const std::string& rclone, const std::string& location) {
     world.write("rclone.conf", rclone);
     world.variables["RCLONE_CONFIG"] = world.path("rclone.conf");
     const Config config = load_config(world, "", "/").value();
-    EXPECT_TRUE(parse_location("s3://b", Names::tree, config, "/"));
-    return parse_location(location, Names::tree, config, "/").error().to_string();
+    EXPECT_TRUE(parse_location("s3://b", LocationKind::tree, config, "/"));
+    return parse_location(location, LocationKind::tree, config, "/").error().to_string();
   };
   const std::string encrypted = "# Encrypted rclone configuration File\n\nRCLONE_ENCRYPT_V0:\nx1/=";
   EXPECT_NE(refusal(encrypted, "mine:b").find("rclone.conf is encrypted"), std::string::npos);
@@ -155,13 +158,13 @@ TEST(Config, of_rclone_is_in_the_way_only_of_who_names_its_remotes) {
   EXPECT_NE(refusal(crypt, "safe:x").find("'safe' is of type 'crypt'"), std::string::npos);
 }
 
-TEST(Output, keys_that_a_line_cannot_show_are_escaped) {
-  EXPECT_EQ(printable("a b/\xc3\xbc"), "a b/\xc3\xbc");
-  EXPECT_EQ(printable("a\nb"), "a\\nb");
-  EXPECT_EQ(printable("a\x1b[2J"), "a\\u001b[2J");
-  EXPECT_EQ(printable("mode = \"sync\"\n"), "mode = \"sync\"\\n") << "quotes are not escaped";
-  EXPECT_EQ(printable("a\\b"), "a\\b");
-  EXPECT_EQ(printable("a\\b\n"), "a\\\\b\\n");
+TEST(Output, unprintable_keys_are_escaped) {
+  EXPECT_EQ(escape_key("a b/\xc3\xbc"), "a b/\xc3\xbc");
+  EXPECT_EQ(escape_key("a\nb"), "a\\nb");
+  EXPECT_EQ(escape_key("a\x1b[2J"), "a\\u001b[2J");
+  EXPECT_EQ(escape_key("mode = \"sync\"\n"), "mode = \"sync\"\\n") << "quotes are not escaped";
+  EXPECT_EQ(escape_key("a\\b"), "a\\b");
+  EXPECT_EQ(escape_key("a\\b\n"), "a\\\\b\\n");
 }
 
 TEST(Progress, shows_a_bar_only_once_the_total_is_known_and_fits_the_line) {
@@ -222,7 +225,7 @@ TEST(App, help_and_version_exit_0) {
   EXPECT_TRUE(run({"--version"}).out.starts_with("godwit "));
 }
 
-TEST(App, alone_shows_what_there_is) {
+TEST(App, prints_help_when_run_without_arguments) {
   const Ended ended = run({});
   EXPECT_EQ(ended.code, kUsage);
   EXPECT_EQ(ended.out, run({"--help"}).out);
@@ -243,7 +246,7 @@ TEST(App, prints_each_document_and_the_completions_of_each_shell) {
   }
 }
 
-TEST(App, knows_what_a_word_can_be) {
+TEST(App, completes_commands_options_and_names) {
   const test::FakeWorld world;
   world.write("godwit.toml",
               "[stores.sgp1]\nurl = \"memory:a\"\n[stores.nyc3]\nurl = \"memory:b\"\n"
@@ -283,7 +286,7 @@ class ObjectCommands : public testing::Test {
   test::FakeWorld world;
 };
 
-TEST_F(ObjectCommands, an_object_comes_back_as_it_went) {
+TEST_F(ObjectCommands, an_object_round_trips_unchanged) {
   const std::string object = put("a/b", "hello");
   EXPECT_EQ(run({"cat", object}).out, "hello");
   EXPECT_EQ(run({"get", object, "-"}).out, "hello");
@@ -294,7 +297,7 @@ TEST_F(ObjectCommands, an_object_comes_back_as_it_went) {
   EXPECT_NE(shown.find("\"colour\":\"red\""), std::string::npos) << shown;
 }
 
-TEST_F(ObjectCommands, listings_show_a_level_or_all) {
+TEST_F(ObjectCommands, ls_lists_one_level_or_recursively) {
   put("a/b", "1");
   put("c", "22");
   EXPECT_EQ(run({"ls", at("")}).out, "a/\nc\n");
@@ -302,7 +305,7 @@ TEST_F(ObjectCommands, listings_show_a_level_or_all) {
   EXPECT_NE(run({"ls", "-l", at("")}).out.find("             2  20"), std::string::npos);
 }
 
-TEST_F(ObjectCommands, a_tree_is_removed_only_when_it_was_really_meant) {
+TEST_F(ObjectCommands, recursive_rm_requires_confirmation) {
   put("a/b", "1");
   put("a/c", "2");
   EXPECT_EQ(run({"rm", "-r", at("a")}).code, kUsage);
@@ -313,7 +316,7 @@ TEST_F(ObjectCommands, a_tree_is_removed_only_when_it_was_really_meant) {
   EXPECT_EQ(run({"-v", "rm", "-r", "--yes", at("a")}).out, "deleted c\n");
 }
 
-TEST_F(ObjectCommands, what_is_not_there_is_an_error_with_its_name) {
+TEST_F(ObjectCommands, error_names_the_missing_object) {
   put("a", "1");
   for (const char* command : {"cat", "get", "head", "rm"}) {
     const Ended ended = run({command, at("b")});
@@ -344,7 +347,7 @@ class AnyKeys : public ObjectCommands {
   }
 };
 
-TEST_F(AnyKeys, what_ls_prints_can_be_pasted_back) {
+TEST_F(AnyKeys, keys_printed_by_ls_are_valid_arguments) {
   const std::vector<std::string> keys = {"100%.txt", "a b",         "a%20b",    "a+b",
                                          "a\\b",     "page?id=3&x", "what?.txt"};
   put_all(keys);
@@ -361,7 +364,7 @@ TEST_F(AnyKeys, what_ls_prints_can_be_pasted_back) {
   EXPECT_EQ(run({"cat", in_base("a b")}).out, "of a b") << "the other key is unaffected";
 }
 
-TEST_F(AnyKeys, a_key_that_ends_like_options_is_printed_closed) {
+TEST_F(AnyKeys, ls_appends_a_question_mark_to_option_like_keys) {
   put_as("page", "another");
   put_as("page?missing=2?", "it");
   EXPECT_EQ(run({"ls", in_base("")}).out, "page\npage?missing=2?\n");
@@ -369,7 +372,7 @@ TEST_F(AnyKeys, a_key_that_ends_like_options_is_printed_closed) {
   EXPECT_NE(run({"--json", "ls", in_base("")}).out.find("\"page?missing=2\""), std::string::npos);
 }
 
-TEST_F(AnyKeys, a_folder_that_a_console_has_marked_goes_with_what_is_below_it) {
+TEST_F(AnyKeys, recursive_rm_removes_the_folder_marker) {
   put_as("f/a", "1");
   put_as("fg", "1");
   {
@@ -400,7 +403,7 @@ TEST_F(AnyKeys, an_object_is_listed_by_its_name) {
   EXPECT_EQ(run({"ls", in_base("d/none")}).out, "");
 }
 
-TEST_F(AnyKeys, a_home_that_cannot_be_written_costs_the_checkpoints_alone) {
+TEST_F(AnyKeys, unwritable_home_only_disables_checkpoints) {
   put_as("a", "1");
   world.write("file", "");
   const std::string state = world.path("file/state");
@@ -431,7 +434,7 @@ TEST_F(AnyKeys, a_copy_into_a_directory_keeps_the_name) {
   EXPECT_EQ(run({"cat", world.path("store")}).out, "it");
 }
 
-TEST_F(AnyKeys, a_copy_that_finds_nothing_or_is_refused_is_no_success) {
+TEST_F(AnyKeys, copy_fails_if_the_source_is_missing_or_refused) {
   put_as("a/x", "it");
   for (const char* key : {"a/y", "b", "b/"}) {
     for (const char* flag : {"-q", "-n"}) {
@@ -450,7 +453,7 @@ TEST_F(AnyKeys, a_copy_that_finds_nothing_or_is_refused_is_no_success) {
   EXPECT_EQ(run(with_state({"copy", world.path("empty"), in_base("e")})).code, kDone);
 }
 
-TEST_F(AnyKeys, a_sync_of_one_object_says_what_does_that) {
+TEST_F(AnyKeys, sync_of_a_single_object_suggests_copy) {
   put_as("x", "it");
   for (const std::string& object : {in_base("x"), put("file", "it")}) {
     const Ended ended = run(with_state({"sync", object, world.path("d")}));
@@ -459,7 +462,7 @@ TEST_F(AnyKeys, a_sync_of_one_object_says_what_does_that) {
   }
 }
 
-TEST_F(AnyKeys, a_folder_is_no_object_and_the_error_says_what_copies_it) {
+TEST_F(AnyKeys, get_of_a_folder_suggests_copy) {
   put_as("docs/x", "it");
   put("docs/x", "it");
   for (const std::string& folder : {in_base("docs"), at("docs")}) {
@@ -495,7 +498,7 @@ class Opened {
   int descriptor_;
 };
 
-TEST_F(ObjectCommands, fail_where_their_output_cannot_be_written) {
+TEST_F(ObjectCommands, fail_if_output_cannot_be_written) {
   const std::string object = put("a", std::string(100'000, 'x'));
   for (const std::vector<std::string>& arguments : {std::vector<std::string>{"get", object, "-"},
                                                     {"cat", object},
@@ -509,7 +512,7 @@ TEST_F(ObjectCommands, fail_where_their_output_cannot_be_written) {
   }
 }
 
-TEST_F(ObjectCommands, do_not_fail_where_the_reader_has_left) {
+TEST_F(ObjectCommands, do_not_fail_on_a_closed_pipe) {
   const std::string object = put("a", std::string(100'000, 'x'));
   std::array<int, 2> ends{};
   ASSERT_EQ(::pipe(ends.data()), 0);
@@ -520,7 +523,7 @@ TEST_F(ObjectCommands, do_not_fail_where_the_reader_has_left) {
   EXPECT_EQ(ended.code, kDone) << ended.err;
 }
 
-TEST_F(ObjectCommands, store_nothing_of_an_input_that_fails) {
+TEST_F(ObjectCommands, store_nothing_if_reading_input_fails) {
   const std::string object = put("a", "old");
   const Opened directory("/", O_RDONLY);
   DescriptorBuffer in(directory.get());
@@ -530,7 +533,7 @@ TEST_F(ObjectCommands, store_nothing_of_an_input_that_fails) {
   EXPECT_EQ(run({"cat", object}).out, "old");
 }
 
-TEST(StandardStreamsDeathTest, closed_ones_are_occupied_so_that_no_file_gets_their_number) {
+TEST(StandardStreamsDeathTest, closed_descriptors_are_reserved) {
   const auto start = [] {
     for (const int descriptor : {0, 1, 2}) ::close(descriptor);
     const bool occupied = occupy_standard_descriptors();
@@ -541,7 +544,7 @@ TEST(StandardStreamsDeathTest, closed_ones_are_occupied_so_that_no_file_gets_the
   EXPECT_EXIT(start(), testing::ExitedWithCode(0), "");
 }
 
-TEST(App, a_verify_that_proves_nothing_is_no_success) {
+TEST(App, verify_with_unproven_objects_does_not_exit_0) {
   const test::FakeWorld world;
   const std::string state = world.path("state");
   std::filesystem::create_directory(world.path("a"));
@@ -568,7 +571,7 @@ TEST(App, the_last_line_of_json_is_the_summary) {
   EXPECT_TRUE(ended.out.starts_with("{\"event\":\"summary\",\"total\":0,")) << ended.out;
 }
 
-TEST(App, commands_of_earlier_releases_lead_to_review) {
+TEST(App, removed_commands_suggest_review) {
   for (const char* command : {"conflicts", "dead-letters", "rescued"}) {
     const Ended ended = run({command, "list"});
     EXPECT_EQ(ended.code, kUsage);
@@ -576,7 +579,7 @@ TEST(App, commands_of_earlier_releases_lead_to_review) {
   }
 }
 
-TEST(App, review_and_restore_say_what_is_missing_before_they_ask_a_daemon) {
+TEST(App, review_and_restore_validate_arguments_locally) {
   const std::vector<std::pair<std::vector<std::string>, std::string>> wrong = {
       {{"review", "retry"}, "either ids or keys, or --all"},
       {{"review", "retry", "k", "--all"}, "either ids or keys, or --all"},

@@ -17,8 +17,8 @@ using Candidates = std::vector<Candidate>;
 
 /// The parser state just before the word being completed.
 struct Typed {
-  const CLI::App* command = nullptr;  ///< null until a command has been typed
-  const CLI::Option* awaited = nullptr;  ///< an option that still needs its value
+  const CLI::App* command = nullptr;      ///< null until a command has been typed
+  const CLI::Option* awaited = nullptr;   ///< an option that still needs its value
   std::vector<const CLI::Option*> names;  ///< the command's remaining positional arguments
 };
 
@@ -183,7 +183,7 @@ Task<int> print(Session& session, std::string text) {
 
 }  // namespace
 
-void add_completions_command(CLI::App& app, Chosen& chosen) {
+void add_completions_command(CLI::App& app, ChosenCommand& chosen) {
   const auto shell = std::make_shared<std::string>();
   CLI::App& command = *app.add_subcommand("completions", "print a shell completion script");
   command.add_option("SHELL", *shell, "bash, zsh or fish")

@@ -9,7 +9,7 @@
 namespace godwit::cli {
 namespace {
 
-constexpr Bytes kLargestFile = kMiB;
+constexpr Bytes kMaxFileSize = kMiB;
 
 /// Converts one section of rclone.conf to a store specification.
 Result<StoreSpec> rclone_remote(const std::string& file, const std::string& name,
@@ -54,7 +54,7 @@ std::string trim(const std::string& text) {
 /// Returns the API's URL, using loopback for a wildcard listen address.
 Result<std::string> api_url(const service::ApiConfig& api) {
   auto parsed = service::parse_listen(api.listen);
-  if (!parsed) return fail(std::move(parsed).error().because_of("'listen' of [api]"));
+  if (!parsed) return fail(std::move(parsed).error().with_context("'listen' of [api]"));
   service::ListenAt at = *std::move(parsed);
   if (at.address.empty() || at.address == "0.0.0.0") at.address = "127.0.0.1";
   if (at.address == "::") at.address = "::1";
@@ -102,7 +102,7 @@ void add_rclone(Config& config, World& world) {
   const std::string home = world.environment("HOME").value_or("");
   const std::string file =
       world.environment("RCLONE_CONFIG").value_or(home + "/.config/rclone/rclone.conf");
-  const auto text = read_file_if_there(world.disk(), file, kLargestFile);
+  const auto text = read_file_if_there(world.disk(), file, kMaxFileSize);
   if (text && !*text) return;
   auto remotes = text ? parse_rclone(**text, file) : fail(Error(text.error()));
   if (!remotes) {

@@ -16,8 +16,8 @@ struct Config {
   /// reported only when a command refers to the remote.
   std::map<std::string, Error> unusable;
   std::vector<std::string> groups;  ///< group names from godwit.toml
-  std::string file;  ///< path of godwit.toml; empty if there is none
-  std::string api;  ///< URL of the daemon's API on this machine
+  std::string file;                 ///< path of godwit.toml; empty if there is none
+  std::string api;                  ///< URL of the daemon's API on this machine
 };
 
 /// Loads godwit.toml (see `service::load_config`), then adds the remotes from $RCLONE_CONFIG or

@@ -28,7 +28,7 @@ Result<void> check_keys(World& world, const std::string& name, StoreSpec spec) {
   GODWIT_TRY(const auto coding, coding::take_coding(spec));
   if (!coding || coding->key_file.empty()) return {};
   const auto keys = coding::load_keys(world, coding->key_file);
-  if (!keys) return fail(Error(keys.error()).because_of("[stores." + name + "]"));
+  if (!keys) return fail(Error(keys.error()).with_context("[stores." + name + "]"));
   return {};
 }
 
@@ -37,7 +37,7 @@ Task<int> check_config(Session& session, std::string file) {
   GODWIT_CO_TRY(service::Config config,
                 service::load_config(session.world(), named, session.streams().working_directory));
   GODWIT_CO_CHECK(service::add_group_of_environment(session.world(), config));
-  GODWIT_CO_CHECK(service::check_reach(config.api));
+  GODWIT_CO_CHECK(service::check_listen_security(config.api));
   for (const auto& [name, spec] : config.stores) {
     GODWIT_CO_CHECK(check_keys(session.world(), name, spec));
   }
@@ -57,7 +57,7 @@ Task<int> check_config(Session& session, std::string file) {
       session.output().line("group " + group.name + ": " + group.primary.name + " = " +
                             where(group.primary) + ", " + counted(group.targets.size(), "target"));
     }
-    for (const PrimaryStore& replica : group.replicas) {
+    for (const StoreConfig& replica : group.replicas) {
       session.output().line("  " + replica.name + " = " + where(replica));
     }
     for (const ReplicaTarget& target : group.targets) {
@@ -70,7 +70,7 @@ Task<int> check_config(Session& session, std::string file) {
 
 }  // namespace
 
-void add_config_command(CLI::App& app, Chosen& chosen) {
+void add_config_command(CLI::App& app, ChosenCommand& chosen) {
   struct Arguments {
     std::string action;
     std::string file;

@@ -11,7 +11,7 @@ ServiceJson answer(const char* severity, std::vector<ServiceJson> checks) {
   return {{"severity", severity}, {"checks", std::move(checks)}, {"probed", true}};
 }
 
-TEST(DoctorView, says_what_why_and_what_to_do_and_counts_what_is_well) {
+TEST(DoctorView, prints_findings_and_counts_passed_checks) {
   const ServiceJson found =
       answer("problem", {{{"id", "clock"},
                           {"severity", "problem"},
@@ -36,16 +36,15 @@ TEST(DoctorView, says_what_why_and_what_to_do_and_counts_what_is_well) {
             "1 check passed.\n");
 }
 
-TEST(DoctorView, says_that_the_stores_were_not_tried) {
+TEST(DoctorView, reports_that_stores_were_not_probed) {
   ServiceJson found = answer("ok", {});
   found["probed"] = false;
-  EXPECT_EQ(
-      doctor_view(found),
-      "0 checks passed.\n"
+  EXPECT_EQ(doctor_view(found),
+            "0 checks passed.\n"
             "The stores were not probed, so access and clocks were not checked.\n");
 }
 
-TEST(DoctorView, the_exit_code_is_that_of_the_worst) {
+TEST(DoctorView, exit_code_reflects_the_highest_severity) {
   EXPECT_EQ(exit_code_of_doctor(answer("problem", {})), kDifferences);
   EXPECT_EQ(exit_code_of_doctor(answer("warning", {})), kPartial);
   EXPECT_EQ(exit_code_of_doctor(answer("advice", {})), kDone);

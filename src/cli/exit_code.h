@@ -4,13 +4,13 @@ namespace godwit::cli {
 
 /// Process exit codes, documented in `--help` and docs/reference/cli.md.
 enum ExitCode : int {
-  kDone = 0,  ///< success, or no differences
+  kDone = 0,         ///< success, or no differences
   kDifferences = 1,  ///< verify found differences, or a daemon needs attention
   kUsage = 2,        ///< bad option, URL or config; nothing was done
-  kPartial = 3,  ///< some objects failed, a listing was cut short, or deletes were refused
+  kPartial = 3,      ///< some objects failed, a listing was cut short, or deletes were refused
   kFatal = 4,        ///< nothing could be done, or standard output could not be written
-  kTaken = 5,  ///< another daemon holds the port, the data_dir or the group
-  kUnproven = 6,  ///< verify found no differences but could not prove equality
+  kTaken = 5,        ///< another daemon holds the port, the data_dir or the group
+  kUnproven = 6,     ///< verify found no differences but could not prove equality
   kInterrupted = 130
 };
 

@@ -24,10 +24,11 @@ std::string result_of(const ServiceJson& store) {
 /// Returns "50%, 1200 of about 2400", "1200 done" (unknown total), or "" (no progress yet).
 std::string progress_of(const ServiceJson& job) {
   if (!job.contains("done")) return "";
-  const std::string done = shown(count_of(job, "done"));
+  const std::string done = format_count(count_of(job, "done"));
   if (!job.contains("percent")) return done + " done";
   const char* of = job.value("total_is_estimate", false) ? " of about " : " of ";
-  return shown(count_of(job, "percent")) + "%, " + done + of + shown(count_of(job, "total"));
+  return format_count(count_of(job, "percent")) + "%, " + done + of +
+         format_count(count_of(job, "total"));
 }
 
 std::string state_of(const ServiceJson& job) {
@@ -52,18 +53,18 @@ std::string outcome_of(const ServiceJson& job) {
   const std::uint64_t in_flight = report == job.end() ? 0 : count_of(*report, "in_flight");
   const bool all_well = job.value("all_well", false);
   if (const std::uint64_t unproven = unproven_of(job); unproven > 0) {
-    return shown(unproven) +
-        " unproven, no differences found; use --level checksum for a stronger check";
+    return format_count(unproven) +
+           " unproven, no differences found; use --level checksum for a stronger check";
   }
   std::string text;
-  if (found > 0) text = shown(found) + " found";
-  if (in_flight > 0) text += (text.empty() ? "" : ", ") + shown(in_flight) + " in flight";
+  if (found > 0) text = format_count(found) + " found";
+  if (in_flight > 0) text += (text.empty() ? "" : ", ") + format_count(in_flight) + " in flight";
   if (!text.empty()) return text + (all_well ? ", all resolved" : "");
   return job.contains("all_well") ? (all_well ? "no problems" : "problems remain") : "";
 }
 
 /// Explains why the target still differs from the primary.
-std::string trouble_of(const ServiceJson& job) {
+std::string failures_text(const ServiceJson& job) {
   const ServiceJson& report = job["report"];
   const std::string only = text_of(job, "target");
   const std::string failed = "failed; see `godwit review --kind dead_letter" +
@@ -75,7 +76,7 @@ std::string trouble_of(const ServiceJson& job) {
         {"failed", failed},
         {"pending", "pending"}}) {
     if (const auto count = count_of(report, name); count > 0) {
-      text += shown(count) + " " + what + "\n";
+      text += format_count(count) + " " + what + "\n";
     }
   }
   for (const ServiceJson& target : list_of(report, "targets")) {
@@ -121,13 +122,13 @@ std::string job_view(const ServiceJson& job) {
   }
   const std::uint64_t found = count_of(job, "findings_count");
   if (found > findings.size()) {
-    text += "and " + shown(found - findings.size()) + " more\n";
+    text += "and " + format_count(found - findings.size()) + " more\n";
   }
   const std::string target = text_of(job, "target");
   text += text_of(job, "kind") + " of " + text_of(job, "group") +
           (target.empty() ? "" : " at " + target) + ": " + outcome_of(job) + ", in " +
           duration_of(job, "elapsed_ms") + "\n";
-  return job.contains("report") ? text + trouble_of(job) : text;
+  return job.contains("report") ? text + failures_text(job) : text;
 }
 
 int exit_code_of_job(const ServiceJson& job) {
@@ -150,7 +151,7 @@ std::string drill_view(const ServiceJson& job) {
   const ServiceJson& report = job["report"];
   std::vector<std::vector<std::string>> rows = {
       {"STORE", "REGION", "ROLE", "WRITTEN", "READ BACK", "REMOVED", "RESULT"}};
-  std::string trouble;
+  std::string failures;
   for (const ServiceJson& store : list_of(report, "stores")) {
     rows.push_back({text_of(store, "store"), text_of(store, "region"), text_of(store, "role"),
                     time_of(store, "written_ms"), store.value("verified", false) ? "all" : "-",
@@ -158,14 +159,13 @@ std::string drill_view(const ServiceJson& job) {
     const std::string why = text_of(store, "why");
     if (why.empty()) continue;
     const std::string hint = text_of(store, "hint");
-    trouble += text_of(store, "store") + ": " + why + "\n";
-    if (!hint.empty()) trouble += "  " + hint + "\n";
+    failures += text_of(store, "store") + ": " + why + "\n";
+    if (!hint.empty()) failures += "  " + hint + "\n";
   }
   std::string text = name + ": " + result_of(report) + ", in " + duration_of(report, "took_ms") +
-                     "\n" + table(rows) + trouble;
+                     "\n" + table(rows) + failures;
   if (!report.value("cleaned", false)) {
-    text +=
-        "The object " + text_of(report, "key") +
+    text += "The object " + text_of(report, "key") +
             " was not removed; the next drill will remove it.\n";
   }
   return text;

@@ -35,7 +35,7 @@ TEST(JobView, a_drill_is_a_table_of_stores) {
   EXPECT_EQ(exit_code_of_drill(job), kDone);
 }
 
-TEST(JobView, a_drill_says_what_to_do_where_it_failed_and_what_it_left) {
+TEST(JobView, failed_drill_prints_hints_and_the_leftover_object) {
   ServiceJson paused = store("nyc3", "target", "not_proven");
   for (const char* name : {"written_ms", "removed_ms"}) paused.erase(name);
   paused["verified"] = false;
@@ -47,22 +47,23 @@ TEST(JobView, a_drill_says_what_to_do_where_it_failed_and_what_it_left) {
   EXPECT_NE(text.find("nyc3   r-1     target  -        -          -        not proven\n"),
             std::string::npos)
       << text;
-  EXPECT_NE(text.find("nyc3: paused by an operator; 0 writes pending\n  godwit targets resume nyc3\n"),
-            std::string::npos)
+  EXPECT_NE(
+      text.find("nyc3: paused by an operator; 0 writes pending\n  godwit targets resume nyc3\n"),
+      std::string::npos)
       << text;
   EXPECT_NE(text.find("godwit-drill/x was not removed"), std::string::npos) << text;
   EXPECT_EQ(exit_code_of_drill(job), kPartial);
   EXPECT_EQ(exit_code_of_drill(drill("failed", {})), kDifferences);
 }
 
-TEST(JobView, a_drill_that_could_not_be_made_says_why) {
+TEST(JobView, drill_that_did_not_run_prints_the_error) {
   const ServiceJson job{
       {"group", "backups"}, {"state", "failed"}, {"error", "the store is closed"}};
   EXPECT_EQ(drill_view(job), "Drill of backups the store is closed\n");
   EXPECT_EQ(exit_code_of_drill(job), kFatal);
 }
 
-TEST(JobView, jobs_say_how_far_they_are_and_how_they_ended) {
+TEST(JobView, job_list_prints_progress_and_outcome) {
   const ServiceJson jobs = {{{"id", 4},
                              {"kind", "drill"},
                              {"group", "g"},
@@ -112,7 +113,7 @@ TEST(JobView, jobs_say_how_far_they_are_and_how_they_ended) {
   EXPECT_EQ(jobs_view(ServiceJson::array()), "No jobs since the daemon started.\n");
 }
 
-TEST(JobView, a_verify_that_found_nothing_and_proved_little_says_so) {
+TEST(JobView, verify_reports_unproven_objects) {
   ServiceJson job{{"kind", "verify"},     {"group", "g"},     {"target", "b"},
                   {"state", "completed"}, {"all_well", true}, {"report", {{"unproven", 2}}},
                   {"elapsed_ms", 2000}};
@@ -128,7 +129,7 @@ TEST(JobView, a_verify_that_found_nothing_and_proved_little_says_so) {
   EXPECT_EQ(worse_of(kDifferences, kFatal), kFatal);
 }
 
-TEST(JobView, a_job_that_has_ended_names_what_it_found) {
+TEST(JobView, finished_job_lists_its_findings) {
   ServiceJson job{{"kind", "verify"},
                   {"group", "g"},
                   {"target", "b"},
@@ -149,7 +150,7 @@ TEST(JobView, a_job_that_has_ended_names_what_it_found) {
   EXPECT_EQ(exit_code_of_job(job), kDone);
 }
 
-TEST(JobView, a_verify_says_how_much_is_still_on_its_way) {
+TEST(JobView, verify_reports_writes_in_flight) {
   ServiceJson job{{"kind", "verify"},
                   {"group", "g"},
                   {"target", "b"},
@@ -164,7 +165,7 @@ TEST(JobView, a_verify_says_how_much_is_still_on_its_way) {
   EXPECT_TRUE(job_view(job).ends_with("verify of g at b: 1 found, 3 in flight, in 2.0s\n"));
 }
 
-TEST(JobView, a_job_that_did_not_come_to_its_end_says_why) {
+TEST(JobView, incomplete_job_prints_the_cause) {
   ServiceJson job{{"kind", "sync"},        {"group", "g"},     {"target", ""},
                   {"state", "failed"},     {"elapsed_ms", 50}, {"findings_count", 0},
                   {"error", "b is paused"}};
@@ -181,7 +182,7 @@ TEST(JobView, a_job_that_did_not_come_to_its_end_says_why) {
   EXPECT_EQ(exit_code_of_job(job), kPartial);
 }
 
-TEST(JobView, the_line_of_a_job_has_a_bar_only_where_a_share_is_known) {
+TEST(JobView, job_line_has_a_bar_only_with_a_percentage) {
   ServiceJson job{{"kind", "verify"}, {"group", "g"},      {"state", "running"},
                   {"done", 120},      {"total", 240},      {"total_is_estimate", true},
                   {"percent", 50},    {"elapsed_ms", 2000}};

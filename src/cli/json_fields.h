@@ -11,7 +11,7 @@ namespace godwit::cli {
 
 [[nodiscard]] inline std::string text_of(const ServiceJson& json, const char* name) {
   const auto found = json.find(name);
-  return found != json.end() && found->is_string() ? printable(found->get<std::string>()) : "";
+  return found != json.end() && found->is_string() ? escape_key(found->get<std::string>()) : "";
 }
 
 [[nodiscard]] inline double number_of(const ServiceJson& json, const char* name) {
@@ -23,7 +23,7 @@ namespace godwit::cli {
   return static_cast<std::uint64_t>(number_of(json, name));
 }
 
-[[nodiscard]] inline std::string shown(std::uint64_t count) { return std::to_string(count); }
+[[nodiscard]] inline std::string format_count(std::uint64_t count) { return std::to_string(count); }
 
 [[nodiscard]] inline std::string duration_of(const ServiceJson& json, const char* name) {
   const double ms = number_of(json, name);

@@ -15,7 +15,7 @@ Task<int> new_key(Session& session, std::string id) {
 
 }  // namespace
 
-void add_key_command(CLI::App& app, Chosen& chosen) {
+void add_key_command(CLI::App& app, ChosenCommand& chosen) {
   struct Arguments {
     std::string action;
     std::string id = "key-1";
@@ -25,8 +25,9 @@ void add_key_command(CLI::App& app, Chosen& chosen) {
   command.add_option("ACTION", a->action, "new: print a line for an encryption_key_file")
       ->required()
       ->check(CLI::IsMember({"new"}));
-  command.add_option("ID", a->id,
-      "key ID, stored with each object: 1 to 32 characters of a-z, 0-9, -_.")
+  command
+      .add_option("ID", a->id,
+                  "key ID, stored with each object: 1 to 32 characters of a-z, 0-9, -_.")
       ->capture_default_str();
   command.footer(
       "\nThe first key in the file encrypts new objects. The other keys decrypt older "

@@ -17,10 +17,10 @@ using SharedLink = std::shared_ptr<LinkArguments>;
 
 Task<int> run_link(Session& session, SharedLink a) {
   GODWIT_CO_TRY(const Duration lifetime, parse_duration(a->expires));
-  GODWIT_CO_TRY(Location location, session.locate(a->location, Names::object));
+  GODWIT_CO_TRY(Location location, session.locate(a->location, LocationKind::object));
   GODWIT_CO_TRY(const auto store, session.open(std::move(location.spec), Role::source));
   GODWIT_CO_TRY(const std::string url,
-                co_await s3::link_to(session.context(), *store, location.key, lifetime));
+                co_await s3::presign_get(session.context(), *store, location.key, lifetime));
   if (session.output().format() == Format::json) {
     const WallTime ends = session.world().wall_now() + lifetime;
     const nlohmann::ordered_json json{{"url", url}, {"expires", format_time(ends)}};
@@ -33,13 +33,11 @@ Task<int> run_link(Session& session, SharedLink a) {
 
 }  // namespace
 
-void add_link_command(CLI::App& app, Chosen& chosen) {
+void add_link_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<LinkArguments>();
-  CLI::App& command =
-      *app.add_subcommand("link", "print a presigned download URL for an object");
+  CLI::App& command = *app.add_subcommand("link", "print a presigned download URL for an object");
   command.add_option("OBJECT", a->location, "object in an S3 store")->required();
-  command.add_option("--expires", a->expires, "validity period, up to 7d")
-      ->capture_default_str();
+  command.add_option("--expires", a->expires, "validity period, up to 7d")->capture_default_str();
   command.footer(
       "\nAnyone with the URL can read the object until the URL expires. To revoke the URL, "
       "remove the\nobject or the signing credentials. Temporary credentials may end its "

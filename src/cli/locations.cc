@@ -37,20 +37,19 @@ std::unexpected<Error> no_such_remote(const std::string& text, const std::string
   const auto unusable = config.unusable.find(name);
   if (unusable != config.unusable.end()) return fail(Error(unusable->second));
   if (std::ranges::count(config.groups, name) > 0) {
-    return fail(Error(Code::invalid_argument, "'" + name +
-        "' is a group, but this command needs a store")
-                    .with_hint(
-                        "put, get and cat accept GROUP:KEY; to import a folder, copy it to the "
-                        "primary and run `godwit jobs sync`"));
+    return fail(
+        Error(Code::invalid_argument, "'" + name + "' is a group, but this command needs a store")
+            .with_hint("put, get and cat accept GROUP:KEY; to import a folder, copy it to the "
+                       "primary and run `godwit jobs sync`"));
   }
   std::vector<std::string> known = scheme_names();
   for (const auto& [remote, spec] : config.remotes) known.push_back(remote);
   std::string message = "'" + name + "' is neither a store type nor a remote in godwit.toml";
   const auto rclone = config.unusable.find("");
   if (rclone != config.unusable.end()) message += "; " + rclone->second.message();
-  return fail(Error(Code::invalid_argument, std::move(message))
-                  .with_hint(suggest(name, known) +
-                      "; for a file with that name, write './" + text + "'"));
+  return fail(
+      Error(Code::invalid_argument, std::move(message))
+          .with_hint(suggest(name, known) + "; for a file with that name, write './" + text + "'"));
 }
 
 Result<StoreSpec> parse_remote(const std::string& text, const Config& config) {
@@ -95,12 +94,12 @@ void split_key(Location& location) {
 
 }  // namespace
 
-Result<Location> parse_location(const std::string& text, Names names, const Config& config,
+Result<Location> parse_location(const std::string& text, LocationKind names, const Config& config,
                                 const std::string& working_directory) {
   Location location;
   GODWIT_TRY(location.spec, parse_spec(text, config, working_directory));
   StoreSpec& spec = location.spec;
-  if (names == Names::tree) {
+  if (names == LocationKind::tree) {
     const bool bare = spec.scheme != "file" && !spec.prefix.empty() && !spec.prefix.ends_with('/');
     if (bare) spec.prefix += '/';
     return location;

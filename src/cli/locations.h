@@ -8,7 +8,7 @@
 namespace godwit::cli {
 
 /// Whether a location refers to many objects or to one.
-enum class Names : std::uint8_t {
+enum class LocationKind : std::uint8_t {
   tree,   ///< all keys below a prefix or directory
   object  ///< one key
 };
@@ -22,7 +22,7 @@ struct Location {
 /// percent-decoded. A tree prefix ends at a '/': "s3://b/logs" matches "logs/…" but not
 /// "logs-old/…".
 /// Errors: invalid_argument, with a suggestion for an unknown remote.
-[[nodiscard]] Result<Location> parse_location(const std::string& text, Names names,
+[[nodiscard]] Result<Location> parse_location(const std::string& text, LocationKind names,
                                               const Config& config,
                                               const std::string& working_directory);
 

@@ -17,8 +17,9 @@ namespace {
 /// Limits tcmalloc's thread caches to 8 MiB, which performs as well as the default 32 MiB.
 void limit_heaps() {
 #ifdef GODWIT_TCMALLOC
-  constexpr std::size_t kAtHand = 8U << 20U;
-  MallocExtension::instance()->SetNumericProperty("tcmalloc.max_total_thread_cache_bytes", kAtHand);
+  constexpr std::size_t kThreadCacheBytes = 8U << 20U;
+  MallocExtension::instance()->SetNumericProperty("tcmalloc.max_total_thread_cache_bytes",
+                                                  kThreadCacheBytes);
 #endif
 }
 

@@ -36,7 +36,7 @@ struct OpenObject {
 };
 
 Result<OpenObject> open_object(Session& session, const std::string& text) {
-  GODWIT_TRY(Location location, session.locate(text, Names::object));
+  GODWIT_TRY(Location location, session.locate(text, LocationKind::object));
   OpenObject object;
   object.key = location.key;
   GODWIT_TRY(object.store, session.open(std::move(location.spec), Role::source));
@@ -71,7 +71,7 @@ bool is_regular(Session& session, const std::string& path) {
 }
 
 Task<int> run_ls(Session& session, SharedObject a) {
-  GODWIT_CO_TRY(const Location location, session.locate(a->location, Names::tree));
+  GODWIT_CO_TRY(const Location location, session.locate(a->location, LocationKind::tree));
   const std::string& below = location.spec.prefix;
   const bool is_file = location.spec.scheme == "file" && is_regular(session, below);
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
@@ -141,9 +141,8 @@ Task<ObjectInfo> look(Session& session, const OpenObject& object) {
   const std::unique_ptr<Listing> listing = object.store->list(below);
   const auto page = co_await listing->next(session.context());
   if (!page || page->empty()) co_return info;
-  co_return fail(
-      std::move(info).error().with_hint(
-          "this is a folder; use `godwit copy` to copy its contents"));
+  co_return fail(std::move(info).error().with_hint(
+      "this is a folder; use `godwit copy` to copy its contents"));
 }
 
 /// Copies one object with the transfer engine, which uses multipart uploads where appropriate.
@@ -221,7 +220,7 @@ Task<int> put_stdin(Session& session, const OpenObject& to, const PutOptions& op
 }
 
 /// Guesses a content type from the object's key, or else from the file's name.
-std::string usual_type(const OpenObject& to, const std::string& file) {
+std::string default_content_type(const OpenObject& to, const std::string& file) {
   if (to.store->capabilities().keeps_modified) return {};
   const std::string_view type = transfer::content_type_of(to.key);
   return std::string(type.empty() ? transfer::content_type_of(file) : type);
@@ -248,7 +247,7 @@ Task<int> run_put(Session& session, SharedObject a) {
   if (of_group) co_return co_await put_into_group(session, *of_group, a->file, options);
   GODWIT_CO_TRY(const OpenObject to, open_destination(session, a->location, name));
   std::string& type = options.metadata.content_type;
-  if (type.empty()) type = usual_type(to, a->file);
+  if (type.empty()) type = default_content_type(to, a->file);
   if (a->file == "-") co_return co_await put_stdin(session, to, options);
   GODWIT_CO_TRY(const OpenObject from, open_object(session, a->file));
   // Use the metadata from the command line instead of the file's.
@@ -274,7 +273,7 @@ Task<std::size_t> remove_batch(Session& session, Store& store, std::vector<std::
         ++failed;
         session.output().error(outcome[i].error());
       } else if (a.dry_run || session.output().detail() == Detail::verbose) {
-        session.output().line((a.dry_run ? "would_delete " : "deleted ") + printable(batch[i]));
+        session.output().line((a.dry_run ? "would_delete " : "deleted ") + escape_key(batch[i]));
       }
     }
   }
@@ -283,7 +282,7 @@ Task<std::size_t> remove_batch(Session& session, Store& store, std::vector<std::
 
 /// Deletes the folder marker, an object named "FOLDER/" that web consoles create.
 Task<std::size_t> remove_marker(Session& session, const ObjectArguments& a) {
-  GODWIT_CO_TRY(Location folder, session.locate(a.location, Names::tree));
+  GODWIT_CO_TRY(Location folder, session.locate(a.location, LocationKind::tree));
   const std::string marker = std::exchange(folder.spec.prefix, {});
   if (folder.spec.scheme == "file" || marker.empty()) co_return std::size_t{0};
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(folder.spec, Role::source));
@@ -329,7 +328,7 @@ Task<int> run_rm(Session& session, SharedObject a) {
 
 using ObjectRunner = Task<int> (*)(Session&, SharedObject);
 
-CLI::App& add(CLI::App& app, Chosen& chosen, const SharedObject& a, const char* name,
+CLI::App& add(CLI::App& app, ChosenCommand& chosen, const SharedObject& a, const char* name,
               const char* help, ObjectRunner runner) {
   CLI::App& command = *app.add_subcommand(name, help);
   command.callback([&chosen, a, runner] {
@@ -340,7 +339,7 @@ CLI::App& add(CLI::App& app, Chosen& chosen, const SharedObject& a, const char* 
 
 }  // namespace
 
-void add_object_commands(CLI::App& app, Chosen& chosen) {
+void add_object_commands(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ObjectArguments>();
   CLI::App& ls = add(app, chosen, a, "ls", "list keys", run_ls);
   ls.add_option("LOCATION", a->location, "location to list")->required();
@@ -375,15 +374,15 @@ void add_object_commands(CLI::App& app, Chosen& chosen) {
       "  godwit put a.iso GROUP:a.iso    # through a running daemon, which replicates it");
 
   a = std::make_shared<ObjectArguments>();
-  CLI::App& head = add(app, chosen, a, "head",
-      "print the size and metadata of an object", run_head);
+  CLI::App& head =
+      add(app, chosen, a, "head", "print the size and metadata of an object", run_head);
   head.add_option("OBJECT", a->location, "object to inspect")->required();
   head.footer("\nExamples:\n  godwit head s3://b/a.iso\n  godwit head --json /srv/data/a");
 
   a = std::make_shared<ObjectArguments>();
   CLI::App& rm = add(app, chosen, a, "rm", "remove objects", run_rm);
-  rm.add_option("LOCATION", a->location,
-      "object to remove, or a prefix with --recursive")->required();
+  rm.add_option("LOCATION", a->location, "object to remove, or a prefix with --recursive")
+      ->required();
   rm.add_flag("-r,--recursive", a->recursive, "remove all objects under the prefix");
   rm.add_flag("--yes", a->yes, "confirm a recursive removal");
   rm.add_flag("-n,--dry-run", a->dry_run, "list the objects without removing them");

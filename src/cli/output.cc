@@ -67,7 +67,7 @@ std::string rate(Bytes bytes, Duration elapsed) {
   return format_bytes(static_cast<Bytes>(static_cast<double>(bytes) / time)) + "/s";
 }
 
-bool always_told(EventKind kind) {
+bool always_printed(EventKind kind) {
   switch (kind) {
     case EventKind::copied:
     case EventKind::deleted:
@@ -78,7 +78,7 @@ bool always_told(EventKind kind) {
 
 }  // namespace
 
-std::string printable(std::string_view key) {
+std::string escape_key(std::string_view key) {
   const bool plain = std::ranges::none_of(key, [](unsigned char c) { return c < ' '; });
   if (plain && is_utf8(key)) return std::string(key);
   // Reuse JSON escaping, but drop the enclosing quotes and unescape the inner ones.
@@ -92,8 +92,8 @@ std::string printable(std::string_view key) {
   return text;
 }
 
-std::string pasteable(std::string_view key) {
-  std::string text = printable(key);
+std::string shell_quote_key(std::string_view key) {
+  std::string text = escape_key(key);
   if (text == key) return text;
   std::string quoted = "$'";
   for (const char c : text) quoted += c == '\'' ? std::string("\\'") : std::string(1, c);
@@ -117,12 +117,12 @@ std::string format_time(WallTime time) {
   return text.data();
 }
 
-void Output::say(const std::string& text) {
+void Output::print_line(const std::string& text) {
   before_line();
   out_ << text << '\n';
 }
 
-void Output::complain(const std::string& text) {
+void Output::print_error_line(const std::string& text) {
   before_line();
   err_ << text << '\n' << std::flush;
 }
@@ -133,22 +133,22 @@ void Output::on_event(const transfer::Event& event) {
     if (event.bytes > 0) json["bytes"] = event.bytes;
     if (!event.message.empty()) json["message"] = std::string(event.message);
     if (event.error != nullptr) json["error"] = to_json(*event.error);
-    say(dump(json));
+    print_line(dump(json));
     return;
   }
   const std::string kind(to_string(event.kind));
   if (event.kind == EventKind::failed || event.kind == EventKind::unreadable) {
     std::string why = event.error == nullptr ? std::string() : ": " + event.error->to_string();
-    complain(kind + " " + printable(event.key) + why);
+    print_error_line(kind + " " + escape_key(event.key) + why);
     return;
   }
   if (detail_ == Detail::quiet) return;
-  if (!always_told(event.kind) && detail_ != Detail::verbose) return;
-  std::string text = kind + " " + printable(event.key);
-  if (event.kind == EventKind::resumed) text += " (" + format_bytes(event.bytes) +
-      " already transferred)";
+  if (!always_printed(event.kind) && detail_ != Detail::verbose) return;
+  std::string text = kind + " " + escape_key(event.key);
+  if (event.kind == EventKind::resumed)
+    text += " (" + format_bytes(event.bytes) + " already transferred)";
   if (!event.message.empty()) text += ": " + std::string(event.message);
-  say(text);
+  print_line(text);
 }
 
 void Output::error(const Error& error) {
@@ -156,10 +156,10 @@ void Output::error(const Error& error) {
     Json json = {{"event", "error"}, {"key", error.where().key}};
     json["error"] = to_json(error);
     if (!refused_request.empty()) json["request_id"] = refused_request;
-    say(dump(json));
+    print_line(dump(json));
   }
   const std::string request = refused_request.empty() ? "" : " [request " + refused_request + "]";
-  complain("godwit: " + error.to_string() + request);
+  print_error_line("godwit: " + error.to_string() + request);
 }
 
 void Output::summary(const transfer::SyncSummary& summary, const Traffic& traffic,
@@ -168,7 +168,7 @@ void Output::summary(const transfer::SyncSummary& summary, const Traffic& traffi
   const transfer::Progress& p = summary.progress;
   for (const auto* problem :
        {&summary.listing_error, &summary.delete_refused, &summary.interrupted}) {
-    if (*problem && format_ == Format::text) complain("godwit: " + (*problem)->to_string());
+    if (*problem && format_ == Format::text) print_error_line("godwit: " + (*problem)->to_string());
   }
   if (format_ == Format::json) {
     Json json = {{"event", "summary"}};
@@ -179,7 +179,7 @@ void Output::summary(const transfer::SyncSummary& summary, const Traffic& traffi
     add_error(json, "listing_error", summary.listing_error);
     add_error(json, "delete_refused", summary.delete_refused);
     add_error(json, "interrupted", summary.interrupted);
-    say(dump(json));
+    print_line(dump(json));
   } else if (detail_ != Detail::quiet) {
     std::string text = count(p.total, "objects: ") + done(p.replicated, "replicated, ", run) +
                        count(p.skipped, "skipped, ") + count(p.failed, "failed");
@@ -188,14 +188,14 @@ void Output::summary(const transfer::SyncSummary& summary, const Traffic& traffi
     text += "; " + format_bytes(p.bytes) + " in " + format_duration(summary.elapsed) + " (" +
             rate(p.bytes, summary.elapsed) + "), " + count(traffic.requests, "requests");
     if (summary.interrupted) text += "; interrupted: run the command again to resume";
-    say(text);
+    print_line(text);
   }
 }
 
 void Output::summary(const transfer::VerifySummary& found, const Traffic& traffic) {
   progress_ = nullptr;
   for (const auto* problem : {&found.listing_error, &found.interrupted}) {
-    if (*problem && format_ == Format::text) complain("godwit: " + (*problem)->to_string());
+    if (*problem && format_ == Format::text) print_error_line("godwit: " + (*problem)->to_string());
   }
   if (format_ == Format::json) {
     Json json = {{"event", "summary"}};
@@ -204,24 +204,25 @@ void Output::summary(const transfer::VerifySummary& found, const Traffic& traffi
     json["seconds"] = seconds(found.elapsed);
     add_error(json, "listing_error", found.listing_error);
     add_error(json, "interrupted", found.interrupted);
-    say(dump(json));
+    print_line(dump(json));
     return;
   }
   if (detail_ == Detail::quiet) return;
-  say(count(found.total, "objects: ") + count(found.same, "same, ") +
-      count(found.unproven, "unproven, ") + count(found.missing, "missing, ") +
-      count(found.different, "different, ") + count(found.extra, "extra, ") +
-      count(found.metadata_only, "metadata only, ") + count(found.unreadable, "unreadable; ") +
-      format_bytes(found.bytes_read) + " read in " + format_duration(found.elapsed) + ", " +
-      count(traffic.requests, "requests"));
+  print_line(count(found.total, "objects: ") + count(found.same, "same, ") +
+             count(found.unproven, "unproven, ") + count(found.missing, "missing, ") +
+             count(found.different, "different, ") + count(found.extra, "extra, ") +
+             count(found.metadata_only, "metadata only, ") +
+             count(found.unreadable, "unreadable; ") + format_bytes(found.bytes_read) +
+             " read in " + format_duration(found.elapsed) + ", " +
+             count(traffic.requests, "requests"));
   if (found.doubtful > 0) {
-    say(count(found.doubtful,
-              "doubtful: not flushed to disk before a power loss; sync copies them again"));
+    print_line(count(found.doubtful,
+                     "doubtful: not flushed to disk before a power loss; sync copies them again"));
   }
   if (found.unproven > 0) {
-    say(count(found.unproven,
-              "unproven: sizes match, but listings cannot prove equal content; use --level "
-              "checksum"));
+    print_line(count(found.unproven,
+                     "unproven: sizes match, but listings cannot prove equal content; use --level "
+                     "checksum"));
   }
 }
 
@@ -238,13 +239,14 @@ void Output::summary(const transfer::RepairSummary& summary, const Traffic& traf
     add_error(json, "listing_error", summary.found.listing_error);
     add_error(json, "delete_refused", summary.delete_refused);
     add_error(json, "interrupted", summary.found.interrupted);
-    say(dump(json));
+    print_line(dump(json));
     return;
   }
   this->summary(summary.found, traffic);
-  if (summary.delete_refused) complain("godwit: " + summary.delete_refused->to_string());
-  say(done(summary.progress.replicated, "repaired, ", run) +
-      done(summary.progress.deleted, "deleted, ", run) + count(summary.progress.failed, "failed"));
+  if (summary.delete_refused) print_error_line("godwit: " + summary.delete_refused->to_string());
+  print_line(done(summary.progress.replicated, "repaired, ", run) +
+             done(summary.progress.deleted, "deleted, ", run) +
+             count(summary.progress.failed, "failed"));
 }
 
 void Output::summary(const transfer::GcSummary& summary, transfer::Run run) {
@@ -253,13 +255,13 @@ void Output::summary(const transfer::GcSummary& summary, transfer::Run run) {
                        {"found", summary.found},
                        {"removed", summary.removed},
                        {"failed", summary.failed}};
-    say(dump(json));
+    print_line(dump(json));
     return;
   }
   const std::uint64_t young = summary.found - summary.removed - summary.failed;
-  say(count(summary.found, "unfinished uploads, ") + done(summary.removed, "removed, ", run) +
-      count(summary.failed, "failed") +
-      (young > 0 ? ", " + count(young, "younger than --older-than") : ""));
+  print_line(count(summary.found, "unfinished uploads, ") +
+             done(summary.removed, "removed, ", run) + count(summary.failed, "failed") +
+             (young > 0 ? ", " + count(young, "younger than --older-than") : ""));
 }
 
 void Output::entry(const ListEntry& entry, Detail detail) {
@@ -272,18 +274,18 @@ void Output::entry(const ListEntry& entry, Detail detail) {
       json["etag"] = entry.etag;
       json["modified"] = format_time(entry.modified);
     }
-    say(dump(json));
+    print_line(dump(json));
     return;
   }
   if (detail != Detail::verbose) {
-    say(pasteable(entry.key));
+    print_line(shell_quote_key(entry.key));
     return;
   }
   std::array<char, 64> columns{};
   const std::string time = entry.is_prefix ? std::string() : format_time(entry.modified);
   const std::string size = entry.is_prefix ? "-" : std::to_string(entry.size);
   std::snprintf(columns.data(), columns.size(), "%14s  %20s  ", size.c_str(), time.c_str());
-  say(columns.data() + pasteable(entry.key));
+  print_line(columns.data() + shell_quote_key(entry.key));
 }
 
 void Output::info(const ObjectInfo& info) {
@@ -308,14 +310,15 @@ void Output::info(const ObjectInfo& info) {
   if (!m.user.empty()) json["user"] = m.user;
   if (!m.tags.empty()) json["tags"] = m.tags;
   if (format_ == Format::json) {
-    say(dump(json));
+    print_line(dump(json));
     return;
   }
   for (const auto& [name, value] : json.items()) {
-    say(name + ": " + (value.is_string() ? printable(value.get<std::string>()) : dump(value)));
+    print_line(name + ": " +
+               (value.is_string() ? escape_key(value.get<std::string>()) : dump(value)));
   }
 }
 
-void Output::line(const std::string& text) { say(text); }
+void Output::line(const std::string& text) { print_line(text); }
 
 }  // namespace godwit::cli

@@ -51,8 +51,8 @@ class Output final : public transfer::Observer {
   std::string refused_request;
 
  private:
-  void say(const std::string& text);
-  void complain(const std::string& text);
+  void print_line(const std::string& text);
+  void print_error_line(const std::string& text);
 
   std::ostream& out_;
   std::ostream& err_;
@@ -62,9 +62,9 @@ class Output final : public transfer::Observer {
 };
 
 /// Makes a key printable on one line: escapes control characters and replaces invalid UTF-8.
-[[nodiscard]] std::string printable(std::string_view key);
-/// Like `printable`, but wraps an escaped key in $'...' for pasting into a shell.
-[[nodiscard]] std::string pasteable(std::string_view key);
+[[nodiscard]] std::string escape_key(std::string_view key);
+/// Like `escape_key`, but wraps an escaped key in $'...' for pasting into a shell.
+[[nodiscard]] std::string shell_quote_key(std::string_view key);
 /// Formats a count: "1 key", "3 keys".
 [[nodiscard]] std::string counted(std::uint64_t number, const std::string& what);
 /// Formats a time in UTC: "2026-11-21 05:31:10Z".

@@ -34,7 +34,7 @@ Error broken() {
       .at({.region = "r", .store = "s3://b", .operation = "list", .key = "k"});
 }
 
-TEST(Output, tells_failures_in_every_detail_and_small_things_only_when_asked) {
+TEST(Output, prints_failures_always_and_copies_only_if_verbose) {
   const Error error = broken();
   const Event failed{.kind = EventKind::failed, .key = "a\nb", .error = &error, .message = {}};
   const Event copied{.kind = EventKind::copied, .key = "c", .message = {}};
@@ -55,7 +55,7 @@ TEST(Output, tells_failures_in_every_detail_and_small_things_only_when_asked) {
   }
 }
 
-TEST(Output, an_event_is_one_object_of_json_whatever_is_in_its_key) {
+TEST(Output, event_is_one_json_object_for_any_key) {
   const Error error = broken();
   const std::string key = "a\n\"\xff";
   Screen screen(Format::json);
@@ -70,7 +70,7 @@ TEST(Output, an_event_is_one_object_of_json_whatever_is_in_its_key) {
   EXPECT_EQ(std::ranges::count(screen.out.str(), '\n'), 1);
 }
 
-TEST(Output, an_error_goes_to_people_and_to_programs) {
+TEST(Output, error_is_printed_as_text_and_json) {
   Screen screen(Format::json);
   screen.output.error(broken());
   EXPECT_EQ(screen.json()["event"], "error");
@@ -79,7 +79,7 @@ TEST(Output, an_error_goes_to_people_and_to_programs) {
   EXPECT_TRUE(screen.err.str().starts_with("godwit: ")) << screen.err.str();
 }
 
-TEST(Output, an_error_of_a_daemon_names_the_request_that_its_log_knows) {
+TEST(Output, daemon_error_includes_the_request_id) {
   Screen screen(Format::json);
   screen.output.refused_request = "r-1";
   screen.output.error(broken());
@@ -87,7 +87,7 @@ TEST(Output, an_error_of_a_daemon_names_the_request_that_its_log_knows) {
   EXPECT_TRUE(screen.err.str().ends_with("the line is cut [request r-1]\n")) << screen.err.str();
 }
 
-TEST(Output, the_summary_of_a_sync_tells_what_did_not_happen) {
+TEST(Output, sync_summary_reports_failures) {
   transfer::SyncSummary summary;
   summary.progress.total = 3;
   summary.progress.replicated = 2;
@@ -114,7 +114,7 @@ TEST(Output, the_summary_of_a_sync_tells_what_did_not_happen) {
   EXPECT_EQ(json.err.str(), "");
 }
 
-TEST(Output, the_summary_of_a_verify_says_when_more_could_be_proven) {
+TEST(Output, verify_summary_suggests_a_stronger_level) {
   transfer::VerifySummary found;
   found.total = 2;
   found.same = 1;
@@ -131,7 +131,7 @@ TEST(Output, the_summary_of_a_verify_says_when_more_could_be_proven) {
   EXPECT_EQ(json.json()["interrupted"]["code"], "timed_out");
 }
 
-TEST(Output, the_summary_of_a_repair_tells_what_was_found_and_that_it_was_interrupted) {
+TEST(Output, repair_summary_reports_findings_and_interruption) {
   transfer::RepairSummary summary;
   summary.found.missing = 2;
   summary.found.interrupted = Error(Code::cancelled, "cancelled");
@@ -149,7 +149,7 @@ TEST(Output, the_summary_of_a_repair_tells_what_was_found_and_that_it_was_interr
   EXPECT_EQ(json.json()["interrupted"]["code"], "cancelled");
 }
 
-TEST(Output, a_dry_run_says_would) {
+TEST(Output, dry_run_summary_uses_conditional_wording) {
   transfer::SyncSummary sync;
   sync.progress = {.total = 3, .replicated = 2, .deleted = 1};
   Screen synced(Format::text);
@@ -168,7 +168,7 @@ TEST(Output, a_dry_run_says_would) {
   EXPECT_EQ(json.json()["dry_run"], true);
 }
 
-TEST(Output, a_dry_gc_says_would) {
+TEST(Output, dry_gc_summary_uses_conditional_wording) {
   const transfer::GcSummary summary{.found = 3, .removed = 2, .failed = 0};
   Screen dry(Format::text);
   dry.output.summary(summary, transfer::Run::dry);
@@ -183,7 +183,7 @@ TEST(Output, a_dry_gc_says_would) {
   EXPECT_EQ(json.json()["removed"], 2);
 }
 
-TEST(Output, an_entry_is_a_key_a_row_or_an_object) {
+TEST(Output, list_entry_prints_as_key_row_or_json) {
   ListEntry entry;
   entry.key = "a";
   entry.size = 5;
@@ -207,7 +207,7 @@ TEST(Output, an_entry_is_a_key_a_row_or_an_object) {
   EXPECT_EQ(json.json()["modified"], "1970-01-01 00:00:00Z");
 }
 
-TEST(Output, an_object_is_told_with_all_that_it_has_and_nothing_that_it_has_not) {
+TEST(Output, object_info_omits_empty_fields) {
   ObjectInfo info;
   info.key = "k";
   info.size = 5;

@@ -32,13 +32,11 @@ void add_cluster_options(CLI::App& command, ClusterChoice& choice) {
                      "NAME of [postgres.NAME] in godwit.toml (default: the only cluster)");
   command
       .add_option("--etcd", choice.etcd,
-          "etcd endpoints as URL,URL,..., used instead of godwit.toml")
+                  "etcd endpoints as URL,URL,..., used instead of godwit.toml")
       ->delimiter(',')
       ->expected(1);
-  command.add_option("--scope", choice.scope,
-                     "with --etcd: Patroni scope (default: CLUSTER)");
-  command
-      .add_option("--namespace", choice.name_space, "with --etcd: Patroni namespace")
+  command.add_option("--scope", choice.scope, "with --etcd: Patroni scope (default: CLUSTER)");
+  command.add_option("--namespace", choice.name_space, "with --etcd: Patroni namespace")
       ->capture_default_str();
 }
 
@@ -71,7 +69,7 @@ Result<patroni::ClusterConfig> find_cluster(Session& session, const ClusterChoic
                   .with_hint("known clusters: " + listed(clusters)));
 }
 
-Task<PatroniCluster> look_at_cluster(Session& session, ClusterChoice choice) {
+Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice) {
   PatroniCluster cluster;
   GODWIT_CO_TRY(cluster.config, find_cluster(session, choice));
   GODWIT_CO_TRY(cluster.etcd, etcd::Client::make(session.client(), cluster.config.etcd));

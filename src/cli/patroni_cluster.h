@@ -16,9 +16,9 @@ namespace godwit::cli {
 
 /// Selects a cluster, either by its name in godwit.toml or by its location in etcd.
 struct ClusterChoice {
-  std::string name;  ///< NAME of [postgres.NAME]; empty if there is only one
+  std::string name;               ///< NAME of [postgres.NAME]; empty if there is only one
   std::vector<std::string> etcd;  ///< etcd URLs; empty: use godwit.toml
-  std::string scope;  ///< defaults to `name`
+  std::string scope;              ///< defaults to `name`
   std::string name_space = "/service";
 };
 
@@ -38,6 +38,6 @@ void add_cluster_options(CLI::App& command, ClusterChoice& choice);
 [[nodiscard]] Result<patroni::ClusterConfig> find_cluster(Session& session,
                                                           const ClusterChoice& choice);
 /// Resolves `choice` and reads its state. Errors: see `find_cluster` and `patroni::read_state`.
-[[nodiscard]] Task<PatroniCluster> look_at_cluster(Session& session, ClusterChoice choice);
+[[nodiscard]] Task<PatroniCluster> fetch_cluster(Session& session, ClusterChoice choice);
 
 }  // namespace godwit::cli

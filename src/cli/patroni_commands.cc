@@ -39,7 +39,7 @@ bool is_wanted(Session& session, const PatroniArguments& a) {
 }
 
 Task<int> run_switchover(Session& session, SharedPatroni a) {
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, a->choice));
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a->choice));
   const patroni::MemberApi api(session.client(), cluster.config.login);
   GODWIT_CO_CHECK(co_await show_plan(session, api, cluster, a->to));
   if (!is_wanted(session, *a)) co_return kDone;
@@ -73,7 +73,7 @@ Result<std::vector<std::string>> superuser_logins(Session& session,
 }
 
 Task<int> run_drill(Session& session, SharedPatroni a) {
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, a->choice));
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a->choice));
   const patroni::MemberApi api(session.client(), cluster.config.login);
   GODWIT_CO_CHECK(co_await show_plan(session, api, cluster, ""));
   if (!is_wanted(session, *a)) co_return kDone;
@@ -93,13 +93,14 @@ Task<int> run_drill(Session& session, SharedPatroni a) {
                              .lost = report.lost};
   const nlohmann::json changes = patroni::with_drill(patroni::settings_of(cluster.state), drill);
   auto kept = co_await api.configure(session.context(), cluster.state, changes);
-  if (!kept) session.output().error(std::move(kept).error().because_of(
-      "cannot record the drill for godwit pg doctor"));
+  if (!kept)
+    session.output().error(
+        std::move(kept).error().with_context("cannot record the drill for godwit pg doctor"));
   co_return exit_code_of(report);
 }
 
 Task<int> set_pause(Session& session, SharedPatroni a, nlohmann::json value, const char* done) {
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, a->choice));
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a->choice));
   const patroni::MemberApi api(session.client(), cluster.config.login);
   const nlohmann::json changes{{"pause", std::move(value)}};
   GODWIT_CO_CHECK(co_await api.configure(session.context(), cluster.state, changes));
@@ -117,7 +118,7 @@ Task<int> run_resume(Session& session, SharedPatroni a) {
 }
 
 Task<int> run_history(Session& session, SharedPatroni a) {
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, a->choice));
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, a->choice));
   const std::vector<patroni::Drill> drills =
       patroni::drills_of(patroni::settings_of(cluster.state));
   const ServiceJson history = history_json(cluster.state, drills);
@@ -128,7 +129,7 @@ Task<int> run_history(Session& session, SharedPatroni a) {
   co_return kDone;
 }
 
-CLI::App& add_command(CLI::App& pg, Chosen& chosen, const SharedPatroni& a, const char* name,
+CLI::App& add_command(CLI::App& pg, ChosenCommand& chosen, const SharedPatroni& a, const char* name,
                       const char* help, Task<int> (*runner)(Session&, SharedPatroni)) {
   CLI::App& command = *pg.add_subcommand(name, help);
   add_cluster_options(command, a->choice);
@@ -143,7 +144,7 @@ void add_consent(CLI::App& command, const SharedPatroni& a) {
   command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
 }
 
-void add_drill(CLI::App& pg, Chosen& chosen, const SharedPatroni& a) {
+void add_drill(CLI::App& pg, ChosenCommand& chosen, const SharedPatroni& a) {
   CLI::App& drill =
       add_command(pg, chosen, a, "drill", "crash PostgreSQL on the leader and measure the failover",
                   &run_drill);
@@ -167,7 +168,7 @@ void add_drill(CLI::App& pg, Chosen& chosen, const SharedPatroni& a) {
 
 }  // namespace
 
-void add_patroni_commands(CLI::App& pg, Chosen& chosen) {
+void add_patroni_commands(CLI::App& pg, ChosenCommand& chosen) {
   const auto a = std::make_shared<PatroniArguments>();
   CLI::App& switchover =
       add_command(pg, chosen, a, "switchover", "move leadership from a healthy leader to a standby",

@@ -10,7 +10,7 @@ namespace {
 
 using testing::HasSubstr;
 
-TEST(PatroniView, shows_who_could_take_over) {
+TEST(PatroniView, lists_failover_candidates) {
   patroni::State state;
   state.leader = "a";
   const std::vector<patroni::Candidate> candidates{
@@ -26,7 +26,7 @@ TEST(PatroniView, shows_who_could_take_over) {
   EXPECT_TRUE(json["standbys"][1]["lag_bytes"].is_null());
 }
 
-TEST(PatroniView, tells_drills_from_other_promotions) {
+TEST(PatroniView, distinguishes_drills_from_other_promotions) {
   patroni::State state;
   state.history = {{.timeline = 1,
                     .position = 100,
@@ -45,7 +45,7 @@ TEST(PatroniView, tells_drills_from_other_promotions) {
   EXPECT_THAT(text, HasSubstr("3         2026-02-01T05:00:00  a       drill      0.612\n"));
 }
 
-TEST(PatroniView, a_drill_is_judged_by_what_it_has_lost) {
+TEST(PatroniView, drill_result_depends_on_lost_commits) {
   postgres::DrillReport report{.before = "a:5432", .after = "b:5432", .commits = 300};
   report.silence = std::chrono::milliseconds(612);
   EXPECT_EQ(exit_code_of(report), kDone);

@@ -6,8 +6,8 @@
 namespace godwit::cli {
 
 /// Adds `setup`.
-void add_setup_command(CLI::App& pg, Chosen& chosen);
+void add_setup_command(CLI::App& pg, ChosenCommand& chosen);
 /// Adds `switchover drill pause resume history`.
-void add_patroni_commands(CLI::App& pg, Chosen& chosen);
+void add_patroni_commands(CLI::App& pg, ChosenCommand& chosen);
 
 }  // namespace godwit::cli

@@ -43,7 +43,7 @@ Task<FoundServers> find_servers(Session& session, SharedPostgres a) {
   const auto meant = std::ranges::find(known, choice.name, &patroni::ClusterConfig::name);
   if (meant == known.end()) co_return asked;
   asked.options.servers = patroni::connection_strings(*meant);
-  Result<PatroniCluster> managed = co_await look_at_cluster(session, choice);
+  Result<PatroniCluster> managed = co_await fetch_cluster(session, choice);
   if (managed) {
     asked.managed = *std::move(managed);
   } else {
@@ -120,14 +120,15 @@ Task<int> add_replica(Session& session, SharedPostgres a) {
   GODWIT_CO_TRY(const std::vector<std::string> advice,
                 co_await run_blocking(session.world(), work));
   session.output().line("'" + replica.name + "' " +
-                        (a->no_start ? "was copied to " :
-                            "is running as a standby in ") + replica.directory);
+                        (a->no_start ? "was copied to " : "is running as a standby in ") +
+                        replica.directory);
   for (const std::string& each : advice) session.output().line(each);
   co_return kDone;
 }
 
-CLI::App& add_command(CLI::App& pg, Chosen& chosen, const SharedPostgres& a, const char* name,
-                      const char* help, Task<int> (*runner)(Session&, SharedPostgres)) {
+CLI::App& add_command(CLI::App& pg, ChosenCommand& chosen, const SharedPostgres& a,
+                      const char* name, const char* help,
+                      Task<int> (*runner)(Session&, SharedPostgres)) {
   CLI::App& command = *pg.add_subcommand(name, help);
   command.callback([&chosen, a, runner] {
     chosen = [a, runner](Session& session) { return runner(session, a); };
@@ -141,10 +142,9 @@ void add_servers(CLI::App& command, const SharedPostgres& a) {
                      "godwit.toml (default: $PGHOST and related variables)");
 }
 
-void add_looks(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
-  CLI::App& status =
-      add_command(pg, chosen, a, "status",
-          "print the role and health of each server", &show_status);
+void add_inspection_commands(CLI::App& pg, ChosenCommand& chosen, const SharedPostgres& a) {
+  CLI::App& status = add_command(pg, chosen, a, "status",
+                                 "print the role and health of each server", &show_status);
   add_servers(status, a);
   status.footer(
       "\nGiven only a primary, the command also lists the standbys connected to it.\n\n"
@@ -152,8 +152,8 @@ void add_looks(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
       "Examples:\n  godwit pg status postgres://a,b,c/orders\n"
       "  godwit pg status orders");
 
-  CLI::App& lag = add_command(pg, chosen, a, "lag",
-      "print the replication lag of each standby", &show_lag);
+  CLI::App& lag =
+      add_command(pg, chosen, a, "lag", "print the replication lag of each standby", &show_lag);
   add_servers(lag, a);
   lag.add_option("--max-lag", a->max_lag, "exit with 1 if a standby's lag exceeds this duration");
   lag.footer(
@@ -170,7 +170,7 @@ void add_looks(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
       "  godwit pg doctor postgres://a,b,c/orders --json");
 }
 
-void add_replicas(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
+void add_replicas(CLI::App& pg, ChosenCommand& chosen, const SharedPostgres& a) {
   postgres::NewReplica& replica = a->replica;
   const char* const name = "name of the standby and of its replication slot";
   CLI::App& config = add_command(pg, chosen, a, "config",
@@ -182,11 +182,10 @@ void add_replicas(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
   config.add_option("--primary", a->primary, "the primary's host");
   config.footer("\nExamples:\n  godwit pg config standby --primary a --name b");
 
-  CLI::App& add =
-      add_command(pg, chosen, a, "add-replica",
-          "create and start a standby from a base backup", &add_replica);
+  CLI::App& add = add_command(pg, chosen, a, "add-replica",
+                              "create and start a standby from a base backup", &add_replica);
   add.add_option("PRIMARY", replica.primary,
-      "connection string of the primary, for a role with REPLICATION")
+                 "connection string of the primary, for a role with REPLICATION")
       ->required();
   add.add_option("DIRECTORY", replica.directory, "data directory of the standby")->required();
   add.add_option("--name", replica.name, name)->capture_default_str();
@@ -200,7 +199,7 @@ void add_replicas(CLI::App& pg, Chosen& chosen, const SharedPostgres& a) {
 
 }  // namespace
 
-void add_postgres_command(CLI::App& app, Chosen& chosen) {
+void add_postgres_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<PostgresArguments>();
   CLI::App& pg = *app.add_subcommand("pg", "monitor and manage PostgreSQL servers");
   pg.require_subcommand(1);
@@ -209,7 +208,7 @@ void add_postgres_command(CLI::App& app, Chosen& chosen) {
       "any\ncluster manager. The other commands are for clusters managed by Patroni.\n\n"
       "Examples:\n  godwit pg status postgres://a,b,c/orders\n"
       "  godwit pg drill --help");
-  add_looks(pg, chosen, a);
+  add_inspection_commands(pg, chosen, a);
   add_replicas(pg, chosen, a);
   add_setup_command(pg, chosen);
   add_patroni_commands(pg, chosen);

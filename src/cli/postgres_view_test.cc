@@ -22,7 +22,7 @@ postgres::ClusterStatus sample() {
                        .lag_bytes = 0}}};
 }
 
-TEST(ClusterView, shows_each_server_and_what_it_lacks) {
+TEST(ClusterView, lists_each_server_with_its_lag) {
   const std::string text = cluster_view(sample());
   EXPECT_THAT(text, HasSubstr("a:5432  primary  healthy  -"));
   EXPECT_THAT(text, HasSubstr("b:5432  standby  healthy  0"));

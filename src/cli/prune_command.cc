@@ -18,7 +18,7 @@ using transfer::Retained;
 using transfer::Retention;
 
 /// Number of concurrent HEAD requests.
-constexpr std::size_t kLooks = 16;
+constexpr std::size_t kConcurrentHeads = 16;
 
 struct PruneArguments {
   ServiceOptions service;
@@ -33,7 +33,7 @@ using SharedPrune = std::shared_ptr<PruneArguments>;
 
 /// Returns a backup's creation time: the earlier of its godwit version and its original file mtime.
 /// The store's own timestamp is only the upload time, which may be years later.
-std::optional<WallTime> made(std::string_view version, std::string_view modified) {
+std::optional<WallTime> creation_time(std::string_view version, std::string_view modified) {
   const auto kept = transfer::parse_modified(modified);
   const auto written = Version::parse(version);
   if (!written) return kept;
@@ -51,9 +51,9 @@ class Backups {
   [[nodiscard]] virtual Task<void> remove(const std::string& key) = 0;
 };
 
-class InStore final : public Backups {
+class StoreBackups final : public Backups {
  public:
-  InStore(Session& session, std::unique_ptr<Store> store)
+  StoreBackups(Session& session, std::unique_ptr<Store> store)
       : session_(session), store_(std::move(store)) {}
 
   Task<std::vector<ListEntry>> list() override {
@@ -70,7 +70,8 @@ class InStore final : public Backups {
   Task<WallTime> look(const ListEntry& backup) override {
     GODWIT_CO_TRY(ObjectInfo info, co_await store_->head(session_.context(), backup.key));
     auto& user = info.metadata.user;
-    co_return made(user[kVersionMetadata], user[kModifiedMetadata]).value_or(info.modified);
+    co_return creation_time(user[kVersionMetadata], user[kModifiedMetadata])
+        .value_or(info.modified);
   }
   Task<void> remove(const std::string& key) override {
     const std::array keys = {key};
@@ -84,9 +85,9 @@ class InStore final : public Backups {
 };
 
 /// Backups in a group. The daemon deletes them from all of the group's stores.
-class InGroup final : public Backups {
+class GroupBackups final : public Backups {
  public:
-  InGroup(ServiceClient client, const std::string& group, std::string prefix)
+  GroupBackups(ServiceClient client, const std::string& group, std::string prefix)
       : client_(std::move(client)),
         objects_(group_path(group, "/objects")),
         prefix_(std::move(prefix)) {
@@ -113,10 +114,10 @@ class InGroup final : public Backups {
   Task<WallTime> look(const ListEntry& backup) override {
     GODWIT_CO_TRY(const http::Headers headers, co_await client_.head(path_of(backup.key)));
     const auto header = [&headers](const char* name) { return headers.find(name).value_or(""); };
-    const auto time = made(header("X-Godwit-Version"), header("X-Godwit-Meta-Mtime"));
+    const auto time = creation_time(header("X-Godwit-Version"), header("X-Godwit-Meta-Mtime"));
     if (time) co_return *time;
     co_return fail(Code::corrupted,
-        "the daemon returned no creation time for '" + backup.key + "'");
+                   "the daemon returned no creation time for '" + backup.key + "'");
   }
   Task<void> remove(const std::string& key) override {
     const ServiceCall call{.method = "DELETE", .path = path_of(key)};
@@ -140,22 +141,22 @@ class InGroup final : public Backups {
 Task<std::unique_ptr<Backups>> open(Session& session, const PruneArguments& a) {
   if (a.service.group.empty() && a.service.api.empty()) {
     GODWIT_CO_TRY(auto store, session.open_tree(a.location, Role::source));
-    co_return std::make_unique<InStore>(session, std::move(store));
+    co_return std::make_unique<StoreBackups>(session, std::move(store));
   }
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a.service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
-  co_return std::make_unique<InGroup>(std::move(client), group, a.location);
+  co_return std::make_unique<GroupBackups>(std::move(client), group, a.location);
 }
 
-/// Work queue shared by the concurrent `look_at_some` tasks.
-struct Looks {
+/// Work queue shared by the concurrent `head_worker` tasks.
+struct HeadQueue {
   Backups& backups;
   std::vector<ListEntry>& all;
   std::size_t next = 0;
   Result<void> failed{};
 };
 
-asio::awaitable<void> look_at_some(Looks& looks) {
+asio::awaitable<void> head_worker(HeadQueue& looks) {
   while (looks.failed && looks.next < looks.all.size()) {
     ListEntry& backup = looks.all[looks.next++];
     const Result<WallTime> time = co_await looks.backups.look(backup);
@@ -172,9 +173,9 @@ Task<std::vector<ListEntry>> find(Session& session, Backups& backups,
                                   const transfer::Filter& filter) {
   GODWIT_CO_TRY(std::vector<ListEntry> all, co_await backups.list());
   std::erase_if(all, [&](const ListEntry& entry) { return !filter.takes_key(entry.key); });
-  Looks looks{.backups = backups, .all = all};
+  HeadQueue looks{.backups = backups, .all = all};
   TaskGroup tasks(session.world().executor());
-  for (std::size_t i = 0; i < kLooks; ++i) tasks.spawn(look_at_some(looks));
+  for (std::size_t i = 0; i < kConcurrentHeads; ++i) tasks.spawn(head_worker(looks));
   co_await tasks.join();
   // Fail if any age is unknown, instead of risking the deletion of a recent backup.
   if (!looks.failed) co_return std::unexpected(std::move(looks.failed).error());
@@ -201,7 +202,7 @@ Result<transfer::Filter> filter_of(const PruneArguments& a) {
 }
 
 /// Prints the result for one backup. `verdict` is "keep", "would_delete" or "deleted".
-void tell(Session& session, const Retained& one, const char* verdict) {
+void print_verdict(Session& session, const Retained& one, const char* verdict) {
   const ListEntry& backup = one.backup;
   if (wants_json(session)) {
     const nlohmann::ordered_json json{{"key", backup.key},
@@ -216,7 +217,7 @@ void tell(Session& session, const Retained& one, const char* verdict) {
   std::string why;
   for (const std::string& reason : one.reasons) why += (why.empty() ? "  (" : ", ") + reason;
   session.output().line(std::string(verdict) + "  " + format_time(backup.modified) + "  " +
-                        printable(backup.key) + why + (why.empty() ? "" : ")"));
+                        escape_key(backup.key) + why + (why.empty() ? "" : ")"));
 }
 
 Task<int> run_prune(Session& session, SharedPrune a) {
@@ -228,12 +229,12 @@ Task<int> run_prune(Session& session, SharedPrune a) {
   int exit_code = kDone;
   for (const Retained& one : transfer::apply(retention, std::move(all))) {
     if (!one.reasons.empty() || a->dry_run) {
-      tell(session, one, one.reasons.empty() ? "would_delete" : "keep");
+      print_verdict(session, one, one.reasons.empty() ? "would_delete" : "keep");
       continue;
     }
     const Result<void> removed = co_await backups->remove(one.backup.key);
     if (removed) {
-      tell(session, one, "deleted");
+      print_verdict(session, one, "deleted");
     } else {
       session.output().error(removed.error());
       exit_code = kPartial;
@@ -247,20 +248,20 @@ void add_rules(CLI::App& command, const SharedPrune& a) {
                      "keep all backups within this duration of the newest");
   command.add_option("--keep-last", a->retention.last, "keep the newest N backups");
   command.add_option("--keep-hourly", a->retention.hourly,
-      "keep the newest backup of each of the last N hours");
+                     "keep the newest backup of each of the last N hours");
   command.add_option("--keep-daily", a->retention.daily,
-      "keep the newest backup of each of the last N days");
+                     "keep the newest backup of each of the last N days");
   command.add_option("--keep-weekly", a->retention.weekly,
-      "keep the newest backup of each of the last N weeks");
+                     "keep the newest backup of each of the last N weeks");
   command.add_option("--keep-monthly", a->retention.monthly,
-      "keep the newest backup of each of the last N months");
+                     "keep the newest backup of each of the last N months");
   command.add_option("--keep-yearly", a->retention.yearly,
-      "keep the newest backup of each of the last N years");
+                     "keep the newest backup of each of the last N years");
 }
 
 }  // namespace
 
-void add_prune_command(CLI::App& app, Chosen& chosen) {
+void add_prune_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<PruneArguments>();
   CLI::App& command = add_service_command(
       app, chosen, a, "prune", "remove old backups according to retention rules", &run_prune);
@@ -269,10 +270,10 @@ void add_prune_command(CLI::App& app, Chosen& chosen) {
   command.add_option("--group", a->service.group,
                      "treat LOCATION as a prefix in this group, and prune all its stores");
   add_rules(command, a);
-  command.add_option("--include", a->include,
-      "consider only keys that match this glob")->expected(1);
+  command.add_option("--include", a->include, "consider only keys that match this glob")
+      ->expected(1);
   command.add_flag("-n,--dry-run", a->dry_run,
-      "print the decision for each backup without removing any");
+                   "print the decision for each backup without removing any");
   command.add_flag("--yes", a->yes, "confirm the removal");
   command.footer(
       "\nA backup is kept if any rule keeps it, and the newest backup is always kept. Periods "

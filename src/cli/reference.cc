@@ -226,31 +226,29 @@ void add_store_options(std::ostream& out, const std::vector<OptionInfo>& options
 std::string stores_page(const StoreRegistry& registry) {
   std::ostringstream out;
   out << heading("Stores and their options", "stores")
-      <<
-          "Options follow `?` in a URL: "
-          "`s3://bucket/prefix?endpoint=http://host:7480&region=eu-1`. An unknown option is "
-          "an\nerror. Values may be percent-encoded (`%26` is `&`).\n\n"
-          "## Keys in URLs\n\nBuckets, keys and directories are taken literally, as in aws and "
-          "rclone: `s3://b/a%20b` is the key `a%20b`,\n"
-          "and `s3://b/what?.txt` is `what?.txt`. You can append a key printed by `godwit ls` "
-          "to the listed location.\n\n- Options begin at the last `?` if an option name and "
-          "`=` follow. A misspelt name is rejected, not treated as part of the key.\n"
-          "- If a key ends in text that resembles options, append another `?`: "
-          "`s3://b/page?region=eu?` is `page?region=eu`. `ls` prints such keys in this form.\n"
-          "- Paths and `REMOTE:PREFIX` have no options, and are rejected if they appear to end "
-          "in options.\n  Set the options in a URL or in godwit.toml, or append `?` if the "
-          "text is part of the name.\n"
-      <<
-          "\n## Any store\n\ngodwit can compress and encrypt bodies before writing them to a "
-          "store ([guide](../guides/copy-tool.md#compress-or-encrypt-what-a-store-gets)). These options "
-          "are also keys of `[stores.NAME]`\n"
-          "in [godwit.toml](config.md).\n\n";
+      << "Options follow `?` in a URL: "
+         "`s3://bucket/prefix?endpoint=http://host:7480&region=eu-1`. An unknown option is "
+         "an\nerror. Values may be percent-encoded (`%26` is `&`).\n\n"
+         "## Keys in URLs\n\nBuckets, keys and directories are taken literally, as in aws and "
+         "rclone: `s3://b/a%20b` is the key `a%20b`,\n"
+         "and `s3://b/what?.txt` is `what?.txt`. You can append a key printed by `godwit ls` "
+         "to the listed location.\n\n- Options begin at the last `?` if an option name and "
+         "`=` follow. A misspelt name is rejected, not treated as part of the key.\n"
+         "- If a key ends in text that resembles options, append another `?`: "
+         "`s3://b/page?region=eu?` is `page?region=eu`. `ls` prints such keys in this form.\n"
+         "- Paths and `REMOTE:PREFIX` have no options, and are rejected if they appear to end "
+         "in options.\n  Set the options in a URL or in godwit.toml, or append `?` if the "
+         "text is part of the name.\n"
+      << "\n## Any store\n\ngodwit can compress and encrypt bodies before writing them to a "
+         "store ([guide](../guides/copy-tool.md#compress-or-encrypt-what-a-store-gets)). These "
+         "options "
+         "are also keys of `[stores.NAME]`\n"
+         "in [godwit.toml](config.md).\n\n";
   add_store_options(out, coding::coding_options());
-  out <<
-      "\nIf any of these options is set, godwit also reads objects written with other "
-      "settings. To stop compressing, set `compression=none`.\n"
-      "If none is set, the store returns the stored bytes unchanged.\n\n"
-      "Costs and limits: [src/store/coding/README.md](../../src/store/coding/README.md).\n";
+  out << "\nIf any of these options is set, godwit also reads objects written with other "
+         "settings. To stop compressing, set `compression=none`.\n"
+         "If none is set, the store returns the stored bytes unchanged.\n\n"
+         "Costs and limits: [src/store/coding/README.md](../../src/store/coding/README.md).\n";
   for (const SchemeInfo& store : registry.schemes()) {
     out << "\n## " << store.url << "\n\n" << store.description << "\n\n";
     add_store_options(out, store.options);
@@ -274,29 +272,26 @@ void add_section(std::ostream& out, const service::SectionInfo& section) {
 std::string config_page() {
   std::ostringstream out;
   out << heading("godwit.toml", "config")
-      <<
-          "The file is read from `--config`, otherwise from `$GODWIT_CONFIG`, otherwise from "
-          "the first existing path among\n"
+      << "The file is read from `--config`, otherwise from `$GODWIT_CONFIG`, otherwise from "
+         "the first existing path among\n"
       << listed(service::config_places()) << ".\n"
-      <<
-          "An unknown key is reported with its line and the nearest match. `godwit config "
-          "check` validates the file without starting anything.\n\n"
-          "Durations are written as `\"250ms\"`, `\"30s\"`, `\"5m\"`, `\"2h\"` or `\"7d\"`, "
-          "and sizes as `\"8MiB\"` or `\"100MB\"`. A key of `[node]`,\n"
-          "`[api]` or `[log]` that the file omits is read from the environment (`"
+      << "An unknown key is reported with its line and the nearest match. `godwit config "
+         "check` validates the file without starting anything.\n\n"
+         "Durations are written as `\"250ms\"`, `\"30s\"`, `\"5m\"`, `\"2h\"` or `\"7d\"`, "
+         "and sizes as `\"8MiB\"` or `\"100MB\"`. A key of `[node]`,\n"
+         "`[api]` or `[log]` that the file omits is read from the environment (`"
       << service::variable_of("api", "listen")
       << "` is `listen` of `[api]`). `godwit run --set api.listen=...` overrides both.\n";
   for (const service::SectionInfo& section : service::config_sections()) {
     add_section(out, section);
   }
-  out <<
-      "\n`NAME:PREFIX` on the command line refers to that prefix in the store `NAME`. Remotes "
-      "in\n`rclone.conf` (`$RCLONE_CONFIG` or `~/.config/rclone/rclone.conf`) of type `s3` and "
-      "`local`\nalso work. If both files define a name, godwit.toml takes precedence.\n\n"
-      "## Without a file\n\nIf no file defines a group, `godwit run` creates the group "
-      "`backups` from these variables:\n\n"
-      "| variable | values | default | meaning |\n"
-      "|---|---|---|---|\n";
+  out << "\n`NAME:PREFIX` on the command line refers to that prefix in the store `NAME`. Remotes "
+         "in\n`rclone.conf` (`$RCLONE_CONFIG` or `~/.config/rclone/rclone.conf`) of type `s3` and "
+         "`local`\nalso work. If both files define a name, godwit.toml takes precedence.\n\n"
+         "## Without a file\n\nIf no file defines a group, `godwit run` creates the group "
+         "`backups` from these variables:\n\n"
+         "| variable | values | default | meaning |\n"
+         "|---|---|---|---|\n";
   for (const service::KeyInfo& variable : service::group_variables()) {
     out << "| `" << variable.name << "` | " << variable.values << " | " << variable.fallback
         << " | " << variable.help << " |\n";
@@ -337,17 +332,16 @@ Task<int> write_pages(Session& session, const CLI::App& app, ReferenceArguments 
 
 }  // namespace
 
-void add_reference_command(CLI::App& app, Chosen& chosen) {
+void add_reference_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<ReferenceArguments>();
   CLI::App& command = *app.add_subcommand("reference", "generate the reference documentation");
   // An empty group hides the command, which is meant for packagers, from the help.
   command.group("");
-  command
-      .add_option("FORM", a->form, "man, markdown (command reference), stores, config, openapi")
+  command.add_option("FORM", a->form, "man, markdown (command reference), stores, config, openapi")
       ->required()
       ->check(CLI::IsMember({"man", "markdown", "stores", "config", "openapi"}));
   command.add_option("--into", a->directory,
-      "output directory (default: print to standard output)");
+                     "output directory (default: print to standard output)");
   command.callback([&chosen, &app, a] {
     chosen = [&app, a](Session& session) { return write_pages(session, app, *a); };
   });

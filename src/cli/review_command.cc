@@ -26,7 +26,7 @@ using SharedReview = std::shared_ptr<ReviewArguments>;
 
 struct ReviewList {
   ServiceJson items = ServiceJson::array();  ///< each with an added `group` field
-  bool is_whole = true;  ///< false if items are missing; an error was printed
+  bool is_whole = true;                      ///< false if items are missing; an error was printed
 };
 
 /// Appends one group's matching review items to `list`.
@@ -36,7 +36,7 @@ Task<void> fetch_review(Session& session, ServiceClient& client, const ReviewArg
     return http::uri_encode(text, http::Slash::encode);
   };
   const std::string path =
-      group_path(group, "/review?limit=" + shown(kReviewPage) + "&kind=" + a.kind +
+      group_path(group, "/review?limit=" + format_count(kReviewPage) + "&kind=" + a.kind +
                             "&store=" + encoded(a.store) + "&start_after=");
   for (std::string last;;) {
     const ServiceCall call{.path = path + encoded(last)};
@@ -115,7 +115,7 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
   StatusLine line(session);
   for (std::size_t i = 0; i < chosen.size(); ++i) {
     ServiceJson& item = chosen[i];
-    line.draw(a.action + " " + shown(i + 1) + " of " + shown(chosen.size()));
+    line.draw(a.action + " " + format_count(i + 1) + " of " + format_count(chosen.size()));
     const auto verdict = co_await resolve_item(client, a, item);
     line.erase();
     if (verdict) {
@@ -125,7 +125,7 @@ Task<int> resolve_items(Session& session, ServiceClient& client, const ReviewArg
       continue;
     }
     if (verdict.error().code() == Code::cancelled) co_return std::unexpected(verdict.error());
-    session.output().error(Error(verdict.error()).because_of(item.value("id", "")));
+    session.output().error(Error(verdict.error()).with_context(item.value("id", "")));
     exit_code = kPartial;
   }
   co_return exit_code;
@@ -155,18 +155,19 @@ Task<int> run_review(Session& session, SharedReview a) {
 
 }  // namespace
 
-void add_review_command(CLI::App& app, Chosen& chosen) {
+void add_review_command(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<ReviewArguments>();
   CLI::App& command = add_service_command(
-      app, chosen, a, "review",
-      "list and resolve conflicts, dead letters and held removals", &run_review);
+      app, chosen, a, "review", "list and resolve conflicts, dead letters and held removals",
+      &run_review);
   std::vector<std::string> actions = enum_names<ReviewAction>();
   actions.insert(actions.begin(), "list");
   command.add_option("ACTION", a->action, "list, retry, restore, drop")
       ->check(CLI::IsMember(actions));
   command.add_option("ITEMS", a->names, "item IDs as printed by list, or keys");
   command.add_flag("--all", a->all, "instead of ITEMS: all items to which the action applies");
-  command.add_option("--kind", a->kind, "only items of this kind: conflict, dead_letter or removal")
+  command
+      .add_option("--kind", a->kind, "only items of this kind: conflict, dead_letter or removal")
       ->check(CLI::IsMember(enum_names<ReviewKind>()));
   command.add_option("--store", a->store, "only items of this store");
   command.add_option("--group", a->service.group,

@@ -19,11 +19,9 @@ bool takes(const ServiceJson& item, ReviewAction action) {
 const char* choices_for(ReviewKind kind) {
   switch (kind) {
     case ReviewKind::conflict:
-      return
-          "conflict:     `review restore` makes this version current, `review drop` removes "
-          "it\n";
-    case ReviewKind::dead_letter:
-      return "dead_letter:  fix the cause, then run `review retry`\n";
+      return "conflict:     `review restore` makes this version current, `review drop` removes "
+             "it\n";
+    case ReviewKind::dead_letter: return "dead_letter:  fix the cause, then run `review retry`\n";
     case ReviewKind::removal:
       return "removal:      `review restore` puts the object back, `review drop` removes it from "
              "all stores\n";
@@ -44,9 +42,9 @@ Result<void> check_choice(const ServiceJson& chosen, ReviewAction action) {
   std::map<std::string, std::string> losers;  // IDs of losing versions, by key
   for (const ServiceJson& item : chosen) {
     if (item["kind"] != chosen.front()["kind"]) {
-      return fail(Error(Code::invalid_argument,
-          "the selection contains both conflicts and removals")
-                      .with_hint("add --kind conflict or --kind removal"));
+      return fail(
+          Error(Code::invalid_argument, "the selection contains both conflicts and removals")
+              .with_hint("add --kind conflict or --kind removal"));
     }
     if (action != ReviewAction::restore || !is_of(item, ReviewKind::conflict)) continue;
     const auto [first, is_new] = losers.emplace(item.value("key", ""), item.value("id", ""));
@@ -68,7 +66,7 @@ std::string review_view(const ServiceJson& items) {
   for (const ServiceJson& item : items) {
     rows.push_back({text_of(item, "group"), text_of(item, "kind"), text_of(item, "store"),
                     text_of(item, "since"), format_bytes(count_of(item, "size")),
-                    pasteable(item.value("id", "")), reason_of(item)});
+                    shell_quote_key(item.value("id", "")), reason_of(item)});
   }
   std::string text = table(rows) + "\n";
   for (const ReviewKind kind :
@@ -89,9 +87,9 @@ Result<ServiceJson> choose_items(const ServiceJson& items, ReviewAction action,
     const std::string id = item.value("id", "");
     const std::string key = item.value("key", "");
     if (wanted.contains(id) && !takes(item, action)) {
-      return fail(Error(Code::invalid_argument, "'" + verb + "' does not apply to " + id)
-                      .with_hint(action == ReviewAction::retry ?
-                          "use restore or drop" : "use retry"));
+      return fail(
+          Error(Code::invalid_argument, "'" + verb + "' does not apply to " + id)
+              .with_hint(action == ReviewAction::retry ? "use restore or drop" : "use retry"));
     }
     const bool is_named = names.empty() || wanted.contains(id) || wanted.contains(key);
     if (!is_named || !takes(item, action)) continue;
@@ -149,8 +147,8 @@ std::string restore_view(const RestoreCounts& counts) {
                      counted(counts.restored, "object") + " (" + format_bytes(counts.bytes) + ")";
   if (!counts.at.empty()) text += " as of " + counts.at;
   if (counts.removed > 0)
-    text += (counts.dry_run ? ", would remove " : ", removed ") + shown(counts.removed);
-  if (counts.failed > 0) text += ", " + shown(counts.failed) + " FAILED";
+    text += (counts.dry_run ? ", would remove " : ", removed ") + format_count(counts.removed);
+  if (counts.failed > 0) text += ", " + format_count(counts.failed) + " FAILED";
   return text;
 }
 

@@ -26,7 +26,7 @@ std::string chosen_ids(ReviewAction action, const std::vector<std::string>& name
   return ids;
 }
 
-TEST(ReviewView, shows_each_item_and_what_can_be_done_about_the_kinds_that_are_there) {
+TEST(ReviewView, lists_items_and_the_actions_for_their_kinds) {
   EXPECT_EQ(review_view(ServiceJson::array()), "Nothing needs review.\n");
   ServiceJson item = review_item("dead_letter", "b", "k");
   item["next_try"] = "soon";
@@ -36,7 +36,7 @@ TEST(ReviewView, shows_each_item_and_what_can_be_done_about_the_kinds_that_are_t
             "dead_letter:  fix the cause, then run `review retry`\n");
 }
 
-TEST(ReviewView, a_key_means_its_items_that_take_the_action) {
+TEST(ReviewView, key_selects_items_that_support_the_action) {
   using enum ReviewAction;
   EXPECT_EQ(chosen_ids(retry, {"k"}), "dead_letter/b/k dead_letter/c/k ");
   EXPECT_EQ(chosen_ids(retry, {}), "dead_letter/b/k dead_letter/c/k ");
@@ -44,7 +44,7 @@ TEST(ReviewView, a_key_means_its_items_that_take_the_action) {
   EXPECT_EQ(chosen_ids(drop, {"twice"}), "conflict/1/twice conflict/2/twice ");
 }
 
-TEST(ReviewView, nothing_is_chosen_where_it_is_not_clear_what_is_meant) {
+TEST(ReviewView, ambiguous_selection_is_rejected) {
   using enum ReviewAction;
   EXPECT_EQ(chosen_ids(drop, {}), "the selection contains both conflicts and removals");
   EXPECT_EQ(chosen_ids(restore, {"twice"}), "several versions of 'twice' lost a conflict");

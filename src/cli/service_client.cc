@@ -9,8 +9,8 @@
 namespace godwit::cli {
 namespace {
 
-constexpr Bytes kMostAnswer = 64 * kMiB;
-constexpr Bytes kMostToken = 64 * kKiB;
+constexpr Bytes kMaxResponseSize = 64 * kMiB;
+constexpr Bytes kMaxTokenSize = 64 * kKiB;
 
 template <class E>
 E named(const std::string& name, E last, E fallback) {
@@ -33,8 +33,7 @@ Error error_of(unsigned status, const ServiceClient::Json& answer) {
   return std::move(error)
       .with(answer.value("retry", false) ? Retry::later : Retry::never)
       .with(named(text("outcome"), Outcome::unknown, Outcome::not_applied))
-      .with_hint(no_token ? "set GODWIT_TOKEN or use --token-file"
-                          : text("hint"))
+      .with_hint(no_token ? "set GODWIT_TOKEN or use --token-file" : text("hint"))
       .at({.region = text("region"),
            .store = text("store"),
            .operation = text("operation"),
@@ -43,7 +42,7 @@ Error error_of(unsigned status, const ServiceClient::Json& answer) {
 
 Result<std::string> find_token(World& world, const std::string& file) {
   if (file.empty()) return world.environment("GODWIT_TOKEN").value_or("");
-  GODWIT_TRY(auto token, read_secret_if_there(world.disk(), file, kMostToken));
+  GODWIT_TRY(auto token, read_secret_if_there(world.disk(), file, kMaxTokenSize));
   if (!token) return fail(Code::invalid_argument, file + " does not exist");
   return std::string(http::first_token(*token));
 }
@@ -101,7 +100,7 @@ Task<http::Response> ServiceClient::ask(const ServiceCall& call) {
   session_->output().refused_request.clear();
   GODWIT_CO_TRY(http::Response response, co_await send(call));
   if (response.status < 300) co_return response;
-  GODWIT_CO_TRY(const std::string text, co_await read_all(*response.body, kMostAnswer));
+  GODWIT_CO_TRY(const std::string text, co_await read_all(*response.body, kMaxResponseSize));
   const Json answer = Json::parse(text, nullptr, false);
   if (!answer.is_object()) co_return fail(error_of(response.status, answer));
   session_->output().refused_request = answer.value("request_id", "");
@@ -110,7 +109,7 @@ Task<http::Response> ServiceClient::ask(const ServiceCall& call) {
 
 Task<ServiceClient::Json> ServiceClient::call(const ServiceCall& call) {
   GODWIT_CO_TRY(http::Response response, co_await ask(call));
-  GODWIT_CO_TRY(const std::string text, co_await read_all(*response.body, kMostAnswer));
+  GODWIT_CO_TRY(const std::string text, co_await read_all(*response.body, kMaxResponseSize));
   if (text.empty()) co_return Json();
   Json json = Json::parse(text, nullptr, false);
   if (json.is_discarded()) co_return fail(Code::corrupted, "the daemon's response is not JSON");
@@ -149,8 +148,8 @@ Task<std::string> ServiceClient::group() {
   for (const Json& each : all) {
     names += (names.empty() ? "" : ", ") + each["name"].get<std::string>();
   }
-  co_return fail(Error(Code::invalid_argument,
-      "specify one of these groups: " + names).with_hint("--group NAME"));
+  co_return fail(Error(Code::invalid_argument, "specify one of these groups: " + names)
+                     .with_hint("--group NAME"));
 }
 
 Task<void> ServiceClient::follow(Followed followed,

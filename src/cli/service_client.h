@@ -11,9 +11,9 @@ namespace godwit::cli {
 
 /// The daemon's address and the credentials for calling it.
 struct ServiceOptions {
-  std::string api;  ///< defaults to $GODWIT_API, then to the config
+  std::string api;         ///< defaults to $GODWIT_API, then to the config
   std::string token_file;  ///< empty: use $GODWIT_TOKEN, if set
-  std::string group;  ///< empty: the daemon's only group
+  std::string group;       ///< empty: the daemon's only group
 };
 
 enum class Followed : std::uint8_t {

@@ -52,13 +52,12 @@ class StatusLine {
 
 /// Adds a subcommand that runs `runner`. `A` must have a member `ServiceOptions service`.
 template <class A>
-CLI::App& add_service_command(CLI::App& app, Chosen& chosen, const std::shared_ptr<A>& a,
+CLI::App& add_service_command(CLI::App& app, ChosenCommand& chosen, const std::shared_ptr<A>& a,
                               const char* name, const char* help,
                               Task<int> (*runner)(Session&, std::shared_ptr<A>)) {
   CLI::App& command = *app.add_subcommand(name, help);
-  command.add_option(
-      "--api", a->service.api,
-      "URL of the daemon (default: $GODWIT_API, otherwise `listen` in godwit.toml)");
+  command.add_option("--api", a->service.api,
+                     "URL of the daemon (default: $GODWIT_API, otherwise `listen` in godwit.toml)");
   command.add_option("--token-file", a->service.token_file,
                      "file that contains the API token (default: use $GODWIT_TOKEN)");
   command.callback([&chosen, a, runner] {

@@ -10,7 +10,7 @@ constexpr Duration kRedraw = std::chrono::seconds(2);
 /// Poll interval while the daemon is unreachable; shorter, to notice recovery quickly.
 constexpr Duration kRetry = std::chrono::milliseconds(500);
 /// Request timeout, so that a hung daemon is reported as unreachable.
-constexpr Duration kPatience = std::chrono::seconds(5);
+constexpr Duration kRequestTimeout = std::chrono::seconds(5);
 
 struct ServiceArguments {
   ServiceOptions service;
@@ -62,7 +62,7 @@ Task<ServiceJson> ask_all(ServiceClient& client, const std::string& only) {
 /// Redraws the status until Ctrl-C. After the first response, an unreachable daemon is not fatal:
 /// the error is displayed with the last known status.
 Task<int> watch_status(Session& session, ServiceClient client, std::string only) {
-  client.set_patience(kPatience);
+  client.set_patience(kRequestTimeout);
   ServiceJson groups;
   std::optional<WallTime> silent_since;
   for (;;) {
@@ -78,7 +78,7 @@ Task<int> watch_status(Session& session, ServiceClient client, std::string only)
       if (!silent_since) silent_since = session.world().wall_now();
       const std::string error = answer.error().to_string();
       const ServiceJson line{{{"no_answer_since", format_time(*silent_since)}, {"error", error}}};
-      show(session, line, silence_view(groups, *silent_since, error));
+      show(session, line, unreachable_view(groups, *silent_since, error));
     }
     GODWIT_CO_CHECK(co_await session.context().sleep(silent_since ? kRetry : kRedraw));
   }
@@ -137,9 +137,9 @@ Task<int> run_targets(Session& session, SharedService a) {
   GODWIT_CO_CHECK(need_target(*a));
   if (a->action == "add") co_return co_await add_target(session, a);
   if (a->action == "remove" && !a->yes) {
-    co_return fail(Error(Code::invalid_argument, "removing " + a->target +
-        " discards its queued writes")
-                       .with_hint("add --yes to confirm"));
+    co_return fail(
+        Error(Code::invalid_argument, "removing " + a->target + " discards its queued writes")
+            .with_hint("add --yes to confirm"));
   }
   GODWIT_CO_TRY(ServiceClient client, ServiceClient::make(session, a->service));
   GODWIT_CO_TRY(const std::string group, co_await client.group());
@@ -160,12 +160,12 @@ void print_event(Session& session, const std::string& data) {
 }
 
 /// Reports that the daemon is unreachable and waits until it responds again.
-Task<void> wait_for_answer(Session& session, ServiceClient client, std::string why) {
+Task<void> wait_for_daemon(Session& session, ServiceClient client, std::string why) {
   const std::string since = format_time(session.world().wall_now());
   const ServiceJson line{{"no_answer_since", since}, {"error", why}};
   print(session,
         (wants_json(session) ? line.dump() : "NO ANSWER  since " + since + ": " + why) + "\n");
-  client.set_patience(kPatience);
+  client.set_patience(kRequestTimeout);
   for (bool answers = false; !answers;) {
     GODWIT_CO_CHECK(co_await session.context().sleep(kRetry));
     const auto answer = co_await client.groups();
@@ -186,7 +186,7 @@ Task<int> follow_events(Session& session, ServiceClient client, Followed followe
     const auto ended = co_await client.follow(followed, take);
     if (ended) co_return kDone;
     if (ended.error().code() == Code::cancelled) co_return std::unexpected(ended.error());
-    GODWIT_CO_CHECK(co_await wait_for_answer(session, client, ended.error().to_string()));
+    GODWIT_CO_CHECK(co_await wait_for_daemon(session, client, ended.error().to_string()));
   }
 }
 
@@ -218,11 +218,10 @@ Task<int> set_failover(Session& session, ServiceClient& client, const std::strin
                        const std::string& verb) {
   const ServiceCall call{.method = "POST", .path = group_path(group, "/failover/" + verb)};
   GODWIT_CO_CHECK(co_await client.call(call));
-  print(session, verb == "pause" ?
-      "Automatic failover is paused until --resume, even if the primary fails.\n"
-                                 :
-                                     "Automatic failover is resumed, if the configuration "
-                                     "enables it.\n");
+  print(session, verb == "pause"
+                     ? "Automatic failover is paused until --resume, even if the primary fails.\n"
+                     : "Automatic failover is resumed, if the configuration "
+                       "enables it.\n");
   co_return kDone;
 }
 
@@ -246,8 +245,8 @@ Task<int> run_move(Session& session, SharedService a) {
     print(session, wants_json(session) ? report.dump() + "\n" : move_view(report, before));
     if (!wanted) break;
   }
-  if (!wanted) print(session, wants_json(session) ? "" :
-      "Nothing has changed; add --yes to proceed.\n");
+  if (!wanted)
+    print(session, wants_json(session) ? "" : "Nothing has changed; add --yes to proceed.\n");
   co_return kDone;
 }
 
@@ -262,12 +261,11 @@ void add_action(CLI::App& command, const SharedService& a,
   command.add_option("ACTION", a->action, help)->check(CLI::IsMember(actions));
 }
 
-void add_views(CLI::App& app, Chosen& chosen) {
+void add_views(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ServiceArguments>();
-  CLI::App& status =
-      add_service_command(app, chosen, a, "status",
-                          "print the status of a daemon's groups and PostgreSQL clusters",
-                          &run_status);
+  CLI::App& status = add_service_command(
+      app, chosen, a, "status", "print the status of a daemon's groups and PostgreSQL clusters",
+      &run_status);
   status.add_option("GROUP", a->service.group, "group name (default: all groups)");
   status.add_flag("-w,--watch", a->watch,
                   "refresh every two seconds until Ctrl-C, even if the daemon is unreachable");
@@ -278,18 +276,16 @@ void add_views(CLI::App& app, Chosen& chosen) {
       "  GODWIT_TOKEN=... godwit status --api https://node:7070 --json");
 
   a = std::make_shared<ServiceArguments>();
-  CLI::App& lag =
-      add_service_command(app, chosen, a, "lag",
-          "print the replication lag of each target", &run_lag);
+  CLI::App& lag = add_service_command(app, chosen, a, "lag",
+                                      "print the replication lag of each target", &run_lag);
   lag.add_option("GROUP", a->service.group, "group name (default: all groups)");
   lag.add_option("--max", a->most,
-      "exit with 1 if a target's lag exceeds this duration, such as 5m");
+                 "exit with 1 if a target's lag exceeds this duration, such as 5m");
   lag.footer("\nExamples:\n  godwit lag\n  godwit lag --max 5m backups || page-somebody");
 
   a = std::make_shared<ServiceArguments>();
-  CLI::App& queue =
-      add_service_command(app, chosen, a, "queue",
-          "print the replication queue of each target", &run_queue);
+  CLI::App& queue = add_service_command(app, chosen, a, "queue",
+                                        "print the replication queue of each target", &run_queue);
   queue.add_option("GROUP", a->service.group, "group name (default: all groups)");
   queue.footer("\nExamples:\n  godwit queue\n  godwit queue --json backups");
 
@@ -297,7 +293,7 @@ void add_views(CLI::App& app, Chosen& chosen) {
   CLI::App& events =
       add_service_command(app, chosen, a, "events", "print the events of a group", &run_events);
   add_group_option(events, a,
-      "group name (default: all groups with --follow, otherwise the only group)");
+                   "group name (default: all groups with --follow, otherwise the only group)");
   events.add_flag("-f,--follow", a->follow,
                   "stream new events until Ctrl-C, reconnecting if necessary");
   events.add_flag("--no-writes", a->no_writes,
@@ -305,21 +301,20 @@ void add_views(CLI::App& app, Chosen& chosen) {
   events.footer("\nExamples:\n  godwit events --no-writes\n  godwit events --follow --json");
 }
 
-void add_targets(CLI::App& app, Chosen& chosen) {
+void add_targets(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<ServiceArguments>();
-  CLI::App& targets = add_service_command(app, chosen, a, "targets",
-                                          "list, pause, resume, add or remove targets",
-                                          &run_targets);
+  CLI::App& targets = add_service_command(
+      app, chosen, a, "targets", "list, pause, resume, add or remove targets", &run_targets);
   add_action(targets, a, {"list", "pause", "resume", "add", "remove"});
   targets.add_option("TARGET", a->target,
-      "target name; with add: a store in the daemon's configuration");
+                     "target name; with add: a store in the daemon's configuration");
   add_group_option(targets, a, "group name (default: the only group)");
   targets.add_option("--region", a->region,
-      "with add: region of the target (default: as configured)");
+                     "with add: region of the target (default: as configured)");
   targets.add_option("--priority", a->priority,
                      "with add: failover priority; lower values are preferred");
   targets.add_flag("--read-replica", a->is_read_replica,
-      "with add: never promote this target to primary");
+                   "with add: never promote this target to primary");
   targets.add_flag("--yes", a->yes, "confirm a removal");
   targets.footer(
       "\nAn added target receives an initial sync and uses its configured settings. If the "
@@ -329,15 +324,14 @@ void add_targets(CLI::App& app, Chosen& chosen) {
       "  godwit targets add fra1 --region eu --priority 2");
 }
 
-void add_moves(CLI::App& app, Chosen& chosen) {
+void add_moves(CLI::App& app, ChosenCommand& chosen) {
   struct Move {
     const char* name;
     const char* help;
   };
-  for (const Move& move :
-       {Move{"failover", "promote a target while the primary is unreachable"},
-        Move{"switchover", "promote a target after it has caught up"},
-        Move{"failback", "switch back to the configured primary"}}) {
+  for (const Move& move : {Move{"failover", "promote a target while the primary is unreachable"},
+                           Move{"switchover", "promote a target after it has caught up"},
+                           Move{"failback", "switch back to the configured primary"}}) {
     const auto a = std::make_shared<ServiceArguments>();
     a->action = move.name;
     CLI::App& command = add_service_command(app, chosen, a, move.name, move.help, &run_move);
@@ -346,10 +340,8 @@ void add_moves(CLI::App& app, Chosen& chosen) {
       command.add_option("TARGET", a->target, "target to promote (default: the best candidate)");
     }
     if (name == "failover") {
-      auto* const pause = command.add_flag(
-          "--pause", a->pause, "pause automatic failover");
-      auto* const resume =
-          command.add_flag("--resume", a->resume, "resume automatic failover");
+      auto* const pause = command.add_flag("--pause", a->pause, "pause automatic failover");
+      auto* const resume = command.add_flag("--resume", a->resume, "resume automatic failover");
       auto* const history =
           command.add_flag("--history", a->history,
                            "list completed and failed primary changes, including those before "
@@ -359,7 +351,7 @@ void add_moves(CLI::App& app, Chosen& chosen) {
     }
     add_group_option(command, a, "group name (default: the only group)");
     command.add_option("--patience", a->patience,
-        "maximum time to wait for the new primary, such as 30s");
+                       "maximum time to wait for the new primary, such as 30s");
     command.add_flag("--yes", a->yes, "execute the plan (default: only print it)");
     command.add_flag("-n,--dry-run", a->dry_run, "only print the plan, even with --yes");
     command.footer("\nThe plan is always printed first, even with --yes.\n\nExamples:\n  godwit " +
@@ -369,7 +361,7 @@ void add_moves(CLI::App& app, Chosen& chosen) {
 
 }  // namespace
 
-void add_service_commands(CLI::App& app, Chosen& chosen) {
+void add_service_commands(CLI::App& app, ChosenCommand& chosen) {
   add_views(app, chosen);
   add_targets(app, chosen);
   add_moves(app, chosen);

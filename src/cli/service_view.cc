@@ -11,7 +11,7 @@ namespace godwit::cli {
 namespace {
 
 /// Maximum number of at-risk writes to list. The rest are only counted.
-constexpr std::size_t kMostNamed = 20;
+constexpr std::size_t kMaxListedWrites = 20;
 
 const ServiceJson& targets_of(const ServiceJson& group) { return list_of(group, "targets"); }
 
@@ -32,8 +32,8 @@ std::string quorums_of(const ServiceJson& group) {
   const std::uint64_t write = count_of(group, "write_quorum");
   const std::uint64_t read = count_of(group, "read_quorum");
   std::string text = "any of " + counted(targets_of(group).size(), "store") + " accepts writes";
-  if (write > 1) text += "; " + shown(write) + " must acknowledge a write";
-  if (read > 1) text += "; " + shown(read) + " must respond to a read";
+  if (write > 1) text += "; " + format_count(write) + " must acknowledge a write";
+  if (read > 1) text += "; " + format_count(read) + " must respond to a read";
   return text;
 }
 
@@ -48,7 +48,7 @@ std::string lag_of(const ServiceJson& target) {
 }
 
 std::string tasks_of(const ServiceJson& target) {
-  return unless_unknown(target, "tasks", shown(count_of(target, "tasks")));
+  return unless_unknown(target, "tasks", format_count(count_of(target, "tasks")));
 }
 
 /// Describes the last failover and how to fail back. Returns "" if there has been no failover.
@@ -71,11 +71,11 @@ std::string group_text(const ServiceJson& group) {
   const bool all_write = topology == "multi_primary" || topology == "leaderless";
   std::string text = name + ": primary " + text_of(group, "primary") + " (" +
                      text_of(group, "primary_health") + "), epoch " +
-                     shown(count_of(group, "epoch")) + "\n";
+                     format_count(count_of(group, "epoch")) + "\n";
   if (all_write) text = name + ": " + quorums_of(group) + "\n";
   text += failover_text(group);
   if (const auto in_doubt = count_of(group, "in_doubt"); in_doubt > 0) {
-    text += "  " + shown(in_doubt) + " in-doubt writes are being resolved\n";
+    text += "  " + format_count(in_doubt) + " in-doubt writes are being resolved\n";
   }
   if (const auto written = count_of(group, "being_written"); written > 0) {
     text += "  external tools are writing " + counted(written, "object") +
@@ -108,8 +108,8 @@ std::string cluster_text(const ServiceJson& cluster) {
   for (const ServiceJson& server : list_of(cluster, "servers")) {
     const bool is_primary = text_of(server, "role") == "primary";
     // The last known role of an unreachable server may be outdated.
-    const bool is_away = text_of(server, "health") == "unhealthy";
-    rows.push_back({text_of(server, "name"), is_away ? "unknown" : text_of(server, "role"),
+    const bool is_unreachable = text_of(server, "health") == "unhealthy";
+    rows.push_back({text_of(server, "name"), is_unreachable ? "unknown" : text_of(server, "role"),
                     text_of(server, "health"), is_primary ? "" : lag_of(server)});
   }
   return text + table(rows);
@@ -138,14 +138,14 @@ std::string rows_of_targets(const ServiceJson& groups, std::vector<std::string> 
 }
 
 /// Describes how many keys the new primary is missing, and how many of them other stores have.
-std::string lacks_of(const ServiceJson& report, bool dry) {
+std::string missing_keys_text(const ServiceJson& report, bool dry) {
   const std::uint64_t lacking = count_of(report, "lacking");
   const std::string to = "  " + text_of(report, "to");
   if (lacking == 0) return to + " has every write made through godwit.\n";
   return to + (dry ? " is missing " : " was missing ") + counted(lacking, "key") + "; " +
-         shown(count_of(report, "backfilled")) +
-         (dry ? " of them can be copied from other stores.\n" :
-             " of them were copied from other stores.\n");
+         format_count(count_of(report, "backfilled")) +
+         (dry ? " of them can be copied from other stores.\n"
+              : " of them were copied from other stores.\n");
 }
 
 /// Counts the differences in a target's last comparison, which the change feed will not repair.
@@ -168,11 +168,12 @@ std::string risk_of(const ServiceJson& report, const ServiceJson& group) {
   }
   if (at_risk.empty()) return text.empty() ? "  At risk: nothing.\n" : text;
   text += "  At risk: " + counted(at_risk.size(), "write") + ".\n";
-  for (std::size_t i = 0; i < std::min(at_risk.size(), kMostNamed); ++i) {
+  for (std::size_t i = 0; i < std::min(at_risk.size(), kMaxListedWrites); ++i) {
     text += "    " + text_of(at_risk[i], "key") + "  " + text_of(at_risk[i], "version") + "\n";
   }
-  if (at_risk.size() <= kMostNamed) return text;
-  return text + "    and " + shown(at_risk.size() - kMostNamed) + " more (--json lists all)\n";
+  if (at_risk.size() <= kMaxListedWrites) return text;
+  return text + "    and " + format_count(at_risk.size() - kMaxListedWrites) +
+         " more (--json lists all)\n";
 }
 
 }  // namespace
@@ -203,7 +204,7 @@ StatusView status_view(const ServiceJson& groups) {
   return view;
 }
 
-std::string silence_view(const ServiceJson& groups, WallTime since, const std::string& error) {
+std::string unreachable_view(const ServiceJson& groups, WallTime since, const std::string& error) {
   return "NO ANSWER  since " + format_time(since) + ": " + error +
          "\n           The last known status follows.\n" + groups_text(groups);
 }
@@ -239,11 +240,11 @@ std::string queue_view(const ServiceJson& groups) {
       {"GROUP", "TARGET", "TASKS", "ACTIVE", "WORKERS", "IN DOUBT", "DEAD LETTERS", "DELIVERED"},
       [](const ServiceJson& target) {
         return std::vector<std::string>{tasks_of(target),
-                                        shown(count_of(target, "active")),
-                                        shown(count_of(target, "workers")),
-                                        shown(count_of(target, "in_doubt")),
-                                        shown(count_of(target, "dead_letters")),
-                                        shown(count_of(target, "replicated"))};
+                                        format_count(count_of(target, "active")),
+                                        format_count(count_of(target, "workers")),
+                                        format_count(count_of(target, "in_doubt")),
+                                        format_count(count_of(target, "dead_letters")),
+                                        format_count(count_of(target, "replicated"))};
       });
 }
 
@@ -274,14 +275,12 @@ std::string move_view(const ServiceJson& report, const ServiceJson& group) {
            " has. They are at risk until it returns.\n"
            "  Writes acknowledged as semi_sync or sync are also on a target.\n";
   }
-  text += lacks_of(report, dry) + risk_of(report, group);
+  text += missing_keys_text(report, dry) + risk_of(report, group);
   if (!report.value("exact", true)) {
-    text +=
-        failover
-            ?
-                "  NOT EXACT: other targets may have some of these writes; there was no time "
-                "to check.\n"
-            : "  A full comparison of the target is in progress and must finish first.\n";
+    text += failover
+                ? "  NOT EXACT: other targets may have some of these writes; there was no time "
+                  "to check.\n"
+                : "  A full comparison of the target is in progress and must finish first.\n";
   }
   if (!dry) return text;
   return text + (failover ? "  Writes wait until the failover completes.\n"

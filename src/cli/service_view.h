@@ -23,8 +23,8 @@ struct StatusView {
 /// then a table of targets for each group.
 [[nodiscard]] StatusView status_view(const ServiceJson& groups);
 /// Formats the error for an unreachable daemon, followed by the last known status.
-[[nodiscard]] std::string silence_view(const ServiceJson& groups, WallTime since,
-                                       const std::string& error);
+[[nodiscard]] std::string unreachable_view(const ServiceJson& groups, WallTime since,
+                                           const std::string& error);
 /// Adds terminal colours to a status text: red for problems, green for "All is well".
 [[nodiscard]] std::string colored(std::string_view status);
 [[nodiscard]] std::string lag_view(const ServiceJson& groups);

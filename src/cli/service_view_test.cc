@@ -28,7 +28,7 @@ ServiceJson group(std::vector<ServiceJson> targets) {
                               {"targets", std::move(targets)}}});
 }
 
-TEST(StatusView, columns_are_as_wide_as_what_is_in_them) {
+TEST(StatusView, columns_fit_their_contents) {
   EXPECT_EQ(table({{"A", "LONG", "C"}, {"wide", "x", ""}, {"y", "z", "end"}}),
             "  A     LONG  C\n  wide  x\n  y     z     end\n");
 }
@@ -46,7 +46,7 @@ TEST(StatusView, says_that_all_is_well_only_when_it_is) {
             "has every write made through godwit\n");
 }
 
-TEST(StatusView, tells_why_a_target_may_lag_though_nothing_waits) {
+TEST(StatusView, reports_external_writes_in_progress) {
   ServiceJson groups = group({target("nyc3")});
   groups[0]["being_written"] = 1;
   EXPECT_NE(status_view(groups).text.find(
@@ -55,7 +55,7 @@ TEST(StatusView, tells_why_a_target_may_lag_though_nothing_waits) {
             std::string::npos);
 }
 
-TEST(StatusView, calls_unknown_what_nobody_knows) {
+TEST(StatusView, prints_null_values_as_unknown) {
   ServiceJson silent = target("nyc3");
   silent["lag_ms"] = nullptr;
   silent["tasks"] = nullptr;
@@ -76,9 +76,9 @@ TEST(StatusView, shows_postgresql_clusters_too) {
             "  b:5432  standby  healthy  12ms\n");
 }
 
-TEST(StatusView, of_a_daemon_that_is_away_all_is_not_well) {
+TEST(StatusView, unreachable_daemon_is_not_reported_as_well) {
   const ServiceJson groups = group({target("nyc3")});
-  const std::string text = silence_view(groups, WallTime(1'700'000'000s), "connection refused");
+  const std::string text = unreachable_view(groups, WallTime(1'700'000'000s), "connection refused");
   EXPECT_EQ(text.find("All is well"), std::string::npos) << text;
   EXPECT_NE(text.find("  nyc3    r-1     healthy "), std::string::npos) << text;
   EXPECT_TRUE(
@@ -87,7 +87,7 @@ TEST(StatusView, of_a_daemon_that_is_away_all_is_not_well) {
       << text;
 }
 
-TEST(StatusView, names_first_what_needs_attention_and_what_helps) {
+TEST(StatusView, lists_problems_and_remedies_first) {
   ServiceJson away = target("nyc3");
   away["health"] = "unhealthy";
   away["note"] = "is unreachable; 1234 writes pending";
@@ -122,7 +122,7 @@ TEST(QueueView, counts_dead_letters) {
             "  backups  nyc3    0      0       0        0         5             0\n");
 }
 
-TEST(StatusView, says_when_the_last_failover_was_and_how_the_primary_comes_back) {
+TEST(StatusView, prints_last_failover_and_failback_command) {
   ServiceJson groups = group({target("nyc3")});
   groups[0]["last_failover"] = "2026-11-21T05:31:10.123Z";
   groups[0]["configured_primary"] = "nyc3";
@@ -136,7 +136,7 @@ TEST(StatusView, says_when_the_last_failover_was_and_how_the_primary_comes_back)
   EXPECT_TRUE(status_view(groups).text.contains("last failover: 2026-11-21T05:31:10.123Z\n"));
 }
 
-TEST(StatusView, a_terminal_shows_in_red_what_needs_attention) {
+TEST(StatusView, problems_are_red_on_a_terminal) {
   EXPECT_EQ(colored("g: primary a (healthy)\n  b  unhealthy  active\n\nATTENTION  g: b\n"),
             "g: primary a (healthy)\n\x1b[1;31m  b  unhealthy  active\x1b[0m\n\n"
             "\x1b[1;31mATTENTION  g: b\x1b[0m\n");
@@ -152,14 +152,14 @@ TEST(StatusView, a_group_that_is_not_open_needs_attention) {
   EXPECT_NE(view.text.find("\n\ng: not open\n"), std::string::npos);
 }
 
-TEST(StatusView, survives_answers_of_another_version) {
+TEST(StatusView, tolerates_responses_from_another_version) {
   EXPECT_FALSE(status_view(ServiceJson::array({ServiceJson::object()})).text.empty());
   EXPECT_EQ(lag_view(ServiceJson::array()), "  GROUP  TARGET  LAG  QUEUE\n");
   EXPECT_FALSE(move_view(ServiceJson::object(), ServiceJson::object()).empty());
   EXPECT_FALSE(event_view(ServiceJson::object()).empty());
 }
 
-TEST(MoveView, names_the_writes_at_risk_and_says_when_that_is_not_all) {
+TEST(MoveView, lists_writes_at_risk_and_flags_an_inexact_list) {
   ServiceJson report{{"from", "a"},     {"to", "b"},      {"kind", "failover"}, {"lacking", 30},
                      {"backfilled", 5}, {"exact", false}, {"dry_run", true}};
   for (int i = 0; i < 25; ++i) {
@@ -180,7 +180,7 @@ TEST(MoveView, names_the_writes_at_risk_and_says_when_that_is_not_all) {
   EXPECT_EQ(move_view(report, away).find("NOT EXACT"), std::string::npos) << "no data is lost";
 }
 
-TEST(MoveView, of_a_primary_that_answers_says_that_a_switchover_loses_nothing) {
+TEST(MoveView, suggests_switchover_if_the_primary_is_reachable) {
   const ServiceJson well{{"primary_health", "healthy"}};
   ServiceJson report{{"from", "a"}, {"to", "b"}, {"kind", "failover"}, {"dry_run", true}};
   EXPECT_EQ(move_view(report, well),
@@ -205,7 +205,7 @@ TEST(MoveView, of_a_primary_that_answers_says_that_a_switchover_loses_nothing) {
             "  At risk: nothing.\n");
 }
 
-TEST(MoveView, names_what_a_comparison_has_found_that_the_new_primary_lacks) {
+TEST(MoveView, counts_known_differences_as_at_risk) {
   ServiceJson known = target("b");
   known["last_comparison"] = {{"differ", 202}};
   const ServiceJson group{{"primary_health", "unhealthy"},
@@ -220,7 +220,7 @@ TEST(MoveView, names_what_a_comparison_has_found_that_the_new_primary_lacks) {
   EXPECT_NE(move_view(report, group).find("At risk: nothing."), std::string::npos);
 }
 
-TEST(EventView, is_one_line_whatever_is_in_a_key) {
+TEST(EventView, is_one_line_for_any_key) {
   const std::string text = event_view({{"group", "g"},
                                        {"event", "write_failed"},
                                        {"at_ms", 1'700'000'000'000},

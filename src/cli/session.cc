@@ -78,18 +78,18 @@ asio::awaitable<void> Session::run_command(const Command& command, int& exit_cod
   (void)co_await client_->close();
 }
 
-Result<Location> Session::locate(const std::string& text, Names names) {
+Result<Location> Session::locate(const std::string& text, LocationKind names) {
   if (config_.remotes.contains(text) &&
       !world_.disk().stat(streams_.working_directory + "/" + text)) {
     return fail(Error(Code::invalid_argument, "no such file or directory: '" + text + "'")
                     .with_hint("write '" + text + ":' for the remote, or './" + text +
-                        "' for a new directory"));
+                               "' for a new directory"));
   }
   return parse_location(text, names, config_, streams_.working_directory);
 }
 
 Result<Location> Session::locate_destination(const std::string& text, const std::string& name) {
-  GODWIT_TRY(Location directory, locate(text, Names::tree));
+  GODWIT_TRY(Location directory, locate(text, LocationKind::tree));
   if (directory.spec.scheme == "file") {
     const Result<FileStat> there = world_.disk().stat(directory.spec.prefix);
     directory.key = name;
@@ -106,12 +106,12 @@ Result<std::unique_ptr<Store>> Session::open(StoreSpec spec, Role role) {
   LayerOptions layers;
   layers.metrics = &metrics_;
   layers.calls_per_second = options_.calls_per_second;
-  layers.retry.removals = Unanswered::repeat;
+  layers.retry.removals = LostDeletePolicy::repeat;
   return coding::with_coding(world_, with_layers(std::move(store), layers), coding);
 }
 
 Result<std::unique_ptr<Store>> Session::open_tree(const std::string& text, Role role) {
-  GODWIT_TRY(Location location, locate(text, Names::tree));
+  GODWIT_TRY(Location location, locate(text, LocationKind::tree));
   // Sync a tree once, at the end of the run. Single objects are synced immediately.
   if (location.spec.on_disk()) location.spec.options.try_emplace("fsync", "batch");
   return open(std::move(location.spec), role);
@@ -124,10 +124,10 @@ std::string Session::default_state_directory() {
   if (home && home->starts_with('/')) directory = *home + "/.local/state/godwit";
   if (state && state->starts_with('/')) directory = *state + "/godwit";
   if (directory.empty() || may_write_in(world_.disk(), directory)) return directory;
-  output_.on_event({.kind = transfer::EventKind::note,
-                    .key = directory,
-                    .message =
-                        "is not writable, so interrupted transfers restart (see --state-dir)"});
+  output_.on_event(
+      {.kind = transfer::EventKind::note,
+       .key = directory,
+       .message = "is not writable, so interrupted transfers restart (see --state-dir)"});
   return {};
 }
 

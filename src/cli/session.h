@@ -54,7 +54,7 @@ class Session {
 
   /// Like `parse_location`, but rejects a remote's name without its ':', unless a file or directory
   /// has that name.
-  [[nodiscard]] Result<Location> locate(const std::string& text, Names names);
+  [[nodiscard]] Result<Location> locate(const std::string& text, LocationKind names);
   /// Like `parse_destination`, but appends `name` to an existing directory, as `cp` does.
   [[nodiscard]] Result<Location> locate_destination(const std::string& text,
                                                     const std::string& name);

@@ -23,7 +23,7 @@ using patroni::Passwords;
 using patroni::Plan;
 using patroni::SetupFile;
 
-constexpr Bytes kLargestFile = kMiB;
+constexpr Bytes kMaxFileSize = kMiB;
 constexpr const char* kConfigFile = "/etc/godwit/godwit.toml";
 constexpr const char* kPrograms = "/usr/lib/postgresql";
 constexpr const char* kPatroniVersion = "/usr/lib/python3/dist-packages/patroni/version.py";
@@ -48,7 +48,7 @@ std::string installed_postgres(Disk& disk) {
 
 /// Returns Patroni's major version from a line like `__version__ = '3.0.2'`, defaulting to 3.
 unsigned installed_patroni(Disk& disk) {
-  const auto text = read_file_if_there(disk, kPatroniVersion, kLargestFile);
+  const auto text = read_file_if_there(disk, kPatroniVersion, kMaxFileSize);
   if (!text || !*text) return 3;
   const std::size_t quote = (*text)->find_first_of("'\"");
   return quote == std::string::npos
@@ -71,10 +71,10 @@ bool is_own(const std::string& address) {
 /// Loads the shared passwords. The first machine generates them; the rest need a copy of its file.
 Result<Passwords> take_passwords(World& world, const Plan& plan, std::size_t machine) {
   const std::string path = patroni::passwords_path(plan.scope);
-  GODWIT_TRY(const auto text, read_secret_if_there(world.disk(), path, kLargestFile));
+  GODWIT_TRY(const auto text, read_secret_if_there(world.disk(), path, kMaxFileSize));
   if (text) {
     auto known = patroni::parse_passwords(*text);
-    if (!known) return fail(std::move(known).error().because_of(path));
+    if (!known) return fail(std::move(known).error().with_context(path));
     return known;
   }
   if (machine > 0) {
@@ -102,16 +102,15 @@ bool has_settings(const std::string& text) {
 
 /// Fails if writing would overwrite existing settings, or if the `postgres` user is missing.
 Result<void> check_file(Disk& disk, const SetupFile& file) {
-  GODWIT_TRY(const auto there, read_file_if_there(disk, file.path, kLargestFile));
+  GODWIT_TRY(const auto there, read_file_if_there(disk, file.path, kMaxFileSize));
   if (there && *there != file.text && has_settings(*there)) {
-    return fail(Error(Code::precondition_failed, file.path +
-        " already exists with different settings")
-                    .with_hint("nothing was written; review the file and move it elsewhere"));
+    return fail(
+        Error(Code::precondition_failed, file.path + " already exists with different settings")
+            .with_hint("nothing was written; review the file and move it elsewhere"));
   }
   if (file.owner == patroni::kSuperuser && ::getpwnam(file.owner.c_str()) == nullptr) {
-    return fail(
-        Error(Code::precondition_failed,
-            "PostgreSQL is not installed on this machine").with_hint(kInstall));
+    return fail(Error(Code::precondition_failed, "PostgreSQL is not installed on this machine")
+                    .with_hint(kInstall));
   }
   return {};
 }
@@ -130,7 +129,7 @@ Result<void> write_file(Disk& disk, const SetupFile& file) {
 /// Adds the cluster's section to godwit.toml, unless it is already there.
 Result<void> write_section(Disk& disk, const Plan& plan, std::size_t machine) {
   const std::string section = patroni::config_section(plan, machine);
-  GODWIT_TRY(const auto there, read_file_if_there(disk, kConfigFile, kLargestFile));
+  GODWIT_TRY(const auto there, read_file_if_there(disk, kConfigFile, kMaxFileSize));
   if (!there) return write_file(disk, {.path = kConfigFile, .owner = "", .text = section});
   if (there->contains("[postgres." + plan.scope + "]")) return {};
   GODWIT_TRY(const auto file, disk.open(kConfigFile, OpenMode::write_existing));
@@ -147,9 +146,9 @@ std::string next_steps(const Plan& plan, std::size_t machine) {
             " to the other machines (readable only by root), and run the same command there.\n";
   }
   return text +
-      "When all machines are running:\n"
-      "  sudo systemctl enable --now godwit\n"
-      "  godwit pg doctor " +
+         "When all machines are running:\n"
+         "  sudo systemctl enable --now godwit\n"
+         "  godwit pg doctor " +
          plan.scope + "\n";
 }
 
@@ -206,7 +205,7 @@ Task<int> check_cluster(Session& session, Plan plan) {
   for (const std::string& machine : plan.machines) {
     choice.etcd.push_back(patroni::etcd_url(machine));
   }
-  GODWIT_CO_TRY(const PatroniCluster cluster, co_await look_at_cluster(session, choice));
+  GODWIT_CO_TRY(const PatroniCluster cluster, co_await fetch_cluster(session, choice));
   const ServiceJson answer =
       postgres::to_json(patroni::judge(cluster.state, session.world().wall_now()));
   print(session, wants_json(session) ? answer.dump() + "\n" : doctor_view(answer));
@@ -230,7 +229,7 @@ Task<int> run_setup(Session& session, SharedSetup a) {
 
 }  // namespace
 
-void add_setup_command(CLI::App& pg, Chosen& chosen) {
+void add_setup_command(CLI::App& pg, ChosenCommand& chosen) {
   const auto a = std::make_shared<SetupArguments>();
   CLI::App& command =
       *pg.add_subcommand("setup", "set up a cluster with automatic failover on empty machines");
@@ -244,7 +243,7 @@ void add_setup_command(CLI::App& pg, Chosen& chosen) {
   command.add_flag("--check", a->check,
                    "report how an existing cluster differs from this setup, and why it matters");
   command.add_option("--postgres", a->plan.postgres,
-      "PostgreSQL version (default: the installed version)");
+                     "PostgreSQL version (default: the installed version)");
   command.add_option("--patroni", a->plan.patroni,
                      "Patroni version; 4 and later use quorum commit (default: the installed "
                      "version)");

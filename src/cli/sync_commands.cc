@@ -42,7 +42,7 @@ void add_pair(CLI::App& command, const SharedSync& a) {
 
 void add_transfer_options(CLI::App& command, const SharedSync& a) {
   command.add_option("--transfers", a->transfers,
-      "number of concurrent transfers (default: adaptive)");
+                     "number of concurrent transfers (default: adaptive)");
   command.add_option("--listers", a->listers, "number of key ranges listed concurrently")
       ->check(CLI::Range(1, 64))
       ->capture_default_str();
@@ -56,7 +56,7 @@ void add_transfer_options(CLI::App& command, const SharedSync& a) {
       ->check(CLI::IsMember({"listed", "smallest", "largest", "oldest", "newest"}))
       ->capture_default_str();
   command.add_option("--part-size", a->part_size,
-      "part size, unless the source's layout is preserved (default: 16MiB)");
+                     "part size, unless the source's layout is preserved (default: 16MiB)");
   command.add_option("--multipart-threshold", a->multipart_threshold,
                      "minimum size for a resumable multipart upload (default: 64MiB)");
   command.add_option(
@@ -101,9 +101,9 @@ void add_compare(CLI::App& command, const SharedSync& a) {
 
 void add_deletion(CLI::App& command, const SharedSync& a) {
   command.add_flag("--delete", a->remove_extra,
-      "after copying, delete objects that only the target has");
+                   "after copying, delete objects that only the target has");
   command.add_option("--max-delete", a->max_delete,
-      "delete nothing if more objects than this would be deleted");
+                     "delete nothing if more objects than this would be deleted");
 }
 
 void add_dry_run(CLI::App& command, const SharedSync& a) {
@@ -115,7 +115,7 @@ Result<void> parse_into(const std::string& text, const char* option, std::option
                         Result<T> (*parse)(std::string_view)) {
   if (text.empty()) return {};
   Result<T> value = parse(text);
-  if (!value) return fail(std::move(value).error().because_of(option));
+  if (!value) return fail(std::move(value).error().with_context(option));
   into = *value;
   return {};
 }
@@ -130,7 +130,7 @@ Result<void> read_rules(World& world, const std::string& path, Filter& filter) {
   if (path.empty()) return {};
   GODWIT_TRY(const std::string text, read_file(world.disk(), path, kMiB));
   Result<std::vector<FilterRule>> rules = parse_rules(text);
-  if (!rules) return fail(std::move(rules).error().because_of(path));
+  if (!rules) return fail(std::move(rules).error().with_context(path));
   std::ranges::move(*rules, std::back_inserter(filter.rules));
   return {};
 }
@@ -252,7 +252,7 @@ struct FoundObject {
 
 /// Returns the object at a location, or nullopt if the location is a tree or does not exist.
 Task<std::optional<FoundObject>> find_object(Session& session, const std::string& text) {
-  const Result<Location> from = session.locate(text, Names::object);
+  const Result<Location> from = session.locate(text, LocationKind::object);
   if (!from || from->key.ends_with('/')) co_return std::nullopt;
   FoundObject found;
   GODWIT_CO_TRY(found.store, session.open(from->spec, Role::source));
@@ -308,7 +308,7 @@ Task<SyncSummary> copy_object(Session& session, const SyncArguments& a, const Fo
 /// Rejects a prefix without keys, which is probably a typo. A missing directory is reported later,
 /// by the listing.
 Task<void> check_tree(Session& session, const std::string& text) {
-  GODWIT_CO_TRY(const Location from, session.locate(text, Names::tree));
+  GODWIT_CO_TRY(const Location from, session.locate(text, LocationKind::tree));
   if (from.spec.scheme == "file" || from.spec.prefix.empty()) co_return Result<void>();
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(from.spec, Role::source));
   ListOptions one;
@@ -357,7 +357,7 @@ Task<int> run_repair(Session& session, SharedSync a) {
 }
 
 Task<int> run_gc(Session& session, SharedSync a) {
-  GODWIT_CO_TRY(const Location location, session.locate(a->source, Names::tree));
+  GODWIT_CO_TRY(const Location location, session.locate(a->source, LocationKind::tree));
   GODWIT_CO_TRY(const std::unique_ptr<Store> store, session.open(location.spec, Role::source));
   GODWIT_CO_TRY(const Duration age, parse_duration(a->older_than));
   const Run run = a->dry_run ? Run::dry : Run::real;
@@ -370,16 +370,16 @@ Task<int> run_gc(Session& session, SharedSync a) {
 
 using SyncRunner = Task<int> (*)(Session&, SharedSync);
 
-void choose(CLI::App& command, Chosen& chosen, const SharedSync& a, SyncRunner runner) {
+void choose(CLI::App& command, ChosenCommand& chosen, const SharedSync& a, SyncRunner runner) {
   command.callback([&chosen, a, runner] {
     chosen = [a, runner](Session& session) { return runner(session, a); };
   });
 }
 
-void add_sync(CLI::App& app, Chosen& chosen) {
+void add_sync(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
-  CLI::App& command = *app.add_subcommand("sync",
-      "copy new and changed objects from source to target");
+  CLI::App& command =
+      *app.add_subcommand("sync", "copy new and changed objects from source to target");
   command.footer(
       "\nExamples:\n  godwit sync s3://a /backup/a\n"
       "  godwit sync --delete --max-delete 100 -n /srv/data s3://b/data\n"
@@ -395,7 +395,7 @@ void add_sync(CLI::App& app, Chosen& chosen) {
   choose(command, chosen, a, run_sync);
 }
 
-void add_copy(CLI::App& app, Chosen& chosen) {
+void add_copy(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
   CLI::App& command = *app.add_subcommand("copy", "copy an object or a folder, without deleting");
   command.footer(
@@ -411,7 +411,7 @@ void add_copy(CLI::App& app, Chosen& chosen) {
   choose(command, chosen, a, run_copy);
 }
 
-void add_verify(CLI::App& app, Chosen& chosen, const char* name, const char* help,
+void add_verify(CLI::App& app, ChosenCommand& chosen, const char* name, const char* help,
                 SyncRunner runner) {
   const auto a = std::make_shared<SyncArguments>();
   CLI::App& command = *app.add_subcommand(name, help);
@@ -432,7 +432,7 @@ void add_verify(CLI::App& app, Chosen& chosen, const char* name, const char* hel
   choose(command, chosen, a, runner);
 }
 
-void add_gc(CLI::App& app, Chosen& chosen) {
+void add_gc(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<SyncArguments>();
   CLI::App& command = *app.add_subcommand("gc", "abort unfinished multipart uploads");
   command.footer(
@@ -447,13 +447,12 @@ void add_gc(CLI::App& app, Chosen& chosen) {
 
 }  // namespace
 
-void add_sync_commands(CLI::App& app, Chosen& chosen) {
+void add_sync_commands(CLI::App& app, ChosenCommand& chosen) {
   add_sync(app, chosen);
   add_copy(app, chosen);
-  add_verify(app, chosen, "verify", "compare two stores and report the differences",
-             run_verify);
-  add_verify(app, chosen, "repair",
-      "verify, then copy only the missing or different objects", run_repair);
+  add_verify(app, chosen, "verify", "compare two stores and report the differences", run_verify);
+  add_verify(app, chosen, "repair", "verify, then copy only the missing or different objects",
+             run_repair);
   add_gc(app, chosen);
 }
 

@@ -8,7 +8,7 @@ namespace godwit::cli {
 namespace {
 
 /// Poll interval for a job's status.
-constexpr Duration kLook = std::chrono::milliseconds(200);
+constexpr Duration kPollInterval = std::chrono::milliseconds(200);
 
 struct UpkeepArguments {
   ServiceOptions service;
@@ -35,7 +35,7 @@ Task<ServiceJson> ended(Session& session, ServiceClient& client, const std::stri
     GODWIT_CO_TRY(ServiceJson now, co_await client.call(call));
     if (now.value("state", "") != "running") co_return now;
     line.draw(job_line(now, line.width()));
-    auto slept = co_await session.context().sleep(kLook);
+    auto slept = co_await session.context().sleep(kPollInterval);
     if (slept) continue;
     co_return fail(std::move(slept).error().with_hint(
         "the job continues; to stop it, run godwit jobs cancel " + job));
@@ -90,8 +90,8 @@ Task<int> list_jobs(Session& session, ServiceClient& client) {
 
 Task<int> cancel_job(ServiceClient& client, const std::string& job) {
   if (job.empty()) {
-    co_return fail(Error(Code::invalid_argument, "no job specified").with_hint(
-        "godwit jobs lists the jobs"));
+    co_return fail(
+        Error(Code::invalid_argument, "no job specified").with_hint("godwit jobs lists the jobs"));
   }
   const ServiceCall call{.method = "DELETE", .path = path_of(job)};
   GODWIT_CO_CHECK(co_await client.call(call));
@@ -147,11 +147,11 @@ Task<int> run_jobs(Session& session, SharedUpkeep a) {
 
 }  // namespace
 
-void add_upkeep_commands(CLI::App& app, Chosen& chosen) {
+void add_upkeep_commands(CLI::App& app, ChosenCommand& chosen) {
   auto a = std::make_shared<UpkeepArguments>();
   CLI::App& drill = add_service_command(
-      app, chosen, a, "drill",
-          "test a group: write, replicate, read back and remove an object", &run_drill);
+      app, chosen, a, "drill", "test a group: write, replicate, read back and remove an object",
+      &run_drill);
   drill.add_option("GROUP", a->service.group, "group name (default: the only group)");
   drill.add_option("--within", a->within,
                    "time limit for replicating the object, and again for its removal (default: "
@@ -167,8 +167,7 @@ void add_upkeep_commands(CLI::App& app, Chosen& chosen) {
   a = std::make_shared<UpkeepArguments>();
   CLI::App& doctor = add_service_command(app, chosen, a, "doctor",
                                          "check a daemon's setup for common problems", &run_doctor);
-  doctor.add_option("GROUP", a->service.group,
-                    "check only this group or PostgreSQL cluster");
+  doctor.add_option("GROUP", a->service.group, "check only this group or PostgreSQL cluster");
   doctor.add_flag("--no-probe", a->no_probe,
                   "skip the access and clock probes of the stores; needs only a read token");
   doctor.footer(
@@ -180,8 +179,8 @@ void add_upkeep_commands(CLI::App& app, Chosen& chosen) {
       "  GODWIT_TOKEN=... godwit doctor --no-probe --api https://node:7070");
 
   a = std::make_shared<UpkeepArguments>();
-  CLI::App& jobs = add_service_command(
-      app, chosen, a, "jobs", "list, start or cancel a daemon's jobs", &run_jobs);
+  CLI::App& jobs = add_service_command(app, chosen, a, "jobs",
+                                       "list, start or cancel a daemon's jobs", &run_jobs);
   const std::vector<std::string> actions{"list", "cancel", "sync", "verify", "repair"};
   jobs.add_option("ACTION", a->action, "list, cancel, or the job to start: sync, verify, repair")
       ->check(CLI::IsMember(actions));
@@ -190,7 +189,7 @@ void add_upkeep_commands(CLI::App& app, Chosen& chosen) {
   jobs.add_option("--group", a->service.group, "group name (default: the only group)");
   jobs.add_option("--prefix", a->prefix, "with verify and repair: only keys with this prefix");
   jobs.add_option("--level", a->level,
-      "with verify and repair: comparison level (default: checksum)")
+                  "with verify and repair: comparison level (default: checksum)")
       ->check(CLI::IsMember({"listing", "checksum", "content"}));
   jobs.add_option("--within", a->within,
                   "time limit for the job (default: 1h); --timeout limits only the wait");

@@ -10,7 +10,7 @@ namespace godwit::cli {
 namespace {
 
 /// Restore steps per request. Small, so that progress is visible and Ctrl-C takes effect soon.
-constexpr std::size_t kStepsAtOnce = 100;
+constexpr std::size_t kStepsPerRequest = 100;
 
 struct VersionArguments {
   ServiceOptions service;
@@ -76,16 +76,15 @@ Result<void> check_restore(const VersionArguments& a) {
     return refuse("specify either a key or --prefix", "godwit restore --help");
   }
   // An empty prefix usually comes from an unset shell variable.
-  if (a.prefix == "") return refuse("the prefix is empty",
-      "to restore a whole group, use --prefix GROUP:");
+  if (a.prefix == "")
+    return refuse("the prefix is empty", "to restore a whole group, use --prefix GROUP:");
   if (a.prefix && (a.at.empty() || !a.version.empty())) {
-    return refuse(
-        "--prefix needs --at and does not accept --version",
-        "--at 2h, or --at 2026-11-21T05:30:00Z");
+    return refuse("--prefix needs --at and does not accept --version",
+                  "--at 2h, or --at 2026-11-21T05:30:00Z");
   }
   if (a.at.empty() == a.version.empty()) {
     return refuse("specify either --at TIME or --version ID",
-        "godwit versions KEY lists times and IDs");
+                  "godwit versions KEY lists times and IDs");
   }
   return {};
 }
@@ -94,7 +93,7 @@ ServiceJson restore_order(const VersionArguments& a, const std::string& key) {
   ServiceJson order{{a.prefix ? "prefix" : "key", key},
                     {"remove_newer", a.remove_newer},
                     {"dry_run", a.dry_run || (a.prefix && !a.yes)},
-                    {"limit", kStepsAtOnce}};
+                    {"limit", kStepsPerRequest}};
   if (!a.at.empty()) order["at"] = a.at;
   if (!a.version.empty()) order["version"] = a.version;
   return order;
@@ -175,18 +174,18 @@ Task<int> run_restore(Session& session, SharedVersions a) {
   co_return counts.failed > 0 ? kPartial : kDone;
 }
 
-void add_restore(CLI::App& app, Chosen& chosen) {
+void add_restore(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<VersionArguments>();
-  CLI::App& command = add_service_command(
-      app, chosen, a, "restore",
-      "restore an earlier version of a key or of a whole prefix", &run_restore);
+  CLI::App& command =
+      add_service_command(app, chosen, a, "restore",
+                          "restore an earlier version of a key or of a whole prefix", &run_restore);
   command.add_option("KEY", a->key, "[GROUP:]KEY");
   command.add_option("--prefix", a->prefix,
                      "instead of KEY: restore all keys that start with [GROUP:]PREFIX");
   command.add_option("--at", a->at,
                      "point in time: ISO 8601 (UTC by default), or an age such as 2h");
   command.add_option("--version", a->version,
-      "instead of --at: a version ID printed by `versions`");
+                     "instead of --at: a version ID printed by `versions`");
   command.add_flag("--delete", a->remove_newer, "remove keys that did not exist at that time");
   command.add_option("--group", a->service.group, "group name (default: the only group)");
   command.add_flag("--yes", a->yes, "with --prefix: execute the plan (default: only print it)");
@@ -207,7 +206,7 @@ Examples:
 
 }  // namespace
 
-void add_version_commands(CLI::App& app, Chosen& chosen) {
+void add_version_commands(CLI::App& app, ChosenCommand& chosen) {
   const auto a = std::make_shared<VersionArguments>();
   CLI::App& command = add_service_command(
       app, chosen, a, "versions", "list the current and older versions of a key", &run_versions);

@@ -48,12 +48,11 @@ Result<std::string_view> check_text(const TextKind& kind, std::string_view text)
   GODWIT_TRY(const unsigned format, take_format(head));
   // Check the format first, because a newer format may define the rest of the line differently.
   if (format > kind.format) {
-    return fail(Error(Code::unsupported, "written by a newer release, in format " +
-                                             std::to_string(format) +
-                                                 "; this release reads up to format " +
-                                             std::to_string(kind.format))
-                    .with_hint(
-                        "upgrade godwit to the release that wrote the data, or a newer release"));
+    return fail(
+        Error(Code::unsupported, "written by a newer release, in format " + std::to_string(format) +
+                                     "; this release reads up to format " +
+                                     std::to_string(kind.format))
+            .with_hint("upgrade godwit to the release that wrote the data, or a newer release"));
   }
   if (format == 0 || head != checksum_of(body)) return damaged("checksum mismatch");
   return body;

@@ -11,7 +11,7 @@ namespace godwit {
 /// CRC covers the rest of the file.
 struct TextKind {
   std::string_view name;  ///< for example "godwit-group"
-  unsigned format = 1;  ///< the newest format that this release can read
+  unsigned format = 1;    ///< the newest format that this release can read
 };
 
 [[nodiscard]] std::string with_checksum(const TextKind& kind, std::string_view body);

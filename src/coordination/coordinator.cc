@@ -31,9 +31,9 @@ Result<void> check_succession(const GroupState& before, const GroupState& after)
     return fail(Code::invalid_argument,
                 step + ": a new primary ('" + after.primary + "') requires a higher epoch");
   }
-  if (after.fenced.size() > kMostTargets) {
+  if (after.fenced.size() > kMaxTargets) {
     return fail(Code::invalid_argument,
-                "a group cannot have more than " + std::to_string(kMostTargets) + " targets");
+                "a group cannot have more than " + std::to_string(kMaxTargets) + " targets");
   }
   return check_names(after);
 }

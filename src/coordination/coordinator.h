@@ -24,13 +24,13 @@ using LeaseId = std::int64_t;
 
 /// The state on which the nodes of a group agree.
 struct GroupState {
-  std::uint32_t epoch = 0;  ///< never decreases; 0 until the group has had a primary
-  std::string primary;  ///< the name of the store that accepts writes
+  std::uint32_t epoch = 0;       ///< never decreases; 0 until the group has had a primary
+  std::string primary;           ///< the name of the store that accepts writes
   std::set<std::string> fenced;  ///< former primaries that have not rejoined
   FailoverCount failovers;
   bool failover_is_paused = false;  ///< an operator has disabled automatic failover
-  LeaseId lease = 0;  ///< held by the primary's node, if each store has a node
-  std::uint64_t changes = 0;  ///< change counter; orders states within one epoch
+  LeaseId lease = 0;                ///< held by the primary's node, if each store has a node
+  std::uint64_t changes = 0;        ///< change counter; orders states within one epoch
   bool operator==(const GroupState&) const = default;
 };
 
@@ -40,7 +40,7 @@ struct GroupSnapshot {
   bool operator==(const GroupSnapshot&) const = default;
 };
 
-inline constexpr std::size_t kMostTargets = 64;  ///< maximum size of `fenced`
+inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of `fenced`
 
 /// The service through which the nodes of a group agree on the primary, the epoch and the fenced
 /// stores. Which node may write is decided by a lease (topology/primary_lease.h), or by the stores'

@@ -12,7 +12,7 @@ GroupState state(std::uint32_t epoch, std::string primary) {
   return made;
 }
 
-TEST(Succession, never_takes_an_epoch_back_nor_a_new_primary_into_an_old_one) {
+TEST(Succession, rejects_a_lower_epoch_and_a_new_primary_in_the_same_epoch) {
   EXPECT_TRUE(check_succession({}, state(1, "sgp1")));
   EXPECT_TRUE(check_succession(state(1, "sgp1"), state(1, "sgp1")));
   EXPECT_TRUE(check_succession(state(1, "sgp1"), state(7, "nyc3")));
@@ -21,13 +21,13 @@ TEST(Succession, never_takes_an_epoch_back_nor_a_new_primary_into_an_old_one) {
   EXPECT_FALSE(check_succession({}, state(0, "sgp1")));
 }
 
-TEST(Succession, refuses_names_that_are_none_and_too_many_targets) {
+TEST(Succession, rejects_invalid_names_and_too_many_targets) {
   EXPECT_FALSE(check_succession({}, state(1, "../sgp1")));
   GroupState bad = state(1, "sgp1");
   bad.fenced = {"A"};
   EXPECT_FALSE(check_succession({}, bad));
   GroupState many = state(1, "sgp1");
-  for (std::size_t i = 0; i < kMostTargets; ++i) many.fenced.insert("t" + std::to_string(i));
+  for (std::size_t i = 0; i < kMaxTargets; ++i) many.fenced.insert("t" + std::to_string(i));
   EXPECT_TRUE(check_succession({}, many));
   many.fenced.insert("one-more");
   EXPECT_FALSE(check_succession({}, many));

@@ -14,9 +14,9 @@ namespace {
 
 using nlohmann::json;
 
-constexpr Bytes kLongestAnswer = 64 * kMiB;
+constexpr Bytes kMaxResponseSize = 64 * kMiB;
 /// Maximum buffered size of a watch response.
-constexpr Bytes kLongestNews = 16 * kMiB;
+constexpr Bytes kMaxWatchEventSize = 16 * kMiB;
 
 /// The gRPC status codes that the gateway includes in its responses.
 enum class Status : std::uint8_t {
@@ -51,7 +51,7 @@ std::string decoded(const json& object, const char* name) {
 /// Returns the gateway's key range for all keys with `prefix`.
 json range_of(const std::string& prefix) {
   return {{"key", to_base64(as_bytes(prefix))},
-          {"range_end", to_base64(as_bytes(after_all_of(prefix)))}};
+          {"range_end", to_base64(as_bytes(prefix_upper_bound(prefix)))}};
 }
 
 /// An error response from etcd.
@@ -131,7 +131,7 @@ class GatewayClient final : public Client {
   const Options options_;
   const std::vector<http::Endpoint> endpoints_;
   std::size_t current_ = 0;  ///< the endpoint to try first
-  std::string token_;  ///< empty if not logged in
+  std::string token_;        ///< empty if not logged in
   bool has_no_users_ = false;
 };
 
@@ -198,12 +198,12 @@ Task<json> GatewayClient::ask(const Context& context, std::string path, json que
     const Context limited = context.with_timeout(options_.timeout);
     Result<http::Response> answer = co_await send(limited, endpoint, path, body);
     Result<std::string> told = std::string();
-    if (answer) told = co_await read_all(*answer->body, kLongestAnswer);
+    if (answer) told = co_await read_all(*answer->body, kMaxResponseSize);
     if (answer && told) {
       json parsed = json::parse(*told, nullptr, false);
       if (parsed.is_object()) co_return parsed;
-      co_return fail(Error(Code::corrupted,
-          "the endpoint is not an etcd server").at({.store = endpoint.to_string()}));
+      co_return fail(Error(Code::corrupted, "the endpoint is not an etcd server")
+                         .at({.store = endpoint.to_string()}));
     }
     error = answer ? told.error() : answer.error();
     if (error->code() != Code::unavailable && error->code() != Code::timed_out) break;
@@ -234,7 +234,7 @@ Task<Snapshot> GatewayClient::list(const Context& context, const std::string& pr
 }
 
 /// Returns true if a line of a watch response reports a change.
-Result<bool> tells_change(std::string_view line) {
+Result<bool> reports_change(std::string_view line) {
   const json told = json::parse(line, nullptr, false);
   const auto result = told.find("result");
   if (result == told.end()) return fail(Code::unavailable, "etcd closed the watch");
@@ -258,13 +258,13 @@ Task<void> GatewayClient::wait(const Context& context, const std::string& prefix
   GODWIT_CO_TRY(const http::Response answer, co_await send(context, endpoint, "/v3/watch", body));
   std::string news;
   std::string piece(std::size_t{1} << 14, '\0');
-  while (news.size() < kLongestNews) {
+  while (news.size() < kMaxWatchEventSize) {
     GODWIT_CO_TRY(const std::size_t count,
                   co_await answer.body->read(std::as_writable_bytes(std::span(piece))));
     if (count == 0) co_return fail(Code::unavailable, "etcd closed the watch");
     news.append(piece, 0, count);
     for (std::size_t end = 0; (end = news.find('\n')) != std::string::npos;) {
-      GODWIT_CO_TRY(const bool is_change, tells_change(std::string_view(news).substr(0, end)));
+      GODWIT_CO_TRY(const bool is_change, reports_change(std::string_view(news).substr(0, end)));
       if (is_change) co_return Result<void>();
       news.erase(0, end + 1);
     }

@@ -13,7 +13,7 @@ namespace godwit::etcd {
 
 struct Options {
   std::vector<std::string> endpoints;  ///< "http://HOST:2379"; one reachable endpoint is enough
-  std::string user;  ///< empty if etcd requires no authentication
+  std::string user;                    ///< empty if etcd requires no authentication
   std::string password;                ///< never printed
   http::TlsOptions tls;
   Duration timeout = std::chrono::seconds(2);  ///< per endpoint, before trying the next
@@ -22,7 +22,7 @@ struct Options {
 struct KeyValue {
   std::string key;
   std::string value;
-  std::int64_t lease = 0;  ///< the attached lease; 0 if the key is permanent
+  std::int64_t lease = 0;    ///< the attached lease; 0 if the key is permanent
   std::int64_t changed = 0;  ///< the revision of the last write (mod_revision)
 };
 
@@ -33,7 +33,7 @@ struct Snapshot {
 };
 
 struct Lease {
-  Duration left{};  ///< the remaining time to live when etcd responded, rounded down
+  Duration left{};     ///< the remaining time to live when etcd responded, rounded down
   Duration granted{};  ///< the time to live after each renewal
 };
 

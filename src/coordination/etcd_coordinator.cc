@@ -23,7 +23,7 @@ class EtcdCoordinator final : public Coordinator {
     GODWIT_CO_TRY(const GroupSnapshot before, decode(row));
     if (before.revision != next.revision) {
       co_return fail(Code::precondition_failed,
-          "another node changed the group's state concurrently");
+                     "another node changed the group's state concurrently");
     }
     GODWIT_CO_CHECK(check_succession(before.state, next.state));
     const GroupRecord record{.group = group, .snapshot = {next.state, next.revision + 1}};
@@ -62,7 +62,7 @@ class EtcdCoordinator final : public Coordinator {
     if (row.changed == 0) return GroupSnapshot();
     Result<GroupRecord> record = decode_group(row.value);
     if (record) return std::move(record->snapshot);
-    return fail(std::move(record).error().because_of(row.key).with_hint(
+    return fail(std::move(record).error().with_context(row.key).with_hint(
         "if no other program uses the key, delete the key: the running nodes recreate it"));
   }
 

@@ -23,7 +23,8 @@ class EtcdTest : public testing::Test {
                                       .tls = {}})
                  .value();
   }
-  static test::Said refusal(unsigned status, const std::string& code, const std::string& words) {
+  static test::ScriptedResponse refusal(unsigned status, const std::string& code,
+                                        const std::string& words) {
     return {.status = status,
             .headers = {},
             .body = R"({"error":")" + words + R"(","code":)" + code + "}"};
@@ -36,10 +37,11 @@ class EtcdTest : public testing::Test {
 };
 
 TEST_F(EtcdTest, keys_and_sessions_are_read_as_the_gateway_writes_them) {
-  use([](const test::Asked& asked) -> Result<test::Said> {
+  use([](const test::Asked& asked) -> Result<test::ScriptedResponse> {
     EXPECT_EQ(asked.target, "/v3/kv/range");
     EXPECT_EQ(asked.body, R"({"key":"L3MvYS8=","range_end":"L3MvYTA="})");
-    return test::Said{.headers = {}, .body = R"({"header":{"revision":"42"},"kvs":[{"key":
+    return test::ScriptedResponse{.headers = {},
+                                  .body = R"({"header":{"revision":"42"},"kvs":[{"key":
       "L3MvYS9sZWFkZXI=","value":"YQ==","lease":"7587899760856418155","mod_revision":"40"}]})"};
   });
   const Snapshot snapshot = test::run_task(world, client->list(context, "/s/a/")).value();
@@ -51,10 +53,10 @@ TEST_F(EtcdTest, keys_and_sessions_are_read_as_the_gateway_writes_them) {
   EXPECT_EQ(snapshot.keys[0].changed, 40);
 }
 
-TEST_F(EtcdTest, where_one_endpoint_is_silent_the_next_answers_from_then_on) {
-  use([](const test::Asked& asked) -> Result<test::Said> {
+TEST_F(EtcdTest, switches_to_the_next_endpoint_after_a_timeout) {
+  use([](const test::Asked& asked) -> Result<test::ScriptedResponse> {
     if (asked.endpoint.host == "a") return fail(Code::timed_out, "no answer");
-    return test::Said{.headers = {}, .body = R"({"TTL":"12","grantedTTL":"30"})"};
+    return test::ScriptedResponse{.headers = {}, .body = R"({"TTL":"12","grantedTTL":"30"})"};
   });
   for (int i = 0; i < 2; ++i) {
     EXPECT_EQ(test::run_task(world, client->look(context, 7)).value().left,
@@ -63,30 +65,33 @@ TEST_F(EtcdTest, where_one_endpoint_is_silent_the_next_answers_from_then_on) {
   EXPECT_EQ(transport.asked.size(), 3U);
 }
 
-TEST_F(EtcdTest, where_nobody_answers_it_is_unavailable) {
-  use([](const test::Asked&) -> Result<test::Said> { return fail(Code::timed_out, "no answer"); });
+TEST_F(EtcdTest, is_unavailable_if_no_endpoint_responds) {
+  use([](const test::Asked&) -> Result<test::ScriptedResponse> {
+    return fail(Code::timed_out, "no answer");
+  });
   EXPECT_EQ(test::run_task(world, client->look(context, 7)).error().code(), Code::unavailable);
 }
 
-TEST_F(EtcdTest, a_session_has_less_than_a_second_or_has_ended) {
+TEST_F(EtcdTest, distinguishes_a_nearly_expired_session_from_an_expired_session) {
   std::string ttl = R"("ID":"7")";
-  use([&](const test::Asked&) -> Result<test::Said> {
-    return test::Said{.headers = {}, .body = "{" + ttl + "}"};
+  use([&](const test::Asked&) -> Result<test::ScriptedResponse> {
+    return test::ScriptedResponse{.headers = {}, .body = "{" + ttl + "}"};
   });
   EXPECT_EQ(test::run_task(world, client->look(context, 7)).value().left, Duration::zero());
   ttl = R"("TTL":"-1")";
   EXPECT_EQ(test::run_task(world, client->look(context, 7)).error().code(), Code::not_found);
 }
 
-TEST_F(EtcdTest, a_token_that_has_ended_is_renewed) {
+TEST_F(EtcdTest, an_expired_token_is_renewed) {
   std::string token = "first";
   use(
-      [&](const test::Asked& asked) -> Result<test::Said> {
+      [&](const test::Asked& asked) -> Result<test::ScriptedResponse> {
         if (asked.target == "/v3/auth/authenticate") {
           EXPECT_EQ(asked.body, R"({"name":"godwit","password":"secret"})");
-          return test::Said{.headers = {}, .body = R"({"token":")" + token + R"("})"};
+          return test::ScriptedResponse{.headers = {}, .body = R"({"token":")" + token + R"("})"};
         }
-        if (asked.header("Authorization") == token) return test::Said{.headers = {}, .body = "{}"};
+        if (asked.header("Authorization") == token)
+          return test::ScriptedResponse{.headers = {}, .body = "{}"};
         return refusal(401, "16", "etcdserver: invalid auth token");
       },
       "godwit");
@@ -96,9 +101,9 @@ TEST_F(EtcdTest, a_token_that_has_ended_is_renewed) {
   EXPECT_EQ(transport.asked.size(), 5U);
 }
 
-TEST_F(EtcdTest, a_wrong_password_is_said_in_the_words_of_etcd) {
+TEST_F(EtcdTest, a_wrong_password_returns_the_etcd_error_message) {
   use(
-      [](const test::Asked&) -> Result<test::Said> {
+      [](const test::Asked&) -> Result<test::ScriptedResponse> {
         return refusal(400, "3", "etcdserver: authentication failed, invalid user ID or password");
       },
       "godwit");
@@ -107,18 +112,18 @@ TEST_F(EtcdTest, a_wrong_password_is_said_in_the_words_of_etcd) {
   EXPECT_THAT(error.message(), HasSubstr("invalid user ID or password"));
 }
 
-TEST_F(EtcdTest, a_user_who_may_not_end_a_session_is_told_the_command_that_allows_it) {
+TEST_F(EtcdTest, a_denied_revoke_suggests_the_grant_command) {
   use(
-      [](const test::Asked& asked) -> Result<test::Said> {
+      [](const test::Asked& asked) -> Result<test::ScriptedResponse> {
         if (asked.target == "/v3/auth/authenticate") {
-          return test::Said{.headers = {}, .body = R"({"token":"t"})"};
+          return test::ScriptedResponse{.headers = {}, .body = R"({"token":"t"})"};
         }
         if (asked.target == "/v3/lease/timetolive") {  // lists the keys of the lease
-          return test::Said{.headers = {},
-                            .body = R"({"keys":["L3MvYS9sZWFkZXI=","L3MvYS9tZW1iZXJzL2I="]})"};
+          return test::ScriptedResponse{
+              .headers = {}, .body = R"({"keys":["L3MvYS9sZWFkZXI=","L3MvYS9tZW1iZXJzL2I="]})"};
         }
         if (asked.target == "/v3/auth/user/get") {
-          return test::Said{.headers = {}, .body = R"({"roles":["watcher"]})"};
+          return test::ScriptedResponse{.headers = {}, .body = R"({"roles":["watcher"]})"};
         }
         EXPECT_THAT(asked.body, HasSubstr(R"("create_revision":"0","key":"L3MvYS9sZWFkZXI=")"));
         return refusal(403, "7", "etcdserver: permission denied");
@@ -131,12 +136,12 @@ TEST_F(EtcdTest, a_user_who_may_not_end_a_session_is_told_the_command_that_allow
 
 TEST_F(EtcdTest, a_watch_returns_with_the_first_change) {
   std::string last = R"({"result":{"header":{},"events":[{"type":"DELETE"}]}})";
-  use([&](const test::Asked& asked) -> Result<test::Said> {
+  use([&](const test::Asked& asked) -> Result<test::ScriptedResponse> {
     EXPECT_THAT(asked.body, HasSubstr(R"("start_revision":"43")"));
-    return test::Said{.headers = {},
-                      .body = R"({"result":{"header":{},"created":true}})"
-                              "\n" +
-                              last + "\n"};
+    return test::ScriptedResponse{.headers = {},
+                                  .body = R"({"result":{"header":{},"created":true}})"
+                                          "\n" +
+                                          last + "\n"};
   });
   EXPECT_TRUE(test::run_task(world, client->wait(context, "/s/a/leader", 42)));
   last = R"({"result":{"canceled":true,"compact_revision":"90"}})";

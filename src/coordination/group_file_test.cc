@@ -21,12 +21,12 @@ GroupRecord full_record() {
   return record;
 }
 
-TEST(GroupFile, says_what_was_written) {
+TEST(GroupFile, decodes_what_was_encoded) {
   EXPECT_EQ(decode_group(encode_group(full_record())).value(), full_record());
   EXPECT_EQ(decode_group(encode_group({})).value(), GroupRecord());
 }
 
-TEST(GroupFile, of_the_first_format_is_read_without_its_leases) {
+TEST(GroupFile, format_1_is_read_without_its_leases) {
   const auto record = decode_group(R"(godwit-group 1 10a82bd9
 {
   "group": "backups",
@@ -59,7 +59,7 @@ TEST(GroupFile, of_the_first_format_is_read_without_its_leases) {
   EXPECT_EQ(record->snapshot.state, state);
 }
 
-TEST(GroupFile, of_the_second_format_is_read_without_its_holder) {
+TEST(GroupFile, format_2_is_read_without_its_holder) {
   const auto record = decode_group(R"(godwit-group 2 0e8fc821
 {
   "group": "backups",
@@ -96,7 +96,7 @@ TEST(GroupFile, of_the_second_format_is_read_without_its_holder) {
   EXPECT_EQ(record->snapshot, (GroupSnapshot{.state = state, .revision = 7}));
 }
 
-TEST(GroupFile, is_refused_when_it_ends_early_or_a_byte_is_another_one) {
+TEST(GroupFile, is_rejected_when_truncated_or_corrupted) {
   const std::string text = encode_group(full_record());
   for (std::size_t i = 0; i < text.size(); ++i) {
     EXPECT_FALSE(decode_group(std::string_view(text).substr(0, i))) << "truncated at " << i;
@@ -114,7 +114,7 @@ TEST(GroupFile, is_refused_when_it_ends_early_or_a_byte_is_another_one) {
   EXPECT_NE(damaged.error().hint().find("backup"), std::string::npos);
 }
 
-TEST(GroupFile, of_a_newer_format_is_not_judged_by_its_checksum) {
+TEST(GroupFile, a_newer_format_is_reported_before_the_checksum_is_checked) {
   const auto newer = decode_group("godwit-group 4 whatever comes here\n");
   ASSERT_FALSE(newer);
   EXPECT_EQ(newer.error().code(), Code::unsupported);

@@ -45,7 +45,7 @@ Result<Kept> parse(std::string_view text) {
 Continuity judge(const std::optional<LastMarker>& known,
                  const std::optional<std::uint64_t>& number) {
   if (!known || known->shown == 0) return Continuity::unknown;
-  if (!number || *number < known->shown) return Continuity::set_back;
+  if (!number || *number < known->shown) return Continuity::rolled_back;
   return *number > known->sent ? Continuity::ahead : Continuity::same;
 }
 
@@ -83,7 +83,7 @@ Task<void> LastMarkers::load() {
     co_return fail(std::move(kept)
                        .error()
                        .with_hint("move the file away; all targets will then be compared")
-                       .because_of(path_));
+                       .with_context(path_));
   }
   is_copy_ = kept->home != home_ && !kept->ended;
   if (is_copy_) co_return Result<void>();
@@ -168,7 +168,7 @@ Task<void> LastMarkers::save() {
               .with_hint(
                   "reopen the store; this takes a minute, and every target is then compared"));
     }
-    if (!written) co_return fail(Error(written.error()).because_of("data_dir"));
+    if (!written) co_return fail(Error(written.error()).with_context("data_dir"));
     saved_ = covered;
   }
   co_return Result<void>();

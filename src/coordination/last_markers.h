@@ -15,7 +15,7 @@ namespace godwit {
 
 /// This node's record of the numbered marker object that it last wrote to a store.
 struct LastMarker {
-  std::string place;  ///< the store's directory (see Root::name); empty for other stores
+  std::string place;        ///< the store's directory (see Root::name); empty for other stores
   std::uint64_t shown = 0;  ///< the store is known to hold this marker or a later one
   /// The highest marker number sent. If it exceeds `shown`, the outcome of that write is unknown.
   std::uint64_t sent = 0;
@@ -24,10 +24,10 @@ struct LastMarker {
 
 /// The result of comparing a store's marker number with this node's record.
 enum class Continuity : std::uint8_t {
-  unknown,  ///< this node has never marked the store
-  same,  ///< the store holds the last marker, and so all writes before it
-  set_back,  ///< the marker is missing or older: the store may have lost writes
-  ahead  ///< the marker is newer than any sent: this node's state is outdated
+  unknown,      ///< this node has never marked the store
+  same,         ///< the store holds the last marker, and so all writes before it
+  rolled_back,  ///< the marker is missing or older: the store may have lost writes
+  ahead         ///< the marker is newer than any sent: this node's state is outdated
 };
 
 [[nodiscard]] Continuity judge(const std::optional<LastMarker>& known,
@@ -90,7 +90,7 @@ class LastMarkers {
   bool is_copy_ = false;
   bool ended_ = false;
   std::map<std::string, LastMarker> stores_;
-  std::set<std::string> busy_;  ///< stores with a marker write in flight
+  std::set<std::string> busy_;              ///< stores with a marker write in flight
   std::map<std::string, MonoTime> doubts_;  ///< until then, an older marker write may be applied
   std::uint64_t changes_ = 0;
   std::uint64_t saved_ = 0;  ///< the value of `changes_` that is on disk

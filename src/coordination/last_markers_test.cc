@@ -53,17 +53,17 @@ class LastMarkersTest : public testing::Test {
   std::optional<Outcome> outcome_;
 };
 
-TEST_F(LastMarkersTest, a_store_is_the_same_while_it_shows_the_last_marker) {
+TEST_F(LastMarkersTest, a_store_is_unchanged_while_it_holds_the_last_marker) {
   EXPECT_EQ(judge(std::nullopt), Continuity::unknown);
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(mark());
   EXPECT_EQ(sent_, 3U);
   EXPECT_EQ(judge(3), Continuity::same);
-  EXPECT_EQ(judge(2), Continuity::set_back);
-  EXPECT_EQ(judge(std::nullopt), Continuity::set_back);
+  EXPECT_EQ(judge(2), Continuity::rolled_back);
+  EXPECT_EQ(judge(std::nullopt), Continuity::rolled_back);
   EXPECT_EQ(judge(4), Continuity::ahead);
 }
 
-TEST_F(LastMarkersTest, are_known_after_a_crash) {
+TEST_F(LastMarkersTest, markers_survive_a_process_crash) {
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(mark());
   restart();
   EXPECT_EQ(markers_->of("a"), (LastMarker{.place = "disk", .shown = 3, .sent = 3}));
@@ -71,21 +71,21 @@ TEST_F(LastMarkersTest, are_known_after_a_crash) {
   EXPECT_EQ(sent_, 4U);
 }
 
-TEST_F(LastMarkersTest, one_without_an_answer_may_land_over_a_later_one_for_a_while) {
+TEST_F(LastMarkersTest, an_in_doubt_marker_may_overwrite_a_later_marker_for_a_while) {
   ASSERT_TRUE(mark());
   outcome_ = Outcome::unknown;
   ASSERT_FALSE(mark());
   outcome_.reset();
   ASSERT_TRUE(mark());
-  EXPECT_EQ(judge(2), Continuity::same) <<
-      "the second marker was applied late and overwrote the third";
-  EXPECT_EQ(judge(std::nullopt), Continuity::set_back);
+  EXPECT_EQ(judge(2), Continuity::same)
+      << "the second marker was applied late and overwrote the third";
+  EXPECT_EQ(judge(std::nullopt), Continuity::rolled_back);
   wait(2min);
   ASSERT_TRUE(mark());
-  EXPECT_EQ(judge(3), Continuity::set_back);
+  EXPECT_EQ(judge(3), Continuity::rolled_back);
 }
 
-TEST_F(LastMarkersTest, and_so_it_may_after_a_clean_restart) {
+TEST_F(LastMarkersTest, an_in_doubt_marker_is_remembered_after_a_clean_restart) {
   ASSERT_TRUE(mark());
   outcome_ = Outcome::unknown;
   ASSERT_FALSE(mark());
@@ -96,7 +96,7 @@ TEST_F(LastMarkersTest, and_so_it_may_after_a_clean_restart) {
   EXPECT_EQ(judge(2), Continuity::same);
 }
 
-TEST_F(LastMarkersTest, one_that_failed_may_be_there_all_the_same) {
+TEST_F(LastMarkersTest, a_failed_marker_write_may_have_been_applied) {
   ASSERT_TRUE(mark());
   outcome_ = Outcome::not_applied;
   ASSERT_FALSE(mark());
@@ -109,12 +109,12 @@ TEST_F(LastMarkersTest, one_that_failed_may_be_there_all_the_same) {
   EXPECT_GT(sent_, failed);
 }
 
-TEST_F(LastMarkersTest, go_on_above_what_another_node_has_put) {
+TEST_F(LastMarkersTest, numbering_continues_above_another_nodes_marker) {
   ASSERT_TRUE(mark(500));
   EXPECT_EQ(sent_, 501U);
 }
 
-TEST_F(LastMarkersTest, a_copy_of_a_directory_in_use_is_known_for_one) {
+TEST_F(LastMarkersTest, a_copy_of_a_directory_in_use_is_detected) {
   ASSERT_TRUE(mark());
   fs::copy(directory_, world_.path("copy"), fs::copy_options::recursive);
   const std::string original = std::exchange(directory_, world_.path("copy"));
@@ -134,7 +134,7 @@ TEST_F(LastMarkersTest, a_directory_may_move_when_its_node_has_ended) {
   EXPECT_EQ(judge(1), Continuity::same);
 }
 
-TEST_F(LastMarkersTest, a_damaged_file_is_refused_with_what_to_do) {
+TEST_F(LastMarkersTest, a_damaged_file_is_rejected_with_a_remedy) {
   ASSERT_TRUE(mark());
   world_.write("data/markers-g", "godwit-markers 1 00000000\n{}");
   const auto refused = open();

@@ -30,10 +30,9 @@ Result<std::shared_ptr<void>> take_directory(Disk& disk, const std::string& dire
   GODWIT_CHECK(disk.make_directory(directory, Access::owner_only));
   auto lock = disk.lock(directory + "/lock");
   if (!lock && lock.error().code() == Code::precondition_failed) {
-    return fail(
-        std::move(lock).error().with_hint(
-            "only one process serves a store; other programs go through that process or `godwit "
-            "run`; a second store needs a data_dir of its own"));
+    return fail(std::move(lock).error().with_hint(
+        "only one process serves a store; other programs go through that process or `godwit "
+        "run`; a second store needs a data_dir of its own"));
   }
   if (!lock) return lock;
   GODWIT_CHECK(sync_names(disk, directory));
@@ -44,7 +43,7 @@ Result<std::optional<std::string>> read_group(Disk& disk, const std::string& pat
   Result<std::optional<std::string>> text = read_file_if_there(disk, path, kLargestGroupFile);
   const bool too_large = !text && text.error().code() == Code::invalid_argument;
   if (!too_large) return text;
-  return fail(std::move(damaged_group("too large").error()).because_of(path));
+  return fail(std::move(damaged_group("too large").error()).with_context(path));
 }
 
 /// Loads a group's file, or returns nullopt if there is none. Rewrites the file, because it may not
@@ -57,7 +56,7 @@ Result<std::optional<GroupRecord>> load(Disk& disk, const std::string& path,
   if (record && record->group != group) {
     record = damaged_group("the file belongs to the group '" + record->group + "'");
   }
-  if (!record) return fail(std::move(record).error().because_of(path));
+  if (!record) return fail(std::move(record).error().with_context(path));
   GODWIT_CHECK(replace_file(disk, path, as_bytes(*text), Access::owner_only));
   return *std::move(record);
 }
@@ -112,8 +111,8 @@ Task<LocalCoordinator::Visit> LocalCoordinator::visit(const Context& context,
   while (busy_) co_await free_.wait();
   Turn turn(*this);
   GODWIT_CO_CHECK(context.check());
-  if (!groups_.contains(name) && groups_.size() == kMostGroups) {
-    co_return fail(Code::limit_exceeded, "more than " + std::to_string(kMostGroups) + " groups");
+  if (!groups_.contains(name) && groups_.size() == kMaxGroups) {
+    co_return fail(Code::limit_exceeded, "more than " + std::to_string(kMaxGroups) + " groups");
   }
   Group& group = groups_[name];
   group.record.group = name;

@@ -40,7 +40,7 @@ class LocalCoordinator final : public Coordinator {
   [[nodiscard]] Task<void> revoke_lease(const Context& context, LeaseId lease) override;
   [[nodiscard]] Task<void> close() override;
 
-  static constexpr std::size_t kMostGroups = 1024;
+  static constexpr std::size_t kMaxGroups = 1024;
 
  private:
   struct Group {

@@ -109,11 +109,11 @@ TEST(LocalCoordinatorCrash, leaves_the_old_or_the_new_state_at_any_power_loss) {
   crash_everywhere(Crash::power);
 }
 
-TEST(LocalCoordinatorCrash, takes_back_nothing_that_was_read_after_a_kill) {
+TEST(LocalCoordinatorCrash, never_loses_state_that_was_read_after_a_kill) {
   crash_everywhere(Crash::process);
 }
 
-TEST(LocalCoordinatorCrash, promises_nothing_that_a_failing_disk_did_not_keep) {
+TEST(LocalCoordinatorCrash, acknowledges_nothing_that_a_failing_disk_lost) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     Machine machine(seed);
     DiskFaults& faults = machine.disk().faults("/");

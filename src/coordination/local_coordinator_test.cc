@@ -49,7 +49,7 @@ TEST_F(LocalCoordination, keeps_every_other_process_out) {
   EXPECT_TRUE(open());
 }
 
-TEST_F(LocalCoordination, takes_no_damaged_or_newer_file_for_a_fresh_start) {
+TEST_F(LocalCoordination, does_not_treat_a_damaged_or_newer_file_as_a_fresh_start) {
   ASSERT_TRUE(write(5, 0));
   const std::string path = "data/coordination/backups.group";
   const std::string good = read_file(world_.disk(), world_.path(path), kMiB).value();
@@ -74,7 +74,7 @@ TEST_F(LocalCoordination, takes_no_damaged_or_newer_file_for_a_fresh_start) {
   EXPECT_EQ(read()->state.epoch, 5U) << "a repaired file needs no restart";
 }
 
-TEST_F(LocalCoordination, does_nothing_for_a_caller_that_gave_up) {
+TEST_F(LocalCoordination, does_nothing_for_a_cancelled_caller) {
   CancelSource source;
   source.cancel();
   context_ = context_.with_cancel(source.token());

@@ -13,9 +13,9 @@ namespace godwit::gateway {
 namespace {
 
 constexpr std::string_view kAlgorithm = "AWS4-HMAC-SHA256";
-constexpr std::string_view kLinkSignature = "X-Amz-Signature";
-constexpr Duration kMostSkew = std::chrono::minutes(15);
-constexpr std::chrono::seconds kLongestLink = std::chrono::days(7);
+constexpr std::string_view kPresignedSignature = "X-Amz-Signature";
+constexpr Duration kMaxClockSkew = std::chrono::minutes(15);
+constexpr std::chrono::seconds kMaxPresignedLifetime = std::chrono::days(7);
 
 /// Query parameters that SigV2 covers, in addition to "response-*". The other SigV2 subresources
 /// are rejected as not implemented.
@@ -42,7 +42,7 @@ std::string_view field_of(std::string_view header, std::string_view name) {
 std::string canonical_query(const Query& query) {
   std::string text;
   for (const auto& [name, value] : query) {
-    if (name == kLinkSignature) continue;
+    if (name == kPresignedSignature) continue;
     text.append(http::uri_encode(name, http::Slash::encode)).append("=");
     text.append(http::uri_encode(value, http::Slash::encode)).append("&");
   }
@@ -60,7 +60,7 @@ using SignedHeaders = std::vector<std::pair<std::string_view, std::string_view>>
 
 /// Collects the signed headers. Rejects unsigned `x-amz-` headers, so that the holder of a
 /// presigned URL or of a captured request cannot change what the request does.
-OrRefused<SignedHeaders> signed_headers(const Request& request, std::string_view list) {
+S3Result<SignedHeaders> signed_headers(const Request& request, std::string_view list) {
   const std::vector<std::string_view> names = split(list, ';');
   if (!std::ranges::count(names, "host")) return refuse(kAccessDenied, "Host is not signed");
   SignedHeaders headers;
@@ -116,7 +116,7 @@ std::string text_to_sign_v2(const Request& request, std::string_view expires) {
 }  // namespace
 
 /// The unverified SigV4 fields of a request.
-struct Authenticator::Claim {
+struct Authenticator::SignatureFields {
   std::string_view credential;  ///< "KEY/DATE/REGION/s3/aws4_request"
   std::string_view headers;     ///< "host;x-amz-date"
   std::string_view signature;
@@ -128,27 +128,27 @@ Authenticator::Authenticator(const std::vector<AccessKey>& keys) {
   for (const AccessKey& key : keys) keys_[key.id].key = std::make_shared<const AccessKey>(key);
 }
 
-OrRefused<Authenticator::Known*> Authenticator::find(std::string_view id) {
+S3Result<Authenticator::Known*> Authenticator::find(std::string_view id) {
   const auto found = keys_.find(id);
   if (found != keys_.end()) return &found->second;
   return refuse(kInvalidAccessKey, "there is no such access key");
 }
 
-OrRefused<Signed> Authenticator::check(const Request& request, WallTime now) {
+S3Result<Authenticated> Authenticator::check(const Request& request, WallTime now) {
   if (request.headers.find("authorization")) {
-    GODWIT_TRY(const Claim claim, claim_of_header(request, now));
+    GODWIT_TRY(const SignatureFields claim, parse_authorization_header(request, now));
     return check_v4(request, claim);
   }
-  if (request.query.contains(kLinkSignature)) {
-    GODWIT_TRY(const Claim claim, claim_of_link(request, now));
+  if (request.query.contains(kPresignedSignature)) {
+    GODWIT_TRY(const SignatureFields claim, parse_presigned_url(request, now));
     return check_v4(request, claim);
   }
   if (request.query.contains("Signature")) return check_v2(request, now);
   return refuse(kAccessDenied, "the request is not signed");
 }
 
-OrRefused<Authenticator::Claim> Authenticator::claim_of_header(const Request& request,
-                                                               WallTime now) {
+S3Result<Authenticator::SignatureFields> Authenticator::parse_authorization_header(
+    const Request& request, WallTime now) {
   const std::string_view header = request.headers.find("authorization").value_or("");
   if (header.substr(0, header.find(' ')) != kAlgorithm) {
     return refuse(kNotImplemented, "unsupported signature version: use AWS4-HMAC-SHA256");
@@ -157,41 +157,43 @@ OrRefused<Authenticator::Claim> Authenticator::claim_of_header(const Request& re
   const auto time = amz_date ? parse_amz_date(*amz_date)
                              : s3::parse_http_date(request.headers.find("date").value_or(""));
   if (!time) return refuse(kAccessDenied, "the request has no valid x-amz-date");
-  if (*time > now + kMostSkew || *time < now - kMostSkew) {
+  if (*time > now + kMaxClockSkew || *time < now - kMaxClockSkew) {
     return refuse(kTimeSkewed,
-        "the client's clock is off by over 15 minutes: the server's time is " +
-                                   http::amz_date(now));
+                  "the client's clock is off by over 15 minutes: the server's time is " +
+                      http::amz_date(now));
   }
   const auto payload = request.headers.find("x-amz-content-sha256");
   if (!payload) return refuse(kInvalidRequest, "the header x-amz-content-sha256 is missing");
-  return Claim{.credential = field_of(header, "Credential="),
-               .headers = field_of(header, "SignedHeaders="),
-               .signature = field_of(header, "Signature="),
-               .payload = *payload,
-               .time = *time};
+  return SignatureFields{.credential = field_of(header, "Credential="),
+                         .headers = field_of(header, "SignedHeaders="),
+                         .signature = field_of(header, "Signature="),
+                         .payload = *payload,
+                         .time = *time};
 }
 
-OrRefused<Authenticator::Claim> Authenticator::claim_of_link(const Request& request, WallTime now) {
+S3Result<Authenticator::SignatureFields> Authenticator::parse_presigned_url(const Request& request,
+                                                                            WallTime now) {
   const auto said = [&](std::string_view name) { return request.parameter(name).value_or(""); };
   const auto time = parse_amz_date(said("X-Amz-Date"));
   const auto seconds = s3::to_size(said("X-Amz-Expires"));
   if (said("X-Amz-Algorithm") != kAlgorithm || !time || !seconds ||
-      std::cmp_greater(*seconds, kLongestLink.count())) {
-    return refuse(kLinkMalformed,
+      std::cmp_greater(*seconds, kMaxPresignedLifetime.count())) {
+    return refuse(kPresignedUrlMalformed,
                   "a presigned URL needs X-Amz-Algorithm, X-Amz-Date, and X-Amz-Expires of at "
                   "most 7 days");
   }
-  if (*time > now + kMostSkew) return refuse(kAccessDenied, "Request is not valid yet");
+  if (*time > now + kMaxClockSkew) return refuse(kAccessDenied, "Request is not valid yet");
   if (now > *time + std::chrono::seconds(*seconds)) return expired();
-  return Claim{
+  return SignatureFields{
       .credential = said("X-Amz-Credential"),
       .headers = said("X-Amz-SignedHeaders"),
-      .signature = said(kLinkSignature),
+      .signature = said(kPresignedSignature),
       .payload = request.headers.find("x-amz-content-sha256").value_or(http::kUnsignedPayload),
       .time = *time};
 }
 
-OrRefused<Signed> Authenticator::check_v4(const Request& request, const Claim& claim) {
+S3Result<Authenticated> Authenticator::check_v4(const Request& request,
+                                                const SignatureFields& claim) {
   const std::vector<std::string_view> scope = split(claim.credential, '/');
   if (scope.size() != 5 || scope[3] != "s3") {
     return refuse(kAuthorizationMalformed, "the credential is not KEY/DATE/REGION/s3/aws4_request");
@@ -214,18 +216,18 @@ OrRefused<Signed> Authenticator::check_v4(const Request& request, const Claim& c
         sign(http::uri_encode(http::uri_decode(request.raw_path).value_or(""), http::Slash::keep));
     if (!is_same_secret(claim.signature, expected)) return other_signature();
   }
-  Signed by{known->key, std::string(claim.payload)};
+  Authenticated by{known->key, std::string(claim.payload)};
   if (claim.payload.starts_with(http::kSignedChunks)) {
     by.chunks = known->signer->chunks(credentials, claim.time, expected);
   }
   return by;
 }
 
-OrRefused<Signed> Authenticator::check_v2(const Request& request, WallTime now) {
+S3Result<Authenticated> Authenticator::check_v2(const Request& request, WallTime now) {
   const std::string_view expires = request.parameter("Expires").value_or("");
   const auto until = s3::to_size(expires);
-  if (!until) return refuse(kAccessDenied,
-      "a presigned URL needs AWSAccessKeyId, Expires and Signature");
+  if (!until)
+    return refuse(kAccessDenied, "a presigned URL needs AWSAccessKeyId, Expires and Signature");
   GODWIT_TRY(const Known* const known, find(request.parameter("AWSAccessKeyId").value_or("")));
   const auto expected =
       hmac_sha1(as_bytes(known->key->secret), as_bytes(text_to_sign_v2(request, expires)));
@@ -234,7 +236,7 @@ OrRefused<Signed> Authenticator::check_v2(const Request& request, WallTime now) 
   }
   const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
   if (std::cmp_greater(seconds.count(), *until)) return expired();
-  return Signed{known->key, std::string(http::kUnsignedPayload)};
+  return Authenticated{known->key, std::string(http::kUnsignedPayload)};
 }
 
 }  // namespace godwit::gateway

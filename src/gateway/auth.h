@@ -12,7 +12,7 @@
 namespace godwit::gateway {
 
 /// The result of a successful signature check.
-struct Signed {
+struct Authenticated {
   std::shared_ptr<const AccessKey> key;
   /// The signed payload hash: a hex SHA-256, or one of the keywords in http/sigv4.h.
   std::string payload;
@@ -29,20 +29,23 @@ class Authenticator {
   /// Authenticates a request. Fails with 403 for a missing or wrong signature, an unknown key, an
   /// unsigned `x-amz-` header, an expired URL or clock skew over 15 minutes. Fails with 400 for a
   /// malformed signature.
-  [[nodiscard]] OrRefused<Signed> check(const Request& request, WallTime now);
+  [[nodiscard]] S3Result<Authenticated> check(const Request& request, WallTime now);
 
  private:
   struct Known {
     std::shared_ptr<const AccessKey> key;
     std::optional<http::Signer> signer;  ///< cached for the most recently used region
   };
-  struct Claim;
+  struct SignatureFields;
 
-  [[nodiscard]] OrRefused<Known*> find(std::string_view id);
-  [[nodiscard]] static OrRefused<Claim> claim_of_header(const Request& request, WallTime now);
-  [[nodiscard]] static OrRefused<Claim> claim_of_link(const Request& request, WallTime now);
-  [[nodiscard]] OrRefused<Signed> check_v4(const Request& request, const Claim& claim);
-  [[nodiscard]] OrRefused<Signed> check_v2(const Request& request, WallTime now);
+  [[nodiscard]] S3Result<Known*> find(std::string_view id);
+  [[nodiscard]] static S3Result<SignatureFields> parse_authorization_header(const Request& request,
+                                                                            WallTime now);
+  [[nodiscard]] static S3Result<SignatureFields> parse_presigned_url(const Request& request,
+                                                                     WallTime now);
+  [[nodiscard]] S3Result<Authenticated> check_v4(const Request& request,
+                                                 const SignatureFields& claim);
+  [[nodiscard]] S3Result<Authenticated> check_v2(const Request& request, WallTime now);
 
   std::map<std::string, Known, std::less<>> keys_;
 };

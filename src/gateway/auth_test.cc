@@ -32,7 +32,7 @@ http::RequestHead get_of_the_example() {
   return head;
 }
 
-TEST(Authenticator, a_signed_header_holds_for_15_minutes_either_way) {
+TEST(Authenticator, signed_header_is_valid_for_15_minutes_either_way) {
   for (const Duration off : {-15min, 0min, 15min}) {
     EXPECT_EQ(verdict_of(get_of_the_example(), kThen + off), "fine");
   }
@@ -41,7 +41,7 @@ TEST(Authenticator, a_signed_header_holds_for_15_minutes_either_way) {
   }
 }
 
-TEST(Authenticator, nothing_that_is_signed_can_be_changed_and_no_amz_header_added) {
+TEST(Authenticator, rejects_changed_signed_fields_and_unsigned_amz_headers) {
   const auto with = [](const char* name, const char* value) {
     http::RequestHead head = get_of_the_example();
     head.headers.add(name, value);
@@ -59,7 +59,7 @@ TEST(Authenticator, nothing_that_is_signed_can_be_changed_and_no_amz_header_adde
   EXPECT_EQ(verdict_of(head, kThen), "SignatureDoesNotMatch");
 }
 
-TEST(Authenticator, a_link_holds_until_it_expires) {
+TEST(Authenticator, presigned_url_is_valid_until_it_expires) {
   const http::RequestHead v4{
       .method = "GET",
       .target =

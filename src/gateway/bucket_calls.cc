@@ -11,7 +11,7 @@ namespace {
 
 bool is_second_version(const Request& request) { return request.parameter("list-type") == "2"; }
 
-OrRefused<PageQuery> page_query_of(const Request& request) {
+S3Result<PageQuery> page_query_of(const Request& request) {
   const auto said = [&](std::string_view name) {
     return std::string(request.parameter(name).value_or(""));
   };

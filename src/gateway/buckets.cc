@@ -11,9 +11,9 @@ namespace {
 
 /// Prefix of the marker objects. No bucket can have this name, because '_' is illegal.
 constexpr const char* kMarkers = "_buckets/";
-constexpr Duration kSeenFor = std::chrono::seconds(10);
+constexpr Duration kBucketCacheTtl = std::chrono::seconds(10);
 /// Minimum transfer rate in bytes per second, used to compute deadlines.
-constexpr Bytes kSlowest = 16 * kKiB;
+constexpr Bytes kMinBytesPerSecond = 16 * kKiB;
 
 std::unexpected<S3Error> no_bucket(const std::string& name) {
   return refuse(kNoSuchBucket, "there is no bucket '" + name + "'");
@@ -21,11 +21,11 @@ std::unexpected<S3Error> no_bucket(const std::string& name) {
 
 }  // namespace
 
-OrRefused<std::string> Bucket::key_of(const std::string& key) const {
+S3Result<std::string> Bucket::key_of(const std::string& key) const {
   std::string whole = prefix + key;
   if (whole.size() > kLongestKey) {
-    return refuse(kKeyTooLong,
-        "keys are limited to " + std::to_string(kLongestKey - prefix.size()) +
+    return refuse(kKeyTooLong, "keys are limited to " +
+                                   std::to_string(kLongestKey - prefix.size()) +
                                    " bytes in this bucket");
   }
   GODWIT_CHECK(check_key(whole));
@@ -35,7 +35,7 @@ OrRefused<std::string> Bucket::key_of(const std::string& key) const {
 
 Context Bucket::patient(Bytes size) const {
   if (timeout == Duration::zero()) return context;
-  return context.with_timeout(timeout + std::chrono::seconds(size / kSlowest));
+  return context.with_timeout(timeout + std::chrono::seconds(size / kMinBytesPerSecond));
 }
 
 Task<Page> Bucket::list(PageQuery query) const {
@@ -55,11 +55,11 @@ Buckets::Buckets(const Config& config, Groups groups, const CancelToken& stop)
   for (Group& group : std::views::values(groups_)) group.context = group.context.with_cancel(stop);
 }
 
-OrRefused<Bucket> Buckets::at(const BucketPlace& place, const std::string& request_id) const {
+S3Result<Bucket> Buckets::at(const BucketPlace& place, const std::string& request_id) const {
   const auto found = groups_.find(place.group);
   if (found == groups_.end()) {
     return refuse(kUnavailable,
-        "the group '" + place.group + "' is unavailable: see the server's log");
+                  "the group '" + place.group + "' is unavailable: see the server's log");
   }
   const Group& group = found->second;
   return Bucket{.group = group.replicas,
@@ -69,18 +69,18 @@ OrRefused<Bucket> Buckets::at(const BucketPlace& place, const std::string& reque
                 .reads = {.region = group.region}};
 }
 
-OrRefused<Bucket> Buckets::markers(const std::string& request_id) const {
+S3Result<Bucket> Buckets::markers(const std::string& request_id) const {
   return at({config_.new_buckets_in, kMarkers}, request_id);
 }
 
-Step<Bucket> Buckets::find(const std::string& name, const std::string& request_id) {
+S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request_id) {
   const auto configured = config_.buckets.find(name);
   if (configured != config_.buckets.end()) co_return at(configured->second, request_id);
   if (config_.new_buckets_in.empty() || !check_bucket_name(name)) co_return no_bucket(name);
   GODWIT_CO_TRY(Bucket bucket, markers(request_id));
   const MonoTime now = bucket.context.world().mono_now();
   const auto seen = seen_.find(name);
-  if (seen == seen_.end() || now - seen->second > kSeenFor) {
+  if (seen == seen_.end() || now - seen->second > kBucketCacheTtl) {
     const Context context = bucket.patient();
     const auto marker = co_await bucket.group->head(context, bucket.prefix + name, bucket.reads);
     if (!marker && marker.error().code() == Code::not_found) {
@@ -94,7 +94,7 @@ Step<Bucket> Buckets::find(const std::string& name, const std::string& request_i
   co_return bucket;
 }
 
-Step<std::vector<ListEntry>> Buckets::all(const std::string& request_id) const {
+S3Task<std::vector<ListEntry>> Buckets::all(const std::string& request_id) const {
   std::vector<ListEntry> buckets;
   for (const auto& [name, place] : config_.buckets) buckets.push_back({.key = name});
   if (config_.new_buckets_in.empty()) co_return buckets;
@@ -113,9 +113,9 @@ Step<std::vector<ListEntry>> Buckets::all(const std::string& request_id) const {
   co_return buckets;
 }
 
-Step<void> Buckets::create(const std::string& name, const std::string& request_id) {
+S3Task<void> Buckets::create(const std::string& name, const std::string& request_id) {
   const auto there = co_await find(name, request_id);
-  if (there) co_return OrRefused<void>();
+  if (there) co_return S3Result<void>();
   if (there.error().code != kNoSuchBucket) co_return std::unexpected(there.error());
   GODWIT_CO_CHECK(where(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
   if (config_.new_buckets_in.empty()) {
@@ -128,10 +128,10 @@ Step<void> Buckets::create(const std::string& name, const std::string& request_i
   const transfer::Incoming marker{.body = &nothing, .size = 0};
   const WriteOptions options;
   GODWIT_CO_CHECK(co_await made.group->put(context, made.prefix + name, marker, options));
-  co_return OrRefused<void>();
+  co_return S3Result<void>();
 }
 
-Step<void> Buckets::remove(const std::string& name, const std::string& request_id) {
+S3Task<void> Buckets::remove(const std::string& name, const std::string& request_id) {
   if (config_.buckets.contains(name)) {
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
   }
@@ -144,7 +144,7 @@ Step<void> Buckets::remove(const std::string& name, const std::string& request_i
   const auto removed = co_await bucket.group->remove(context, kMarkers + name, options);
   seen_.erase(name);
   GODWIT_CO_CHECK(removed);
-  co_return OrRefused<void>();
+  co_return S3Result<void>();
 }
 
 }  // namespace godwit::gateway

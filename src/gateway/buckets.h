@@ -15,7 +15,7 @@ namespace godwit::gateway {
 /// An open group on the gateway's event loop.
 struct Group {
   topology::ReplicaGroup* replicas = nullptr;
-  Context context;  ///< has no deadline
+  Context context;     ///< has no deadline
   std::string region;  ///< this node's region
   Duration timeout{};  ///< per operation, excluding body transfer time; 0 disables it
 };
@@ -30,7 +30,7 @@ struct Bucket {
   ReadOptions reads;
 
   /// Maps an S3 key to its key in the group. Rejects invalid, reserved and overlong keys.
-  [[nodiscard]] OrRefused<std::string> key_of(const std::string& key) const;
+  [[nodiscard]] S3Result<std::string> key_of(const std::string& key) const;
   /// Returns a context whose deadline allows for transferring `size` bytes.
   [[nodiscard]] Context patient(Bytes size = 0) const;
   /// Like `list_page`, with keys relative to the bucket.
@@ -49,17 +49,17 @@ class Buckets {
   Buckets(const Config& config, Groups groups, const CancelToken& stop);
 
   /// Resolves a bucket. Errors: NoSuchBucket; 503 if the bucket's group is not open.
-  [[nodiscard]] Step<Bucket> find(const std::string& name, const std::string& request_id);
+  [[nodiscard]] S3Task<Bucket> find(const std::string& name, const std::string& request_id);
   /// Lists all buckets by name. `modified` is the creation time of a client-created bucket.
-  [[nodiscard]] Step<std::vector<ListEntry>> all(const std::string& request_id) const;
+  [[nodiscard]] S3Task<std::vector<ListEntry>> all(const std::string& request_id) const;
   /// Creates a bucket. Succeeds if the bucket already exists, as S3 does in us-east-1.
-  [[nodiscard]] Step<void> create(const std::string& name, const std::string& request_id);
+  [[nodiscard]] S3Task<void> create(const std::string& name, const std::string& request_id);
   /// Deletes a bucket. Fails if the bucket is not empty or is defined in the config.
-  [[nodiscard]] Step<void> remove(const std::string& name, const std::string& request_id);
+  [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);
 
  private:
-  [[nodiscard]] OrRefused<Bucket> at(const BucketPlace& place, const std::string& request_id) const;
-  [[nodiscard]] OrRefused<Bucket> markers(const std::string& request_id) const;
+  [[nodiscard]] S3Result<Bucket> at(const BucketPlace& place, const std::string& request_id) const;
+  [[nodiscard]] S3Result<Bucket> markers(const std::string& request_id) const;
 
   const Config& config_;
   Groups groups_;

@@ -9,19 +9,19 @@ namespace godwit::gateway {
 namespace {
 
 /// Keep-alive interval. Clients time out after a minute without data.
-constexpr Duration kSignOfLife = std::chrono::seconds(10);
+constexpr Duration kHeartbeatInterval = std::chrono::seconds(10);
 
-asio::awaitable<void> show_life(const Call& call, Context context) {
-  for (Result<void> goes_on = co_await context.sleep(kSignOfLife); goes_on;) {
+asio::awaitable<void> send_heartbeats(const Call& call, Context context) {
+  for (Result<void> goes_on = co_await context.sleep(kHeartbeatInterval); goes_on;) {
     if (call.exchange.answered()) {
       goes_on = co_await call.exchange.send(as_bytes(" "));
     } else {
       http::Answer head = with_document(answer_of(call.world, call.id), "");
-      const http::AnswerSize unknown;
+      const http::ResponseLength unknown;
       goes_on = co_await call.exchange.begin(std::move(head), unknown);
       if (goes_on) goes_on = co_await call.exchange.send(as_bytes(kXmlDeclaration));
     }
-    if (goes_on) goes_on = co_await context.sleep(kSignOfLife);
+    if (goes_on) goes_on = co_await context.sleep(kHeartbeatInterval);
   }
 }
 
@@ -41,11 +41,11 @@ http::Answer with_document(http::Answer answer, const std::string& document) {
   return answer;
 }
 
-Reply reply_when_done(const Call& call, Step<std::string> work) {
+Reply reply_when_done(const Call& call, S3Task<std::string> work) {
   CancelSource done;
   TaskGroup signs(call.world.executor());
-  signs.spawn(show_life(call, Context(call.world).with_cancel(done.token())));
-  const OrRefused<std::string> document = co_await std::move(work);
+  signs.spawn(send_heartbeats(call, Context(call.world).with_cancel(done.token())));
+  const S3Result<std::string> document = co_await std::move(work);
   done.cancel();
   co_await signs.join();
   if (call.exchange.answered()) {
@@ -57,19 +57,19 @@ Reply reply_when_done(const Call& call, Step<std::string> work) {
   co_return with_document(answer_of(call.world, call.id), *document);
 }
 
-Step<Object> object_of(const Call& call) {
+S3Task<Object> object_of(const Call& call) {
   GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(call.request.bucket, call.id));
   GODWIT_CO_TRY(std::string key, bucket.key_of(call.request.key));
   co_return Object{std::move(bucket), std::move(key)};
 }
 
-Step<std::optional<Expected>> expected_of(const Call& call, const Object& object) {
+S3Task<std::optional<Expected>> expected_of(const Call& call, const Object& object) {
   const auto none_match = call.request.headers.find("if-none-match");
   const auto match = call.request.headers.find("if-match");
   if (!none_match && !match) co_return std::nullopt;
   if (none_match && (*none_match != "*" || match || call.request.method == "DELETE")) {
     co_return refuse(kNotImplemented,
-        "writes support either If-Match or, for puts, If-None-Match: *");
+                     "writes support either If-Match or, for puts, If-None-Match: *");
   }
   if (none_match) co_return Expected();
   const Bucket& bucket = object.bucket;
@@ -82,8 +82,8 @@ Step<std::optional<Expected>> expected_of(const Call& call, const Object& object
   co_return Expected{there.version};
 }
 
-Step<Receipt> put_into(const Object& object, const transfer::Incoming& body,
-                       const WriteOptions& options) {
+S3Task<Receipt> put_into(const Object& object, const transfer::Incoming& body,
+                         const WriteOptions& options) {
   const Context context = object.bucket.patient(body.size.value_or(0));
   Result<Receipt> put = co_await object.bucket.group->put(context, object.key, body, options);
   const bool is_gone = !put && put.error().code() == Code::not_found;
@@ -92,7 +92,7 @@ Step<Receipt> put_into(const Object& object, const transfer::Incoming& body,
                   options.expected ? kPreconditionFailed : kUnavailable);
 }
 
-Step<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range) {
+S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range) {
   const http::Headers& headers = call.request.headers;
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
@@ -102,7 +102,7 @@ Step<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> ran
   GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(name.bucket, call.id));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   bucket.reads.range = range;
-  GODWIT_CO_TRY(Room::Share stream, call.room.for_download());
+  GODWIT_CO_TRY(AdmissionControl::Share stream, call.room.for_download());
   auto read = co_await bucket.group->get(bucket.context, key, bucket.reads);
   GODWIT_CO_TRY(topology::Answer got, where(std::move(read), Code::not_found, kNoSuchKey));
   if (judge_conditions(headers, "x-amz-copy-source-", got.object.info) != Verdict::holds) {

@@ -16,7 +16,7 @@ struct Call {
   World& world;
   const Config& config;
   Buckets& buckets;
-  Room& room;
+  AdmissionControl& room;
   http::Exchange& exchange;
   const std::string& id;
   const Request& request;
@@ -29,32 +29,32 @@ struct Call {
 [[nodiscard]] http::Answer with_document(http::Answer answer, const std::string& document);
 
 /// The result of an operation. The response is not sent if the operation already streamed its own.
-using Reply = Step<http::Answer>;
+using Reply = S3Task<http::Answer>;
 
 /// Responds with the XML document that `work` produces. If `work` is slow, sends status 200 early
 /// and then periodic spaces to keep the client from timing out. An error is then reported in the
 /// body, as S3 does.
-[[nodiscard]] Reply reply_when_done(const Call& call, Step<std::string> work);
+[[nodiscard]] Reply reply_when_done(const Call& call, S3Task<std::string> work);
 
 /// The object that a request addresses.
 struct Object {
   Bucket bucket;
   std::string key;  ///< includes the bucket's prefix
 };
-[[nodiscard]] Step<Object> object_of(const Call& call);
+[[nodiscard]] S3Task<Object> object_of(const Call& call);
 
 /// Converts a write's `If-Match` or `If-None-Match` to a precondition. `If-Match` costs a HEAD.
-[[nodiscard]] Step<std::optional<Expected>> expected_of(const Call& call, const Object& object);
+[[nodiscard]] S3Task<std::optional<Expected>> expected_of(const Call& call, const Object& object);
 /// Writes an object. Fails with PreconditionFailed if `options.expected` is not met.
-[[nodiscard]] Step<Receipt> put_into(const Object& object, const transfer::Incoming& body,
-                                     const WriteOptions& options);
+[[nodiscard]] S3Task<Receipt> put_into(const Object& object, const transfer::Incoming& body,
+                                       const WriteOptions& options);
 /// The opened source object of a copy.
 struct OpenSource {
   GetResult object;
-  Room::Share stream;
+  AdmissionControl::Share stream;
 };
 /// Opens the object in `x-amz-copy-source`, checking read permission and the copy conditions.
-[[nodiscard]] Step<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range);
+[[nodiscard]] S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range);
 
 // bucket_calls.cc
 [[nodiscard]] Reply list_buckets(const Call& call);

@@ -11,17 +11,17 @@
 namespace godwit::gateway {
 namespace {
 
-constexpr std::size_t kLongestLine = 256;
+constexpr std::size_t kMaxLineLength = 256;
 /// Includes empty lines, whose number varies between clients.
-constexpr std::size_t kMostTrailerLines = 8;
+constexpr std::size_t kMaxTrailerLines = 8;
 
-std::unexpected<S3Error> no_frames(const char* why) {
+std::unexpected<S3Error> invalid_chunking(const char* why) {
   return refuse(kIncompleteBody, std::string("invalid aws-chunked body: ") + why);
 }
 
 }  // namespace
 
-OrRefused<std::size_t> ChunkDecoder::decode(MutableByteSpan bytes) {
+S3Result<std::size_t> ChunkDecoder::decode(MutableByteSpan bytes) {
   std::size_t count = 0;
   for (std::size_t at = 0; at < bytes.size();) {
     if (state_ == State::bytes) {
@@ -36,7 +36,7 @@ OrRefused<std::size_t> ChunkDecoder::decode(MutableByteSpan bytes) {
     }
     const char next = static_cast<char>(bytes[at++]);
     if (next != '\n') {
-      if (line_.size() == kLongestLine) return no_frames("a line is too long");
+      if (line_.size() == kMaxLineLength) return invalid_chunking("a line is too long");
       line_ += next;
       continue;
     }
@@ -47,20 +47,21 @@ OrRefused<std::size_t> ChunkDecoder::decode(MutableByteSpan bytes) {
   return count;
 }
 
-OrRefused<void> ChunkDecoder::take_line(std::string_view line) {
+S3Result<void> ChunkDecoder::take_line(std::string_view line) {
   if (state_ == State::size) return take_size(line);
   if (state_ == State::trailer) return take_trailer(line);
-  if (!line.empty()) return no_frames("a chunk is longer than its declared size");
+  if (!line.empty()) return invalid_chunking("a chunk is longer than its declared size");
   state_ = State::size;
   return check_chunk();
 }
 
-OrRefused<void> ChunkDecoder::take_size(std::string_view line) {
+S3Result<void> ChunkDecoder::take_size(std::string_view line) {
   constexpr std::string_view kSignature = ";chunk-signature=";
   const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), left_, 16);
   const std::string_view rest = line.substr(static_cast<std::size_t>(end - line.data()));
   if (error != std::errc() || (signer_ ? !rest.starts_with(kSignature) : !rest.empty())) {
-    return no_frames("a chunk header has an invalid size, or a missing or unexpected signature");
+    return invalid_chunking(
+        "a chunk header has an invalid size, or a missing or unexpected signature");
   }
   if (signer_) signature_ = rest.substr(kSignature.size());
   state_ = left_ > 0 ? State::bytes : State::trailer;
@@ -68,34 +69,36 @@ OrRefused<void> ChunkDecoder::take_size(std::string_view line) {
   return check_chunk();
 }
 
-OrRefused<void> ChunkDecoder::check_chunk() {
+S3Result<void> ChunkDecoder::check_chunk() {
   if (!signer_ || is_same_secret(signature_, signer_->sign_digest(as_bytes(hash_.finish())))) {
     return {};
   }
   return refuse(kChunkSignatureMismatch, "a chunk's signature does not match");
 }
 
-OrRefused<void> ChunkDecoder::take_trailer(std::string_view line) {
-  if (++trailer_lines_ > kMostTrailerLines) return no_frames(
-      "too many lines follow the last chunk");
+S3Result<void> ChunkDecoder::take_trailer(std::string_view line) {
+  if (++trailer_lines_ > kMaxTrailerLines)
+    return invalid_chunking("too many lines follow the last chunk");
   if (line.empty()) return {};
   const std::size_t colon = line.find(':');
-  if (colon == std::string_view::npos || colon == 0) return no_frames("the trailer is malformed");
+  if (colon == std::string_view::npos || colon == 0)
+    return invalid_chunking("the trailer is malformed");
   std::string name = lower(line.substr(0, colon));
   const std::string_view value = trim(line.substr(colon + 1));
   if (trailer_.first.empty()) {
     trailer_ = {std::move(name), std::string(value)};
     return {};
   }
-  if (!signer_ || name != "x-amz-trailer-signature") return no_frames("there are several trailers");
+  if (!signer_ || name != "x-amz-trailer-signature")
+    return invalid_chunking("there are several trailers");
   is_trailer_signed_ =
       is_same_secret(value, signer_->sign_trailer(trailer_.first + ":" + trailer_.second + "\n"));
   if (is_trailer_signed_) return {};
   return refuse(kChunkSignatureMismatch, "the trailer's signature does not match");
 }
 
-OrRefused<http::Headers::Field> ChunkDecoder::finish() const {
-  if (state_ != State::trailer || !line_.empty()) return no_frames("the body is truncated");
+S3Result<http::Headers::Field> ChunkDecoder::finish() const {
+  if (state_ != State::trailer || !line_.empty()) return invalid_chunking("the body is truncated");
   if (signer_ && !trailer_.first.empty() && !is_trailer_signed_) {
     return refuse(kChunkSignatureMismatch, "the trailer is not signed");
   }

@@ -25,22 +25,22 @@ class ChunkDecoder {
 
   /// Decodes in place: moves the payload to the front of `bytes` and returns its length. Fails with
   /// 400 for malformed framing or a wrong signature.
-  [[nodiscard]] OrRefused<std::size_t> decode(MutableByteSpan bytes);
+  [[nodiscard]] S3Result<std::size_t> decode(MutableByteSpan bytes);
   /// Call at the end of the input. Returns the trailer with a lower-case name, or an empty field.
-  [[nodiscard]] OrRefused<http::Headers::Field> finish() const;
+  [[nodiscard]] S3Result<http::Headers::Field> finish() const;
 
  private:
   enum class State : std::uint8_t { size, bytes, end_of_chunk, trailer };
 
-  [[nodiscard]] OrRefused<void> take_line(std::string_view line);
-  [[nodiscard]] OrRefused<void> take_size(std::string_view line);
-  [[nodiscard]] OrRefused<void> take_trailer(std::string_view line);
-  [[nodiscard]] OrRefused<void> check_chunk();
+  [[nodiscard]] S3Result<void> take_line(std::string_view line);
+  [[nodiscard]] S3Result<void> take_size(std::string_view line);
+  [[nodiscard]] S3Result<void> take_trailer(std::string_view line);
+  [[nodiscard]] S3Result<void> check_chunk();
 
   std::optional<http::ChunkSigner> signer_;
   State state_ = State::size;
   std::string line_;
-  Bytes left_ = 0;  ///< bytes remaining in the current chunk
+  Bytes left_ = 0;         ///< bytes remaining in the current chunk
   std::string signature_;  ///< claimed signature of the current chunk
   Sha hash_{Sha::Kind::sha256};
   http::Headers::Field trailer_;

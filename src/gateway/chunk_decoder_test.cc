@@ -40,7 +40,7 @@ std::string decoded(std::string frames, std::optional<http::ChunkSigner> signer 
   return trailer ? body + trailer->first + trailer->second : std::string(trailer.error().code.name);
 }
 
-TEST(ChunkDecoder, yields_the_body_however_its_bytes_come) {
+TEST(ChunkDecoder, decodes_the_body_for_any_split_of_the_input) {
   for (const std::size_t step : {1U, 7U, 100'000U}) {
     EXPECT_TRUE(decoded(frames_of_the_example(), signer_of_the_example(), step) ==
                 std::string(66560, 'a'));
@@ -62,7 +62,7 @@ TEST(ChunkDecoder, no_signed_chunk_can_be_changed_or_left_out_and_no_trailer_add
   EXPECT_EQ(decoded("1\r\na\r\n0\r\n\r\n", signer_of_the_example()), "IncompleteBody");
 }
 
-TEST(ChunkDecoder, what_are_no_frames_is_refused) {
+TEST(ChunkDecoder, rejects_malformed_chunks) {
   for (const std::string& frames : std::vector<std::string>{
            "", "x\r\n", "-1\r\n", "1\r\nab\r\n0\r\n", "2\r\na", "10000000000000000\r\n",
            "0\r\na:1\r\nb:2\r\n", "0\r\nno header\r\n", std::string(300, '0') + "\r\n",

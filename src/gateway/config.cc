@@ -38,9 +38,9 @@ Result<void> check_bucket_name(std::string_view name) {
       std::ranges::all_of(name, is_legal)) {
     return {};
   }
-  return fail(Error(Code::invalid_argument,
-      "'" + std::string(name) + "' is not a valid bucket name")
-                  .with_hint("use 3 to 63 lower-case letters, digits, dots and hyphens"));
+  return fail(
+      Error(Code::invalid_argument, "'" + std::string(name) + "' is not a valid bucket name")
+          .with_hint("use 3 to 63 lower-case letters, digits, dots and hyphens"));
 }
 
 }  // namespace godwit::gateway

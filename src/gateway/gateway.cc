@@ -55,7 +55,7 @@ S3Code code_of_status(unsigned status) {
 
 struct Gateway::Admitted {
   Request request;
-  Signed by;
+  Authenticated by;
 };
 
 Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
@@ -84,7 +84,7 @@ asio::awaitable<void> Gateway::stop(Duration grace) {
 
 asio::awaitable<void> Gateway::answer(http::Exchange& exchange) {
   const std::string id = new_request_id();
-  OrRefused<http::Answer> reply = co_await serve(exchange, id);
+  S3Result<http::Answer> reply = co_await serve(exchange, id);
   note(exchange.head(), id, reply);
   // The response has already started. If it failed, the server aborts the connection.
   if (exchange.answered()) co_return;
@@ -94,10 +94,10 @@ asio::awaitable<void> Gateway::answer(http::Exchange& exchange) {
 
 /// Parses and authenticates a request. The client signed the host name that it used, which a proxy
 /// either preserves in Host or reports in X-Forwarded-Host.
-OrRefused<Gateway::Admitted> Gateway::admit(const http::RequestHead& head) {
-  const auto admit_at = [&](std::string_view host) -> OrRefused<Admitted> {
+S3Result<Gateway::Admitted> Gateway::admit(const http::RequestHead& head) {
+  const auto admit_at = [&](std::string_view host) -> S3Result<Admitted> {
     GODWIT_TRY(Request request, parse_request(head, host, config_.domain));
-    GODWIT_TRY(Signed by, authenticator_.check(request, world_.wall_now()));
+    GODWIT_TRY(Authenticated by, authenticator_.check(request, world_.wall_now()));
     return Admitted{std::move(request), std::move(by)};
   };
   auto admitted = admit_at(head.headers.find("Host").value_or(""));
@@ -108,17 +108,17 @@ OrRefused<Gateway::Admitted> Gateway::admit(const http::RequestHead& head) {
 
 Reply Gateway::serve(http::Exchange& exchange, const std::string& id) {
   GODWIT_CO_TRY(const Admitted admitted, admit(exchange.head()));
-  exchange.keep_place();
+  exchange.mark_authenticated();
   const Request& request = admitted.request;
   const AccessKey& key = *admitted.by.key;
-  GODWIT_CO_TRY(const Asked asked, operation_of(request));
+  GODWIT_CO_TRY(const RoutedOperation asked, operation_of(request));
   if (!request.bucket.empty() && !key.may(asked.right, request.bucket)) {
     co_return refuse(kAccessDenied, "the access key '" + key.id + "' may not " +
                                         word_for(asked.right) + " in '" + request.bucket + "'");
   }
   GODWIT_CO_TRY(const auto payload, Payload::open(exchange, request, admitted.by));
   const Call call{world_, config_, buckets_, room_, exchange, id, request, key, *payload};
-  OrRefused<http::Answer> reply = co_await carry_out(asked.operation, call);
+  S3Result<http::Answer> reply = co_await carry_out(asked.operation, call);
   // Prefer the payload's specific error: the store only knows that reading the body failed.
   if (const auto& why = payload->refusal()) co_return std::unexpected(*why);
   co_return reply;
@@ -137,7 +137,7 @@ std::string Gateway::new_request_id() {
 
 /// Logs a request. Omits the query string, because a presigned URL's query is a credential.
 void Gateway::note(const http::RequestHead& head, const std::string& id,
-                   const OrRefused<http::Answer>& reply) {
+                   const S3Result<http::Answer>& reply) {
   const unsigned status = reply ? reply->status : reply.error().code.status;
   const bool is_ours = status >= 500 && status != kNotImplemented.status;
   const LogLevel level = is_ours ? LogLevel::warning : LogLevel::debug;

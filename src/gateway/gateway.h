@@ -38,12 +38,12 @@ class Gateway {
   struct Admitted;
 
   [[nodiscard]] asio::awaitable<void> answer(http::Exchange& exchange);
-  [[nodiscard]] OrRefused<Admitted> admit(const http::RequestHead& head);
+  [[nodiscard]] S3Result<Admitted> admit(const http::RequestHead& head);
   [[nodiscard]] Reply serve(http::Exchange& exchange, const std::string& id);
   [[nodiscard]] http::Answer refusal_of(const S3Error& error, const std::string& id);
   [[nodiscard]] std::string new_request_id();
   void note(const http::RequestHead& head, const std::string& id,
-            const OrRefused<http::Answer>& reply);
+            const S3Result<http::Answer>& reply);
 
   World& world_;
   LogSink& log_;
@@ -51,7 +51,7 @@ class Gateway {
   CancelSource stopped_;
   Authenticator authenticator_;
   Buckets buckets_;
-  Room room_;
+  AdmissionControl room_;
   std::unique_ptr<http::Server> server_;
 };
 

@@ -11,7 +11,7 @@ using GatewayFailureTest = GatewayTest;
 
 TEST_F(GatewayFailureTest, a_disconnect_during_an_upload_keeps_the_old_object) {
   put("/data/k", "old");
-  for (const Bytes size : {Bytes{1000}, 200 * kKiB, transfer::kHeldBody}) {
+  for (const Bytes size : {Bytes{1000}, 200 * kKiB, transfer::kMaxBufferedBody}) {
     for (const Bytes sent : {Bytes{0}, size - 1}) {
       EXPECT_EQ(status({.method = "PUT",
                         .target = "/data/k",
@@ -182,7 +182,7 @@ TEST_F(GatewayFailureTest, rejections_by_the_http_server_are_s3_errors) {
 TEST_F(GatewayFailureTest, stalled_clients_hold_stream_slots_only_until_the_idle_timeout) {
   put("/data/large", pattern(256 * kKiB));
   const std::string part = create_upload("/data/k") + "&partNumber=1";
-  for (Bytes i = 0; i < Room::kMostStreams; ++i) {
+  for (Bytes i = 0; i < AdmissionControl::kMaxStreams; ++i) {
     start({.method = "GET", .target = "/data/large", .connection = {.piece_delay = kHang}});
     start({.method = "PUT", .target = part, .body = "x", .connection = {.piece_delay = kHang}});
   }
@@ -217,7 +217,7 @@ TEST_F(GatewayFailureTest, stop_cancels_every_kind_of_request_after_the_grace_pe
       start({.method = "GET", .target = "/data/large", .connection = slow});
   start({.method = "PUT",
          .target = "/data/streamed",
-         .body = pattern(transfer::kHeldBody),
+         .body = pattern(transfer::kMaxBufferedBody),
          .signing = Signing::unsigned_payload,
          .connection = slow});
   start({.method = "PUT",

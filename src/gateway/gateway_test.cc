@@ -17,8 +17,8 @@ TEST_F(GatewayTest, put_stores_the_object_below_the_bucket_prefix_and_replicates
 }
 
 TEST_F(GatewayTest, objects_round_trip_at_every_buffering_threshold) {
-  for (const Bytes size :
-       {Bytes{0}, Room::kSmall + 1, 256 * kKiB - 1, 256 * kKiB, 600 * kKiB, transfer::kHeldBody}) {
+  for (const Bytes size : {Bytes{0}, AdmissionControl::kSmall + 1, 256 * kKiB - 1, 256 * kKiB,
+                           600 * kKiB, transfer::kMaxBufferedBody}) {
     const std::string body = pattern(size);
     EXPECT_EQ(send({"PUT", "/data/k", body}).header("ETag"), test::single_part_etag(body)) << size;
     EXPECT_TRUE(get("/data/k") == body) << size;
@@ -233,7 +233,7 @@ TEST_F(GatewayTest, aws_chunked_bodies_are_decoded) {
 TEST_F(GatewayTest, a_corrupted_body_never_replaces_the_object) {
   put("/data/k", "old");
   // The gateway buffers the first size and streams the second.
-  for (const Bytes size : {Bytes{1000}, transfer::kHeldBody}) {
+  for (const Bytes size : {Bytes{1000}, transfer::kMaxBufferedBody}) {
     S3Request request{"PUT", "/data/k", pattern(size)};
     request.tamper = [](http::RequestHead&, std::string& body) { body[500] = '!'; };
     EXPECT_EQ(status(request), "400 XAmzContentSHA256Mismatch");

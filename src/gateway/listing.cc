@@ -10,7 +10,7 @@ namespace {
 constexpr std::string_view kLastCharacter = "\xf4\x8f\xbf\xbf";
 
 /// Returns the position at which a flat listing resumes after `key`, skipping its common prefix.
-std::string behind(const PageQuery& query, const std::string& key) {
+std::string resume_after(const PageQuery& query, const std::string& key) {
   const std::string_view common = query.common_prefix(key);
   return common.empty() ? key : std::max(key, std::string(common).append(kLastCharacter));
 }
@@ -39,14 +39,14 @@ Task<Page> list_page(const Context& context, const OpenListing& open, const Page
   // Stores support the delimiter '/' natively.
   const bool is_by_level = query.delimiter == "/";
   ListOptions range{.prefix = query.prefix,
-                    .start_after = is_by_level ? query.after : behind(query, query.after),
+                    .start_after = is_by_level ? query.after : resume_after(query, query.after),
                     .depth = is_by_level ? Depth::level : Depth::all,
                     .page_size = std::min(query.most + 1, kFullPage)};
   std::unique_ptr<Listing> listing = open(range);
   while (!page.is_truncated) {
     GODWIT_CO_TRY(std::vector<ListEntry> entries, co_await listing->next(context));
     if (entries.empty()) break;
-    range.start_after = behind(query, entries.back().key);
+    range.start_after = resume_after(query, entries.back().key);
     if (!is_by_level && range.start_after != entries.back().key) listing = open(range);
     const auto add = [&](ListEntry& entry) { return add_entry(query, std::move(entry), page); };
     page.is_truncated = !std::ranges::all_of(entries, add) || page.entries.size() == kFullPage;

@@ -15,7 +15,7 @@ inline constexpr std::size_t kFullPage = 1000;
 struct PageQuery {
   std::string prefix;
   std::string delimiter;  ///< empty disables grouping
-  std::string after;  ///< last key or common prefix of the previous page
+  std::string after;      ///< last key or common prefix of the previous page
   std::size_t most = kFullPage;
 
   /// Returns the common prefix that `key` rolls up into, or "" if there is none.

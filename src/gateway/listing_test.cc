@@ -44,7 +44,7 @@ class Pages : public testing::Test {
   std::size_t read_ = 0;  ///< entries that the store has listed
 };
 
-TEST_F(Pages, a_common_prefix_costs_one_seek_whatever_lies_below_it) {
+TEST_F(Pages, a_common_prefix_costs_one_seek_regardless_of_its_size) {
   for (int i = 0; i < 500; ++i) {
     for (const char* begin : {"a/--", "b/--"}) put(begin + std::to_string(i));
   }
@@ -70,7 +70,7 @@ TEST_F(Pages, a_full_page_is_one_page_of_the_store) {
   EXPECT_EQ(read_, kFullPage);
 }
 
-TEST_F(Pages, a_key_behind_the_last_character_of_a_prefix_repeats_nothing) {
+TEST_F(Pages, a_key_after_the_highest_character_does_not_repeat_its_prefix) {
   for (const char* key : {"a-1", "a-2", "a-3", "a-\U0010ffffz", "b"}) put(key);
   const Page page = page_of({.delimiter = "-", .most = 2});
   ASSERT_EQ(page.entries.size(), 2U);

@@ -12,21 +12,21 @@ namespace {
 
 /// Buffer size for response bodies. A smaller body is buffered whole instead of streamed.
 constexpr std::size_t kPiece = 256 * kKiB;
-constexpr std::size_t kDeletionsAtOnce = 32;
-constexpr Bytes kLargestCopy = 5 * kGiB;
+constexpr std::size_t kConcurrentDeletes = 32;
+constexpr Bytes kMaxCopySize = 5 * kGiB;
 
 template <class T>
-OrRefused<T> found(Result<T> result) {
+S3Result<T> found(Result<T> result) {
   return where(std::move(result), Code::not_found, kNoSuchKey);
 }
 
 /// Maps a send failure to a client error, since a disconnect is not a server fault.
-OrRefused<void> sent(const Result<void>& result) {
+S3Result<void> sent(const Result<void>& result) {
   if (result) return {};
   return refuse(kRequestTimeout, result.error().message());
 }
 
-Step<GetResult> head_of(const Context& context, const Object& object) {
+S3Task<GetResult> head_of(const Context& context, const Object& object) {
   const Bucket& bucket = object.bucket;
   GODWIT_CO_TRY(Head head, found(co_await bucket.group->head(context, object.key, bucket.reads)));
   co_return GetResult{std::move(head.info), nullptr};
@@ -34,8 +34,8 @@ Step<GetResult> head_of(const Context& context, const Object& object) {
 
 /// Opens an object for reading. The body is null if the range is unsatisfiable or the object
 /// changed while being opened. A suffix range costs an extra HEAD, since stores need an offset.
-Step<GetResult> open_object(const Context& context, const Object& object,
-                            const std::optional<WantedRange>& wanted) {
+S3Task<GetResult> open_object(const Context& context, const Object& object,
+                              const std::optional<WantedRange>& wanted) {
   ReadOptions options = object.bucket.reads;
   std::optional<Bytes> size;
   if (wanted && wanted->first) options.range = ByteRange{*wanted->first, wanted->size};
@@ -66,8 +66,8 @@ Reply send_body(const Call& call, http::Answer answer, Body& body, Bytes size) {
     answer.body.resize(size);
     co_return answer;
   }
-  GODWIT_CO_TRY(const Room::Share stream, call.room.for_download());
-  const http::AnswerSize announced{size};
+  GODWIT_CO_TRY(const AdmissionControl::Share stream, call.room.for_download());
+  const http::ResponseLength announced{size};
   GODWIT_CO_CHECK(sent(co_await call.exchange.begin(answer, announced)));
   const auto piece = std::make_unique_for_overwrite<std::byte[]>(kPiece);
   for (Bytes left = size; left > 0;) {
@@ -83,7 +83,7 @@ Reply send_body(const Call& call, http::Answer answer, Body& body, Bytes size) {
 }
 
 Reply send_head(const Call& call, http::Answer answer, Bytes size) {
-  const http::AnswerSize announced{size};
+  const http::ResponseLength announced{size};
   GODWIT_CO_CHECK(sent(co_await call.exchange.begin(answer, announced)));
   GODWIT_CO_CHECK(sent(co_await call.exchange.end()));
   co_return answer;
@@ -96,19 +96,19 @@ bool is_other_version(const Request& request, const ObjectInfo& object) {
 }
 
 /// Returns true if `directive` is REPLACE: the copy takes its metadata or tags from the request.
-OrRefused<bool> replaces(const Request& request, const std::string& directive) {
+S3Result<bool> replaces(const Request& request, const std::string& directive) {
   const std::string_view said = request.headers.find(directive).value_or("COPY");
   if (said == "COPY" || said == "REPLACE") return said == "REPLACE";
   return refuse(kInvalidArgument, directive + " must be COPY or REPLACE");
 }
 
 /// Streams the data through this node, because source and destination may be in different groups.
-Step<std::string> copy_object(const Call& call, const Object& object, WriteOptions options) {
+S3Task<std::string> copy_object(const Call& call, const Object& object, WriteOptions options) {
   GODWIT_CO_TRY(const bool has_metadata, replaces(call.request, "x-amz-metadata-directive"));
   GODWIT_CO_TRY(const bool has_tags, replaces(call.request, "x-amz-tagging-directive"));
   GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, std::nullopt));
   const GetResult& source = open.object;
-  if (source.info.size > kLargestCopy) {
+  if (source.info.size > kMaxCopySize) {
     co_return refuse(kInvalidRequest, "the source is over 5 GiB: copy it in parts");
   }
   auto tags = has_tags ? options.metadata.tags : source.info.metadata.tags;
@@ -116,28 +116,28 @@ Step<std::string> copy_object(const Call& call, const Object& object, WriteOptio
   options.metadata.tags = std::move(tags);
   options.metadata.storage_class.clear();
   transfer::Incoming body{.body = source.body.get(), .size = source.info.size, .s3_etag = true};
-  GODWIT_CO_TRY(const Room::Share room, co_await call.room.for_put(body));
+  GODWIT_CO_TRY(const AdmissionControl::Share room, co_await call.room.for_put(body));
   GODWIT_CO_TRY(const Receipt receipt, co_await put_into(object, body, options));
   XmlWriter xml("CopyObjectResult");
   xml.add("LastModified", timestamp(receipt.version.time.wall())).add("ETag", quoted(receipt.etag));
   co_return xml.finish();
 }
 
-Step<void> remove_object(const Bucket& bucket, const std::string& name,
-                         const WriteOptions& options) {
+S3Task<void> remove_object(const Bucket& bucket, const std::string& name,
+                           const WriteOptions& options) {
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name));
   const Context context = bucket.patient();
   GODWIT_CO_CHECK(where(co_await bucket.group->remove(context, key, options),
                         Code::precondition_failed,
                         options.expected ? kPreconditionFailed : kUnavailable));
-  co_return OrRefused<void>();
+  co_return S3Result<void>();
 }
 
 /// Work queue shared by the coroutines of one DeleteObjects request.
 struct Removals {
   const Bucket& bucket;
   const std::vector<std::string>& keys;
-  std::vector<OrRefused<void>> outcomes;
+  std::vector<S3Result<void>> outcomes;
   std::size_t next = 0;
 };
 
@@ -150,14 +150,14 @@ asio::awaitable<void> remove_next(Removals& removals) {
   }
 }
 
-Step<std::string> remove_all(const Call& call, const Bucket& bucket, const Deletions& wanted) {
-  Removals removals{bucket, wanted.keys, std::vector<OrRefused<void>>(wanted.keys.size())};
+S3Task<std::string> remove_all(const Call& call, const Bucket& bucket, const Deletions& wanted) {
+  Removals removals{bucket, wanted.keys, std::vector<S3Result<void>>(wanted.keys.size())};
   TaskGroup workers(call.world.executor());
-  for (std::size_t i = 0; i < kDeletionsAtOnce; ++i) workers.spawn(remove_next(removals));
+  for (std::size_t i = 0; i < kConcurrentDeletes; ++i) workers.spawn(remove_next(removals));
   co_await workers.join();
   XmlWriter xml("DeleteResult");
   for (std::size_t i = 0; i < wanted.keys.size(); ++i) {
-    const OrRefused<void>& outcome = removals.outcomes[i];
+    const S3Result<void>& outcome = removals.outcomes[i];
     if (outcome && wanted.is_quiet) continue;
     xml.open(outcome ? "Deleted" : "Error").add("Key", wanted.keys[i]);
     if (!outcome)
@@ -175,7 +175,7 @@ Reply get_object(const Call& call) {
   // The deadline applies only to the first byte. The client may read the body at its own pace.
   const CancelScope wanted_scope(object.bucket.context, call.exchange.unwanted());
   const Context& context = wanted_scope.context();
-  call.exchange.answer_by(object.bucket.patient().deadline());
+  call.exchange.set_response_deadline(object.bucket.patient().deadline());
   const bool is_head = request.method == "HEAD";
   auto wanted = parse_range(request.headers.find("range").value_or(""));
   auto opening = is_head ? head_of(context, object) : open_object(context, object, wanted);
@@ -187,8 +187,7 @@ Reply get_object(const Call& call) {
     GODWIT_CO_TRY(got, co_await std::move(again));
   }
   const Verdict verdict = judge_conditions(request.headers, "", got.info);
-  if (verdict == Verdict::failed)
-    co_return refuse(kPreconditionFailed, "a precondition failed");
+  if (verdict == Verdict::failed) co_return refuse(kPreconditionFailed, "a precondition failed");
   http::Answer answer = answer_of(call.world, call.id, verdict == Verdict::holds ? 200 : 304);
   describe(got.info, request, answer.headers);
   if (verdict == Verdict::not_modified) co_return answer;
@@ -232,11 +231,11 @@ Reply put_object(const Call& call) {
   GODWIT_CO_TRY(const Bytes size, call.payload.size());
   transfer::Incoming body{
       .body = &call.payload, .size = size, .s3_etag = true, .etag = call.payload.md5()};
-  GODWIT_CO_TRY(const Room::Share room, co_await call.room.for_put(body));
+  GODWIT_CO_TRY(const AdmissionControl::Share room, co_await call.room.for_put(body));
   GODWIT_CO_TRY(const Receipt receipt, co_await put_into(object, body, options));
   http::Answer answer = answer_of(call.world, call.id);
   answer.headers.add("ETag", quoted(receipt.etag));
-  call.payload.tell_checksum(answer.headers);
+  call.payload.add_checksum_header(answer.headers);
   co_return answer;
 }
 

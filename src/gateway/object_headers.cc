@@ -13,8 +13,8 @@
 namespace godwit::gateway {
 namespace {
 
-constexpr Bytes kMostMetadata = 2 * kKiB;
-constexpr std::size_t kMostTags = 10;
+constexpr Bytes kMaxMetadataSize = 2 * kKiB;
+constexpr std::size_t kMaxTags = 10;
 /// Larger than any object.
 constexpr Bytes kToTheEnd = Bytes{1} << 62;
 
@@ -29,7 +29,7 @@ std::string without_frames(std::string_view codings) {
   return left;
 }
 
-OrRefused<void> add_user_metadata(const Request& request, Metadata& metadata) {
+S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
   Bytes size = 0;
   for (const auto& [header, value] : request.headers.fields()) {
     if (!header.starts_with(s3::kUserPrefix)) continue;
@@ -45,13 +45,13 @@ OrRefused<void> add_user_metadata(const Request& request, Metadata& metadata) {
     field->second.append(is_new ? "" : ",").append(value);
     size += name.size() + value.size();
   }
-  if (size > kMostMetadata) return refuse(kMetadataTooLarge, "the metadata exceeds 2 KiB");
+  if (size > kMaxMetadataSize) return refuse(kMetadataTooLarge, "the metadata exceeds 2 KiB");
   return {};
 }
 
 }  // namespace
 
-OrRefused<Metadata> metadata_of(const Request& request) {
+S3Result<Metadata> metadata_of(const Request& request) {
   Metadata metadata;
   for (const auto& [name, field] : s3::kFields) {
     metadata.*field = request.headers.find(name).value_or("");
@@ -64,7 +64,7 @@ OrRefused<Metadata> metadata_of(const Request& request) {
     return !tag.first.empty() && tag.first.size() <= 128 && tag.second.size() <= 256 &&
            is_utf8(tag.first) && is_utf8(tag.second);
   };
-  if (tags.size() > kMostTags || !std::ranges::all_of(tags, is_legal)) {
+  if (tags.size() > kMaxTags || !std::ranges::all_of(tags, is_legal)) {
     return refuse(kInvalidArgument, "the limits are 10 tags, 128 bytes per name and 256 per value");
   }
   metadata.tags.insert(tags.begin(), tags.end());

@@ -11,7 +11,7 @@
 namespace godwit::gateway {
 
 /// Extracts a new object's metadata. Rejects user metadata over 2 KiB and reserved "godwit-" names.
-[[nodiscard]] OrRefused<Metadata> metadata_of(const Request& request);
+[[nodiscard]] S3Result<Metadata> metadata_of(const Request& request);
 
 /// Adds the object's headers to a GET or HEAD response, applying `response-*` query overrides.
 void describe(const ObjectInfo& object, const Request& request, http::Headers& answer);

@@ -13,9 +13,9 @@ namespace godwit::gateway {
 namespace {
 
 constexpr std::string_view kChecksum = "x-amz-checksum-";
-constexpr Bytes kLargestPut = 5 * kGiB;
+constexpr Bytes kMaxPutSize = 5 * kGiB;
 /// Fits 1,000 partly escaped keys of 1,024 bytes, or 10,000 parts with checksums.
-constexpr Bytes kLargestDocument = 4 * kMiB;
+constexpr Bytes kMaxXmlBodySize = 4 * kMiB;
 
 /// CRC-32 of ISO 3309, as in gzip.
 class Crc32 {
@@ -77,41 +77,41 @@ class Payload::Checksum {
 Payload::Payload(http::Exchange& exchange) : exchange_(exchange), size_(exchange.body_size()) {}
 Payload::~Payload() = default;
 
-OrRefused<std::unique_ptr<Payload>> Payload::open(http::Exchange& exchange, const Request& request,
-                                                  const Signed& by) {
+S3Result<std::unique_ptr<Payload>> Payload::open(http::Exchange& exchange, const Request& request,
+                                                 const Authenticated& by) {
   std::unique_ptr<Payload> payload(new Payload(exchange));
   GODWIT_CHECK(payload->take_framing(request, by));
   GODWIT_CHECK(payload->take_checksums(request));
   return payload;
 }
 
-OrRefused<void> Payload::take_framing(const Request& request, const Signed& by) {
+S3Result<void> Payload::take_framing(const Request& request, const Authenticated& by) {
   const bool has_frames = by.payload == http::kSignedChunks ||
                           by.payload == http::kSignedChunksTrailer ||
                           by.payload == http::kUnsignedChunksTrailer;
   if (has_frames) {
-    frames_.emplace(by.chunks);
+    chunk_decoder_.emplace(by.chunks);
     size_ = s3::to_size(request.headers.find("x-amz-decoded-content-length").value_or(""));
     return {};
   }
   if (request.headers.find("content-encoding").value_or("").contains("aws-chunked")) {
     return refuse(kInvalidRequest,
-        "aws-chunked requires a STREAMING value in x-amz-content-sha256");
+                  "aws-chunked requires a STREAMING value in x-amz-content-sha256");
   }
   if (by.payload == http::kUnsignedPayload) return {};
-  told_sha256_ = from_hex(by.payload).value_or("");
-  if (told_sha256_.size() != Sha256Digest().size()) {
+  expected_sha256_ = from_hex(by.payload).value_or("");
+  if (expected_sha256_.size() != Sha256Digest().size()) {
     return refuse(kInvalidArgument,
-        "x-amz-content-sha256 is neither a SHA-256 nor a known keyword");
+                  "x-amz-content-sha256 is neither a SHA-256 nor a known keyword");
   }
   sha256_.emplace(Sha::Kind::sha256);
   return {};
 }
 
-OrRefused<void> Payload::take_checksums(const Request& request) {
+S3Result<void> Payload::take_checksums(const Request& request) {
   if (const auto told = request.headers.find("content-md5")) {
-    told_md5_ = from_base64(*told).value_or("");
-    if (told_md5_.size() != Md5Digest().size()) {
+    expected_md5_ = from_base64(*told).value_or("");
+    if (expected_md5_.size() != Md5Digest().size()) {
       return refuse(kInvalidDigest, "Content-MD5 is not a base64-encoded MD5");
     }
     md5_.emplace();
@@ -120,26 +120,28 @@ OrRefused<void> Payload::take_checksums(const Request& request) {
     const bool is_trailer = name == "x-amz-trailer";
     if (!is_trailer && !is_checksum(name)) continue;
     if (checksum_) return refuse(kInvalidRequest, "the request has several checksums");
-    if (is_trailer && !frames_) return refuse(kInvalidRequest, "trailers require aws-chunked");
+    if (is_trailer && !chunk_decoder_)
+      return refuse(kInvalidRequest, "trailers require aws-chunked");
     has_trailer_ = is_trailer;
-    told_checksum_ = {is_trailer ? lower(value) : name, value};
-    checksum_ = Checksum::of(told_checksum_.first);
-    if (!checksum_) return refuse(kNotImplemented, "unsupported checksum " + told_checksum_.first);
+    expected_checksum_ = {is_trailer ? lower(value) : name, value};
+    checksum_ = Checksum::of(expected_checksum_.first);
+    if (!checksum_)
+      return refuse(kNotImplemented, "unsupported checksum " + expected_checksum_.first);
   }
   return {};
 }
 
-OrRefused<Bytes> Payload::size() const {
+S3Result<Bytes> Payload::size() const {
   if (!size_) return refuse(kMissingLength, "the request does not declare its length");
-  if (*size_ > kLargestPut) return refuse(kEntityTooLarge,
-      "the body is over 5 GiB: upload it in parts");
+  if (*size_ > kMaxPutSize)
+    return refuse(kEntityTooLarge, "the body is over 5 GiB: upload it in parts");
   return *size_;
 }
 
-std::string Payload::md5() const { return to_hex(as_bytes(told_md5_)); }
+std::string Payload::md5() const { return to_hex(as_bytes(expected_md5_)); }
 
-void Payload::tell_checksum(http::Headers& answer) const {
-  if (checksum_) answer.add(told_checksum_.first, told_checksum_.second);
+void Payload::add_checksum_header(http::Headers& answer) const {
+  if (checksum_) answer.add(expected_checksum_.first, expected_checksum_.second);
 }
 
 Task<std::size_t> Payload::read(MutableByteSpan into) {
@@ -161,13 +163,13 @@ Task<std::size_t> Payload::read(MutableByteSpan into) {
   co_return 0;
 }
 
-Step<std::string> Payload::read_text() {
-  co_return where(co_await read_all(*this, kLargestDocument), Code::limit_exceeded, kMalformedXml);
+S3Task<std::string> Payload::read_text() {
+  co_return where(co_await read_all(*this, kMaxXmlBodySize), Code::limit_exceeded, kMalformedXml);
 }
 
-OrRefused<std::size_t> Payload::take(MutableByteSpan bytes) {
-  if (frames_) {
-    GODWIT_TRY(const std::size_t count, frames_->decode(bytes));
+S3Result<std::size_t> Payload::take(MutableByteSpan bytes) {
+  if (chunk_decoder_) {
+    GODWIT_TRY(const std::size_t count, chunk_decoder_->decode(bytes));
     bytes = bytes.first(count);
   }
   so_far_ += bytes.size();
@@ -178,25 +180,25 @@ OrRefused<std::size_t> Payload::take(MutableByteSpan bytes) {
   return bytes.size();
 }
 
-OrRefused<void> Payload::finish() {
+S3Result<void> Payload::finish() {
   has_ended_ = true;
-  if (frames_) {
-    GODWIT_TRY(const http::Headers::Field trailer, frames_->finish());
-    if (trailer.first != (has_trailer_ ? told_checksum_.first : "")) {
+  if (chunk_decoder_) {
+    GODWIT_TRY(const http::Headers::Field trailer, chunk_decoder_->finish());
+    if (trailer.first != (has_trailer_ ? expected_checksum_.first : "")) {
       return refuse(kInvalidRequest, "the trailer does not match x-amz-trailer");
     }
-    if (has_trailer_) told_checksum_ = trailer;
+    if (has_trailer_) expected_checksum_ = trailer;
   }
   if (size_ && so_far_ != *size_)
     return refuse(kIncompleteBody, "the body is shorter than declared");
-  if (sha256_ && sha256_->finish() != told_sha256_) {
+  if (sha256_ && sha256_->finish() != expected_sha256_) {
     return refuse(kSha256Mismatch, "the body does not match x-amz-content-sha256");
   }
-  if (md5_ && as_text(md5_->finish()) != told_md5_) {
+  if (md5_ && as_text(md5_->finish()) != expected_md5_) {
     return refuse(kBadDigest, "the body does not match Content-MD5");
   }
-  if (checksum_ && checksum_->finish() != told_checksum_.second) {
-    return refuse(kBadDigest, "the body does not match " + told_checksum_.first);
+  if (checksum_ && checksum_->finish() != expected_checksum_.second) {
+    return refuse(kBadDigest, "the body does not match " + expected_checksum_.first);
   }
   return {};
 }

@@ -19,46 +19,46 @@ namespace godwit::gateway {
 class Payload final : public Body {
  public:
   /// Validates the headers that describe the body. Does not read the body yet.
-  [[nodiscard]] static OrRefused<std::unique_ptr<Payload>> open(http::Exchange& exchange,
-                                                                const Request& request,
-                                                                const Signed& by);
+  [[nodiscard]] static S3Result<std::unique_ptr<Payload>> open(http::Exchange& exchange,
+                                                               const Request& request,
+                                                               const Authenticated& by);
   ~Payload() override;
 
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   /// Reads a whole XML request body.
-  [[nodiscard]] Step<std::string> read_text();
+  [[nodiscard]] S3Task<std::string> read_text();
 
   /// Returns the declared size of an object or part. Fails if it is missing or over 5 GiB.
-  [[nodiscard]] OrRefused<Bytes> size() const;
+  [[nodiscard]] S3Result<Bytes> size() const;
   /// Returns the Content-MD5 in hexadecimal, or "" if the client sent none.
   [[nodiscard]] std::string md5() const;
   [[nodiscard]] bool has_checksum() const { return checksum_ != nullptr; }
   /// Adds the verified checksum to a response; clients repeat it when they complete a multipart
   /// upload. REQUIRES: the body has been read to its end.
-  void tell_checksum(http::Headers& answer) const;
+  void add_checksum_header(http::Headers& answer) const;
   [[nodiscard]] const std::optional<S3Error>& refusal() const { return refusal_; }
 
  private:
   class Checksum;
 
   explicit Payload(http::Exchange& exchange);
-  [[nodiscard]] OrRefused<void> take_framing(const Request& request, const Signed& by);
-  [[nodiscard]] OrRefused<void> take_checksums(const Request& request);
-  [[nodiscard]] OrRefused<std::size_t> take(MutableByteSpan bytes);
-  [[nodiscard]] OrRefused<void> finish();
+  [[nodiscard]] S3Result<void> take_framing(const Request& request, const Authenticated& by);
+  [[nodiscard]] S3Result<void> take_checksums(const Request& request);
+  [[nodiscard]] S3Result<std::size_t> take(MutableByteSpan bytes);
+  [[nodiscard]] S3Result<void> finish();
   [[nodiscard]] std::unexpected<Error> failed(S3Error why);
 
   http::Exchange& exchange_;
-  std::optional<ChunkDecoder> frames_;
+  std::optional<ChunkDecoder> chunk_decoder_;
   std::optional<Bytes> size_;
   Bytes so_far_ = 0;
   // Running hashes, each with its expected digest.
   std::optional<Md5> md5_;
-  std::string told_md5_;
+  std::string expected_md5_;
   std::optional<Sha> sha256_;
-  std::string told_sha256_;
+  std::string expected_sha256_;
   std::unique_ptr<Checksum> checksum_;
-  http::Headers::Field told_checksum_;
+  http::Headers::Field expected_checksum_;
   bool has_trailer_ = false;  ///< the expected checksum arrives in a trailer
   bool has_ended_ = false;
   std::optional<S3Error> refusal_;

@@ -18,20 +18,20 @@ struct Route {
   std::string_view method;
   Level level;
   std::string_view selector;  ///< query parameter that selects this route, if any
-  Asked asked;
+  RoutedOperation asked;
   std::string_view parameters = {};  ///< other allowed parameters, each followed by a space
 };
 
-constexpr std::string_view kOfLists =
+constexpr std::string_view kListParameters =
     "list-type prefix delimiter max-keys marker start-after continuation-token encoding-type "
     "fetch-owner ";
-constexpr std::string_view kOfUploadLists =
+constexpr std::string_view kUploadListParameters =
     "prefix delimiter max-uploads key-marker upload-id-marker encoding-type ";
-constexpr std::string_view kOfReads =
+constexpr std::string_view kReadParameters =
     "response-content-type response-cache-control response-content-disposition "
     "response-content-encoding response-content-language response-expires ";
 /// Allowed on every route: the SigV2 parameters, and the operation name that SDKs add.
-constexpr std::string_view kOfAll = "AWSAccessKeyId Expires Signature x-id ";
+constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature x-id ";
 
 /// The first matching route wins.
 constexpr std::array kRoutes = std::to_array<Route>({
@@ -41,8 +41,12 @@ constexpr std::array kRoutes = std::to_array<Route>({
     {"DELETE", Level::bucket, "", {Operation::delete_bucket, Right::remove}},
     {"GET", Level::bucket, "location", {Operation::get_location, Right::any}},
     {"GET", Level::bucket, "versioning", {Operation::get_versioning, Right::any}},
-    {"GET", Level::bucket, "uploads", {Operation::list_uploads, Right::list}, kOfUploadLists},
-    {"GET", Level::bucket, "", {Operation::list_objects, Right::list}, kOfLists},
+    {"GET",
+     Level::bucket,
+     "uploads",
+     {Operation::list_uploads, Right::list},
+     kUploadListParameters},
+    {"GET", Level::bucket, "", {Operation::list_objects, Right::list}, kListParameters},
     {"POST", Level::bucket, "delete", {Operation::delete_objects, Right::remove}},
     {"POST", Level::object, "uploads", {Operation::create_upload, Right::write}},
     {"PUT", Level::object, "uploadId", {Operation::put_part, Right::write}, "partNumber "},
@@ -54,18 +58,18 @@ constexpr std::array kRoutes = std::to_array<Route>({
     {"POST", Level::object, "uploadId", {Operation::complete_upload, Right::write}},
     {"DELETE", Level::object, "uploadId", {Operation::abort_upload, Right::write}},
     {"GET", Level::object, "tagging", {Operation::get_tags, Right::read}},
-    {"GET", Level::object, "", {Operation::get_object, Right::read}, kOfReads},
-    {"HEAD", Level::object, "", {Operation::get_object, Right::read}, kOfReads},
+    {"GET", Level::object, "", {Operation::get_object, Right::read}, kReadParameters},
+    {"HEAD", Level::object, "", {Operation::get_object, Right::read}, kReadParameters},
     {"PUT", Level::object, "", {Operation::put_object, Right::write}},
     {"DELETE", Level::object, "", {Operation::delete_object, Right::remove}},
 });
 
 /// The prefix of a header that requests an unsupported feature.
-struct Unbuilt {
+struct UnsupportedHeader {
   std::string_view begins;
   std::string_view harmless = {};  ///< values to accept anyway, each followed by a space
 };
-constexpr std::array kUnbuilt = std::to_array<Unbuilt>({
+constexpr std::array kUnsupportedHeaders = std::to_array<UnsupportedHeader>({
     {"x-amz-acl", "private bucket-owner-full-control "},
     {"x-amz-storage-class", "STANDARD "},
     {"x-amz-bucket-object-lock-enabled", "false False "},
@@ -89,7 +93,7 @@ bool is_among(std::string_view word, std::string_view words) {
 
 bool is_amz(std::string_view name) { return equals_ignoring_case(name.substr(0, 6), "x-amz-"); }
 
-OrRefused<std::string> decoded(std::string_view text, Plus plus) {
+S3Result<std::string> decoded(std::string_view text, Plus plus) {
   std::string plain(text);
   if (percent_decode(plain, plus)) return plain;
   return refuse(kInvalidUri, "the URL has an invalid '%' escape");
@@ -110,10 +114,10 @@ ObjectName split_name(std::string_view path) {
           std::string(path.substr(std::min(slash + 1, path.size())))};
 }
 
-OrRefused<void> check_built(const Request& request, const Route& route) {
+S3Result<void> check_supported(const Request& request, const Route& route) {
   for (const auto& [name, value] : request.query) {
     const bool is_known = name == route.selector || is_among(name, route.parameters) ||
-                          is_among(name, kOfAll) || is_amz(name);
+                          is_among(name, kCommonParameters) || is_amz(name);
     if (is_known) continue;
     const char* const instead =
         name.starts_with("version")
@@ -122,12 +126,12 @@ OrRefused<void> check_built(const Request& request, const Route& route) {
     return refuse(kNotImplemented, "godwit does not support '?" + name + "' here" + instead);
   }
   for (const auto& [name, value] : request.headers.fields()) {
-    const auto refuses = [&](const Unbuilt& each) {
+    const auto refuses = [&](const UnsupportedHeader& each) {
       return name.starts_with(each.begins) && !is_among(value, each.harmless);
     };
-    if (std::ranges::any_of(kUnbuilt, refuses)) {
+    if (std::ranges::any_of(kUnsupportedHeaders, refuses)) {
       return refuse(kNotImplemented,
-          "godwit does not support this use of the header '" + name + "'");
+                    "godwit does not support this use of the header '" + name + "'");
     }
   }
   return {};
@@ -141,7 +145,7 @@ std::optional<std::string_view> Request::parameter(std::string_view name) const 
   return found->second;
 }
 
-OrRefused<Query> parse_query(std::string_view text) {
+S3Result<Query> parse_query(std::string_view text) {
   Query query;
   while (!text.empty()) {
     const std::string_view item = take_until(text, '&');
@@ -157,8 +161,8 @@ OrRefused<Query> parse_query(std::string_view text) {
   return query;
 }
 
-OrRefused<Request> parse_request(const http::RequestHead& head, std::string_view host,
-                                 std::string_view domain) {
+S3Result<Request> parse_request(const http::RequestHead& head, std::string_view host,
+                                std::string_view domain) {
   const std::string_view target = head.target;
   if (!target.starts_with('/')) return refuse(kInvalidUri, "the path must begin with '/'");
   const std::size_t mark = std::min(target.find('?'), target.size());
@@ -170,8 +174,8 @@ OrRefused<Request> parse_request(const http::RequestHead& head, std::string_view
   ObjectName name{bucket_of_host(host, domain), path};
   request.is_bucket_in_host = !name.bucket.empty();
   if (!request.is_bucket_in_host) name = split_name(path);
-  if (name.bucket.empty() && !path.empty()) return refuse(kInvalidUri,
-      "the path has no bucket name");
+  if (name.bucket.empty() && !path.empty())
+    return refuse(kInvalidUri, "the path has no bucket name");
   request.bucket = std::move(name.bucket);
   request.key = std::move(name.key);
   for (const auto& [field, value] : head.headers.fields()) {
@@ -183,7 +187,7 @@ OrRefused<Request> parse_request(const http::RequestHead& head, std::string_view
   return request;
 }
 
-OrRefused<Asked> operation_of(const Request& request) {
+S3Result<RoutedOperation> operation_of(const Request& request) {
   Level level = request.key.empty() ? Level::bucket : Level::object;
   if (request.bucket.empty()) level = Level::service;
   const auto* const route = std::ranges::find_if(kRoutes, [&](const Route& each) {
@@ -193,20 +197,20 @@ OrRefused<Asked> operation_of(const Request& request) {
   if (route == kRoutes.end()) {
     return refuse(kNotImplemented, "godwit does not support this " + request.method + " request");
   }
-  GODWIT_CHECK(check_built(request, *route));
+  GODWIT_CHECK(check_supported(request, *route));
   return route->asked;
 }
 
-OrRefused<ObjectName> parse_copy_source(std::string_view text) {
-  if (text.contains(
-      "?versionId=")) return refuse(kNotImplemented, "copying a specific version is not supported");
+S3Result<ObjectName> parse_copy_source(std::string_view text) {
+  if (text.contains("?versionId="))
+    return refuse(kNotImplemented, "copying a specific version is not supported");
   GODWIT_TRY(const std::string path, decoded(text.substr(text.starts_with('/')), Plus::itself));
   ObjectName name = split_name(path);
   if (!name.bucket.empty() && !name.key.empty()) return name;
   return refuse(kInvalidArgument, "x-amz-copy-source is not BUCKET/KEY");
 }
 
-OrRefused<Bytes> count_of(const Request& request, std::string_view name, Bytes otherwise) {
+S3Result<Bytes> count_of(const Request& request, std::string_view name, Bytes otherwise) {
   const auto text = request.parameter(name);
   if (!text) return otherwise;
   if (const auto count = s3::to_size(*text)) return *count;

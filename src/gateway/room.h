@@ -13,34 +13,35 @@ namespace godwit::gateway {
 /// Each streaming body holds a store connection, and a store has 256 for reads and 256 for writes.
 /// Slow clients must leave some free for small requests, replication and health checks; a failed
 /// health check could trigger a failover. Use only on the groups' executor.
-class Room {
+class AdmissionControl {
  public:
   using Share = std::unique_ptr<Budget::Share>;
-  static constexpr Bytes kMostStreams = 160;
-  static constexpr Bytes kMostHeld = 256 * kMiB;
+  static constexpr Bytes kMaxStreams = 160;
+  static constexpr Bytes kMaxBufferedBytes = 256 * kMiB;
   /// Bodies up to this size skip admission. `max_connections` bounds their total memory.
   static constexpr Bytes kSmall = 64 * kKiB;
 
-  explicit Room(World& world) : world_(world) {}
+  explicit AdmissionControl(World& world) : world_(world) {}
 
   /// Admits a PUT body. Prefers to reserve memory for a small body, because a buffered body can be
   /// retried on another store. Otherwise reserves a stream. Errors: SlowDown.
-  [[nodiscard]] Step<Share> for_put(transfer::Incoming& body) {
-    const Bytes size = body.size.value_or(transfer::kHeldBody);
+  [[nodiscard]] S3Task<Share> for_put(transfer::Incoming& body) {
+    const Bytes size = body.size.value_or(transfer::kMaxBufferedBody);
     if (size <= kSmall) co_return Share();
-    Share memory = size < transfer::kHeldBody ? held_.take_now(size, kMostHeld) : nullptr;
+    Share memory =
+        size < transfer::kMaxBufferedBody ? held_.take_now(size, kMaxBufferedBytes) : nullptr;
     if (memory) co_return memory;
     body.may_be_held = false;
     co_return co_await for_upload();
   }
   /// Reserves an upload stream, waiting a few seconds if necessary. Errors: SlowDown.
-  [[nodiscard]] Step<Share> for_upload() {
-    GODWIT_CO_TRY(Share stream, co_await uploads_.take(world_, 1, kMostStreams));
+  [[nodiscard]] S3Task<Share> for_upload() {
+    GODWIT_CO_TRY(Share stream, co_await uploads_.take(world_, 1, kMaxStreams));
     co_return stream;
   }
   /// Reserves a download stream. Never waits, because the caller already holds a store connection.
-  [[nodiscard]] OrRefused<Share> for_download() {
-    if (Share stream = downloads_.take_now(1, kMostStreams)) return stream;
+  [[nodiscard]] S3Result<Share> for_download() {
+    if (Share stream = downloads_.take_now(1, kMaxStreams)) return stream;
     return refuse(kSlowDown, "too many large objects are being read");
   }
 

@@ -35,7 +35,7 @@ inline constexpr S3Code kInvalidRange{416, "InvalidRange"};
 inline constexpr S3Code kInvalidRequest{400, "InvalidRequest"};
 inline constexpr S3Code kInvalidUri{400, "InvalidURI"};
 inline constexpr S3Code kKeyTooLong{400, "KeyTooLongError"};
-inline constexpr S3Code kLinkMalformed{400, "AuthorizationQueryParametersError"};
+inline constexpr S3Code kPresignedUrlMalformed{400, "AuthorizationQueryParametersError"};
 inline constexpr S3Code kMalformedXml{400, "MalformedXML"};
 inline constexpr S3Code kMetadataTooLarge{400, "MetadataTooLarge"};
 inline constexpr S3Code kMissingLength{411, "MissingContentLength"};
@@ -63,11 +63,11 @@ struct S3Error {
   std::string message;
 };
 
-/// A value or an S3 error. `Step` is the coroutine form.
+/// A value or an S3 error. `S3Task` is the coroutine form.
 template <class T>
-using OrRefused = std::expected<T, S3Error>;
+using S3Result = std::expected<T, S3Error>;
 template <class T>
-using Step = asio::awaitable<OrRefused<T>>;
+using S3Task = asio::awaitable<S3Result<T>>;
 
 [[nodiscard]] inline std::unexpected<S3Error> refuse(S3Code code, std::string why) {
   return std::unexpected<S3Error>(std::in_place, code, std::move(why));
@@ -75,7 +75,7 @@ using Step = asio::awaitable<OrRefused<T>>;
 
 /// Converts `result`, mapping the error `code` to `meaning` and other errors by the default rules.
 template <class T>
-[[nodiscard]] OrRefused<T> where(Result<T> result, Code code, S3Code meaning) {
+[[nodiscard]] S3Result<T> where(Result<T> result, Code code, S3Code meaning) {
   if (!result && result.error().code() == code) return refuse(meaning, result.error().message());
   if (!result) return std::unexpected<S3Error>(result.error());
   if constexpr (std::is_void_v<T>) {

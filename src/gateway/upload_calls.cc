@@ -16,8 +16,8 @@ namespace {
 
 /// Minimum size of every part except the last. Enforced even if the receiving store allows smaller
 /// parts, because replication uses the same part sizes on the other stores.
-constexpr Bytes kLeastPart = 5 * kMiB;
-constexpr Bytes kLargestPart = 5 * kGiB;
+constexpr Bytes kMinPartSize = 5 * kMiB;
+constexpr Bytes kMaxPartSize = 5 * kGiB;
 
 struct OpenUpload {
   Object object;
@@ -30,11 +30,11 @@ std::string clients_id(const std::string& store, const UploadId& upload) {
 }
 
 template <class T>
-OrRefused<T> of_upload(Result<T> result) {
+S3Result<T> of_upload(Result<T> result) {
   return where(std::move(result), Code::not_found, kNoSuchUpload);
 }
 
-Step<OpenUpload> upload_of(const Call& call) {
+S3Task<OpenUpload> upload_of(const Call& call) {
   GODWIT_CO_TRY(Object object, co_await object_of(call));
   const std::string id = from_hex(call.request.parameter("uploadId").value_or("")).value_or("");
   const std::size_t slash = id.find('/');
@@ -49,20 +49,20 @@ Step<OpenUpload> upload_of(const Call& call) {
   co_return OpenUpload{std::move(object), std::move(at), std::move(upload)};
 }
 
-Step<std::vector<PartInfo>> parts_of(const OpenUpload& upload) {
+S3Task<std::vector<PartInfo>> parts_of(const OpenUpload& upload) {
   const Context context = upload.object.bucket.patient();
   co_return of_upload(co_await upload.at.multipart->parts(context, upload.id));
 }
 
-Step<PartInfo> send_part(const Call& call, const OpenUpload& upload, std::uint32_t number,
-                         Upload part) {
-  GODWIT_CO_TRY(const Room::Share stream, co_await call.room.for_upload());
+S3Task<PartInfo> send_part(const Call& call, const OpenUpload& upload, std::uint32_t number,
+                           Upload part) {
+  GODWIT_CO_TRY(const AdmissionControl::Share stream, co_await call.room.for_upload());
   const Context context = upload.object.bucket.patient(part.size);
-  const PartPlace place{number, PartPlace::kAnyOffset};
+  const PartPosition place{number, PartPosition::kAnyOffset};
   co_return of_upload(co_await upload.at.multipart->put_part(context, upload.id, place, part));
 }
 
-Step<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
+S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
   std::optional<ByteRange> range;
   if (const auto text = call.request.headers.find("x-amz-copy-source-range")) {
     const auto wanted = parse_range(*text);
@@ -78,7 +78,7 @@ Step<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uin
     co_return refuse(kInvalidRange,
                      "the source has " + std::to_string(source.info.size) + " bytes");
   }
-  if (copied.size > kLargestPart) co_return refuse(kEntityTooLarge, "a part is over 5 GiB");
+  if (copied.size > kMaxPartSize) co_return refuse(kEntityTooLarge, "a part is over 5 GiB");
   const Upload body{source.body.get(), copied.size};
   GODWIT_CO_TRY(const PartInfo part, co_await send_part(call, upload, number, body));
   XmlWriter xml("CopyPartResult");
@@ -87,7 +87,7 @@ Step<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uin
 }
 
 /// Validates the client's part list against the uploaded parts and fills in the sizes.
-OrRefused<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<PartInfo>& arrived) {
+S3Result<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<PartInfo>& arrived) {
   for (PartInfo& part : wanted) {
     const std::string name = "part " + std::to_string(part.number);
     const auto there = std::ranges::lower_bound(arrived, part.number, {}, &PartInfo::number);
@@ -95,15 +95,15 @@ OrRefused<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<Par
       return refuse(kInvalidPart, name + " was not uploaded, or its ETag does not match");
     }
     part.size = there->size;
-    if (part.size < kLeastPart && &part != &wanted.back()) {
+    if (part.size < kMinPartSize && &part != &wanted.back()) {
       return refuse(kEntityTooSmall, name + " is under 5 MiB and is not the last part");
     }
   }
   return {};
 }
 
-Step<std::string> complete(const Call& call, const OpenUpload& upload,
-                           std::vector<PartInfo> parts) {
+S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
+                             std::vector<PartInfo> parts) {
   GODWIT_CO_TRY(const std::vector<PartInfo> arrived, co_await parts_of(upload));
   GODWIT_CO_CHECK(match_parts(parts, arrived));
   const transfer::Uploaded uploaded{upload.at.store, upload.id, std::move(parts)};
@@ -111,7 +111,7 @@ Step<std::string> complete(const Call& call, const OpenUpload& upload,
   const auto told = call.request.headers.find("x-amz-mp-object-size");
   if (told && s3::to_size(*told) != body.size) {
     co_return refuse(kInvalidRequest,
-        "the total size of the parts does not match x-amz-mp-object-size");
+                     "the total size of the parts does not match x-amz-mp-object-size");
   }
   WriteOptions options;
   GODWIT_CO_TRY(options.expected, co_await expected_of(call, upload.object));
@@ -123,8 +123,9 @@ Step<std::string> complete(const Call& call, const OpenUpload& upload,
 }
 
 /// Returns the uploads after the request's markers, sorted, with client-visible keys and IDs.
-std::vector<UploadId> uploads_behind(const Request& request, const Bucket& bucket,
-                                     const std::string& store, std::vector<UploadId> uploads) {
+std::vector<UploadId> uploads_after_markers(const Request& request, const Bucket& bucket,
+                                            const std::string& store,
+                                            std::vector<UploadId> uploads) {
   const std::string_view key_marker = request.parameter("key-marker").value_or("");
   const std::string_view id_marker = request.parameter("upload-id-marker").value_or("");
   std::erase_if(uploads, [](const UploadId& each) { return each.key.starts_with(kOwnKeys); });
@@ -183,7 +184,7 @@ Reply create_upload(const Call& call) {
 
 Reply put_part(const Call& call) {
   GODWIT_CO_TRY(const Bytes told, count_of(call.request, "partNumber", 0));
-  if (told < 1 || told > kMostParts)
+  if (told < 1 || told > kMaxPartNumber)
     co_return refuse(kInvalidArgument, "partNumber must be from 1 to 10,000");
   const auto number = static_cast<std::uint32_t>(told);
   GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
@@ -195,7 +196,7 @@ Reply put_part(const Call& call) {
   GODWIT_CO_TRY(const PartInfo part, co_await send_part(call, upload, number, body));
   http::Answer answer = answer_of(call.world, call.id);
   answer.headers.add("ETag", quoted(part.etag));
-  call.payload.tell_checksum(answer.headers);
+  call.payload.add_checksum_header(answer.headers);
   co_return answer;
 }
 
@@ -259,7 +260,8 @@ Reply list_uploads(const Call& call) {
   xml.add("Bucket", request.bucket).add("Prefix", listed_name(request, query.prefix));
   xml.add("KeyMarker", listed_name(request, query.after)).add("MaxUploads", query.most);
   if (request.query.contains("encoding-type")) xml.add("EncodingType", "url");
-  add_uploads(xml, request, query, uploads_behind(request, bucket, at.store, std::move(all)));
+  add_uploads(xml, request, query,
+              uploads_after_markers(request, bucket, at.store, std::move(all)));
   co_return with_document(answer_of(call.world, call.id), xml.finish());
 }
 

@@ -11,7 +11,7 @@
 namespace godwit::gateway {
 namespace {
 
-constexpr std::size_t kMostDeletions = 1000;
+constexpr std::size_t kMaxDeleteKeys = 1000;
 
 /// A parsed child of the root element, or a grandchild if `is_inner` is set.
 struct Element {
@@ -22,8 +22,8 @@ struct Element {
 
 std::unexpected<S3Error> malformed(const std::string& why) { return refuse(kMalformedXml, why); }
 
-OrRefused<void> read_elements(std::string_view xml, const std::string& root,
-                              const std::function<OrRefused<void>(Element)>& take) {
+S3Result<void> read_elements(std::string_view xml, const std::string& root,
+                             const std::function<S3Result<void>(Element)>& take) {
   using Event = s3::XmlReader::Event;
   s3::XmlReader reader(xml);
   if (reader.next() != Event::start || reader.name() != root) {
@@ -99,10 +99,10 @@ std::string error_document(const S3Error& error, std::string_view request_id) {
   return xml.finish();
 }
 
-OrRefused<Deletions> parse_deletions(std::string_view xml) {
+S3Result<Deletions> parse_deletions(std::string_view xml) {
   Deletions all;
   std::string key;
-  const auto take = [&](Element element) -> OrRefused<void> {
+  const auto take = [&](Element element) -> S3Result<void> {
     if (element.is_inner && element.name == "Key") {
       key = std::move(element.text);
     } else if (element.is_inner) {
@@ -117,21 +117,21 @@ OrRefused<Deletions> parse_deletions(std::string_view xml) {
     return {};
   };
   GODWIT_CHECK(read_elements(xml, "Delete", take));
-  if (all.keys.empty() || all.keys.size() > kMostDeletions) {
+  if (all.keys.empty() || all.keys.size() > kMaxDeleteKeys) {
     return malformed("a <Delete> must have 1 to 1,000 objects");
   }
   return all;
 }
 
-OrRefused<std::vector<PartInfo>> parse_completion(std::string_view xml) {
+S3Result<std::vector<PartInfo>> parse_completion(std::string_view xml) {
   std::vector<PartInfo> parts;
   PartInfo part;
   // Ignore checksums: each part was verified on upload, and its ETag identifies the data.
-  const auto take = [&](const Element& element) -> OrRefused<void> {
+  const auto take = [&](const Element& element) -> S3Result<void> {
     if (element.name == "ETag") part.etag = s3::unquote(element.text);
     if (element.name == "PartNumber") {
       const Bytes number = s3::to_size(element.text).value_or(0);
-      part.number = number <= kMostParts ? static_cast<std::uint32_t>(number) : 0;
+      part.number = number <= kMaxPartNumber ? static_cast<std::uint32_t>(number) : 0;
     }
     if (element.is_inner) return {};
     if (element.name != "Part" || part.number == 0 || part.etag.empty()) {

@@ -43,11 +43,11 @@ struct Deletions {
   bool is_quiet = false;
 };
 /// Parses a DeleteObjects body. Errors: MalformedXML; NotImplemented for versions and conditions.
-[[nodiscard]] OrRefused<Deletions> parse_deletions(std::string_view xml);
+[[nodiscard]] S3Result<Deletions> parse_deletions(std::string_view xml);
 
-inline constexpr std::uint32_t kMostParts = 10'000;
+inline constexpr std::uint32_t kMaxPartNumber = 10'000;
 /// Parses a CompleteMultipartUpload body into part numbers and ETags.
 /// Errors: MalformedXML, InvalidPartOrder.
-[[nodiscard]] OrRefused<std::vector<PartInfo>> parse_completion(std::string_view xml);
+[[nodiscard]] S3Result<std::vector<PartInfo>> parse_completion(std::string_view xml);
 
 }  // namespace godwit::gateway

@@ -6,7 +6,7 @@ namespace godwit::gateway {
 namespace {
 
 template <class T>
-std::string_view code_of(const OrRefused<T>& parsed) {
+std::string_view code_of(const S3Result<T>& parsed) {
   return parsed ? "fine" : parsed.error().code.name;
 }
 
@@ -18,7 +18,7 @@ TEST(GatewayXml, deletions_name_their_keys_exactly) {
   EXPECT_TRUE(parsed->is_quiet);
 }
 
-TEST(GatewayXml, deletions_that_are_cut_or_ask_for_more_delete_nothing) {
+TEST(GatewayXml, rejects_truncated_or_unsupported_delete_requests) {
   const std::string one = "<Object><Key>k</Key></Object>";
   std::string too_many;
   for (int i = 0; i <= 1000; ++i) too_many += one;
@@ -30,7 +30,7 @@ TEST(GatewayXml, deletions_that_are_cut_or_ask_for_more_delete_nothing) {
             "NotImplemented");
 }
 
-TEST(GatewayXml, a_completion_has_parts_by_rising_number) {
+TEST(GatewayXml, completion_requires_ascending_part_numbers) {
   const auto of = [](std::initializer_list<const char*> numbers) {
     std::string xml = "<CompleteMultipartUpload>";
     for (const char* number : numbers) {

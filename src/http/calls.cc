@@ -11,11 +11,11 @@ namespace godwit::http {
 namespace {
 
 /// Maximum size of a response to `ask`.
-constexpr Bytes kLongestAnswer = 64 * kMiB;
-constexpr Duration kSign = std::chrono::seconds(1);
-// A response is any number of heartbeats (`kStillThere`), followed by `kDone` and the result, or by
-// `kFailed` and the error.
-constexpr char kStillThere = ' ';
+constexpr Bytes kMaxResponseSize = 64 * kMiB;
+constexpr Duration kHeartbeatInterval = std::chrono::seconds(1);
+// A response is any number of heartbeats (`kHeartbeatByte`), followed by `kDone` and the result, or
+// by `kFailed` and the error.
+constexpr char kHeartbeatByte = ' ';
 constexpr char kDone = '+';
 constexpr char kFailed = '-';
 
@@ -33,15 +33,15 @@ asio::awaitable<void> respond(Exchange& exchange, unsigned status, std::string b
   (void)co_await exchange.respond(std::move(answer));
 }
 
-asio::awaitable<void> show_life(Context context, Exchange& exchange, const bool* is_reading) {
-  static const std::string sign(1, kStillThere);
+asio::awaitable<void> send_heartbeats(Context context, Exchange& exchange, const bool* is_reading) {
+  static const std::string sign(1, kHeartbeatByte);
   while (true) {
-    const auto slept = co_await context.sleep(kSign);
+    const auto slept = co_await context.sleep(kHeartbeatInterval);
     if (!slept) co_return;
     if (is_reading != nullptr && *is_reading) continue;
     if (!exchange.answered()) {
       Answer head;
-      const AnswerSize until_its_end;
+      const ResponseLength until_its_end;
       (void)co_await exchange.begin(std::move(head), until_its_end);
     }
     (void)co_await exchange.send(as_bytes(sign));
@@ -49,8 +49,8 @@ asio::awaitable<void> show_life(Context context, Exchange& exchange, const bool*
 }
 
 Task<std::string> read_answer(const Response& answer) {
-  GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kLongestAnswer));
-  const std::size_t begin = told.find_first_not_of(kStillThere);
+  GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kMaxResponseSize));
+  const std::size_t begin = told.find_first_not_of(kHeartbeatByte);
   if (begin == std::string::npos) co_return fail(Code::unavailable, "the node sent no response");
   if (told[begin] == kDone) co_return told.substr(begin + 1);
   co_return fail(decode_error(std::string_view(told).substr(begin + 1)));
@@ -58,7 +58,7 @@ Task<std::string> read_answer(const Response& answer) {
 
 }  // namespace
 
-Request Caller::request_of(const std::string& call, Body& body, Bytes size) const {
+Request RpcClient::request_of(const std::string& call, Body& body, Bytes size) const {
   Request request{.method = "POST",
                   .endpoint = node_.endpoint,
                   .target = path_ + call,
@@ -72,7 +72,7 @@ Request Caller::request_of(const std::string& call, Body& body, Bytes size) cons
   return request;
 }
 
-Task<void> Caller::check_status(const Response& answer, const std::string& call) const {
+Task<void> RpcClient::check_status(const Response& answer, const std::string& call) const {
   if (answer.status == 200) co_return Result<void>();
   GODWIT_CO_TRY(const std::string told, co_await read_all(*answer.body, kMiB));
   if (answer.status == 500) co_return fail(decode_error(told));
@@ -83,8 +83,8 @@ Task<void> Caller::check_status(const Response& answer, const std::string& call)
                      .at({.store = url(), .operation = call}));
 }
 
-Task<Response> Caller::begin(const Context& context, const std::string& call,
-                             const std::string& arguments) const {
+Task<Response> RpcClient::begin(const Context& context, const std::string& call,
+                                const std::string& arguments) const {
   ViewBody body(as_bytes(arguments));
   Request request = request_of(call, body, arguments.size());
   GODWIT_CO_TRY(Response answer, co_await transport_.send(context, request));
@@ -92,14 +92,14 @@ Task<Response> Caller::begin(const Context& context, const std::string& call,
   co_return answer;
 }
 
-Task<std::string> Caller::ask(const Context& context, const std::string& call,
-                              const std::string& arguments) const {
+Task<std::string> RpcClient::ask(const Context& context, const std::string& call,
+                                 const std::string& arguments) const {
   GODWIT_CO_TRY(const Response answer, co_await begin(context, call, arguments));
   co_return co_await read_answer(answer);
 }
 
-Task<std::string> Caller::send(const Context& context, const std::string& call,
-                               const std::string& arguments, Body& body, Bytes size) const {
+Task<std::string> RpcClient::send(const Context& context, const std::string& call,
+                                  const std::string& arguments, Body& body, Bytes size) const {
   Request request = request_of(call, body, size);
   request.headers.set(kArgumentsHeader, to_base64(as_bytes(arguments)));
   GODWIT_CO_TRY(const Response answer, co_await transport_.send(context, request));
@@ -133,7 +133,7 @@ Error decode_error(std::string_view text) {
   return Error(static_cast<Code>(code), std::move(message)).with(retry).with_hint(std::move(hint));
 }
 
-bool is_token(std::string_view shown, std::string_view tokens) {
+bool matches_token(std::string_view shown, std::string_view tokens) {
   bool is_one = false;
   while (!tokens.empty()) {
     const std::string_view token = take_line(tokens);
@@ -144,18 +144,18 @@ bool is_token(std::string_view shown, std::string_view tokens) {
 
 std::string_view first_token(std::string_view tokens) { return take_line(tokens); }
 
-bool shows_token(const RequestHead& head, const std::string& tokens) {
+bool is_authorized(const RequestHead& head, const std::string& tokens) {
   constexpr std::string_view kBearer = "Bearer ";
   const std::string_view shown = head.headers.find("Authorization").value_or("");
   return tokens.empty() ||
-         (shown.starts_with(kBearer) && is_token(shown.substr(kBearer.size()), tokens));
+         (shown.starts_with(kBearer) && matches_token(shown.substr(kBearer.size()), tokens));
 }
 
-asio::awaitable<void> answer_call(World& world, Exchange& exchange, Task<std::string> work,
-                                  const bool* is_reading) {
+asio::awaitable<void> serve_call(World& world, Exchange& exchange, Task<std::string> work,
+                                 const bool* is_reading) {
   CancelSource done;
   TaskGroup signs(world.executor());
-  signs.spawn(show_life(Context(world).with_cancel(done.token()), exchange, is_reading));
+  signs.spawn(send_heartbeats(Context(world).with_cancel(done.token()), exchange, is_reading));
   const auto told = co_await std::move(work);
   done.cancel();
   co_await signs.join();

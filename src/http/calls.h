@@ -21,13 +21,13 @@ inline constexpr const char* kArgumentsHeader = "X-Godwit-Arguments";
 /// The address of a remote node and the credentials for calling it.
 struct Node {
   Endpoint endpoint;
-  std::string token;  ///< token list (see `is_token`); empty sends no token
+  std::string token;      ///< token list (see `matches_token`); empty sends no token
   std::string from = {};  ///< value of `kFromHeader`; empty omits the header
 };
 
 /// Returns true if `shown` matches one of `tokens`. The list has one token per line, so that the
 /// old and the new token are both valid during rotation. An empty list matches nothing.
-[[nodiscard]] bool is_token(std::string_view shown, std::string_view tokens);
+[[nodiscard]] bool matches_token(std::string_view shown, std::string_view tokens);
 /// Returns the first token in the list. Clients authenticate with this token.
 [[nodiscard]] std::string_view first_token(std::string_view tokens);
 
@@ -35,10 +35,10 @@ struct Node {
 ///
 /// Errors: the error returned by the node; unavailable, timed_out, cancelled; permission_denied if
 /// the node rejects the token or does not serve the path.
-class Caller {
+class RpcClient {
  public:
   /// `transport` must outlive the caller.
-  Caller(Transport& transport, Node node, std::string path, Lane lane = Lane::first)
+  RpcClient(Transport& transport, Node node, std::string path, Lane lane = Lane::first)
       : transport_(transport), node_(std::move(node)), path_(std::move(path)), lane_(lane) {}
 
   /// Makes a call and returns its packed result.
@@ -70,15 +70,16 @@ class Caller {
 [[nodiscard]] Error decode_error(std::string_view text);
 
 /// Returns true if the request has one of `tokens` as its bearer token, or if `tokens` is empty.
-[[nodiscard]] bool shows_token(const RequestHead& head, const std::string& tokens);
-/// Server side of `Caller::ask`: runs `work` and sends its result. Heartbeats are suppressed while
+[[nodiscard]] bool is_authorized(const RequestHead& head, const std::string& tokens);
+/// Server side of `RpcClient::ask`: runs `work` and sends its result. Heartbeats are suppressed
+/// while
 /// `*is_reading` is true, which means that `work` is still reading the request body.
-[[nodiscard]] asio::awaitable<void> answer_call(World& world, Exchange& exchange,
-                                                Task<std::string> work,
-                                                const bool* is_reading = nullptr);
+[[nodiscard]] asio::awaitable<void> serve_call(World& world, Exchange& exchange,
+                                               Task<std::string> work,
+                                               const bool* is_reading = nullptr);
 /// Rejects a call with an HTTP status. REQUIRES: the response has not started.
 [[nodiscard]] asio::awaitable<void> refuse_call(Exchange& exchange, unsigned status);
-/// Rejects a streaming call (`Caller::begin`) with `error`, sent as status 500.
+/// Rejects a streaming call (`RpcClient::begin`) with `error`, sent as status 500.
 [[nodiscard]] asio::awaitable<void> refuse_call(Exchange& exchange, const Error& error);
 
 }  // namespace godwit::http

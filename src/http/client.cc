@@ -28,7 +28,7 @@ Result<void> check(const Request& request) {
                      std::ranges::all_of(request.headers.fields(), fits);
   if (sound) return {};
   return fail(Code::invalid_argument,
-      "the request target or a header contains a line break or NUL");
+              "the request target or a header contains a line break or NUL");
 }
 
 class AsioClient final : public Client {

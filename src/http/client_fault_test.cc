@@ -89,7 +89,7 @@ class ClientFaults : public testing::Test {
   ClientStats stats;
 };
 
-TEST_F(ClientFaults, no_cut_of_an_answer_passes_for_a_whole_one) {
+TEST_F(ClientFaults, a_truncated_response_is_never_accepted) {
   for (const std::string& whole : {kHello, kChunkedHello}) {
     PeerServer server([&whole](Peer& peer, int number) {
       peer.read_head();
@@ -104,7 +104,7 @@ TEST_F(ClientFaults, no_cut_of_an_answer_passes_for_a_whole_one) {
   }
 }
 
-TEST_F(ClientFaults, an_answer_may_come_in_pieces_of_any_size) {
+TEST_F(ClientFaults, a_response_may_arrive_in_pieces_of_any_size) {
   for (const std::string& whole : {kHello, kChunkedHello}) {
     PeerServer slow([&whole](Peer& peer, int) {
       while (!peer.read_head().empty()) peer.write_slowly(whole);
@@ -139,7 +139,7 @@ TEST_F(ClientFaults, a_server_that_does_not_speak_http_is_corrupted) {
   }
 }
 
-TEST_F(ClientFaults, a_connection_with_more_bytes_than_the_answer_is_not_used_again) {
+TEST_F(ClientFaults, a_connection_with_trailing_bytes_is_not_reused) {
   PeerServer server(always(kHello + "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil"));
   get(server, 2);
   EXPECT_EQ(results[1].value().body, "hello");
@@ -174,7 +174,7 @@ asio::awaitable<void> drop_bodies(Client& client, Context context, Request& requ
   (void)co_await client.close();
 }
 
-TEST_F(ClientFaults, a_body_that_is_dropped_costs_its_connection_only_if_much_is_to_come) {
+TEST_F(ClientFaults, dropping_a_body_closes_the_connection_only_if_much_is_unread) {
   const auto client = make_client(world, options);
   PeerServer small(always(kHello));
   Request request = request_to(small);
@@ -201,7 +201,7 @@ asio::awaitable<void> put_after_close(World& world, Client& client, Context cont
   (void)co_await client.close();
 }
 
-TEST_F(ClientFaults, a_connection_that_the_server_closed_takes_no_body_that_is_sent_only_once) {
+TEST_F(ClientFaults, a_one_shot_body_is_not_sent_on_a_closed_connection) {
   std::atomic<bool> closed = false;
   PeerServer server([&closed](Peer& peer, int) {
     peer.read_head();
@@ -227,7 +227,7 @@ PeerServer::Behaviour answers_once(std::atomic<int>& taken) {
 }
 
 // The server that closed the connection may have applied the request, or may still apply it.
-TEST_F(ClientFaults, a_change_that_was_not_answered_is_never_sent_again) {
+TEST_F(ClientFaults, a_write_without_a_response_is_never_resent) {
   for (const char* method : {"PUT", "DELETE", "POST"}) {
     std::atomic<int> taken = 0;
     PeerServer server(answers_once(taken));
@@ -239,7 +239,7 @@ TEST_F(ClientFaults, a_change_that_was_not_answered_is_never_sent_again) {
   }
 }
 
-TEST_F(ClientFaults, a_read_that_was_not_answered_is_sent_again) {
+TEST_F(ClientFaults, a_read_without_a_response_is_resent) {
   std::atomic<int> taken = 0;
   PeerServer server(answers_once(taken));
   get(server, 2);
@@ -268,7 +268,7 @@ TEST_F(ClientFaults, a_request_is_one_request) {
   EXPECT_EQ(server.connections(), 0);
 }
 
-TEST_F(ClientFaults, a_refusal_in_the_middle_of_a_body_is_heard) {
+TEST_F(ClientFaults, receives_a_rejection_sent_during_the_upload) {
   PeerServer server([](Peer& peer, int) {
     peer.read_head();
     peer.write("HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\nno");
@@ -312,7 +312,7 @@ TEST_F(ClientFaults, speaks_ipv6_and_looks_up_names) {
   EXPECT_EQ(results[0].value().body, "hello");
 }
 
-TEST_F(ClientFaults, counts_what_it_did) {
+TEST_F(ClientFaults, counts_requests_in_its_statistics) {
   PeerServer server(always(kHello));
   get(server, 3);
   EXPECT_EQ(stats.requests, 3);
@@ -378,7 +378,7 @@ class StuckServer : public ClientFaults, public testing::WithParamInterface<Phas
   std::atomic<bool> stuck = false;
 };
 
-TEST_P(StuckServer, cancelling_ends_the_request_at_once) {
+TEST_P(StuckServer, cancelling_ends_the_request_immediately) {
   PeerServer server(get_stuck());
   Request request = request_for(server);
   const auto client = make_client(world, options);
@@ -394,7 +394,7 @@ TEST_P(StuckServer, the_deadline_ends_the_request) {
   EXPECT_NE(error().message().find("deadline"), std::string::npos) << error().message();
 }
 
-TEST_P(StuckServer, silence_ends_the_request) {
+TEST_P(StuckServer, the_idle_timeout_ends_the_request) {
   send_until_stuck(
       [this](Duration timeout) { options.idle_timeout = options.connect_timeout = timeout; });
   EXPECT_EQ(error().code(), Code::timed_out) << error().to_string();

@@ -137,7 +137,7 @@ TEST_F(ClientTest, reads_chunked_and_unframed_bodies) {
   EXPECT_EQ(results[1]->body, "to the end");
 }
 
-TEST_F(ClientTest, every_cut_of_an_answer_is_an_error_and_never_a_short_body) {
+TEST_F(ClientTest, truncation_at_any_offset_is_an_error_and_never_a_short_body) {
   for (std::size_t cut = 1; cut < kHello.size(); ++cut) {
     results.clear();
     ScriptedServer server(Script{{kHello.substr(0, cut)}});
@@ -230,7 +230,7 @@ TEST_F(ClientTest, a_body_of_the_wrong_length_is_never_completed) {
   }
 }
 
-TEST_F(ClientTest, a_final_answer_in_place_of_100_spares_the_body) {
+TEST_F(ClientTest, a_final_response_instead_of_100_skips_the_body) {
   ScriptedServer server(Script{{"HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\nno"}});
   MemoryBody body(std::string(kMiB, 'x'));
   Request request = get_from(server);

@@ -46,10 +46,9 @@ Result<std::vector<tcp::endpoint>> look_up(const Endpoint& endpoint) {
   const int result = ::getaddrinfo(endpoint.host.c_str(), nullptr, &hints, &raw);
   const std::unique_ptr<addrinfo, AddressesDeleter> list(raw);
   if (result != 0) {
-    return fail(
-        Error(Code::unavailable,
-            "cannot resolve '" + endpoint.host + "': " + ::gai_strerror(result))
-            .with_hint("check the host name of the endpoint"));
+    return fail(Error(Code::unavailable,
+                      "cannot resolve '" + endpoint.host + "': " + ::gai_strerror(result))
+                    .with_hint("check the host name of the endpoint"));
   }
   std::vector<tcp::endpoint> addresses;
   for (const addrinfo* one = list.get(); one != nullptr; one = one->ai_next) {
@@ -178,7 +177,7 @@ Task<void> Pool::tunnel(Lease& lease, tcp::socket& socket) {
   co_await asio::async_write(socket, asio::buffer(request),
                              asio::redirect_error(asio::use_awaitable, error));
   std::string answer;
-  while (!error && !answer.ends_with("\r\n\r\n") && answer.size() < kLargestHead) {
+  while (!error && !answer.ends_with("\r\n\r\n") && answer.size() < kMaxHeadSize) {
     // Read byte by byte, to avoid consuming any of the TLS stream that follows the response.
     std::array<char, 1> byte{};
     co_await socket.async_read_some(asio::buffer(byte),

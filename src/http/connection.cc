@@ -122,7 +122,8 @@ Task<Lease> Pool::acquire(const Context& context, const Request& request, Reuse 
     ++use.used;
   }
   if (!connection) connection = take_idle(*server);
-  const bool fit = connection && reuse == Reuse::allowed && connection->stream->quiet() &&
+  const bool fit = connection && reuse == Reuse::allowed &&
+                   connection->stream->is_idle_and_open() &&
                    connection->idle_since + options_.keep_alive >= world_.mono_now();
   if (!fit) {
     connection = std::make_unique<Connection>();
@@ -157,7 +158,7 @@ Task<std::unique_ptr<Connection>> Pool::wait_turn(const Context& context, Host& 
   if (wanted) co_return std::move(waiter.connection);
   // The slot was granted just as the request gave up. Pass the slot on so that it does not leak.
   if (waiter.granted) pass_on(server, lane, std::move(waiter.connection));
-  co_return fail(std::move(wanted).error().because_of("waiting for a free connection"));
+  co_return fail(std::move(wanted).error().with_context("waiting for a free connection"));
 }
 
 void Pool::pass_on(Host& server, Lane lane, std::unique_ptr<Connection> connection) {

@@ -26,19 +26,19 @@ struct Host;
 /// A TCP connection to a server, with its read buffer.
 struct Connection {
   Endpoint endpoint;
-  Host* host = nullptr;  ///< owned by the pool
-  Lane lane = Lane::first;  ///< lane of the current request
-  const Proxy* proxy = nullptr;  ///< owned by the pool; null for a direct connection
-  std::unique_ptr<Stream> stream;  ///< null until connected
+  Host* host = nullptr;             ///< owned by the pool
+  Lane lane = Lane::first;          ///< lane of the current request
+  const Proxy* proxy = nullptr;     ///< owned by the pool; null for a direct connection
+  std::unique_ptr<Stream> stream;   ///< null until connected
   std::function<void()> interrupt;  ///< cancels the current step of connection setup
-  std::string input;  ///< read buffer; the unread bytes are [begin, end)
+  std::string input;                ///< read buffer; the unread bytes are [begin, end)
   std::size_t begin = 0;
   std::size_t end = 0;
   std::uint64_t uses = 0;
   MonoTime idle_since{};
   MonoTime expires = kNoDeadline;  ///< when the pool's watchdog aborts the connection
-  Limit limit = Limit::deadline;  ///< the timeout that `expires` represents
-  std::optional<Error> aborted;  ///< why the connection was closed during an operation
+  Limit limit = Limit::deadline;   ///< the timeout that `expires` represents
+  std::optional<Error> aborted;    ///< why the connection was closed during an operation
 
   [[nodiscard]] std::string_view unread() const {
     return std::string_view(input).substr(begin, end - begin);
@@ -102,7 +102,7 @@ struct Waiter {
 
 /// Connection accounting for one lane of one server.
 struct LaneUse {
-  std::size_t used = 0;  // slots in use or granted to a waiter
+  std::size_t used = 0;         // slots in use or granted to a waiter
   std::deque<Waiter*> waiters;  // oldest first
 };
 

@@ -14,10 +14,10 @@ using boost::system::error_code;
 /// Bodies up to this size are sent in the same write as the request head.
 constexpr Bytes kInlineBody = 64 * kKiB;
 constexpr std::size_t kSendBuffer = 256 * kKiB;
-constexpr std::size_t kLeastSpace = 8 * kKiB;
+constexpr std::size_t kMinBufferSpace = 8 * kKiB;
 constexpr std::size_t kUsualHead = 1024;
-constexpr Duration kContinuePatience = 1s;
-constexpr int kMostInterimAnswers = 32;
+constexpr Duration kContinueTimeout = 1s;
+constexpr int kMaxInterimResponses = 32;
 
 void format_head(const Request& request, const Connection& connection, std::string& head) {
   const bool absolute = connection.proxy != nullptr && request.endpoint.scheme == Scheme::http;
@@ -45,7 +45,7 @@ void format_head(const Request& request, const Connection& connection, std::stri
 
 Task<std::size_t> read_more(const Context& context, Lease& lease) {
   Connection& connection = *lease;
-  const MutableByteSpan space = connection.space(kLeastSpace);
+  const MutableByteSpan space = connection.space(kMinBufferSpace);
   lease.extend(context.deadline());
   error_code error;
   const std::size_t count = co_await connection.stream->read(space, error);
@@ -186,7 +186,7 @@ Task<void> ClientExchange::write(ByteSpan bytes) {
 /// Returns true if the body should be sent: the server responded with 100 Continue, or was silent
 /// for a second (RFC 9110 §10.1.1).
 Task<bool> ClientExchange::await_continue() {
-  const MonoTime patience = lease_.world().mono_now() + kContinuePatience;
+  const MonoTime patience = lease_.world().mono_now() + kContinueTimeout;
   lease_.extend(context_.deadline());
   for (;;) {
     GODWIT_CO_TRY(std::optional<ResponseHead> head, take_head());
@@ -197,7 +197,7 @@ Task<bool> ClientExchange::await_continue() {
     }
     if (head) continue;
     Connection& connection = *lease_;
-    const MutableByteSpan space = connection.space(kLeastSpace);
+    const MutableByteSpan space = connection.space(kMinBufferSpace);
     error_code error;
     const std::optional<std::size_t> count =
         co_await connection.stream->read_before(lease_.world(), patience, space, error);
@@ -211,7 +211,7 @@ Task<bool> ClientExchange::await_continue() {
 
 Task<ResponseHead> ClientExchange::receive() {
   if (early_) co_return *std::exchange(early_, std::nullopt);
-  for (int interim = 0; interim <= kMostInterimAnswers;) {
+  for (int interim = 0; interim <= kMaxInterimResponses;) {
     GODWIT_CO_TRY(std::optional<ResponseHead> head, take_head());
     if (head && head->status >= 200) co_return *std::move(head);
     if (head) {
@@ -231,7 +231,7 @@ Result<std::optional<ResponseHead>> ClientExchange::take_head() {
   answered_ = answered_ || !text.empty();
   const std::size_t end = text.find("\r\n\r\n");
   if (end == std::string_view::npos) {
-    if (text.size() <= kLargestHead) return std::nullopt;
+    if (text.size() <= kMaxHeadSize) return std::nullopt;
     return fail(Code::corrupted, "the response headers exceed 64 KiB");
   }
   const HeadRequest kind = request_.method == "HEAD" ? HeadRequest::yes : HeadRequest::no;

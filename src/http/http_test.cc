@@ -15,7 +15,7 @@ TEST(Url, reads_hosts_ports_and_targets) {
   EXPECT_EQ(parse_url("http://[::1]:7480/")->endpoint.authority(), "[::1]:7480");
 }
 
-TEST(Url, refuses_what_is_no_http_url) {
+TEST(Url, rejects_invalid_http_urls) {
   for (const char* text :
        {"", "h", "ftp://h", "http://", "http://h:0", "http://h:99999", "http://u:p@h", "http://h x",
         "http://[::1", "http://h:", "http://h:1:2", "http://h]", "http://[::1]x", "http://[h_]"}) {
@@ -36,7 +36,7 @@ Result<ResponseHead> head_of(std::string_view fields) {
   return parse_response_head("HTTP/1.1 200 OK\r\n" + std::string(fields) + "\r\n", HeadRequest::no);
 }
 
-TEST(ResponseHead, tells_how_the_body_is_framed) {
+TEST(ResponseHead, determines_the_body_framing) {
   EXPECT_EQ(head_of("Content-Length: 5\r\n")->framing, Framing::length);
   EXPECT_EQ(head_of("transfer-encoding: chunked\r\n")->framing, Framing::chunked);
   EXPECT_EQ(head_of("")->framing, Framing::until_close);
@@ -47,7 +47,7 @@ TEST(ResponseHead, tells_how_the_body_is_framed) {
             Framing::none);
 }
 
-TEST(ResponseHead, refuses_what_smuggles) {
+TEST(ResponseHead, rejects_heads_that_allow_smuggling) {
   for (const char* fields :
        {"Content-Length: 5\r\nContent-Length: 6\r\n",
         "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n", "Content-Length: -1\r\n",

@@ -16,7 +16,7 @@ using test::fetch;
 using test::Peer;
 using test::PeerServer;
 
-TEST(Connection, its_buffer_stays_small_however_long_a_torn_body_is) {
+TEST(Connection, buffer_stays_small_for_a_long_fragmented_body) {
   Connection connection;
   for (int i = 0; i < 10'000; ++i) {
     const MutableByteSpan space = connection.space(8 * kKiB);
@@ -28,7 +28,7 @@ TEST(Connection, its_buffer_stays_small_however_long_a_torn_body_is) {
   EXPECT_LE(connection.input.size(), 64 * kKiB);
 }
 
-TEST(Connection, what_is_unread_survives_the_making_of_space) {
+TEST(Connection, unread_bytes_survive_buffer_compaction) {
   Connection connection;
   std::string written;
   std::string read;
@@ -157,7 +157,7 @@ TEST_F(PoolTest, never_opens_more_than_the_limit) {
   EXPECT_LE(server.connections(), 3);
 }
 
-TEST_F(PoolTest, those_who_hold_an_answer_while_they_ask_do_not_wait_for_each_other) {
+TEST_F(PoolTest, nested_requests_do_not_deadlock) {
   options.connections_per_host = 2;
   const auto client = make_client(world, options);
   world.run(ask_holding_at_once(*client, "abcdefghij"));
@@ -187,7 +187,7 @@ TEST_F(PoolTest, a_cancelled_waiter_leaves_the_queue) {
   EXPECT_EQ(answers['c'], "hello");
 }
 
-TEST_F(PoolTest, a_waiter_cancelled_when_its_turn_had_come_passes_it_on) {
+TEST_F(PoolTest, a_cancelled_waiter_passes_its_slot_to_the_next) {
   options.connections_per_host = 1;
   const auto client = make_client(world, options);
   world.run(cancel_a_waiter(*client, First::release));

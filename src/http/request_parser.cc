@@ -68,7 +68,7 @@ struct RequestParser::Impl final : beast::basic_parser<true> {
     if (codings == 0) return {};
     if (lengths > 0 || !is_1_1) {
       return fail(Code::corrupted,
-          "not HTTP: Transfer-Encoding is combined with Content-Length or HTTP/1.0");
+                  "not HTTP: Transfer-Encoding is combined with Content-Length or HTTP/1.0");
     }
     const std::string_view coding = head.headers.find("Transfer-Encoding").value_or("");
     if (codings == 1 && equals_ignoring_case(coding, "chunked")) return {};

@@ -25,7 +25,7 @@ Result<std::string> parse(RequestParser& parser, std::string_view text, std::siz
   return body;
 }
 
-TEST(RequestParser, reads_the_same_whatever_the_pieces) {
+TEST(RequestParser, parses_the_same_for_any_split_of_the_input) {
   const std::string sized =
       "PUT /a%20b?x=1 HTTP/1.1\r\nHost: h\r\nX-Two: a\r\nContent-Length: 11\r\n\r\nhello world";
   const std::string chunked =
@@ -56,7 +56,7 @@ TEST(RequestParser, a_request_without_a_body_ends_with_its_head) {
   EXPECT_FALSE(parser.knows_chunks());
 }
 
-TEST(RequestParser, refuses_what_two_servers_could_read_in_two_ways) {
+TEST(RequestParser, rejects_ambiguous_requests) {
   for (const char* text :
        {"GET / HTTP/1.1\r\nContent-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
         "GET / HTTP/1.1\r\nContent-Length: 5\r\nContent-Length: 6\r\n\r\nhello!",
@@ -70,7 +70,7 @@ TEST(RequestParser, refuses_what_two_servers_could_read_in_two_ways) {
   }
 }
 
-TEST(RequestParser, knows_no_other_coding_than_chunks) {
+TEST(RequestParser, supports_only_chunked_transfer_encoding) {
   for (const char* coding : {"identity", "xchunked", "gzip, chunked", "chunked, chunked"}) {
     RequestParser parser(1000);
     const std::string text =
@@ -81,7 +81,7 @@ TEST(RequestParser, knows_no_other_coding_than_chunks) {
   }
 }
 
-TEST(RequestParser, a_head_has_its_limit) {
+TEST(RequestParser, limits_the_size_of_the_head) {
   RequestParser parser(1000);
   const auto body =
       parse(parser, "GET / HTTP/1.1\r\nX: " + std::string(2000, 'x') + "\r\n\r\n", 100);

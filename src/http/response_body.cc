@@ -10,8 +10,8 @@ namespace {
 
 using boost::system::error_code;
 
-constexpr std::size_t kLongestChunkLine = 1024;
-constexpr int kMostTrailers = 100;
+constexpr std::size_t kMaxChunkLineLength = 1024;
+constexpr int kMaxTrailers = 100;
 
 class EmptyBody final : public Body {
  public:
@@ -100,14 +100,14 @@ class ResponseBody final : public Body {
     left_ -= count;
     if (left_ == 0) {
       GODWIT_CO_TRY(const std::string line, co_await read_line());
-      if (!line.empty()) co_return fail(Code::corrupted,
-          "a chunk does not match its declared size");
+      if (!line.empty())
+        co_return fail(Code::corrupted, "a chunk does not match its declared size");
     }
     co_return count;
   }
 
   Task<std::size_t> end_chunks() {
-    for (int trailers = 0; trailers <= kMostTrailers; ++trailers) {
+    for (int trailers = 0; trailers <= kMaxTrailers; ++trailers) {
       GODWIT_CO_TRY(const std::string trailer, co_await read_line());
       if (!trailer.empty()) continue;
       finish();
@@ -125,7 +125,7 @@ class ResponseBody final : public Body {
         connection.begin += end + 2;
         co_return line;
       }
-      if (connection.unread().size() > kLongestChunkLine) {
+      if (connection.unread().size() > kMaxChunkLineLength) {
         co_return fail(Code::corrupted, "a line between chunks is too long");
       }
       GODWIT_CO_TRY(const std::size_t count, co_await read_more(context_, *lease_));

@@ -8,7 +8,7 @@
 namespace godwit::http {
 namespace {
 
-constexpr std::size_t kMostFields = 200;
+constexpr std::size_t kMaxHeaderFields = 200;
 
 std::unexpected<Error> not_http(std::string_view why) {
   return fail(Code::corrupted, "the server's response is not HTTP/1.1: " + std::string(why));
@@ -55,8 +55,8 @@ Result<void> note_framing(std::string_view name, std::string_view value, Respons
     if (error != std::errc() || end != value.data() + value.size()) {
       return not_http("Content-Length is not a number");
     }
-    if (fields.length && *fields.length != length) return not_http(
-        "conflicting Content-Length headers");
+    if (fields.length && *fields.length != length)
+      return not_http("conflicting Content-Length headers");
     fields.length = length;
   } else if (equals_ignoring_case(name, "transfer-encoding")) {
     if (fields.chunked || !equals_ignoring_case(value, "chunked")) {
@@ -70,8 +70,8 @@ Result<void> note_framing(std::string_view name, std::string_view value, Respons
 }
 
 Result<void> decide_framing(const FramingFields& fields, HeadRequest request, ResponseHead& head) {
-  if (fields.length && fields.chunked) return not_http(
-      "both Content-Length and Transfer-Encoding are set");
+  if (fields.length && fields.chunked)
+    return not_http("both Content-Length and Transfer-Encoding are set");
   const bool bodiless = request == HeadRequest::yes;
   if (bodiless || head.status < 200 || head.status == 204 || head.status == 304) return {};
   if (fields.chunked) {
@@ -106,7 +106,7 @@ Result<ResponseHead> parse_response_head(std::string_view text, HeadRequest requ
     const std::string_view name = line.substr(0, colon);
     const std::string_view value = trim(line.substr(colon + 1));
     if (!is_field_value(value)) return not_http("a header has a control character");
-    if (head.headers.fields().size() == kMostFields) return not_http("too many headers");
+    if (head.headers.fields().size() == kMaxHeaderFields) return not_http("too many headers");
     GODWIT_CHECK(note_framing(name, value, head, framing));
     head.headers.add(name, std::string(value));
   }

@@ -19,7 +19,7 @@ struct ResponseHead {
   bool keep_alive = false;  ///< the connection is reusable
 };
 
-inline constexpr std::size_t kLargestHead = 64 * kKiB;
+inline constexpr std::size_t kMaxHeadSize = 64 * kKiB;
 
 /// A response to HEAD has no body, regardless of its headers.
 enum class HeadRequest : std::uint8_t { no, yes };

@@ -17,7 +17,7 @@ namespace {
 using asio::ip::tcp;
 using boost::system::error_code;
 
-constexpr Duration kLook = std::chrono::milliseconds(10);
+constexpr Duration kStopPollInterval = std::chrono::milliseconds(10);
 constexpr Duration kAcceptPause = std::chrono::milliseconds(100);
 
 Answer plain_refusal(unsigned status, const std::string& why) {
@@ -28,9 +28,9 @@ Answer plain_refusal(unsigned status, const std::string& why) {
 
 /// Eviction order at the connection limit: unauthenticated clients first, then the address with the
 /// most connections, then the connection that has waited longest.
-bool goes_before(const Wire& one, const Wire& other) {
-  const auto rank = [](const Wire& wire) {
-    return std::tuple(wire.is_known, -static_cast<std::int64_t>(*wire.neighbours),
+bool goes_before(const ServerConnection& one, const ServerConnection& other) {
+  const auto rank = [](const ServerConnection& wire) {
+    return std::tuple(wire.is_authenticated, -static_cast<std::int64_t>(*wire.peer_connections),
                       wire.waits_since);
   };
   return rank(one) < rank(other);
@@ -57,13 +57,14 @@ class AsioServer final : public Server {
 
  private:
   static asio::awaitable<void> accept_all(AsioServer& server);
-  static asio::awaitable<void> serve(AsioServer& server, std::unique_ptr<Wire> wire);
+  static asio::awaitable<void> serve(AsioServer& server, std::unique_ptr<ServerConnection> wire);
   static asio::awaitable<void> watch(AsioServer& server);
-  [[nodiscard]] std::unique_ptr<Wire> make_wire(tcp::socket socket, const tcp::endpoint& peer);
+  [[nodiscard]] std::unique_ptr<ServerConnection> make_wire(tcp::socket socket,
+                                                            const tcp::endpoint& peer);
   [[nodiscard]] bool make_room();
-  [[nodiscard]] asio::awaitable<void> answer_all(Wire& wire);
-  [[nodiscard]] asio::awaitable<bool> answer_one(Wire& wire);
-  [[nodiscard]] asio::awaitable<void> refuse(Wire& wire, const Error& error);
+  [[nodiscard]] asio::awaitable<void> answer_all(ServerConnection& wire);
+  [[nodiscard]] asio::awaitable<bool> answer_one(ServerConnection& wire);
+  [[nodiscard]] asio::awaitable<void> refuse(ServerConnection& wire, const Error& error);
 
   World& world_;
   ServerOptions options_;
@@ -71,7 +72,7 @@ class AsioServer final : public Server {
   std::unique_ptr<asio::ssl::context> tls_;
   Endpoint endpoint_;
   tcp::acceptor acceptor_;
-  std::set<Wire*> wires_;
+  std::set<ServerConnection*> wires_;
   std::map<std::string, std::size_t> addresses_;  // connection count per client address
   CancelSource stopping_;
   TaskGroup tasks_;
@@ -122,10 +123,11 @@ Result<void> AsioServer::renew_certificate(const TlsOptions& own) {
   return {};
 }
 
-std::unique_ptr<Wire> AsioServer::make_wire(tcp::socket socket, const tcp::endpoint& peer) {
+std::unique_ptr<ServerConnection> AsioServer::make_wire(tcp::socket socket,
+                                                        const tcp::endpoint& peer) {
   error_code ignored;
   socket.set_option(tcp::no_delay(true), ignored);
-  auto wire = std::make_unique<Wire>(world_, options_);
+  auto wire = std::make_unique<ServerConnection>(world_, options_);
   wire->peer = peer.address().to_string();
   if (tls_) {
     auto secured = server_tls_stream(std::move(socket), *tls_);
@@ -160,11 +162,11 @@ asio::awaitable<void> AsioServer::accept_all(AsioServer& server) {
 bool AsioServer::make_room() {
   if (wires_.size() < options_.max_connections) return true;
   std::size_t taken = 0;
-  Wire* last = nullptr;
-  for (Wire* wire : wires_) {
+  ServerConnection* last = nullptr;
+  for (ServerConnection* wire : wires_) {
     if (wire->is_leaving) continue;
     ++taken;
-    const bool may_go = !wire->is_known || wire->idle;
+    const bool may_go = !wire->is_authenticated || wire->idle;
     if (may_go && (last == nullptr || goes_before(*wire, *last))) last = wire;
   }
   if (taken < options_.max_connections) return true;
@@ -174,14 +176,15 @@ bool AsioServer::make_room() {
   return true;
 }
 
-asio::awaitable<void> AsioServer::serve(AsioServer& server, std::unique_ptr<Wire> wire) {
+asio::awaitable<void> AsioServer::serve(AsioServer& server,
+                                        std::unique_ptr<ServerConnection> wire) {
   wire->is_leaving = !server.make_room();
   const bool too_many = wire->is_leaving;
   server.wires_.insert(wire.get());
   if (server.watching_.running() == 0) server.watching_.spawn(watch(server));
   const auto address = server.addresses_.try_emplace(wire->peer).first;
-  wire->neighbours = &++address->second;
-  const bool usable = wire->secured == nullptr || co_await wire->shake_hands();
+  wire->peer_connections = &++address->second;
+  const bool usable = wire->secured == nullptr || co_await wire->tls_handshake();
   if (usable && too_many) {
     const Error full(Code::throttled, "too many connections");
     co_await server.refuse(*wire, full);
@@ -194,29 +197,29 @@ asio::awaitable<void> AsioServer::serve(AsioServer& server, std::unique_ptr<Wire
 }
 
 asio::awaitable<void> AsioServer::watch(AsioServer& server) {
-  constexpr Duration kLeast = std::chrono::milliseconds(10);
-  constexpr Duration kMost = std::chrono::milliseconds(250);
+  constexpr Duration kMinPause = std::chrono::milliseconds(10);
+  constexpr Duration kMaxPause = std::chrono::milliseconds(250);
   const ServerOptions& limits = server.options_;
   const Duration shortest = std::min({limits.head_timeout, limits.keep_alive, limits.idle_timeout});
-  const Duration pause = std::clamp(shortest / 10, kLeast, kMost);
+  const Duration pause = std::clamp(shortest / 10, kMinPause, kMaxPause);
   while (!server.wires_.empty()) {
     const MonoTime next = server.world_.mono_now() + until_next(server.world_, pause);
     (void)co_await server.world_.sleep_until(next, server.ended_.token());
     const MonoTime now = server.world_.mono_now();
     // The process was stalled. Read what clients sent in the meantime before timing them out.
     if (now - next > std::chrono::seconds(1)) continue;
-    for (Wire* wire : server.wires_) wire->look(now);
+    for (ServerConnection* wire : server.wires_) wire->look(now);
   }
 }
 
-asio::awaitable<void> AsioServer::answer_all(Wire& wire) {
+asio::awaitable<void> AsioServer::answer_all(ServerConnection& wire) {
   while (!stopping_.token().cancelled()) {
     if (!co_await answer_one(wire)) break;
   }
 }
 
 /// Serves one request. Returns true if the connection can be reused.
-asio::awaitable<bool> AsioServer::answer_one(Wire& wire) {
+asio::awaitable<bool> AsioServer::answer_one(ServerConnection& wire) {
   RequestParser parser(options_.max_head);
   const Result<bool> asked = co_await wire.read_head(parser);
   if (!asked) co_await refuse(wire, asked.error());
@@ -233,7 +236,7 @@ asio::awaitable<bool> AsioServer::answer_one(Wire& wire) {
   co_return co_await exchange.finish();
 }
 
-asio::awaitable<void> AsioServer::refuse(Wire& wire, const Error& error) {
+asio::awaitable<void> AsioServer::refuse(ServerConnection& wire, const Error& error) {
   const unsigned status = error.code() == Code::limit_exceeded ? 431
                           : error.code() == Code::timed_out    ? 408
                           : error.code() == Code::throttled    ? 503
@@ -249,15 +252,15 @@ asio::awaitable<void> AsioServer::stop(Duration grace) {
   error_code ignored;
   acceptor_.close(ignored);
   stopping_.cancel();
-  for (Wire* wire : wires_) {
+  for (ServerConnection* wire : wires_) {
     if (wire->idle) wire->stream->close();
   }
-  const Context patient = Context(world_).with_timeout(grace);
+  const Context grace_context = Context(world_).with_timeout(grace);
   while (tasks_.running() > 0) {
-    const Result<void> slept = co_await patient.sleep(kLook);
+    const Result<void> slept = co_await grace_context.sleep(kStopPollInterval);
     if (!slept) break;
   }
-  for (Wire* wire : wires_) wire->stream->close();
+  for (ServerConnection* wire : wires_) wire->stream->close();
   co_await tasks_.join();
   ended_.cancel();
   co_await watching_.join();

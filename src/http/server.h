@@ -19,23 +19,23 @@ struct Answer {
 /// Server settings. Timeouts are polled, so they fire up to 0.25 s late.
 struct ServerOptions {
   std::string address = "127.0.0.1";  ///< local IP address
-  std::uint16_t port = 0;  ///< 0 picks a free port
+  std::uint16_t port = 0;             ///< 0 picks a free port
   Bytes max_head = Bytes{32} << 10;
   /// At the limit, a new connection evicts an idle or unauthenticated connection (see
-  /// `Exchange::keep_place`). If there is none, the new client gets a 503.
+  /// `Exchange::mark_authenticated`). If there is none, the new client gets a 503.
   std::size_t max_connections = 256;
   Duration head_timeout = std::chrono::seconds(10);  ///< Time allowed for receiving a request head.
   /// Maximum idle time between requests. The wait for the first request uses `head_timeout`.
   Duration keep_alive = std::chrono::seconds(75);
   Duration idle_timeout = std::chrono::seconds(30);  ///< maximum stall of a body or a response
-  std::string certificate_file;  ///< PEM chain; empty disables TLS
-  std::string key_file;  ///< PEM; defaults to `certificate_file`
+  std::string certificate_file;                      ///< PEM chain; empty disables TLS
+  std::string key_file;                              ///< PEM; defaults to `certificate_file`
   /// Builds the server's own error responses (400, 408, 431, 500, 501, 503). Null means plain text.
   std::function<Answer(unsigned status, const std::string& why)> refuse;
 };
 
 /// The length of a streamed response.
-struct AnswerSize {
+struct ResponseLength {
   std::optional<Bytes> bytes;  ///< absent if unknown
 };
 
@@ -51,7 +51,7 @@ class Exchange {
   [[nodiscard]] virtual std::optional<Bytes> body_size() const = 0;
   /// Marks the client as authenticated. At the connection limit, its connection is then never
   /// evicted during a request, and is evicted only after unauthenticated connections when idle.
-  virtual void keep_place() = 0;
+  virtual void mark_authenticated() = 0;
   /// Reads body bytes into `into`, which must not be empty. Returns 0 at the end of the body.
   /// Errors: timed_out, unavailable; invalid_argument for a malformed body.
   [[nodiscard]] virtual Task<std::size_t> read(MutableByteSpan into) = 0;
@@ -61,7 +61,7 @@ class Exchange {
   [[nodiscard]] virtual Task<void> respond(Answer answer) = 0;
   /// Starts a streamed response; send the body with `send`. Ignores `answer.body`. If fewer bytes
   /// than `size` are sent, the connection is closed so that the client detects the truncation.
-  [[nodiscard]] virtual Task<void> begin(Answer answer, AnswerSize size) = 0;
+  [[nodiscard]] virtual Task<void> begin(Answer answer, ResponseLength size) = 0;
   [[nodiscard]] virtual Task<void> send(ByteSpan bytes) = 0;
   /// Completes a streamed response.
   [[nodiscard]] virtual Task<void> end() = 0;
@@ -69,11 +69,12 @@ class Exchange {
   [[nodiscard]] virtual bool answered() const = 0;
   /// Cancelled when the server stops. Handlers of endless streams should then finish.
   [[nodiscard]] virtual const CancelToken& stopping() const = 0;
-  /// Cancelled if, before the response starts, the client disconnects or `answer_by` expires.
+  /// Cancelled if, before the response starts, the client disconnects or `set_response_deadline`
+  /// expires.
   [[nodiscard]] virtual const CancelToken& unwanted() const = 0;
-  virtual void answer_by(MonoTime deadline) = 0;
+  virtual void set_response_deadline(MonoTime deadline) = 0;
   /// Abandons the request body. Pending and later calls to `read` fail with `cancelled`.
-  virtual void refuse_body() = 0;
+  virtual void abort_body() = 0;
 };
 
 /// Handles one request. If the handler sends no response, the client gets a 500. An unfinished

@@ -18,10 +18,10 @@ constexpr std::size_t kHeadRoom = 8 * kKiB;
 /// Response bodies up to this size are sent in the same write as the head.
 constexpr std::size_t kOnePiece = 64 * kKiB;
 /// Maximum amount of unread request data to discard.
-constexpr Bytes kMostDrained = 16 * kMiB;
-constexpr Duration kLongestDrain = std::chrono::seconds(2);
+constexpr Bytes kMaxDrainedBytes = 16 * kMiB;
+constexpr Duration kMaxDrainTime = std::chrono::seconds(2);
 
-constexpr std::size_t kUsualAnswerHead = 512;
+constexpr std::size_t kTypicalResponseHeadSize = 512;
 
 /// Appends `text` with control characters replaced by spaces, to prevent header injection.
 void append_clean(std::string& to, std::string_view text) {
@@ -32,8 +32,7 @@ void append_clean(std::string& to, std::string_view text) {
 
 }  // namespace
 
-
-asio::awaitable<bool> Wire::shake_hands() {
+asio::awaitable<bool> ServerConnection::tls_handshake() {
   expires = world.mono_now() + options.head_timeout;
   const Result<void> shaken = co_await secured->handshake();
   expires = kNoDeadline;
@@ -42,7 +41,7 @@ asio::awaitable<bool> Wire::shake_hands() {
 }
 
 /// Clears the deadline after an I/O operation. Returns false if the operation timed out.
-bool Wire::had_time(const error_code& error) {
+bool ServerConnection::finish_io(const error_code& error) {
   expires = kNoDeadline;
   const bool was_late = std::exchange(is_late, false);
   // An operation that succeeded just as its deadline passed counts as a success.
@@ -50,17 +49,17 @@ bool Wire::had_time(const error_code& error) {
   return !was_cut;
 }
 
-void Wire::look(MonoTime now) {
+void ServerConnection::look(MonoTime now) {
   if (expires <= now) {
     // `expires` stays set, so the next poll interrupts again: a write can take several steps.
     is_late = true;
     stream->interrupt();
   }
   const bool only_waits = expires == kNoDeadline && is_asked;
-  if (only_waits && (answer_due <= now || stream->has_left())) unwanted.cancel();
+  if (only_waits && (response_deadline <= now || stream->peer_closed())) unwanted.cancel();
 }
 
-Task<std::size_t> Wire::read_more(MonoTime deadline, std::size_t room) {
+Task<std::size_t> ServerConnection::read_more(MonoTime deadline, std::size_t room) {
   if (begin == end) begin = end = 0;
   if (input.size() - end < room / 2) {
     input.erase(input.begin(), input.begin() + static_cast<std::ptrdiff_t>(begin));
@@ -71,19 +70,19 @@ Task<std::size_t> Wire::read_more(MonoTime deadline, std::size_t room) {
   error_code error;
   expires = deadline;
   const std::size_t count = co_await stream->read(space, error);
-  if (!had_time(error)) co_return fail(Code::timed_out, "timed out reading from the client");
+  if (!finish_io(error)) co_return fail(Code::timed_out, "timed out reading from the client");
   if (error) co_return fail(Code::unavailable, "the client disconnected: " + error.message());
   end += count;
   co_return count;
 }
 
-Task<bool> Wire::read_head(RequestParser& parser) {
+Task<bool> ServerConnection::read_head(RequestParser& parser) {
   if (unread().empty()) {
     idle = true;
     begin = end = 0;
     if (input.size() > kHeadRoom) input = std::vector<char>();
     waits_since = world.mono_now();
-    const Duration patience = has_asked ? options.keep_alive : options.head_timeout;
+    const Duration patience = has_sent_request ? options.keep_alive : options.head_timeout;
     const Result<std::size_t> first = co_await read_more(waits_since + patience, kHeadRoom);
     idle = false;
     if (!first || *first == 0) co_return false;
@@ -92,26 +91,26 @@ Task<bool> Wire::read_head(RequestParser& parser) {
   for (;;) {
     GODWIT_CO_TRY(const std::size_t used, parser.put(unread()));
     begin += used;
-    has_asked = parser.has_head();
-    if (has_asked) co_return true;
+    has_sent_request = parser.has_head();
+    if (has_sent_request) co_return true;
     const Result<std::size_t> more = co_await read_more(deadline, kHeadRoom);
     if (!more && more.error().code() == Code::timed_out) co_return std::unexpected(more.error());
     if (!more || *more == 0) co_return false;
   }
 }
 
-Task<void> Wire::write(ByteSpan bytes) {
+Task<void> ServerConnection::write(ByteSpan bytes) {
   error_code error;
   expires = world.mono_now() + options.idle_timeout;
   co_await stream->write(bytes, error);
-  if (!had_time(error)) co_return fail(Code::timed_out, "timed out writing to the client");
+  if (!finish_io(error)) co_return fail(Code::timed_out, "timed out writing to the client");
   if (error) co_return fail(Code::unavailable, "the client disconnected: " + error.message());
   co_return Result<void>();
 }
 
-asio::awaitable<void> Wire::drain() {
-  const MonoTime deadline = world.mono_now() + std::min(kLongestDrain, options.idle_timeout);
-  for (Bytes drained = 0; drained < kMostDrained;) {
+asio::awaitable<void> ServerConnection::drain() {
+  const MonoTime deadline = world.mono_now() + std::min(kMaxDrainTime, options.idle_timeout);
+  for (Bytes drained = 0; drained < kMaxDrainedBytes;) {
     begin = end;
     const Result<std::size_t> count = co_await read_more(deadline, kReadSize);
     if (!count || *count == 0) break;
@@ -119,12 +118,11 @@ asio::awaitable<void> Wire::drain() {
   }
 }
 
-
-std::string write_head(const Answer& answer, AnswerSize size, Next next) {
+std::string write_head(const Answer& answer, ResponseLength size, Next next) {
   const auto reason =
       boost::beast::http::obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
   std::string text;
-  text.reserve(kUsualAnswerHead + std::min(answer.body.size(), kOnePiece));
+  text.reserve(kTypicalResponseHeadSize + std::min(answer.body.size(), kOnePiece));
   text.append("HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
   text.append(std::string_view(reason)).append("\r\n");
   for (const auto& [name, value] : answer.headers.fields()) {
@@ -156,21 +154,21 @@ bool ServerExchange::has_body(unsigned status) const {
 }
 
 Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most) {
-  const MonoTime deadline = wire_.world.mono_now() + most;
+  const MonoTime deadline = connection_.world.mono_now() + most;
   parser_.body_into(into);
   while (!parser_.is_done() && parser_.body_count() == 0) {
-    const Result<std::size_t> used = parser_.put(wire_.unread());
+    const Result<std::size_t> used = parser_.put(connection_.unread());
     // Report a client error, so that callers do not blame a store.
     if (!used) co_return fail(Code::invalid_argument, used.error().message());
-    wire_.begin += *used;
+    connection_.begin += *used;
     if (*used > 0) continue;
     // The parser buffers a whole chunk-size line or trailer, so limit their size.
-    if (wire_.unread().size() > wire_.options.max_head) {
+    if (connection_.unread().size() > connection_.options.max_head) {
       co_return fail(Code::invalid_argument, "a chunk header or the trailer is too long");
     }
     const auto room = static_cast<std::size_t>(
         std::clamp<Bytes>(parser_.length().value_or(kReadSize), kHeadRoom, kReadSize));
-    GODWIT_CO_TRY(const std::size_t more, co_await wire_.read_more(deadline, room));
+    GODWIT_CO_TRY(const std::size_t more, co_await connection_.read_more(deadline, room));
     if (more == 0) co_return fail(Code::invalid_argument, "the body ended too early");
   }
   co_return parser_.body_count();
@@ -178,7 +176,7 @@ Task<std::size_t> ServerExchange::read_piece(MutableByteSpan into, Duration most
 
 Task<void> ServerExchange::send_continue() {
   continued_ = true;
-  return wire_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n"));
+  return connection_.write(as_bytes("HTTP/1.1 100 Continue\r\n\r\n"));
 }
 
 /// Without a "100 Continue" for an empty body, botocore hangs on its next request.
@@ -190,7 +188,7 @@ Task<std::size_t> ServerExchange::read(MutableByteSpan into) {
   const bool is_awaited = !continued_ && !refused_ && parser_.expects_continue();
   if (is_awaited) GODWIT_CO_CHECK(co_await send_continue());
   Result<std::size_t> count = 0;
-  if (!refused_) count = co_await read_piece(into, wire_.options.idle_timeout);
+  if (!refused_) count = co_await read_piece(into, connection_.options.idle_timeout);
   if (refused_) co_return fail(Code::cancelled, "reading of the body was cancelled");
   co_return count;
 }
@@ -215,7 +213,7 @@ Task<void> ServerExchange::respond(Answer answer) {
   const bool with_body = has_body(answer.status);
   state_ = State::broken;
   if (with_body && answer.body.size() <= kOnePiece) text += std::exchange(answer.body, {});
-  GODWIT_CO_CHECK(co_await wire_.write(as_bytes(text)));
+  GODWIT_CO_CHECK(co_await connection_.write(as_bytes(text)));
   if (with_body && !answer.body.empty()) {
     GODWIT_CO_CHECK(co_await pass(as_bytes(answer.body)));
   }
@@ -223,15 +221,15 @@ Task<void> ServerExchange::respond(Answer answer) {
   co_return Result<void>();
 }
 
-Task<void> ServerExchange::begin(Answer answer, AnswerSize size) {
+Task<void> ServerExchange::begin(Answer answer, ResponseLength size) {
   next_ = parser_.knows_chunks() || size.bytes ? next() : Next::close;
   silent_ = !has_body(answer.status);
   chunked_ = !size.bytes && next_ == Next::keep;
   left_ = size.bytes.value_or(0);
-  wire_.is_asked = false;
+  connection_.is_asked = false;
   const std::string text = write_head(answer, size, next_);
   state_ = State::broken;
-  GODWIT_CO_CHECK(co_await wire_.write(as_bytes(text)));
+  GODWIT_CO_CHECK(co_await connection_.write(as_bytes(text)));
   state_ = State::streaming;
   co_return Result<void>();
 }
@@ -241,7 +239,7 @@ Task<void> ServerExchange::pass(ByteSpan bytes) {
   constexpr std::size_t kPiece = 256 * kKiB;
   while (!bytes.empty()) {
     const ByteSpan piece = bytes.first(std::min(bytes.size(), kPiece));
-    GODWIT_CO_CHECK(co_await wire_.write(piece));
+    GODWIT_CO_CHECK(co_await connection_.write(piece));
     bytes = bytes.subspan(piece.size());
   }
   co_return Result<void>();
@@ -262,7 +260,7 @@ Task<void> ServerExchange::send(ByteSpan bytes) {
 Task<void> ServerExchange::end() {
   if (chunked_ && !silent_) {
     state_ = State::broken;
-    GODWIT_CO_CHECK(co_await wire_.write(as_bytes("0\r\n\r\n")));
+    GODWIT_CO_CHECK(co_await connection_.write(as_bytes("0\r\n\r\n")));
   }
   const bool whole = silent_ || left_ == 0;
   state_ = whole ? State::ended : State::broken;
@@ -272,14 +270,14 @@ Task<void> ServerExchange::end() {
 asio::awaitable<void> ServerExchange::discard_body() {
   if (parser_.is_done()) co_return;
   const MonoTime deadline =
-      wire_.world.mono_now() + std::min(kLongestDrain, wire_.options.idle_timeout);
+      connection_.world.mono_now() + std::min(kMaxDrainTime, connection_.options.idle_timeout);
   std::string piece(kReadSize, '\0');
   const MutableByteSpan room = std::as_writable_bytes(std::span(piece));
-  for (Bytes discarded = 0; !parser_.is_done() && discarded < kMostDrained;) {
-    const Duration left = deadline - wire_.world.mono_now();
+  for (Bytes discarded = 0; !parser_.is_done() && discarded < kMaxDrainedBytes;) {
+    const Duration left = deadline - connection_.world.mono_now();
     const Result<std::size_t> count = co_await read_piece(room, left);
     // After a malformed chunk the end of the body is unknown, so drain the socket instead.
-    if (!count && count.error().code() == Code::invalid_argument) co_await wire_.drain();
+    if (!count && count.error().code() == Code::invalid_argument) co_await connection_.drain();
     if (!count) break;
     discarded += *count;
   }

@@ -10,11 +10,11 @@
 namespace godwit::http {
 
 /// A server-side connection. Every read and write has a timeout.
-struct Wire {
-  Wire(World& where, const ServerOptions& limits) : world(where), options(limits) {}
+struct ServerConnection {
+  ServerConnection(World& where, const ServerOptions& limits) : world(where), options(limits) {}
 
   /// Performs the TLS handshake. Returns false on failure or timeout.
-  [[nodiscard]] asio::awaitable<bool> shake_hands();
+  [[nodiscard]] asio::awaitable<bool> tls_handshake();
   /// Reads a request head. Returns false if the client disconnected or never started a request.
   /// Errors: timed_out, and the errors of `RequestParser::put`.
   [[nodiscard]] Task<bool> read_head(RequestParser& parser);
@@ -25,7 +25,7 @@ struct Wire {
   /// connection, and the client could lose the response.
   [[nodiscard]] asio::awaitable<void> drain();
   /// Interrupts I/O that has timed out, and cancels `unwanted` if the client has disconnected or
-  /// `answer_due` has passed. Called periodically, to avoid a timer per operation.
+  /// `response_deadline` has passed. Called periodically, to avoid a timer per operation.
   void look(MonoTime now);
 
   [[nodiscard]] ByteSpan unread() const {
@@ -37,63 +37,68 @@ struct Wire {
   std::unique_ptr<Stream> stream;
   TlsStream* secured = nullptr;  ///< same object as `stream` if TLS is used
   std::string peer;
-  bool idle = false;  ///< waiting for a request to start
-  bool has_asked = false;  ///< a complete request head has been received
-  bool is_known = false;  ///< the client has authenticated
-  bool is_leaving = false;  ///< evicted or rejected; not counted against the limit
-  MonoTime waits_since{};  ///< when the wait for the current or next request began
-  std::size_t* neighbours{};  ///< number of connections from the same address
+  bool idle = false;                ///< waiting for a request to start
+  bool has_sent_request = false;    ///< a complete request head has been received
+  bool is_authenticated = false;    ///< the client has authenticated
+  bool is_leaving = false;          ///< evicted or rejected; not counted against the limit
+  MonoTime waits_since{};           ///< when the wait for the current or next request began
+  std::size_t* peer_connections{};  ///< number of connections from the same address
 
   // State checked by `look`.
-  MonoTime expires = kNoDeadline;  ///< deadline of the pending read or write
-  bool is_late = false;  ///< the pending read or write timed out
-  bool is_asked = false;  ///< a handler is running and has not started streaming
-  MonoTime answer_due = kNoDeadline;  ///< set by `Exchange::answer_by`
-  CancelSource unwanted;  ///< source of `Exchange::unwanted`
+  MonoTime expires = kNoDeadline;            ///< deadline of the pending read or write
+  bool is_late = false;                      ///< the pending read or write timed out
+  bool is_asked = false;                     ///< a handler is running and has not started streaming
+  MonoTime response_deadline = kNoDeadline;  ///< set by `Exchange::set_response_deadline`
+  CancelSource unwanted;                     ///< source of `Exchange::unwanted`
 
   std::vector<char> input;  ///< the unread bytes are [begin, end)
   std::size_t begin = 0;
   std::size_t end = 0;
 
  private:
-  [[nodiscard]] bool had_time(const boost::system::error_code& error);
+  [[nodiscard]] bool finish_io(const boost::system::error_code& error);
 };
 
 /// Whether the connection stays open after a response.
 enum class Next : std::uint8_t { keep, close };
 
 /// Serializes a response head, including the final empty line.
-[[nodiscard]] std::string write_head(const Answer& answer, AnswerSize size, Next next);
+[[nodiscard]] std::string write_head(const Answer& answer, ResponseLength size, Next next);
 
 class ServerExchange final : public Exchange {
  public:
-  ServerExchange(Wire& wire, RequestParser& parser, RequestHead head, CancelToken stopping)
-      : wire_(wire), parser_(parser), head_(std::move(head)), stopping_(std::move(stopping)) {
-    wire_.is_asked = true;
-    if (wire_.unwanted.token().cancelled()) wire_.unwanted = CancelSource();
+  ServerExchange(ServerConnection& wire, RequestParser& parser, RequestHead head,
+                 CancelToken stopping)
+      : connection_(wire), parser_(parser), head_(std::move(head)), stopping_(std::move(stopping)) {
+    connection_.is_asked = true;
+    if (connection_.unwanted.token().cancelled()) connection_.unwanted = CancelSource();
   }
   ServerExchange(ServerExchange&&) = delete;
   ~ServerExchange() override {
-    wire_.is_asked = false;
-    wire_.answer_due = kNoDeadline;
+    connection_.is_asked = false;
+    connection_.response_deadline = kNoDeadline;
   }
 
   [[nodiscard]] const RequestHead& head() const override { return head_; }
   [[nodiscard]] std::optional<Bytes> body_size() const override { return parser_.length(); }
-  void keep_place() override { wire_.is_known = true; }
+  void mark_authenticated() override { connection_.is_authenticated = true; }
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
   [[nodiscard]] Task<std::string> read_body(Bytes most) override;
   [[nodiscard]] Task<void> respond(Answer answer) override;
-  [[nodiscard]] Task<void> begin(Answer answer, AnswerSize size) override;
+  [[nodiscard]] Task<void> begin(Answer answer, ResponseLength size) override;
   [[nodiscard]] Task<void> send(ByteSpan bytes) override;
   [[nodiscard]] Task<void> end() override;
   [[nodiscard]] bool answered() const override { return state_ != State::waiting; }
   [[nodiscard]] const CancelToken& stopping() const override { return stopping_; }
-  [[nodiscard]] const CancelToken& unwanted() const override { return wire_.unwanted.token(); }
-  void answer_by(MonoTime deadline) override { wire_.answer_due = deadline; }
-  void refuse_body() override {
+  [[nodiscard]] const CancelToken& unwanted() const override {
+    return connection_.unwanted.token();
+  }
+  void set_response_deadline(MonoTime deadline) override {
+    connection_.response_deadline = deadline;
+  }
+  void abort_body() override {
     refused_ = true;
-    wire_.stream->interrupt();
+    connection_.stream->interrupt();
   }
 
   /// Sends "100 Continue" if the client expects it for an empty body. Call before the handler.
@@ -107,22 +112,22 @@ class ServerExchange final : public Exchange {
   [[nodiscard]] Task<void> send_continue();
   /// Reads part of the body, waiting at most `most`. Returns 0 at the end of the body.
   [[nodiscard]] Task<std::size_t> read_piece(MutableByteSpan into, Duration most);
-  /// Discards the unread request body, within time and size limits. See `Wire::drain`.
+  /// Discards the unread request body, within time and size limits. See `ServerConnection::drain`.
   [[nodiscard]] asio::awaitable<void> discard_body();
   [[nodiscard]] Next next() const;
   [[nodiscard]] bool has_body(unsigned status) const;
 
-  Wire& wire_;
+  ServerConnection& connection_;
   RequestParser& parser_;
   RequestHead head_;
   CancelToken stopping_;
   State state_ = State::waiting;
   Next next_ = Next::close;
-  bool silent_ = false;  // the response has no body (HEAD, 204, 304)
-  bool chunked_ = false;  // the response uses chunked encoding
-  Bytes left_ = 0;  // unsent bytes of a response with a known length
+  bool silent_ = false;     // the response has no body (HEAD, 204, 304)
+  bool chunked_ = false;    // the response uses chunked encoding
+  Bytes left_ = 0;          // unsent bytes of a response with a known length
   bool continued_ = false;  // "100 Continue" was sent
-  bool refused_ = false;  // refuse_body() was called
+  bool refused_ = false;    // refuse_body() was called
 };
 
 }  // namespace godwit::http

@@ -86,7 +86,7 @@ asio::awaitable<void> echo(Exchange& exchange) {
 
 /// Runs until the request is abandoned. The deadline for "/late" expires immediately.
 asio::awaitable<void> tell_when_unwanted(World& world, Exchange& exchange, std::latch& told) {
-  if (exchange.head().target == "/late") exchange.answer_by(world.mono_now());
+  if (exchange.head().target == "/late") exchange.set_response_deadline(world.mono_now());
   (void)co_await world.sleep_until(kNoDeadline, exchange.unwanted());
   told.count_down();
   Answer answer{.body = "too late"};
@@ -136,7 +136,7 @@ class ServerTest : public testing::Test {
   std::thread thread_;
 };
 
-TEST_F(ServerTest, answers_one_request_after_the_other_on_one_connection) {
+TEST_F(ServerTest, serves_sequential_requests_on_one_connection) {
   start();
   const RawClient client(port_);
   client.send("GET /a HTTP/1.1\r\n\r\nPUT /b HTTP/1.1\r\nContent-Length: 2\r\n\r\nhi");
@@ -151,7 +151,7 @@ TEST_F(ServerTest, answers_one_request_after_the_other_on_one_connection) {
   EXPECT_NE(all.find("Connection: close"), std::string::npos);
 }
 
-TEST_F(ServerTest, no_value_of_a_header_can_make_another_header) {
+TEST_F(ServerTest, header_values_cannot_inject_headers) {
   start();
   const std::string answer = ask("GET / HTTP/1.0\r\n\r\n");
   EXPECT_EQ(answer.find("\nSet-Cookie"), std::string::npos) << answer;
@@ -166,25 +166,25 @@ TEST_F(ServerTest, a_stream_comes_in_chunks_or_until_the_end) {
   EXPECT_TRUE(plain.ends_with("\r\n\r\none two three")) << plain;
 }
 
-TEST_F(ServerTest, an_answer_to_head_has_no_body) {
+TEST_F(ServerTest, a_head_response_has_no_body) {
   start();
   const std::string answer = ask("HEAD /x HTTP/1.1\r\nConnection: close\r\n\r\n");
   EXPECT_NE(answer.find("Content-Length: 8"), std::string::npos) << answer;
   EXPECT_TRUE(answer.ends_with("\r\n\r\n")) << answer;
 }
 
-TEST_F(ServerTest, an_answer_that_ends_short_closes_the_connection) {
+TEST_F(ServerTest, a_truncated_response_closes_the_connection) {
   start();
   const std::string answer = ask("GET /short HTTP/1.1\r\n\r\nGET /a HTTP/1.1\r\n\r\n");
   EXPECT_TRUE(answer.ends_with("not all")) << answer;
 }
 
-TEST_F(ServerTest, a_handler_that_says_nothing_is_an_error_of_the_server) {
+TEST_F(ServerTest, a_handler_without_a_response_causes_a_500) {
   start();
   EXPECT_TRUE(ask("GET /nothing HTTP/1.0\r\n\r\n").starts_with("HTTP/1.1 500 "));
 }
 
-TEST_F(ServerTest, a_body_over_the_limit_is_refused_and_the_answer_arrives) {
+TEST_F(ServerTest, an_oversized_body_is_rejected_and_the_response_arrives) {
   start();
   const std::string large(2'000'000, 'x');
   const std::string sized =
@@ -195,7 +195,7 @@ TEST_F(ServerTest, a_body_over_the_limit_is_refused_and_the_answer_arrives) {
   EXPECT_TRUE(chunked.starts_with("HTTP/1.1 413 ")) << chunked;
 }
 
-TEST_F(ServerTest, who_waits_for_a_hundred_is_told_to_go_on_or_refused) {
+TEST_F(ServerTest, expect_100_gets_continue_or_a_rejection) {
   start();
   const RawClient client(port_);
   client.send("PUT / HTTP/1.1\r\nContent-Length: 2\r\nExpect: 100-continue\r\n\r\n");
@@ -207,7 +207,7 @@ TEST_F(ServerTest, who_waits_for_a_hundred_is_told_to_go_on_or_refused) {
   EXPECT_TRUE(refused.starts_with("HTTP/1.1 413 ")) << refused;
 }
 
-TEST_F(ServerTest, who_works_for_nobody_is_told) {
+TEST_F(ServerTest, handler_is_notified_when_the_request_is_abandoned) {
   std::latch told(3);
   start({.idle_timeout = 100ms},
         [&](Exchange& exchange) { return tell_when_unwanted(world_, exchange, told); });
@@ -221,7 +221,7 @@ TEST_F(ServerTest, who_works_for_nobody_is_told) {
   told.wait();
 }
 
-TEST_F(ServerTest, bad_requests_are_answered_without_the_handler) {
+TEST_F(ServerTest, bad_requests_are_rejected_without_the_handler) {
   ServerOptions options{.max_head = 500, .head_timeout = 200ms, .idle_timeout = 200ms};
   options.refuse = [](unsigned status, const std::string& why) {
     return Answer{.status = status, .body = "refused: " + why};
@@ -239,7 +239,7 @@ TEST_F(ServerTest, bad_requests_are_answered_without_the_handler) {
 }
 
 /// Request smuggling: the body must never be executed as a separate request.
-TEST_F(ServerTest, a_body_whose_end_can_be_read_in_two_ways_is_refused_and_the_connection_ends) {
+TEST_F(ServerTest, ambiguous_body_framing_is_rejected_and_closes_the_connection) {
   std::atomic<int> calls = 0;
   start({.idle_timeout = 100ms}, [&calls](Exchange& exchange) {
     ++calls;
@@ -275,7 +275,7 @@ asio::awaitable<void> store(Exchange& exchange, std::string& stored) {
   (void)co_await exchange.respond(std::move(answer));
 }
 
-TEST_F(ServerTest, a_body_of_bad_chunks_is_an_error_of_its_client_and_ends_the_connection) {
+TEST_F(ServerTest, malformed_chunks_are_a_client_error_and_close_the_connection) {
   std::string stored;
   start({.idle_timeout = 100ms}, [&stored](Exchange& exchange) { return store(exchange, stored); });
   const std::string head = "PUT /x HTTP/1.1\r\nTransfer-Encoding: Chunked\r\n\r\n";
@@ -291,7 +291,7 @@ TEST_F(ServerTest, a_body_of_bad_chunks_is_an_error_of_its_client_and_ends_the_c
                   .starts_with("HTTP/1.1 200 "));
 }
 
-TEST_F(ServerTest, what_lies_between_chunks_is_no_longer_than_a_head) {
+TEST_F(ServerTest, chunk_headers_are_limited_to_the_head_size) {
   std::string stored;
   start({}, [&stored](Exchange& exchange) { return store(exchange, stored); });
   const std::string head = "PUT /x HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
@@ -301,7 +301,7 @@ TEST_F(ServerTest, what_lies_between_chunks_is_no_longer_than_a_head) {
   }
 }
 
-TEST_F(ServerTest, who_asks_for_nothing_is_sent_away) {
+TEST_F(ServerTest, a_client_that_sends_no_request_is_disconnected) {
   start({.keep_alive = 100ms});
   EXPECT_TRUE(
       test::eventually([&] { return ask("GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a "); }));
@@ -310,7 +310,7 @@ TEST_F(ServerTest, who_asks_for_nothing_is_sent_away) {
 /// Authenticates `/known` and responds in two parts, the second after one byte of the body.
 asio::awaitable<void> serve_known(Exchange& exchange) {
   if (exchange.head().target != "/known") co_return co_await echo(exchange);
-  exchange.keep_place();
+  exchange.mark_authenticated();
   const Answer answer;
   (void)co_await exchange.begin(answer, {});
   (void)co_await exchange.send(as_bytes("begun"));
@@ -318,7 +318,7 @@ asio::awaitable<void> serve_known(Exchange& exchange) {
   (void)co_await exchange.end();
 }
 
-TEST_F(ServerTest, silent_connections_take_no_place_from_those_who_ask) {
+TEST_F(ServerTest, idle_connections_do_not_block_active_clients) {
   start({.max_connections = 8}, serve_known);
   const RawClient known(port_);
   known.send("POST /known HTTP/1.1\r\nContent-Length: 1\r\n\r\n");
@@ -331,16 +331,16 @@ TEST_F(ServerTest, silent_connections_take_no_place_from_those_who_ask) {
   }
   EXPECT_TRUE(ask("GET /a HTTP/1.0\r\n\r\n").starts_with("HTTP/1.1 200 "));
   known.send("x");
-  EXPECT_NE(known.read_until(
-      "0\r\n\r\n").find("0\r\n"), std::string::npos) << "the response was truncated";
+  EXPECT_NE(known.read_until("0\r\n\r\n").find("0\r\n"), std::string::npos)
+      << "the response was truncated";
 }
 
-TEST_F(ServerTest, a_first_request_does_not_take_as_long_as_a_pause_between_two) {
+TEST_F(ServerTest, the_first_request_has_a_shorter_timeout_than_keep_alive) {
   start({.head_timeout = 100ms, .keep_alive = test::kNever});
   EXPECT_EQ(ask(""), "");
 }
 
-TEST_F(ServerTest, connections_have_their_limit_and_come_back) {
+TEST_F(ServerTest, limits_connections_and_frees_their_slots) {
   start({.max_connections = 1, .idle_timeout = test::kNever}, serve_known);
   {
     const RawClient first(port_);
@@ -355,7 +355,7 @@ TEST_F(ServerTest, connections_have_their_limit_and_come_back) {
   })) << answer;
 }
 
-TEST_F(ServerTest, a_client_sends_a_body_whose_size_nobody_knows) {
+TEST_F(ServerTest, accepts_a_body_of_unknown_size) {
   std::string stored;
   start({}, [&stored](Exchange& exchange) { return store(exchange, stored); });
   RealWorld their_world;
@@ -386,7 +386,7 @@ asio::awaitable<void> respond_when_released(Exchange& exchange, World& world,
   (void)co_await exchange.respond(std::move(answer));
 }
 
-TEST_F(ServerTest, a_stop_waits_for_answers_and_ends_who_is_idle) {
+TEST_F(ServerTest, stop_waits_for_responses_and_closes_idle_connections) {
   grace_ = test::kNever;
   std::atomic<bool> begun = false;
   std::atomic<bool> released = false;
@@ -417,7 +417,7 @@ asio::awaitable<void> endless(Exchange& exchange, std::atomic<bool>& aborted) {
   aborted = true;
 }
 
-TEST_F(ServerTest, who_reads_nothing_is_given_up_and_a_stop_does_not_wait_for_ever) {
+TEST_F(ServerTest, a_client_that_does_not_read_times_out_and_does_not_block_stop) {
   std::atomic<bool> aborted = false;
   start({.idle_timeout = 200ms}, [&](Exchange& exchange) { return endless(exchange, aborted); });
   const RawClient client(port_);
@@ -427,7 +427,7 @@ TEST_F(ServerTest, who_reads_nothing_is_given_up_and_a_stop_does_not_wait_for_ev
   EXPECT_LT(all.size(), 50'000'000U);
 }
 
-TEST_F(ServerTest, a_port_that_is_taken_is_named) {
+TEST_F(ServerTest, reports_a_port_that_is_in_use) {
   start();
   const auto second = listen(world_, {.port = port_}, echo);
   ASSERT_FALSE(second);
@@ -484,7 +484,7 @@ TEST_F(TlsServerTest, speaks_tls_to_our_own_client) {
   close(*client);
 }
 
-TEST_F(TlsServerTest, shows_a_renewed_certificate_to_those_who_come_then) {
+TEST_F(TlsServerTest, new_connections_get_the_renewed_certificate) {
   const std::string old = write("old.pem", test::make_identity(nullptr, {}));
   const std::string fresh = write("fresh.pem", test::make_identity(nullptr, {}));
   start({.certificate_file = old});
@@ -502,7 +502,7 @@ TEST_F(TlsServerTest, shows_a_renewed_certificate_to_those_who_come_then) {
   close(*after);
 }
 
-TEST_F(TlsServerTest, a_client_believes_a_renewed_authority_when_it_connects_again) {
+TEST_F(TlsServerTest, a_client_trusts_a_renewed_ca_on_new_connections) {
   const test::Identity authority = test::make_identity(nullptr, {.alternative_names = ""});
   start({.certificate_file = write("own.pem", test::make_identity(&authority, {}))});
   const test::Identity former = test::make_identity(nullptr, {.alternative_names = ""});
@@ -513,12 +513,12 @@ TEST_F(TlsServerTest, a_client_believes_a_renewed_authority_when_it_connects_aga
   close(*client);
 }
 
-TEST_F(ServerTest, has_no_certificate_to_renew_where_it_speaks_plain_http) {
+TEST_F(ServerTest, cannot_renew_a_certificate_without_tls) {
   start();
   EXPECT_EQ(server_->renew_certificate({}).error().code(), Code::precondition_failed);
 }
 
-TEST(HttpDate, is_what_headers_want) {
+TEST(HttpDate, uses_the_http_header_format) {
   EXPECT_EQ(http_date(WallTime(1'700'000'000s)), "Tue, 14 Nov 2023 22:13:20 GMT");
 }
 

@@ -25,7 +25,7 @@ inline constexpr std::string_view kUnsignedPayload = "UNSIGNED-PAYLOAD";
 /// The parts of a request that a signature covers. The views need only be valid during the call.
 struct SigningInput {
   std::string_view method;
-  std::string_view path;  ///< URI-encoded once, as sent
+  std::string_view path;   ///< URI-encoded once, as sent
   std::string_view query;  ///< "a=1&b", encoded as sent, in any order
   /// Headers with lower-case names, in any order. Must include `host`.
   const std::vector<std::pair<std::string_view, std::string_view>>& headers;

@@ -74,7 +74,7 @@ TEST(SigV4, signs_every_published_vector) {
   EXPECT_EQ(vectors, 32);
 }
 
-TEST(SigV4, signs_the_published_link) {
+TEST(SigV4, signs_the_published_presigned_url) {
   // docs.aws.amazon.com, Amazon S3, "Authenticating Requests: Using Query Parameters".
   Signer signer("us-east-1", "s3");
   const Credentials credentials{"AKIAIOSFODNN7EXAMPLE", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",

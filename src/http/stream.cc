@@ -62,14 +62,14 @@ class AsioStream : public Base {
     }
   }
 
-  bool quiet() override {
+  bool is_idle_and_open() override {
     char one = 0;
     const auto count =
         ::recv(socket_.lowest_layer().native_handle(), &one, 1, MSG_PEEK | MSG_DONTWAIT);
     return count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK);
   }
 
-  bool has_left() override {
+  bool peer_closed() override {
     pollfd side{.fd = socket_.lowest_layer().native_handle(), .events = POLLRDHUP, .revents = 0};
     return ::poll(&side, 1, 0) > 0;
   }
@@ -202,10 +202,9 @@ Result<void> trust(asio::ssl::context& tls, const TlsOptions& options) {
   if (options.ca_directory.empty()) return {};
   // OpenSSL reads the directory lazily and reports no error if it is missing.
   if (!std::filesystem::is_directory(options.ca_directory)) {
-    return fail(
-        Error(Code::invalid_argument,
-            "TLS directory " + options.ca_directory + " is not a directory")
-            .with_hint("the directory must hold PEM files named by `openssl rehash`"));
+    return fail(Error(Code::invalid_argument,
+                      "TLS directory " + options.ca_directory + " is not a directory")
+                    .with_hint("the directory must hold PEM files named by `openssl rehash`"));
   }
   tls.add_verify_path(options.ca_directory, error);
   return {};

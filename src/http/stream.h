@@ -45,9 +45,9 @@ class Stream {
                                                     boost::system::error_code& error) = 0;
   /// Returns true if the peer has neither closed this idle connection nor sent unexpected data.
   /// Costs one system call.
-  [[nodiscard]] virtual bool quiet() = 0;
+  [[nodiscard]] virtual bool is_idle_and_open() = 0;
   /// Returns true if the peer has closed its side, even with data unread. Costs one system call.
-  [[nodiscard]] virtual bool has_left() = 0;
+  [[nodiscard]] virtual bool peer_closed() = 0;
   /// Fails pending operations. The stream stays open.
   virtual void interrupt() = 0;
   /// Closes the stream and fails pending operations.

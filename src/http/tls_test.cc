@@ -72,7 +72,7 @@ class TlsTest : public testing::Test {
   std::vector<Result<test::Answer>> results;
 };
 
-TEST_F(TlsTest, trusts_the_named_authority_for_names_and_addresses) {
+TEST_F(TlsTest, trusts_the_configured_ca_for_names_and_addresses) {
   PeerServer server(greet, tls.get());
   for (const char* host : {"127.0.0.1", "localhost"}) {
     Request request = request_to(server.port());
@@ -83,7 +83,7 @@ TEST_F(TlsTest, trusts_the_named_authority_for_names_and_addresses) {
   EXPECT_EQ(server.connections(), 2);
 }
 
-TEST_F(TlsTest, says_which_check_of_a_certificate_failed_and_does_not_try_again) {
+TEST_F(TlsTest, reports_the_failed_certificate_check_and_does_not_retry) {
   struct Case {
     CertificateOptions certificate;
     bool known_authority = true;
@@ -110,7 +110,7 @@ TEST_F(TlsTest, says_which_check_of_a_certificate_failed_and_does_not_try_again)
   }
 }
 
-TEST_F(TlsTest, does_without_proof_only_when_told_to) {
+TEST_F(TlsTest, skips_verification_only_when_configured) {
   const Identity stranger = test::make_authority();
   const Identity bad = make_identity(&stranger, {.alternative_names = "DNS:other.example"});
   const test::TlsPtr bad_tls = test::server_tls(bad);
@@ -120,7 +120,7 @@ TEST_F(TlsTest, does_without_proof_only_when_told_to) {
   EXPECT_EQ(results[0].value().body, "hello");
 }
 
-TEST_F(TlsTest, shows_its_own_certificate_to_a_server_that_wants_one) {
+TEST_F(TlsTest, presents_a_client_certificate_on_request) {
   SSL_CTX_set_verify(tls.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   SSL_CTX_load_verify_file(tls.get(), options.tls.ca_file.c_str());
   PeerServer server(greet, tls.get());
@@ -157,7 +157,7 @@ TEST_F(TlsTest, new_connections_resume_the_session_of_the_server) {
   }
 }
 
-TEST_F(TlsTest, a_session_that_the_server_has_forgotten_costs_nothing_but_time) {
+TEST_F(TlsTest, falls_back_to_a_full_handshake_if_resumption_fails) {
   const Identity other = identity({});
   const test::TlsPtr restarted = test::server_tls(other);
   PeerServer server([&](Peer& peer, int number) {
@@ -170,7 +170,7 @@ TEST_F(TlsTest, a_session_that_the_server_has_forgotten_costs_nothing_but_time) 
   for (const auto& result : results) EXPECT_EQ(result.value().body, "hello");
 }
 
-TEST_F(TlsTest, a_request_may_have_authorities_and_a_certificate_of_its_own) {
+TEST_F(TlsTest, a_request_may_set_its_own_cas_and_certificate) {
   SSL_CTX_set_verify(tls.get(), SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   SSL_CTX_load_verify_file(tls.get(), options.tls.ca_file.c_str());
   test::write_pem(directory + "/client.pem", identity({}));
@@ -189,7 +189,7 @@ TEST_F(TlsTest, a_request_may_have_authorities_and_a_certificate_of_its_own) {
   EXPECT_EQ(failure(), "");
 }
 
-TEST_F(TlsTest, trusts_the_authorities_of_a_directory) {
+TEST_F(TlsTest, trusts_the_cas_in_a_directory) {
   PeerServer server(greet, tls.get());
   options.tls.ca_file.clear();
   options.tls.ca_directory = directory + "/authorities";
@@ -205,7 +205,7 @@ TEST_F(TlsTest, trusts_the_authorities_of_a_directory) {
   EXPECT_EQ(failure(), "");
 }
 
-TEST_F(TlsTest, a_server_without_tls_is_told_apart) {
+TEST_F(TlsTest, detects_a_server_without_tls) {
   PeerServer server([](Peer& peer, int) {
     peer.read_exactly(1);
     peer.write("HTTP/1.1 400 Bad Request\r\n\r\n");
@@ -215,7 +215,7 @@ TEST_F(TlsTest, a_server_without_tls_is_told_apart) {
   EXPECT_NE(failure().find("plain http"), std::string::npos) << failure();
 }
 
-TEST_F(TlsTest, an_end_without_farewell_is_no_end) {
+TEST_F(TlsTest, a_close_without_close_notify_is_an_error) {
   for (const bool farewell : {false, true}) {
     PeerServer server(
         [farewell](Peer& peer, int) {
@@ -229,7 +229,7 @@ TEST_F(TlsTest, an_end_without_farewell_is_no_end) {
   }
 }
 
-TEST_F(TlsTest, large_bodies_pass_both_ways_and_silence_about_100_is_overcome) {
+TEST_F(TlsTest, transfers_large_bodies_even_without_100_continue) {
   const std::string large(3 * kMiB, 'x');
   PeerServer server(
       [&large](Peer& peer, int) {
@@ -309,7 +309,7 @@ TEST_F(TlsTest, a_proxy_that_refuses_or_is_gone_is_named) {
   EXPECT_EQ(results[0].error().code(), Code::invalid_argument);
 }
 
-TEST_F(TlsTest, a_request_may_want_no_proxy) {
+TEST_F(TlsTest, a_request_may_bypass_the_proxy) {
   PeerServer server(greet);
   ::setenv("http_proxy", "http://127.0.0.1:1", 1);
   Request request = request_to(server.port(), Scheme::http);
@@ -320,7 +320,7 @@ TEST_F(TlsTest, a_request_may_want_no_proxy) {
   EXPECT_EQ(results[0].value().body, "hello");
 }
 
-TEST_F(TlsTest, no_proxy_goes_straight) {
+TEST_F(TlsTest, no_proxy_hosts_are_reached_directly) {
   PeerServer server(greet, tls.get());
   ::setenv("https_proxy", "http://127.0.0.1:1", 1);
   ::setenv("no_proxy", "127.0.0.0/8", 1);

@@ -62,10 +62,10 @@ enum class VerifyPeer : std::uint8_t { yes, no };
 /// Trusted CAs and the local certificate.
 struct TlsOptions {
   VerifyPeer verify = VerifyPeer::yes;
-  std::string ca_file;  ///< PEM; trusted in addition to the system CAs
-  std::string ca_directory;  ///< additional CAs, as PEM files named by `openssl rehash`
+  std::string ca_file;           ///< PEM; trusted in addition to the system CAs
+  std::string ca_directory;      ///< additional CAs, as PEM files named by `openssl rehash`
   std::string certificate_file;  ///< PEM chain presented to the peer
-  std::string key_file;  ///< PEM; defaults to `certificate_file`
+  std::string key_file;          ///< PEM; defaults to `certificate_file`
 
   auto operator<=>(const TlsOptions&) const = default;
 };
@@ -93,7 +93,7 @@ struct Request {
   std::string method;
   Endpoint endpoint;
   std::string target;  ///< path and query, encoded
-  Headers headers;  ///< the transport adds Host, Content-Length and Connection
+  Headers headers;     ///< the transport adds Host, Content-Length and Connection
   Body* body = nullptr;
   /// The Content-Length, or `kUnknownSize`. The body must yield exactly this many bytes.
   Bytes body_size = 0;

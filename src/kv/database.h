@@ -25,10 +25,10 @@ struct Row {
 /// A list of changes that are applied atomically and in order.
 class Batch {
  public:
-  enum class Kind : std::uint8_t { put, erase, erase_once, erase_range };
+  enum class Kind : std::uint8_t { put, erase, single_delete, erase_range };
   struct Change {
     Kind kind = Kind::put;
-    std::string key;  ///< for `erase_range`: the first key
+    std::string key;    ///< for `erase_range`: the first key
     std::string value;  ///< for `erase_range`: the exclusive end
   };
 
@@ -40,7 +40,9 @@ class Batch {
   /// Deletes a row like RocksDB's SingleDelete: compaction drops both the put and the tombstone
   /// when they meet. Requires that the key was put at most once since it was last absent, and is
   /// not put again. Otherwise an older value may reappear.
-  void erase_once(std::string key) { changes_.push_back({Kind::erase_once, std::move(key), {}}); }
+  void single_delete(std::string key) {
+    changes_.push_back({Kind::single_delete, std::move(key), {}});
+  }
   /// Deletes all rows in [first, end).
   void erase_range(std::string first, std::string end) {
     changes_.push_back({Kind::erase_range, std::move(first), std::move(end)});
@@ -54,14 +56,14 @@ class Batch {
 };
 
 enum class Durability : std::uint8_t {
-  now,  ///< this write and all earlier writes are on stable storage when `write` returns
+  now,   ///< this write and all earlier writes are on stable storage when `write` returns
   later  ///< survives a process crash immediately, and a power loss only after some time
 };
 
 /// The bounds of a scan.
 struct Range {
   std::string first;        ///< inclusive
-  std::string end;  ///< exclusive; empty means no upper bound
+  std::string end;          ///< exclusive; empty means no upper bound
   std::size_t most = 1000;  ///< maximum number of rows
   Bytes most_bytes = kMiB;  ///< maximum size of keys and values; the first row is exempt
 };

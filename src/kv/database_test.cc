@@ -51,7 +51,7 @@ Batch rows(const std::vector<Row>& all) {
   return batch;
 }
 
-TEST_P(DatabaseContract, a_row_is_what_was_put_last_or_nothing) {
+TEST_P(DatabaseContract, get_returns_the_last_put_or_nothing) {
   ASSERT_TRUE(database_->write(rows({{"a", "1"}, {"b", ""}}), Durability::later));
   ASSERT_TRUE(database_->write(rows({{"a", "2"}}), Durability::now));
   EXPECT_EQ(database_->get("a").value(), "2");
@@ -64,7 +64,7 @@ TEST_P(DatabaseContract, a_row_is_what_was_put_last_or_nothing) {
   EXPECT_EQ(many[2], "2");
 }
 
-TEST_P(DatabaseContract, the_changes_of_a_batch_happen_in_their_order) {
+TEST_P(DatabaseContract, a_batch_applies_changes_in_order) {
   ASSERT_TRUE(database_->write(rows({{"a", "1"}, {"b", "1"}, {"c", "1"}}), Durability::later));
   Batch batch;
   batch.put("b5", "new");
@@ -76,20 +76,20 @@ TEST_P(DatabaseContract, the_changes_of_a_batch_happen_in_their_order) {
   EXPECT_EQ(database_->scan({}).value(), (std::vector<Row>{{"b", "2"}}));
 }
 
-TEST_P(DatabaseContract, a_row_that_was_put_once_can_be_erased_as_such) {
+TEST_P(DatabaseContract, single_delete_removes_a_row_that_was_put_once) {
   ASSERT_TRUE(database_->write(rows({{"a", "1"}, {"b", "1"}}), Durability::later));
   Batch batch;
-  batch.erase_once("a");
-  batch.erase_once("nothing");
+  batch.single_delete("a");
+  batch.single_delete("nothing");
   batch.put("c", "1");
-  batch.erase_once("c");
+  batch.single_delete("c");
   ASSERT_TRUE(database_->write(batch, Durability::now));
   EXPECT_EQ(database_->scan({}).value(), (std::vector<Row>{{"b", "1"}}));
   reopen();
   EXPECT_EQ(database_->scan({}).value(), (std::vector<Row>{{"b", "1"}}));
 }
 
-TEST_P(DatabaseContract, a_scan_goes_in_the_order_of_bytes_within_its_limits) {
+TEST_P(DatabaseContract, scan_is_in_byte_order_and_within_its_bounds) {
   const std::string high = "\xff";
   ASSERT_TRUE(
       database_->write(rows({{high, "4"}, {"b", "3"}, {std::string("a\0", 2), "2"}, {"a", "1"}}),
@@ -102,13 +102,13 @@ TEST_P(DatabaseContract, a_scan_goes_in_the_order_of_bytes_within_its_limits) {
   EXPECT_TRUE(database_->scan({.first = "c", .end = "d"}).value().empty());
 }
 
-TEST_P(DatabaseContract, rows_are_there_after_a_restart) {
+TEST_P(DatabaseContract, rows_survive_a_restart) {
   ASSERT_TRUE(database_->write(rows({{"a", "1"}}), Durability::later));
   reopen();
   EXPECT_EQ(database_->get("a").value(), "1");
 }
 
-TEST_P(DatabaseContract, what_is_cached_is_the_row_as_it_is_now) {
+TEST_P(DatabaseContract, the_cache_returns_the_current_row) {
   ASSERT_TRUE(database_->write(rows({{"b", "old"}}), Durability::now));
   reopen();
   EXPECT_EQ(database_->get_cached("b").value_or("old"), "old");
@@ -120,7 +120,7 @@ TEST_P(DatabaseContract, what_is_cached_is_the_row_as_it_is_now) {
   EXPECT_FALSE(database_->get_cached("b"));
 }
 
-TEST_P(DatabaseContract, one_directory_is_open_once) {
+TEST_P(DatabaseContract, a_directory_cannot_be_opened_twice) {
   const auto second = engine_->open(directory(), {});
   ASSERT_FALSE(second);
   EXPECT_EQ(second.error().code(), Code::precondition_failed);
@@ -165,7 +165,7 @@ TEST_F(SimCrash, a_killed_process_loses_nothing_that_was_written) {
   EXPECT_EQ(engine_.open("/d", {}).value()->get("a").value(), "1");
 }
 
-TEST_F(SimCrash, a_write_that_failed_may_come_back_after_a_restart) {
+TEST_F(SimCrash, a_failed_write_may_reappear_after_a_restart) {
   draw_ = 0;  // every fault is injected
   auto database = engine_.open("/d", {}).value();
   engine_.faults().write_error = 1;
@@ -178,7 +178,7 @@ TEST_F(SimCrash, a_write_that_failed_may_come_back_after_a_restart) {
   EXPECT_EQ(engine_.open("/d", {}).value()->get("a").value(), "1");
 }
 
-TEST_F(SimCrash, a_write_that_failed_does_not_come_back_after_a_later_one) {
+TEST_F(SimCrash, a_failed_write_does_not_reappear_after_a_later_write) {
   draw_ = 0;
   auto database = engine_.open("/d", {}).value();
   engine_.faults().write_error = 1;

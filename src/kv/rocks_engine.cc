@@ -30,7 +30,7 @@ rocksdb::Status add(const Batch::Change& change, rocksdb::WriteBatch& batch) {
   switch (change.kind) {
     case Batch::Kind::put: return batch.Put(change.key, change.value);
     case Batch::Kind::erase: return batch.Delete(change.key);
-    case Batch::Kind::erase_once: return batch.SingleDelete(change.key);
+    case Batch::Kind::single_delete: return batch.SingleDelete(change.key);
     case Batch::Kind::erase_range:
       // RocksDB rejects a reversed range.
       if (change.key >= change.value) return rocksdb::Status::OK();
@@ -201,7 +201,8 @@ class RocksDatabase final : public Database {
     const rocksdb::Status status = options_.env->GetFreeSpace(directory_, &space);
     const Bytes buffers = options_.write_buffer_manager->buffer_size();
     if (!status.ok() || space >= buffers) return {};
-    return fail(Code::no_space, writing_ + ": less than " + format_bytes(buffers) + " of disk space is free");
+    return fail(Code::no_space,
+                writing_ + ": less than " + format_bytes(buffers) + " of disk space is free");
   }
 
   const rocksdb::Options options_;

@@ -22,7 +22,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr Bytes kLeastMemory = 8 * kMiB;
+constexpr Bytes kMinMemory = 8 * kMiB;
 
 std::string read_all_of(const fs::path& path) {
   std::ifstream file(path, std::ios::binary);
@@ -103,7 +103,7 @@ class RocksFiles : public testing::Test {
   RocksEngine engine_;
 };
 
-TEST_F(RocksFiles, a_log_that_a_crash_has_cut_leaves_the_batches_that_are_whole) {
+TEST_F(RocksFiles, a_truncated_log_keeps_the_complete_batches) {
   fill(3, 50'000);  // each batch spans several log blocks
   const std::string log = read_all_of(only(".log"));
   const std::string name = only(".log");
@@ -121,7 +121,7 @@ TEST_F(RocksFiles, a_log_that_a_crash_has_cut_leaves_the_batches_that_are_whole)
   }
 }
 
-TEST_F(RocksFiles, damage_in_the_midst_of_the_log_is_corrupted_and_changes_nothing) {
+TEST_F(RocksFiles, damage_in_the_middle_of_the_log_is_corrupted_and_changes_nothing) {
   fill(100, 200);
   const fs::path log = only(".log");
   const std::string whole = read_all_of(log);
@@ -140,14 +140,14 @@ TEST_F(RocksFiles, damage_in_the_midst_of_the_log_is_corrupted_and_changes_nothi
   EXPECT_EQ(rows_of_prefix(200), 100U);
 }
 
-TEST_F(RocksFiles, a_last_record_that_is_not_whole_is_a_torn_one) {
+TEST_F(RocksFiles, an_incomplete_last_record_counts_as_torn) {
   fill(10, 200);
   const fs::path log = only(".log");
   flip(log, fs::file_size(log) - 10);
   EXPECT_EQ(rows_of_prefix(200), 9U);
 }
 
-TEST_F(RocksFiles, nobody_but_the_owner_can_read_its_files) {
+TEST_F(RocksFiles, only_the_owner_can_read_the_files) {
   const mode_t before = ::umask(0);
   fill(100, 50'000);  // exceeds a write buffer, so tables and blob files are written
   {
@@ -163,7 +163,7 @@ TEST_F(RocksFiles, nobody_but_the_owner_can_read_its_files) {
   EXPECT_GT(files, 4);
 }
 
-TEST_F(RocksFiles, damage_of_a_table_fails_the_reads_that_meet_it) {
+TEST_F(RocksFiles, a_damaged_table_fails_the_reads_that_touch_it) {
   fill(100, 2'000);
   {
     auto flushed = open();
@@ -177,8 +177,8 @@ TEST_F(RocksFiles, damage_of_a_table_fails_the_reads_that_meet_it) {
   EXPECT_EQ(database->get(key(99)).value(), value(99, 2'000));
 }
 
-TEST_F(RocksFiles, a_reopened_database_has_all_its_tables_open_before_anyone_asks) {
-  options_.memory = kLeastMemory;
+TEST_F(RocksFiles, reopening_opens_all_tables_eagerly) {
+  options_.memory = kMinMemory;
   fill(4000, 15 * kKiB);
   auto database = open().value();
   std::size_t tables = 0;
@@ -227,7 +227,7 @@ TEST_F(RocksFiles, a_missing_table_is_corrupted) {
   EXPECT_EQ(opened.error().code(), Code::corrupted) << opened.error().to_string();
 }
 
-TEST_F(RocksFiles, another_process_that_has_it_open_is_precondition_failed) {
+TEST_F(RocksFiles, a_lock_held_by_another_process_is_precondition_failed) {
   fill(1, 10);
   std::array<int, 2> ready{};
   ASSERT_EQ(::pipe(ready.data()), 0);
@@ -250,7 +250,7 @@ TEST_F(RocksFiles, another_process_that_has_it_open_is_precondition_failed) {
   EXPECT_TRUE(open());
 }
 
-TEST_F(RocksFiles, a_directory_that_may_not_be_written_is_permission_denied) {
+TEST_F(RocksFiles, a_read_only_directory_is_permission_denied) {
   fill(1, 10);
   // Root can write anywhere, so switch to another user temporarily.
   const bool root = ::geteuid() == 0;
@@ -267,7 +267,7 @@ TEST_F(RocksFiles, a_directory_that_may_not_be_written_is_permission_denied) {
 }
 
 /// Injects a full or broken disk on request. A failing write stores half of the data.
-struct Trouble {
+struct InjectedFaults {
   std::atomic<bool> full = false;
   std::atomic<bool> broken = false;
   std::atomic<bool> at_sync = false;  ///< the write succeeds and the sync fails
@@ -278,9 +278,9 @@ struct Trouble {
   }
 };
 
-class TroubledFile final : public rocksdb::FSWritableFileOwnerWrapper {
+class FaultyFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  TroubledFile(std::unique_ptr<rocksdb::FSWritableFile> file, const Trouble& trouble)
+  FaultyFile(std::unique_ptr<rocksdb::FSWritableFile> file, const InjectedFaults& trouble)
       : FSWritableFileOwnerWrapper(std::move(file)), trouble_(trouble) {}
 
   rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions& options,
@@ -305,12 +305,12 @@ class TroubledFile final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
  private:
-  const Trouble& trouble_;
+  const InjectedFaults& trouble_;
 };
 
-class TroubledDisk final : public rocksdb::FileSystemWrapper {
+class FaultyDisk final : public rocksdb::FileSystemWrapper {
  public:
-  explicit TroubledDisk(const Trouble& trouble)
+  explicit FaultyDisk(const InjectedFaults& trouble)
       : FileSystemWrapper(rocksdb::FileSystem::Default()), trouble_(trouble) {}
   [[nodiscard]] const char* Name() const override { return "TroubledDisk"; }
 
@@ -318,19 +318,19 @@ class TroubledDisk final : public rocksdb::FileSystemWrapper {
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* debug) override {
     rocksdb::IOStatus status = FileSystemWrapper::NewWritableFile(path, options, file, debug);
-    if (status.ok()) *file = std::make_unique<TroubledFile>(std::move(*file), trouble_);
+    if (status.ok()) *file = std::make_unique<FaultyFile>(std::move(*file), trouble_);
     return status;
   }
 
  private:
-  const Trouble& trouble_;
+  const InjectedFaults& trouble_;
 };
 
 class RocksTrouble : public RocksFiles {
  protected:
-  Trouble trouble_;
+  InjectedFaults trouble_;
   std::unique_ptr<rocksdb::Env> env_ =
-      rocksdb::NewCompositeEnv(std::make_shared<TroubledDisk>(trouble_));
+      rocksdb::NewCompositeEnv(std::make_shared<FaultyDisk>(trouble_));
   RocksEngine troubled_{*env_};
 };
 
@@ -363,7 +363,7 @@ TEST_F(RocksTrouble, a_full_disk_refuses_writes_until_there_is_space) {
   }
 }
 
-TEST_F(RocksTrouble, a_broken_disk_takes_no_writes_and_can_be_read) {
+TEST_F(RocksTrouble, a_broken_disk_rejects_writes_but_serves_reads) {
   auto database = troubled_.open(directory_, options_).value();
   ASSERT_TRUE(database->write(one(key(0), value(0, 100)), Durability::now));
   trouble_.broken = true;
@@ -381,7 +381,7 @@ TEST_F(RocksTrouble, a_broken_disk_takes_no_writes_and_can_be_read) {
   EXPECT_EQ(rows_of_prefix(100), 2U);
 }
 
-TEST_F(RocksTrouble, writers_side_by_side_go_on_after_a_full_disk) {
+TEST_F(RocksTrouble, concurrent_writers_resume_after_a_full_disk) {
   auto database = troubled_.open(directory_, options_).value();
   std::atomic<int> refused = 0;
   std::vector<std::jthread> writers;
@@ -407,7 +407,7 @@ TEST_F(RocksTrouble, writers_side_by_side_go_on_after_a_full_disk) {
 }
 
 /// Uses a real file system of a few megabytes. Mounting requires root.
-TEST_F(RocksFiles, a_disk_that_is_really_full_takes_writes_again_once_there_is_space) {
+TEST_F(RocksFiles, a_real_full_disk_accepts_writes_again_once_there_is_space) {
   fs::create_directories(root_);
   if (::mount("none", root_.c_str(), "tmpfs", 0, "size=24m") != 0) {
     GTEST_SKIP() << "may not mount; RocksTrouble tests the same with injected failures";

@@ -9,7 +9,7 @@
 namespace godwit::kv {
 namespace {
 
-constexpr const char* kRescue =
+constexpr const char* kRecoveryHint =
     "keep the damaged directory and restore from a backup; 'ldb repair' (rocksdb-tools) recovers "
     "the intact data";
 
@@ -54,10 +54,12 @@ Error error_of(const rocksdb::Status& status, std::string_view doing) {
   if (code == Code::corrupted) return damaged(doing, text);
   Error error(code, std::string(doing) + ": " + text);
   if (code == Code::precondition_failed && says(text, kLockedHere)) {
-    return std::move(error).with_hint("this process already has the database open: close the other handle");
+    return std::move(error).with_hint(
+        "this process already has the database open: close the other handle");
   }
   if (code == Code::precondition_failed) {
-    return std::move(error).with_hint("another process has the database open: stop that process first");
+    return std::move(error).with_hint(
+        "another process has the database open: stop that process first");
   }
   if (code == Code::unsupported) {
     return std::move(error).with_hint("a newer godwit wrote this database: upgrade godwit");
@@ -66,7 +68,8 @@ Error error_of(const rocksdb::Status& status, std::string_view doing) {
 }
 
 Error damaged(std::string_view doing, std::string_view what) {
-  return Error(Code::corrupted, std::string(doing) + ": " + std::string(what)).with_hint(kRescue);
+  return Error(Code::corrupted, std::string(doing) + ": " + std::string(what))
+      .with_hint(kRecoveryHint);
 }
 
 }  // namespace godwit::kv

@@ -18,7 +18,7 @@ namespace godwit::kv {
 /// record follows a torn tail.
 struct LogSurvey {
   std::uint64_t last_sequence = 0;  ///< sequence number of the last intact batch; 0 if none
-  std::string damage;  ///< first damaged position, as "FILE at byte N"; empty if none
+  std::string damage;               ///< first damaged position, as "FILE at byte N"; empty if none
 };
 
 /// Scans all logs in `directory` in one pass (at most about DatabaseOptions::memory bytes).

@@ -13,12 +13,12 @@
 namespace godwit::kv {
 namespace {
 
-constexpr Bytes kLeastMemory = 8 * kMiB;
+constexpr Bytes kMinMemory = 8 * kMiB;
 constexpr Bytes kLargestWriteBuffer = 64 * kMiB;
 constexpr int kBackgroundJobs = 2;
 constexpr int kCacheShardBits = 3;  // every shard uses memory, even when empty
-constexpr rlim_t kFewestOpenFiles = 20;
-constexpr rlim_t kMostOpenFiles = 2048;
+constexpr rlim_t kMinOpenFiles = 20;
+constexpr rlim_t kMaxOpenFiles = 2048;
 constexpr double kBloomBits = 10;
 /// Fraction of a write buffer used for its Bloom filter, because most lookups are for absent rows.
 /// Each database allocates the filter up front. With 150-byte rows this is 12 bits per row.
@@ -80,8 +80,8 @@ void set_memory(rocksdb::Options& options, Bytes memory) {
 /// that is not open costs about 100 us.
 int most_open_files() {
   rlimit limit{};
-  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return static_cast<int>(kFewestOpenFiles);
-  return static_cast<int>(std::clamp(limit.rlim_cur / 4, kFewestOpenFiles, kMostOpenFiles));
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return static_cast<int>(kMinOpenFiles);
+  return static_cast<int>(std::clamp(limit.rlim_cur / 4, kMinOpenFiles, kMaxOpenFiles));
 }
 
 void set_files(rocksdb::Options& options) {
@@ -111,7 +111,7 @@ rocksdb::Options rocks_options(const DatabaseOptions& wanted) {
   options.max_background_jobs = kBackgroundJobs;
   options.stats_dump_period_sec = options.stats_persist_period_sec = 0;
   options.skip_stats_update_on_db_open = true;
-  set_memory(options, std::max(wanted.memory, kLeastMemory));
+  set_memory(options, std::max(wanted.memory, kMinMemory));
   set_files(options);
   return options;
 }

@@ -14,7 +14,7 @@ void SimEngine::replay(const Batch& batch, Rows& rows) {
         break;
       }
       case Batch::Kind::erase: rows.erase(change.key); break;
-      case Batch::Kind::erase_once: erase_once(change.key, rows); break;
+      case Batch::Kind::single_delete: single_delete(change.key, rows); break;
       case Batch::Kind::erase_range:
         if (change.key < change.value) {
           rows.erase(rows.lower_bound(change.key), rows.lower_bound(change.value));
@@ -24,7 +24,7 @@ void SimEngine::replay(const Batch& batch, Rows& rows) {
   }
 }
 
-void SimEngine::erase_once(const std::string& key, Rows& rows) {
+void SimEngine::single_delete(const std::string& key, Rows& rows) {
   const auto row = rows.find(key);
   if (row == rows.end()) return;
   if (row->second.before) {

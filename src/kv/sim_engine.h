@@ -13,7 +13,7 @@ namespace godwit::kv {
 /// Fault probabilities per call, from 0 to 1.
 struct EngineFaults {
   double write_error = 0;  ///< a write fails and is invisible, but may reappear after a crash
-  double no_space = 0;  ///< a write is rejected
+  double no_space = 0;     ///< a write is rejected
   double read_error = 0;   ///< get and scan fail
 };
 
@@ -40,7 +40,7 @@ class SimEngine final : public Engine {
   friend class SimDatabase;
   struct Value {
     std::string bytes;
-    std::optional<std::string> before;  // the value that `erase_once` would resurrect
+    std::optional<std::string> before;  // the value that `single_delete` would resurrect
   };
   using Rows = std::map<std::string, Value, std::less<>>;
   struct Table {
@@ -51,7 +51,7 @@ class SimEngine final : public Engine {
     bool open = false;
   };
   static void replay(const Batch& batch, Rows& rows);
-  static void erase_once(const std::string& key, Rows& rows);
+  static void single_delete(const std::string& key, Rows& rows);
   [[nodiscard]] Result<void> begin(std::uint64_t life, double EngineFaults::* fault);
   [[nodiscard]] bool strikes(double share);
 

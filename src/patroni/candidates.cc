@@ -10,7 +10,7 @@ namespace godwit::patroni {
 namespace {
 
 /// Timeout per member. A healthy member responds immediately.
-constexpr Duration kAnswer = std::chrono::seconds(2);
+constexpr Duration kResponseTimeout = std::chrono::seconds(2);
 
 /// Returns the WAL position written by a leader or received by a standby.
 std::optional<std::uint64_t> position_of(const MemberReport& report) {
@@ -81,7 +81,7 @@ Task<std::vector<Candidate>> ask_candidates(const Context& context, const Member
                          [&](const Member& member) { return member.name == state.leader; });
   Reports reports;
   for (const Member& member : members) {
-    const Context brief = context.with_timeout(kAnswer);
+    const Context brief = context.with_timeout(kResponseTimeout);
     const Result<MemberReport> report = co_await api.look(brief, member);
     if (report) reports.emplace(member.name, *report);
   }

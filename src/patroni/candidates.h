@@ -14,7 +14,7 @@ namespace godwit::patroni {
 struct Candidate {
   std::string name;
   std::optional<Bytes> lag;  ///< WAL not yet received; absent if unknown
-  std::string why_not;  ///< why the standby is ineligible; empty if it is eligible
+  std::string why_not;       ///< why the standby is ineligible; empty if it is eligible
 };
 
 /// Current reports by member name. Unreachable members are missing.

@@ -40,8 +40,8 @@ TEST_F(CandidatesTest, are_standbys_that_have_all_commits) {
   EXPECT_EQ(candidates[1].why_not, "not a synchronous standby");
   EXPECT_TRUE(check(""));
   EXPECT_TRUE(check("b"));
-  EXPECT_THAT(check(
-      "c").error().message(), HasSubstr("'c' could not take over from a: b lags by 0"));
+  EXPECT_THAT(check("c").error().message(),
+              HasSubstr("'c' could not take over from a: b lags by 0"));
 }
 
 TEST_F(CandidatesTest, are_members_and_not_the_leader) {
@@ -49,11 +49,10 @@ TEST_F(CandidatesTest, are_members_and_not_the_leader) {
   EXPECT_EQ(check("bb").error().message(), "the cluster has no member 'bb'");
 }
 
-TEST_F(CandidatesTest, must_answer_and_run) {
+TEST_F(CandidatesTest, must_be_reachable_and_running) {
   reports.erase("b");
-  EXPECT_THAT(
-      check("").error().message(),
-      HasSubstr("b lags by an unknown amount: Patroni is unreachable; c lags by 0.98 KiB"));
+  EXPECT_THAT(check("").error().message(),
+              HasSubstr("b lags by an unknown amount: Patroni is unreachable; c lags by 0.98 KiB"));
   reports["b"] = report("received_location", 5000);
   reports["b"].state = "starting";
   EXPECT_THAT(check("").error().message(), HasSubstr("PostgreSQL is starting"));
@@ -68,14 +67,14 @@ TEST_F(CandidatesTest, follow_on_the_timeline_of_the_leader) {
   EXPECT_TRUE(check("b"));
 }
 
-TEST_F(CandidatesTest, may_lack_a_little_where_replication_is_asynchronous) {
+TEST_F(CandidatesTest, may_lag_slightly_with_asynchronous_replication) {
   state.synchronous = Synchronous::off;
   EXPECT_TRUE(check("c"));
   state.max_lag_on_failover = 999;
   EXPECT_THAT(check("c").error().message(), HasSubstr("lag exceeds maximum_lag_on_failover"));
 }
 
-TEST_F(CandidatesTest, do_not_help_while_patroni_is_paused) {
+TEST_F(CandidatesTest, are_rejected_while_patroni_is_paused) {
   state.is_paused = true;
   EXPECT_THAT(check("").error().message(), HasSubstr("paused"));
 }

@@ -24,7 +24,7 @@ std::vector<std::string> connection_strings(const ClusterConfig& config) {
 
 Result<std::vector<postgres::Address>> addresses_of(const ClusterConfig& config) {
   auto addresses = postgres::parse_servers(connection_strings(config));
-  if (!addresses) return fail(std::move(addresses).error().because_of("servers"));
+  if (!addresses) return fail(std::move(addresses).error().with_context("servers"));
   return addresses;
 }
 
@@ -32,7 +32,7 @@ Result<void> check(const ClusterConfig& config) {
   GODWIT_CHECK(addresses_of(config));
   for (const std::string& endpoint : config.etcd.endpoints) {
     const auto url = http::parse_url(endpoint);
-    if (!url) return fail(Error(url.error()).because_of("etcd"));
+    if (!url) return fail(Error(url.error()).with_context("etcd"));
   }
   const ProxyOptions& proxy = config.proxy;
   if (!proxy.read_write.empty() && proxy.read_write == proxy.read_only) {

@@ -15,7 +15,7 @@
 namespace godwit::patroni {
 namespace {
 
-constexpr std::size_t kMostOutput = 4096;
+constexpr std::size_t kMaxOutputSize = 4096;
 constexpr Duration kPoll = std::chrono::milliseconds(10);
 
 /// Stops the child from inheriting our sockets and files. glibc's closefrom action needs 2.34, but
@@ -76,11 +76,11 @@ class Process {
 
  private:
   void read() {
-    std::array<char, kMostOutput> piece{};
+    std::array<char, kMaxOutputSize> piece{};
     for (;;) {
       const ssize_t count = ::read(output_, piece.data(), piece.size());
       if (count <= 0) return;
-      const std::size_t room = kMostOutput - printed_.size();
+      const std::size_t room = kMaxOutputSize - printed_.size();
       printed_.append(piece.data(), std::min(room, static_cast<std::size_t>(count)));
     }
   }

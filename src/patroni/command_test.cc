@@ -21,7 +21,7 @@ Result<std::string> run(const std::string& command, Duration timeout = test::kHa
   return test::run_task(world, run_command(context, command, {"a", "10.0.0.1"}));
 }
 
-TEST(Command, gets_its_arguments_and_tells_what_it_prints) {
+TEST(Command, receives_its_arguments_and_returns_its_output) {
   EXPECT_EQ(run("printf '%s is at %s'"), "a is at 10.0.0.1");
 }
 
@@ -33,17 +33,17 @@ TEST(Command, inherits_none_of_our_files) {
   ::close(ours);
 }
 
-TEST(Command, that_fails_tells_why) {
+TEST(Command, reports_the_exit_code_and_output_on_failure) {
   const Error error = run("echo no such machine >&2; exit 3; :").error();
   EXPECT_THAT(error.message(), HasSubstr("exit code 3: no such machine"));
 }
 
-TEST(Command, that_hangs_is_killed_with_all_that_it_began) {
+TEST(Command, is_killed_with_its_children_on_timeout) {
   const Error error = run("echo begun; sleep 600 & sleep 600; :", 500ms).error();
   EXPECT_EQ(error.code(), Code::timed_out);
 }
 
-TEST(Command, that_prints_without_end_is_read_and_forgotten) {
+TEST(Command, endless_output_is_discarded) {
   const auto printed = run("head -c 1000000 /dev/zero; :");
   ASSERT_TRUE(printed);
   EXPECT_EQ(printed->size(), 4096U);

@@ -2,13 +2,13 @@
 
 namespace godwit::patroni {
 
-std::string what_speaks_for_life(const Evidence& evidence) {
+std::string why_not_proven_dead(const Evidence& evidence) {
   if (evidence.is_paused) return "Patroni is paused";
   if (evidence.postgres == Port::open) return "the leader's PostgreSQL accepts connections";
-  if (evidence.postgres == Port::silent) return
-      "the leader's machine is unreachable but may be running";
-  if (evidence.patroni == Port::silent) return
-      "the leader's Patroni is unreachable but may be running";
+  if (evidence.postgres == Port::silent)
+    return "the leader's machine is unreachable but may be running";
+  if (evidence.patroni == Port::silent)
+    return "the leader's Patroni is unreachable but may be running";
   if (evidence.patroni == Port::open && !evidence.patroni_says_stopped) {
     return "the leader's Patroni does not report that PostgreSQL has stopped";
   }
@@ -25,7 +25,7 @@ std::string what_speaks_for_life(const Evidence& evidence) {
 bool is_silent(const Evidence& evidence) {
   const bool are_we_cut_off = evidence.answering * 2 <= evidence.others;
   return evidence.postgres == Port::silent && evidence.patroni == Port::silent &&
-         evidence.hearing == 0 && !are_we_cut_off && !evidence.is_paused;
+         evidence.recently_contacted == 0 && !are_we_cut_off && !evidence.is_paused;
 }
 
 }  // namespace godwit::patroni

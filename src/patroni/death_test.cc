@@ -14,11 +14,11 @@ template <class Change>
 std::string with(Change change) {
   Evidence evidence = kDead;
   change(evidence);
-  return what_speaks_for_life(evidence);
+  return why_not_proven_dead(evidence);
 }
 
-TEST(Death, is_proven_by_ports_that_refuse_and_standbys_that_hear_nothing) {
-  EXPECT_EQ(what_speaks_for_life(kDead), "");
+TEST(Death, is_proven_by_refused_ports_and_standbys_that_receive_no_wal) {
+  EXPECT_EQ(why_not_proven_dead(kDead), "");
   EXPECT_EQ(with([](Evidence& e) {
               e.patroni = Port::open;
               e.patroni_says_stopped = true;
@@ -26,7 +26,7 @@ TEST(Death, is_proven_by_ports_that_refuse_and_standbys_that_hear_nothing) {
             "");
 }
 
-TEST(Death, is_not_proven_by_less) {
+TEST(Death, is_not_proven_by_partial_evidence) {
   EXPECT_NE(with([](Evidence& e) { e.postgres = Port::silent; }), "");
   EXPECT_NE(with([](Evidence& e) { e.postgres = Port::open; }), "");
   EXPECT_NE(with([](Evidence& e) { e.patroni = Port::silent; }), "");
@@ -36,7 +36,7 @@ TEST(Death, is_not_proven_by_less) {
   EXPECT_NE(with([](Evidence& e) { e.is_paused = true; }), "");
 }
 
-TEST(Death, of_a_silent_machine_is_possible_while_others_answer_and_none_hears_it) {
+TEST(Death, is_suspected_if_no_reachable_member_receives_wal_from_the_leader) {
   const Evidence silent{.others = 2, .answering = 2, .streaming = 2};
   EXPECT_TRUE(is_silent(silent));
   const auto is_silent_with = [&](auto change) {
@@ -46,7 +46,7 @@ TEST(Death, of_a_silent_machine_is_possible_while_others_answer_and_none_hears_i
   };
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.postgres = Port::refused; }));
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.patroni = Port::open; }));
-  EXPECT_FALSE(is_silent_with([](Evidence& e) { e.hearing = 1; }));
+  EXPECT_FALSE(is_silent_with([](Evidence& e) { e.recently_contacted = 1; }));
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.answering = 1; }));
   EXPECT_FALSE(is_silent_with([](Evidence& e) { e.is_paused = true; }));
 }

@@ -122,8 +122,8 @@ std::string possible_loss(const State& state) {
     return "up to " + format_bytes(state.max_lag_on_failover) + ", plus the writes of the last " +
            format_duration(state.loop_wait);
   }
-  return state.synchronous_standbys.empty() ?
-      "all commits since the last standby disconnected" : "";
+  return state.synchronous_standbys.empty() ? "all commits since the last standby disconnected"
+                                            : "";
 }
 
 std::vector<Finding> judge(const State& state, WallTime now) {

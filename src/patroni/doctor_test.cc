@@ -44,7 +44,7 @@ class PatroniDoctorTest : public testing::Test {
   json settings;
 };
 
-TEST_F(PatroniDoctorTest, finds_nothing_in_what_godwit_sets_up) {
+TEST_F(PatroniDoctorTest, accepts_the_settings_of_godwit_pg_setup) {
   for (const Finding& each : findings()) {
     EXPECT_EQ(each.severity, Severity::ok) << each.id << ": " << each.what;
   }
@@ -83,7 +83,7 @@ TEST_F(PatroniDoctorTest, a_cluster_without_a_leader_is_a_problem) {
   EXPECT_EQ(of("pause").severity, Severity::warning);
 }
 
-TEST(Drills, are_kept_beside_what_others_have_set) {
+TEST(Drills, are_stored_without_overwriting_other_settings) {
   json settings{{"ttl", 30}};
   for (std::uint32_t i = 1; i <= 30; ++i) {
     const Drill drill{.when = kNow, .timeline = i, .silence = std::chrono::milliseconds(600)};

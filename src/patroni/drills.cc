@@ -10,7 +10,7 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::size_t kMost = 20;
+constexpr std::size_t kMaxDrills = 20;
 
 /// Returns the stored drill array, or an empty array.
 json list_of(const json& settings) {
@@ -47,7 +47,7 @@ json with_drill(const json& settings, const Drill& drill) {
        {"timeline", drill.timeline},
        {"silence_ms", duration_cast<std::chrono::milliseconds>(drill.silence).count()},
        {"lost_commits", drill.lost}});
-  while (drills.size() > kMost) drills.erase(drills.begin());
+  while (drills.size() > kMaxDrills) drills.erase(drills.begin());
   return {{"godwit", {{"drills", std::move(drills)}}}};
 }
 

@@ -13,8 +13,8 @@ namespace godwit::patroni {
 struct Drill {
   WallTime when{};
   std::uint32_t timeline = 0;  ///< the timeline that the failover started
-  Duration silence{};  ///< how long commits were interrupted
-  std::uint64_t lost = 0;  ///< acknowledged commits that were lost
+  Duration silence{};          ///< how long commits were interrupted
+  std::uint64_t lost = 0;      ///< acknowledged commits that were lost
 };
 
 /// Returns Patroni's dynamic configuration, or an empty object if there is none.

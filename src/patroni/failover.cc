@@ -15,14 +15,14 @@ using namespace std::chrono_literals;
 constexpr int kProofs = 2;
 const std::string kDead = "PostgreSQL is not running";
 constexpr Duration kBetweenProofs = 50ms;
-constexpr Duration kLook = 500ms;  ///< timeout for one round of probes
+constexpr Duration kProbeTimeout = 500ms;  ///< timeout for one round of probes
 /// Initial and maximum delay between probes of a leader that is unhealthy but not proven dead.
 constexpr Duration kPause = 25ms;
-constexpr Duration kLongestPause = 1s;
+constexpr Duration kMaxPause = 1s;
 /// After revoking a member's lease, leave further failures of that member to Patroni for this long.
 constexpr Duration kCooldown = 10s;
 /// A live machine accepts or refuses a connection within this time.
-constexpr Duration kPortAnswers = 300ms;
+constexpr Duration kPortTimeout = 300ms;
 constexpr Duration kBetweenPings = 200ms;
 constexpr Duration kBetweenChecks = 30s;
 /// The idle connection is replaced at this age, well before PostgreSQL's `authentication_timeout`
@@ -81,13 +81,13 @@ asio::awaitable<void> Failover::stop() {
   co_await tasks_.join();
 }
 
-void Failover::tell(EventType type, const std::string& target, std::string message) {
+void Failover::emit_event(EventType type, const std::string& target, std::string message) {
   on_event_(Event{
       .type = type, .at = world_.wall_now(), .target = target, .message = std::move(message)});
 }
 
-bool Failover::is_spared(const Leader& leader) const {
-  return spared_ == leader.member.name && world_.mono_now() < spared_until_;
+bool Failover::is_in_cooldown(const Leader& leader) const {
+  return cooldown_member_ == leader.member.name && world_.mono_now() < cooldown_until_;
 }
 
 std::optional<Failover::Leader> Failover::current() const {
@@ -105,8 +105,8 @@ asio::awaitable<void> Failover::run() {
       co_await watch_.changed(stop_.token());
       continue;
     }
-    over_ = CancelSource(stop_.token());
-    const Context context = context_.with_cancel(over_.token());
+    leader_changed_ = CancelSource(stop_.token());
+    const Context context = context_.with_cancel(leader_changed_.token());
     co_await guard(context, *leader);
   }
 }
@@ -114,26 +114,27 @@ asio::awaitable<void> Failover::run() {
 asio::awaitable<void> Failover::follow() {
   while (!stop_.token().cancelled()) {
     co_await watch_.changed(stop_.token());
-    note_next_leader();
+    report_next_leader();
     const std::optional<Leader> leader = current();
-    if (guarded_ != (leader ? leader->session : 0)) over_.cancel();
+    if (guarded_ != (leader ? leader->session : 0)) leader_changed_.cancel();
   }
 }
 
-void Failover::note_next_leader() {
+void Failover::report_next_leader() {
   const ServerAddress* leader = watch_.leader();
   const bool is_next = ended_ && leader != nullptr && watch_.state()->session != ended_->session;
   if (!is_next) return;
   const std::string former = std::exchange(ended_, std::nullopt)->member.name;
   const Duration took = world_.mono_now() - proven_;
   if (leader->name == former) {
-    tell(EventType::primary_healthy, former,
-        "the leader is alive and has reacquired the leader key");
+    emit_event(EventType::primary_healthy, former,
+               "the leader is alive and has reacquired the leader key");
     return;
   }
   counts_.last_failover = took;
-  tell(EventType::primary_moved, leader->name,
-       "took over from " + former + ", " + seconds_of(took) + " after the failure was confirmed");
+  emit_event(
+      EventType::primary_moved, leader->name,
+      "took over from " + former + ", " + seconds_of(took) + " after the failure was confirmed");
 }
 
 asio::awaitable<void> Failover::guard(const Context& context, const Leader& leader) {
@@ -149,13 +150,13 @@ asio::awaitable<void> Failover::guard(const Context& context, const Leader& lead
       pause = kPause;
     } else {
       (void)co_await context.sleep(pause);
-      pause = std::min(pause * 2, kLongestPause);
+      pause = std::min(pause * 2, kMaxPause);
     }
   }
 }
 
 asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leader) {
-  const Context limited = context.with_timeout(kLook);
+  const Context limited = context.with_timeout(kProbeTimeout);
   Connected postgres = co_await machines_.connect(limited, leader.member.host, leader.member.port);
   if (postgres.port != Port::open) co_return false;
   // An idle connection opened during shutdown would delay the shutdown, so hold it only if the
@@ -173,8 +174,8 @@ asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leade
   const bool has_fallen_silent = silence.token().cancelled();
   // Trust an early close only if the last connection survived `authentication_timeout`.
   const bool has_lasted = world_.mono_now() >= replaced;
-  if (!has_lasted && !has_fallen_silent && lasting_ == leader.session) watch_.doubt_leader();
-  lasting_ = has_lasted ? leader.session : 0;
+  if (!has_lasted && !has_fallen_silent && stable_lease_ == leader.session) watch_.doubt_leader();
+  stable_lease_ = has_lasted ? leader.session : 0;
   silence.cancel();
   co_await meanwhile.join();
   co_return !has_fallen_silent;
@@ -191,7 +192,7 @@ asio::awaitable<void> Failover::check_permission(Context context, std::int64_t s
                        may_end.error().to_string()
                  : "";
   if (std::exchange(counts_.trouble, trouble) == trouble || trouble.empty()) co_return;
-  tell(EventType::failover_failed, "", trouble);
+  emit_event(EventType::failover_failed, "", trouble);
 }
 
 asio::awaitable<void> Failover::ping(Context context, Member leader, CancelSource& silence) {
@@ -200,7 +201,7 @@ asio::awaitable<void> Failover::ping(Context context, Member leader, CancelSourc
   const http::Endpoint& patroni = url->endpoint;
   bool has_answered = false;
   while (!context.cancel().cancelled()) {
-    const Context limited = context.with_timeout(has_answered ? kPortAnswers : kLook);
+    const Context limited = context.with_timeout(has_answered ? kPortTimeout : kProbeTimeout);
     const Connected answer = co_await machines_.connect(limited, patroni.host, patroni.port);
     if (answer.port == Port::silent && has_answered) co_return silence.cancel();
     has_answered = has_answered || answer.port != Port::silent;
@@ -218,43 +219,43 @@ asio::awaitable<void> Failover::examine(const Context& context, const Leader& le
     const Result<Evidence> seen = co_await look(context, leader);
     if (context.cancel().cancelled()) co_return;
     // This process was stalled, so the evidence may be stale.
-    if (world_.mono_now() - asked > 2 * kLook) {
+    if (world_.mono_now() - asked > 2 * kProbeTimeout) {
       proofs = 0;
       silences = 0;
       continue;
     }
     if (seen && seen->postgres == Port::open) {
-      if (!told.empty()) tell(EventType::primary_healthy, leader.member.name, "");
+      if (!told.empty()) emit_event(EventType::primary_healthy, leader.member.name, "");
       co_return;
     }
-    const std::string life = seen ? what_speaks_for_life(*seen) : seen.error().to_string();
+    const std::string life = seen ? why_not_proven_dead(*seen) : seen.error().to_string();
     if (const std::string why = life.empty() ? kDead : life; told.empty()) {
       told = why;
-      tell(EventType::primary_unhealthy, leader.member.name, why);
+      emit_event(EventType::primary_unhealthy, leader.member.name, why);
     }
     proofs = life.empty() ? proofs + 1 : 0;
     bool is_dead = proofs >= kProofs;
     silences = seen && is_silent(*seen) ? silences + 1 : 0;
     const bool may_fence = options_.has_fence_command && fenced_ != leader.session;
     if (may_fence && silences >= kProofs) is_dead = co_await fence(context, leader);
-    if (is_dead) co_await end_session(leader);
-    const bool may_end = life.empty() && !is_spared(leader);
+    if (is_dead) co_await revoke_lease(leader);
+    const bool may_end = life.empty() && !is_in_cooldown(leader);
     (void)co_await context.sleep(may_end ? kBetweenProofs : pause);
-    if (!may_end) pause = std::min(pause * 5 / 4, kLongestPause);
+    if (!may_end) pause = std::min(pause * 5 / 4, kMaxPause);
   }
 }
 
 Task<Evidence> Failover::look(const Context& context, const Leader& leader) {
-  const Context limited = context.with_timeout(kLook);
+  const Context limited = context.with_timeout(kProbeTimeout);
   Result<etcd::Snapshot> snapshot = co_await etcd_.list(limited, options_.prefix);
-  if (!snapshot) co_return fail(std::move(snapshot).error().because_of("etcd is unreachable"));
+  if (!snapshot) co_return fail(std::move(snapshot).error().with_context("etcd is unreachable"));
   GODWIT_CO_TRY(const State state, parse_state(*snapshot, options_.prefix));
-  if (state.session != leader.session) co_return fail(Code::precondition_failed,
-      "the leader lost the leader key");
+  if (state.session != leader.session)
+    co_return fail(Code::precondition_failed, "the leader lost the leader key");
   Evidence evidence{.is_paused = state.is_paused};
   TaskGroup looks(world_.executor());
-  looks.spawn(look_at_postgres(limited, leader.member, evidence));
-  looks.spawn(look_at_patroni(limited, leader.member, state.synchronous, evidence));
+  looks.spawn(probe_postgres(limited, leader.member, evidence));
+  looks.spawn(probe_patroni(limited, leader.member, state.synchronous, evidence));
   for (const Member& each : state.members) {
     if (each.name == leader.member.name) continue;
     ++evidence.others;
@@ -264,18 +265,18 @@ Task<Evidence> Failover::look(const Context& context, const Leader& leader) {
   co_return evidence;
 }
 
-asio::awaitable<void> Failover::look_at_postgres(const Context& context, const Member& leader,
-                                                 Evidence& evidence) {
-  const Context limited = context.with_timeout(kPortAnswers);
+asio::awaitable<void> Failover::probe_postgres(const Context& context, const Member& leader,
+                                               Evidence& evidence) {
+  const Context limited = context.with_timeout(kPortTimeout);
   const Connected answer = co_await machines_.connect(limited, leader.host, leader.port);
   evidence.postgres = answer.port;
 }
 
-asio::awaitable<void> Failover::look_at_patroni(const Context& context, const Member& leader,
-                                                Synchronous synchronous, Evidence& evidence) {
+asio::awaitable<void> Failover::probe_patroni(const Context& context, const Member& leader,
+                                              Synchronous synchronous, Evidence& evidence) {
   const Result<http::Url> url = http::parse_url(leader.api);
   if (!url) co_return;
-  const Context limited = context.with_timeout(kPortAnswers);
+  const Context limited = context.with_timeout(kPortTimeout);
   const http::Endpoint& patroni = url->endpoint;
   evidence.patroni = (co_await machines_.connect(limited, patroni.host, patroni.port)).port;
   if (evidence.patroni != Port::open) co_return;
@@ -300,7 +301,7 @@ asio::awaitable<void> Failover::ask_standby(const Context& context, const Member
   const bool hears_other = std::ranges::any_of(state.members, is_sender);
   if (wal.stream != WalStream::runs || hears_other) co_return;
   ++evidence.streaming;
-  if (wal.heard_ago && *wal.heard_ago < kPortAnswers) ++evidence.hearing;
+  if (wal.heard_ago && *wal.heard_ago < kPortTimeout) ++evidence.recently_contacted;
 }
 
 asio::awaitable<bool> Failover::fence(const Context& context, const Leader& leader) {
@@ -309,33 +310,35 @@ asio::awaitable<bool> Failover::fence(const Context& context, const Leader& lead
   const Result<void> fenced = co_await machines_.fence(limited, leader.member);
   if (fenced) co_return true;
   if (!context.cancel().cancelled()) {
-    tell(EventType::failover_failed, leader.member.name,
-         "fence_command: " + fenced.error().message() + "; waiting for Patroni's lease to expire");
+    emit_event(
+        EventType::failover_failed, leader.member.name,
+        "fence_command: " + fenced.error().message() + "; waiting for Patroni's lease to expire");
   }
   co_return false;
 }
 
-asio::awaitable<void> Failover::end_session(const Leader& leader) {
+asio::awaitable<void> Failover::revoke_lease(const Leader& leader) {
   const MonoTime proven = world_.mono_now();
-  if (is_spared(leader)) co_return;
-  spared_ = leader.member.name;
+  if (is_in_cooldown(leader)) co_return;
+  cooldown_member_ = leader.member.name;
   // Use `context_`: the leader may change, cancelling the caller's context, before etcd responds.
   const Result<void> ended = co_await etcd_.revoke(context_, leader.session);
   if (ended) {
     ++counts_.sessions_ended;
     ended_ = leader;
     proven_ = proven;
-    spared_until_ = proven + kCooldown;
-    tell(EventType::failover_triggered, leader.member.name,
-         kDead + ": revoked the leader's etcd lease");
-    note_next_leader();
+    cooldown_until_ = proven + kCooldown;
+    emit_event(EventType::failover_triggered, leader.member.name,
+               kDead + ": revoked the leader's etcd lease");
+    report_next_leader();
     co_return;
   }
   // Another node has already revoked the lease.
   if (ended.error().code() == Code::not_found) co_return;
-  spared_until_ = proven + kLongestPause;
+  cooldown_until_ = proven + kMaxPause;
   const std::string why = ended.error().to_string() + "; waiting for Patroni's lease to expire";
-  if (std::exchange(told_, why) != why) tell(EventType::failover_failed, leader.member.name, why);
+  if (std::exchange(last_revoke_error_, why) != why)
+    emit_event(EventType::failover_failed, leader.member.name, why);
 }
 
 }  // namespace godwit::patroni

@@ -17,7 +17,7 @@ namespace godwit::patroni {
 /// An idle connection to the leader's PostgreSQL detects failures. When it closes, new clients wait
 /// until Patroni reports PostgreSQL as running (`LeaderWatch::doubt_leader`). If reconnecting
 /// fails:
-/// 1. Evidence is gathered (`what_speaks_for_life`) until the leader is proven dead, accepts
+/// 1. Evidence is gathered (`why_not_proven_dead`) until the leader is proven dead, accepts
 ///    connections again, or is replaced.
 /// 2. After two consecutive proofs of death, 50 ms apart, that leader's lease is revoked.
 /// 3. If two consecutive rounds show the machine unreachable for us and for the standbys
@@ -29,14 +29,14 @@ class Failover {
  public:
   using OnEvent = std::function<void(Event)>;
   struct Options {
-    std::string prefix;  ///< from `prefix_of`
+    std::string prefix;              ///< from `prefix_of`
     bool has_fence_command = false;  ///< if false, `Machines::fence` is never called
     Duration fence_timeout{};
   };
   struct Counts {
     std::uint64_t sessions_ended = 0;
     std::optional<Duration> last_failover;  ///< time from proof of death to the next leader
-    std::string trouble;  ///< why leases cannot be revoked; empty if they can
+    std::string trouble;                    ///< why leases cannot be revoked; empty if they can
   };
 
   /// The referenced objects must outlive this object.
@@ -55,10 +55,10 @@ class Failover {
     std::int64_t session = 0;
   };
   [[nodiscard]] std::optional<Leader> current() const;
-  [[nodiscard]] bool is_spared(const Leader& leader) const;
+  [[nodiscard]] bool is_in_cooldown(const Leader& leader) const;
 
   [[nodiscard]] asio::awaitable<void> run();
-  /// Cancels `over_` when the leader changes.
+  /// Cancels `leader_changed_` when the leader changes.
   [[nodiscard]] asio::awaitable<void> follow();
   [[nodiscard]] asio::awaitable<void> guard(const Context& context, const Leader& leader);
   /// Holds an idle connection to the leader. Returns false if the leader needs examining: the
@@ -70,17 +70,17 @@ class Failover {
   [[nodiscard]] asio::awaitable<void> ping(Context context, Member leader, CancelSource& silence);
   [[nodiscard]] asio::awaitable<void> examine(const Context& context, const Leader& leader);
   [[nodiscard]] Task<Evidence> look(const Context& context, const Leader& leader);
-  [[nodiscard]] asio::awaitable<void> look_at_postgres(const Context& context, const Member& leader,
-                                                       Evidence& evidence);
-  [[nodiscard]] asio::awaitable<void> look_at_patroni(const Context& context, const Member& leader,
-                                                      Synchronous synchronous, Evidence& evidence);
+  [[nodiscard]] asio::awaitable<void> probe_postgres(const Context& context, const Member& leader,
+                                                     Evidence& evidence);
+  [[nodiscard]] asio::awaitable<void> probe_patroni(const Context& context, const Member& leader,
+                                                    Synchronous synchronous, Evidence& evidence);
   /// Adds to `evidence` whether `standby` still receives WAL from the leader.
   [[nodiscard]] asio::awaitable<void> ask_standby(const Context& context, const Member& standby,
                                                   const State& state, Evidence& evidence);
   [[nodiscard]] asio::awaitable<bool> fence(const Context& context, const Leader& leader);
-  [[nodiscard]] asio::awaitable<void> end_session(const Leader& leader);
-  void note_next_leader();
-  void tell(EventType type, const std::string& target, std::string message);
+  [[nodiscard]] asio::awaitable<void> revoke_lease(const Leader& leader);
+  void report_next_leader();
+  void emit_event(EventType type, const std::string& target, std::string message);
 
   World& world_;
   LeaderWatch& watch_;
@@ -91,16 +91,17 @@ class Failover {
   const OnEvent on_event_;
 
   Counts counts_;
-  std::optional<Leader> ended_;  ///< the leader whose lease we revoked, until a leader reappears
-  MonoTime proven_{};  ///< when `ended_` was proven dead
-  std::string spared_;  ///< do not revoke this member's lease ...
-  MonoTime spared_until_{};  ///< ... before this time
-  std::string told_;  ///< last reported revocation error
-  MonoTime next_check_{};  ///< time of the next permission check
-  std::int64_t fenced_ = 0;  ///< lease for which the fence command last ran
-  std::int64_t guarded_ = 0;  ///< lease of the leader being monitored
-  std::int64_t lasting_ = 0;  ///< leader's lease, if the last idle connection lasted `kHeldFor`
-  CancelSource over_;  ///< cancelled when the leader changes
+  std::optional<Leader> ended_;    ///< the leader whose lease we revoked, until a leader reappears
+  MonoTime proven_{};              ///< when `ended_` was proven dead
+  std::string cooldown_member_;    ///< do not revoke this member's lease ...
+  MonoTime cooldown_until_{};      ///< ... before this time
+  std::string last_revoke_error_;  ///< last reported revocation error
+  MonoTime next_check_{};          ///< time of the next permission check
+  std::int64_t fenced_ = 0;        ///< lease for which the fence command last ran
+  std::int64_t guarded_ = 0;       ///< lease of the leader being monitored
+  std::int64_t stable_lease_ =
+      0;                         ///< leader's lease, if the last idle connection lasted `kHeldFor`
+  CancelSource leader_changed_;  ///< cancelled when the leader changes
   CancelSource stop_;
   Context context_ = Context(world_).with_cancel(stop_.token()).with_request_id("patroni");
   TaskGroup tasks_;

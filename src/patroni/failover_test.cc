@@ -54,9 +54,10 @@ class FailoverTest : public testing::Test {
   test::StallingWorld world;
   test::FakeEtcd etcd{world};
   std::string patroni_says = R"({"role": "master", "state": "running"})";
-  test::ScriptedTransport transport{world, [this](const test::Asked&) -> Result<test::Said> {
-                                      return test::Said{.headers = {}, .body = patroni_says};
-                                    }};
+  test::ScriptedTransport transport{
+      world, [this](const test::Asked&) -> Result<test::ScriptedResponse> {
+        return test::ScriptedResponse{.headers = {}, .body = patroni_says};
+      }};
   MemberApi api{transport, {}};
   LeaderWatch watch{world, {.etcd = &etcd, .prefix = kPrefix, .api = &api, .members = {}}};
   test::FakeMachines machines;
@@ -64,7 +65,7 @@ class FailoverTest : public testing::Test {
   std::optional<Failover> failover;
 };
 
-TEST_F(FailoverTest, the_session_of_a_dead_leader_ends_at_once) {
+TEST_F(FailoverTest, revokes_the_lease_of_a_dead_leader_immediately) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
     co_await test.pass(100ms);
@@ -79,7 +80,7 @@ TEST_F(FailoverTest, the_session_of_a_dead_leader_ends_at_once) {
   });
 }
 
-TEST_F(FailoverTest, a_leader_that_a_standby_hears_keeps_its_session) {
+TEST_F(FailoverTest, a_leader_that_streams_to_a_standby_keeps_its_lease) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
     test.machines.wal = WalStream::runs;
@@ -92,7 +93,7 @@ TEST_F(FailoverTest, a_leader_that_a_standby_hears_keeps_its_session) {
   });
 }
 
-TEST_F(FailoverTest, evidence_that_changes_between_two_looks_is_no_proof) {
+TEST_F(FailoverTest, evidence_that_changes_between_two_checks_is_not_proof) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
     int asked = 0;
@@ -107,7 +108,7 @@ TEST_F(FailoverTest, evidence_that_changes_between_two_looks_is_no_proof) {
   });
 }
 
-TEST_F(FailoverTest, evidence_that_has_grown_old_is_no_proof) {
+TEST_F(FailoverTest, stale_evidence_is_not_proof) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
     test.machines.on_ask = [&] { test.world.stall(2s); };
@@ -117,7 +118,7 @@ TEST_F(FailoverTest, evidence_that_has_grown_old_is_no_proof) {
   });
 }
 
-TEST_F(FailoverTest, standbys_that_may_not_say_prove_nothing) {
+TEST_F(FailoverTest, standbys_with_unknown_wal_status_prove_nothing) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
     test.machines.wal = WalStream::unknown;
@@ -126,7 +127,7 @@ TEST_F(FailoverTest, standbys_that_may_not_say_prove_nothing) {
   });
 }
 
-TEST_F(FailoverTest, where_we_may_not_log_in_the_standbys_patroni_says_it) {
+TEST_F(FailoverTest, asks_the_standbys_patroni_if_login_is_denied) {
   patroni_says = R"({"role": "replica", "state": "running", "replication_state": "streaming",
                      "patroni": {"version": "4.0.7"}})";
   play([](FailoverTest& test) -> asio::awaitable<void> {
@@ -141,7 +142,7 @@ TEST_F(FailoverTest, where_we_may_not_log_in_the_standbys_patroni_says_it) {
   });
 }
 
-TEST_F(FailoverTest, a_standby_that_follows_another_does_not_hear_the_leader) {
+TEST_F(FailoverTest, a_cascading_standby_is_not_evidence_of_a_live_leader) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
     test.machines.wal = WalStream::runs;
@@ -213,7 +214,7 @@ TEST_F(FailoverTest, a_paused_cluster_is_left_alone) {
   });
 }
 
-TEST_F(FailoverTest, a_leader_that_lives_after_all_takes_its_key_back) {
+TEST_F(FailoverTest, a_live_leader_reacquires_its_key) {
   play([](FailoverTest& test) -> asio::awaitable<void> {
     test.die();
     co_await test.pass(100ms);
@@ -238,7 +239,7 @@ TEST_F(FailoverTest, the_next_leader_may_die_soon_after) {
   });
 }
 
-TEST_F(FailoverTest, a_user_who_may_not_end_sessions_leaves_it_to_the_lease) {
+TEST_F(FailoverTest, waits_for_lease_expiry_without_permission_to_revoke) {
   etcd.may_write = false;
   play([](FailoverTest& test) -> asio::awaitable<void> {
     EXPECT_EQ(test.count(EventType::failover_failed), 1);
@@ -249,7 +250,7 @@ TEST_F(FailoverTest, a_user_who_may_not_end_sessions_leaves_it_to_the_lease) {
   });
 }
 
-TEST_F(FailoverTest, a_silent_machine_has_to_be_fenced) {
+TEST_F(FailoverTest, an_unreachable_machine_must_be_fenced) {
   const Failover::Options options{
       .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
   play(
@@ -263,7 +264,7 @@ TEST_F(FailoverTest, a_silent_machine_has_to_be_fenced) {
       options);
 }
 
-TEST_F(FailoverTest, a_silent_machine_that_a_standby_hears_is_not_fenced) {
+TEST_F(FailoverTest, an_unreachable_machine_that_still_streams_is_not_fenced) {
   const Failover::Options options{
       .prefix = kPrefix, .has_fence_command = true, .fence_timeout = 10s};
   play(

@@ -19,19 +19,19 @@ std::uint32_t number_at(std::string_view bytes, std::size_t at) {
 
 }  // namespace
 
-Greeting greeting_of(std::string_view head) {
-  if (head.size() < kGreetingHead) return Greeting::unknown;
+StartupKind greeting_of(std::string_view head) {
+  if (head.size() < kGreetingHead) return StartupKind::unknown;
   const std::uint32_t size = number_at(head, 0);
   const std::uint32_t code = number_at(head, 4);
-  if (size < kGreetingHead || size > kLongestGreeting) return Greeting::unknown;
-  if (code == kCancel) return Greeting::cancel;
-  if (code == kTls || code == kGssapi) return Greeting::encryption;
-  if (code >= kOldestProtocol && code < kNewestProtocol) return Greeting::start;
-  return Greeting::unknown;
+  if (size < kGreetingHead || size > kMaxStartupSize) return StartupKind::unknown;
+  if (code == kCancel) return StartupKind::cancel;
+  if (code == kTls || code == kGssapi) return StartupKind::encryption;
+  if (code >= kOldestProtocol && code < kNewestProtocol) return StartupKind::start;
+  return StartupKind::unknown;
 }
 
 std::size_t greeting_size(std::string_view head) {
-  return greeting_of(head) == Greeting::unknown ? head.size() : number_at(head, 0);
+  return greeting_of(head) == StartupKind::unknown ? head.size() : number_at(head, 0);
 }
 
 std::string refusal(std::string_view state, std::string_view message, std::string_view hint) {

@@ -8,19 +8,19 @@
 /// https://www.postgresql.org/docs/current/protocol-message-formats.html
 namespace godwit::patroni {
 
-enum class Greeting : std::uint8_t {
-  start,  ///< StartupMessage, with user and database
+enum class StartupKind : std::uint8_t {
+  start,       ///< StartupMessage, with user and database
   encryption,  ///< SSLRequest or GSSENCRequest; the server's reply determines what follows
-  cancel,  ///< CancelRequest; the server just closes the connection
-  unknown  ///< direct TLS or another protocol; passed on to the server
+  cancel,      ///< CancelRequest; the server just closes the connection
+  unknown      ///< direct TLS or another protocol; passed on to the server
 };
 
 /// Number of bytes that identify the message type.
 constexpr std::size_t kGreetingHead = 8;
 /// PostgreSQL's limit on the size of a startup message.
-constexpr std::size_t kLongestGreeting = 10'000;
+constexpr std::size_t kMaxStartupSize = 10'000;
 
-[[nodiscard]] Greeting greeting_of(std::string_view head);
+[[nodiscard]] StartupKind greeting_of(std::string_view head);
 /// Returns the message size including `head`, or just the size of `head` for an unknown type.
 [[nodiscard]] std::size_t greeting_size(std::string_view head);
 

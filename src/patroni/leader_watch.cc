@@ -15,13 +15,13 @@ constexpr Duration kInterval = 1s;
 /// Poll interval while a new leader is being promoted.
 constexpr Duration kShortInterval = 20ms;
 /// The watch on the key is restarted this often, in case its endpoint has silently failed.
-constexpr Duration kLongestWatch = 20s;
+constexpr Duration kMaxWatchDuration = 20s;
 /// Poll Patroni once etcd has been unreachable for this long.
 constexpr Duration kSilence = 2s;
 constexpr Duration kAskPatroni = 500ms;
 /// How long Patroni's claim to hold the key is trusted. Far below `ttl`, which is at least 20 s.
 constexpr Duration kTrust = 4s;
-constexpr Duration kPatroniAnswers = 2s;
+constexpr Duration kPatroniTimeout = 2s;
 
 bool takes_writes(const std::string& role) {
   return role == "primary" || role == "standby_leader";  // a standby cluster's leader counts
@@ -115,7 +115,7 @@ asio::awaitable<void> LeaderWatch::follow() {
   while (!is_stopped()) {
     const std::uint64_t before = changes_;
     const Result<void> asked = co_await ask_etcd();
-    trouble_ = asked ? "" : asked.error().to_string();
+    last_error_ = asked ? "" : asked.error().to_string();
     // The key changed during the poll, so poll again immediately.
     if (before != changes_) continue;
     pause_ = CancelSource(stop_.token());
@@ -198,7 +198,7 @@ asio::awaitable<void> LeaderWatch::watch_key() {
   while (!is_stopped()) {
     const std::int64_t revision = state_ ? state_->revision : 0;
     Result<void> seen = fail(Code::unavailable, "etcd has not responded yet");
-    const Context context = context_.with_timeout(kLongestWatch);
+    const Context context = context_.with_timeout(kMaxWatchDuration);
     if (revision != 0)
       seen = co_await sources_.etcd->wait(context, sources_.prefix + "leader", revision);
     if (seen) {
@@ -244,14 +244,14 @@ asio::awaitable<void> LeaderWatch::ask_members() {
   State state = state_.value_or(State{});
   if (state.members.empty()) state.members = sources_.members;
   std::vector<Key> keys(state.members.size());
-  const Context context = context_.with_timeout(kPatroniAnswers);
+  const Context context = context_.with_timeout(kPatroniTimeout);
   TaskGroup looks(world_.executor());
   for (std::size_t i = 0; i < keys.size(); ++i) {
     looks.spawn(ask_member(context, state.members[i], keys[i]));
   }
   co_await looks.join();
   const bool is_silent = std::ranges::count(keys, Key::unknown) == std::ssize(keys);
-  if (sources_.etcd == nullptr) trouble_ = is_silent ? "no Patroni member is reachable" : "";
+  if (sources_.etcd == nullptr) last_error_ = is_silent ? "no Patroni member is reachable" : "";
   // Discard the result if etcd has responded meanwhile, since etcd is authoritative.
   if (is_silent || is_stopped() || changes != changes_ || heard != heard_) co_return;
   MonoTime until = certain_until_;

@@ -27,7 +27,7 @@ class LeaderWatch final : public Leadership {
  public:
   struct Sources {
     etcd::Client* etcd = nullptr;  ///< null if Patroni does not use etcd
-    std::string prefix;  ///< etcd key prefix, from `prefix_of`
+    std::string prefix;            ///< etcd key prefix, from `prefix_of`
     const MemberApi* api = nullptr;
     std::vector<Member> members;  ///< members to poll until etcd provides the list
     /// Optional filter for the standbys that may serve reads.
@@ -52,7 +52,7 @@ class LeaderWatch final : public Leadership {
   /// Returns the latest state from etcd, or from Patroni if etcd is unavailable. Initially absent.
   [[nodiscard]] const std::optional<State>& state() const { return state_; }
   /// Returns why etcd (without etcd: Patroni) is unreachable, or "".
-  [[nodiscard]] const std::string& trouble() const { return trouble_; }
+  [[nodiscard]] const std::string& trouble() const { return last_error_; }
 
  private:
   /// Whether a member holds the leader key, according to its Patroni.
@@ -80,7 +80,7 @@ class LeaderWatch final : public Leadership {
   const Sources sources_;
 
   std::optional<State> state_;
-  std::string trouble_ = "etcd has not responded yet";
+  std::string last_error_ = "etcd has not responded yet";
   std::optional<ServerAddress> leader_;
   MonoTime certain_until_ = MonoTime::min();
   MonoTime session_end_ = MonoTime::min();  ///< earliest expiry of the leader's lease
@@ -90,7 +90,7 @@ class LeaderWatch final : public Leadership {
   bool is_forgotten_ = false;  ///< forget_leader() was called since the last state update
   std::vector<ServerAddress> standbys_;
   MonoTime heard_ = MonoTime::min();  ///< start of the last successful etcd poll
-  std::uint64_t changes_ = 0;  ///< counts observed changes of the leader key
+  std::uint64_t changes_ = 0;         ///< counts observed changes of the leader key
   Signal changed_;
 
   CancelSource stop_;

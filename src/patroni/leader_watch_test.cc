@@ -38,25 +38,25 @@ class LeaderWatchTest : public testing::Test {
     }
   }
   std::string leader() const { return watch.leader() == nullptr ? "" : watch.leader()->name; }
-  Result<test::Said> answer(const test::Asked& asked) {
+  Result<test::ScriptedResponse> answer(const test::Asked& asked) {
     if (patroni_says.status == 0) return fail(Code::unavailable, "refused");
     EXPECT_EQ(asked.target, "/leader");
     if (asked.endpoint.host == with_key) return patroni_says;
-    return test::Said{
+    return test::ScriptedResponse{
         .status = 503, .headers = {}, .body = R"({"role": "replica", "state": "running"})"};
   }
 
   test::StallingWorld world;
   test::FakeEtcd etcd{world};
   std::string with_key = "10.0.0.1";  ///< the host that responds with `patroni_says`
-  test::Said patroni_says{.status = 0, .headers = {}, .body = ""};
+  test::ScriptedResponse patroni_says{.status = 0, .headers = {}, .body = ""};
   test::ScriptedTransport transport{world,
                                     [this](const test::Asked& asked) { return answer(asked); }};
   MemberApi api{transport, {}};
   LeaderWatch watch{world, {.etcd = &etcd, .prefix = kOrders, .api = &api, .members = {}}};
 };
 
-TEST_F(LeaderWatchTest, nobody_leads_as_soon_as_the_key_is_gone) {
+TEST_F(LeaderWatchTest, there_is_no_leader_as_soon_as_the_key_is_gone) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     EXPECT_EQ(test.watch.standbys().size(), 2U);
     test.etcd.end(7);
@@ -70,7 +70,7 @@ TEST_F(LeaderWatchTest, nobody_leads_as_soon_as_the_key_is_gone) {
   });
 }
 
-TEST_F(LeaderWatchTest, a_process_that_stood_still_knows_no_leader_when_it_wakes) {
+TEST_F(LeaderWatchTest, a_suspended_process_knows_no_leader_when_it_resumes) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     test.world.stall(28s);
     EXPECT_EQ(test.leader(), "a");
@@ -80,7 +80,7 @@ TEST_F(LeaderWatchTest, a_process_that_stood_still_knows_no_leader_when_it_wakes
   });
 }
 
-TEST_F(LeaderWatchTest, without_etcd_and_patroni_a_leader_is_certain_until_its_session_may_end) {
+TEST_F(LeaderWatchTest, without_etcd_and_patroni_the_leader_is_valid_until_its_lease_can_expire) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     test.etcd.is_away = true;
     const MonoTime begun = test.world.mono_now();
@@ -154,7 +154,7 @@ TEST_F(LeaderWatchTest, a_leader_that_outlives_its_session_leads_while_its_patro
   });
 }
 
-TEST_F(LeaderWatchTest, a_doubted_leader_leads_when_its_patroni_says_that_it_runs) {
+TEST_F(LeaderWatchTest, a_suspected_leader_is_restored_when_patroni_reports_it_running) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     test.patroni_says = {.headers = {}, .body = R"({"role": "master", "state": "stopping"})"};
     test.watch.doubt_leader();
@@ -167,7 +167,7 @@ TEST_F(LeaderWatchTest, a_doubted_leader_leads_when_its_patroni_says_that_it_run
   });
 }
 
-TEST_F(LeaderWatchTest, a_doubted_leader_whose_patroni_is_silent_leads_again) {
+TEST_F(LeaderWatchTest, a_suspected_leader_is_restored_if_its_patroni_is_unreachable) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     test.watch.doubt_leader();
     co_await test.pass(3s);
@@ -177,7 +177,7 @@ TEST_F(LeaderWatchTest, a_doubted_leader_whose_patroni_is_silent_leads_again) {
   });
 }
 
-TEST_F(LeaderWatchTest, who_has_the_key_leads_when_it_takes_writes) {
+TEST_F(LeaderWatchTest, the_key_holder_becomes_leader_once_it_accepts_writes) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     test.with_key = "10.0.0.2";
     test.patroni_says = {.headers = {}, .body = R"({"role": "replica", "state": "running"})"};
@@ -192,7 +192,7 @@ TEST_F(LeaderWatchTest, who_has_the_key_leads_when_it_takes_writes) {
   });
 }
 
-TEST_F(LeaderWatchTest, without_etcd_whoever_has_the_key_leads) {
+TEST_F(LeaderWatchTest, without_etcd_the_key_holder_is_the_leader) {
   play([](LeaderWatchTest& test) -> asio::awaitable<void> {
     test.etcd.is_away = true;
     test.with_key = "10.0.0.3";

@@ -18,7 +18,7 @@ namespace {
 
 /// TCP keepalive settings, so that the idle connection detects an unreachable machine in seconds.
 constexpr int kFirstProbeSeconds = 1;
-constexpr int kMostProbes = 2;
+constexpr int kMaxKeepaliveProbes = 2;
 constexpr Duration kAfterRefusal = std::chrono::seconds(5);
 
 void notice_silence(const Socket& socket) {
@@ -28,7 +28,7 @@ void notice_silence(const Socket& socket) {
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
   set(IPPROTO_TCP, TCP_KEEPIDLE, kFirstProbeSeconds);
   set(IPPROTO_TCP, TCP_KEEPINTVL, kFirstProbeSeconds);
-  set(IPPROTO_TCP, TCP_KEEPCNT, kMostProbes);
+  set(IPPROTO_TCP, TCP_KEEPCNT, kMaxKeepaliveProbes);
 }
 
 asio::awaitable<Port> try_address(const Context& context, const SocketAddress& address,
@@ -57,7 +57,7 @@ struct Session {
 /// Queries a standby's WAL receiver. Blocks until `deadline` at most.
 Wal ask(Session& session, MonoTime now, MonoTime deadline) {
   using postgres::Connection;
-  const postgres::Patience until{.deadline = deadline};
+  const postgres::WaitLimit until{.deadline = deadline};
   // The server may have closed the cached connection.
   if (session.connection && !session.connection->is_reusable()) session.connection.reset();
   if (!session.connection) {
@@ -89,7 +89,7 @@ Wal ask(Session& session, MonoTime now, MonoTime deadline) {
 
 class RealMachines final : public Machines {
  public:
-  RealMachines(World& world, Names& names, std::vector<postgres::Address> logins,
+  RealMachines(World& world, DnsCache& names, std::vector<postgres::Address> logins,
                std::string fence_command)
       : world_(world),
         names_(names),
@@ -98,7 +98,7 @@ class RealMachines final : public Machines {
 
   asio::awaitable<Connected> connect(const Context& context, const std::string& host,
                                      std::uint16_t port) override {
-    const Result<Names::Addresses> addresses = co_await names_.look_up(context, host);
+    const Result<DnsCache::Addresses> addresses = co_await names_.look_up(context, host);
     Connected found;
     if (!addresses) co_return found;
     const auto line = std::make_shared<Socket>();
@@ -150,7 +150,7 @@ class RealMachines final : public Machines {
   }
 
   World& world_;
-  Names& names_;
+  DnsCache& names_;
   const std::vector<postgres::Address> logins_;
   const std::string fence_command_;
   std::map<std::string, std::shared_ptr<Session>> sessions_;
@@ -158,25 +158,25 @@ class RealMachines final : public Machines {
 
 }  // namespace
 
-Task<const postgres::Address*> find_login(const Context& context, Names& names,
+Task<const postgres::Address*> find_login(const Context& context, DnsCache& names,
                                           const std::vector<postgres::Address>& logins,
                                           const Member& member) {
   const std::string port = ":" + std::to_string(member.port);
   for (const postgres::Address& each : logins) {
     if (each.name == member.host + port) co_return &each;
   }
-  GODWIT_CO_TRY(const Names::Addresses wanted, co_await names.look_up(context, member.host));
+  GODWIT_CO_TRY(const DnsCache::Addresses wanted, co_await names.look_up(context, member.host));
   for (const postgres::Address& each : logins) {
     if (!each.name.ends_with(port)) continue;
     std::string host = each.setting("hostaddr");
     if (host.empty()) host = each.name.substr(0, each.name.size() - port.size());
-    GODWIT_CO_TRY(const Names::Addresses found, co_await names.look_up(context, host));
+    GODWIT_CO_TRY(const DnsCache::Addresses found, co_await names.look_up(context, host));
     if (std::ranges::find_first_of(found, wanted) != found.end()) co_return &each;
   }
   co_return nullptr;
 }
 
-std::unique_ptr<Machines> make_machines(World& world, Names& names,
+std::unique_ptr<Machines> make_machines(World& world, DnsCache& names,
                                         std::vector<postgres::Address> logins,
                                         std::string fence_command) {
   return std::make_unique<RealMachines>(world, names, std::move(logins), std::move(fence_command));

@@ -23,7 +23,7 @@ enum class WalStream : std::uint8_t {
 
 struct Wal {
   WalStream stream = WalStream::unknown;
-  std::string sender;  ///< "HOST:PORT" of the upstream server
+  std::string sender;                 ///< "HOST:PORT" of the upstream server
   std::optional<Duration> heard_ago;  ///< time since the last message from `sender`
 };
 
@@ -58,12 +58,12 @@ class Machines {
 /// Finds the entry of `logins` for a member, by host name or IP address. Returns null if none
 /// matches. Errors: unavailable if a DNS lookup fails.
 [[nodiscard]] Task<const postgres::Address*> find_login(
-    const Context& context, Names& names, const std::vector<postgres::Address>& logins,
+    const Context& context, DnsCache& names, const std::vector<postgres::Address>& logins,
     const Member& member);
 
 /// Creates the real implementation. A server missing from `logins` is queried with the first
 /// entry's credentials. `names` must outlive the result.
-[[nodiscard]] std::unique_ptr<Machines> make_machines(World& world, Names& names,
+[[nodiscard]] std::unique_ptr<Machines> make_machines(World& world, DnsCache& names,
                                                       std::vector<postgres::Address> logins,
                                                       std::string fence_command);
 

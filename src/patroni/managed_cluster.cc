@@ -32,7 +32,7 @@ std::vector<Member> members_of(const std::vector<postgres::Address>& logins) {
 
 /// The components that are created before any task starts.
 struct Parts {
-  std::unique_ptr<Names> hosts;
+  std::unique_ptr<DnsCache> hosts;
   std::vector<postgres::Address> logins;
   std::unique_ptr<etcd::Client> etcd;  ///< null if Patroni does not use etcd
   std::unique_ptr<Machines> machines;
@@ -153,7 +153,7 @@ class OpenCluster final : public ManagedCluster {
   const MemberApi api_;
   LeaderWatch watch_;
   std::optional<Failover> failover_;  ///< absent without etcd
-  std::unique_ptr<Proxy> proxy_;  ///< null if no port is configured
+  std::unique_ptr<Proxy> proxy_;      ///< null if no port is configured
 };
 
 /// Errors: see `ManagedCluster::open`.
@@ -175,7 +175,7 @@ Task<void> open_parts(World& world, http::Transport& transport, const ClusterCon
 
 Task<std::unique_ptr<ManagedCluster>> ManagedCluster::open(World& world, http::Transport& transport,
                                                            ClusterConfig config, OnEvent on_event) {
-  Parts parts{.hosts = std::make_unique<Names>(world)};
+  Parts parts{.hosts = std::make_unique<DnsCache>(world)};
   const Result<void> opened = co_await open_parts(world, transport, config, parts);
   if (!opened) {
     co_await parts.hosts->close();

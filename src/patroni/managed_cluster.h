@@ -15,12 +15,12 @@ namespace godwit::patroni {
 /// A cluster's status, for display and metrics.
 struct Status {
   std::optional<State> state;  ///< absent until the first successful poll
-  std::string trouble;  ///< etcd is unreachable or denies lease revocation; otherwise empty
+  std::string trouble;         ///< etcd is unreachable or denies lease revocation; otherwise empty
   postgres::ClusterStatus servers;
   std::string leader;  ///< receives new read-write sessions; empty if none or unknown
   std::vector<std::string> standbys;  ///< receive new read-only sessions
   ProxyCounts proxy;
-  std::uint64_t sessions_ended = 0;  ///< leases revoked from dead leaders
+  std::uint64_t sessions_ended = 0;         ///< leases revoked from dead leaders
   std::optional<Duration> last_failover{};  ///< time from proof of death to the next leader
 };
 

@@ -16,7 +16,7 @@ struct Login {
 
 /// A Patroni's report about its server.
 struct MemberReport {
-  std::string role;  ///< see `Member::role`
+  std::string role;   ///< see `Member::role`
   std::string state;  ///< "running", "stopped", "crashed"
   bool has_leader_key = false;
   nlohmann::json told;  ///< the complete response

@@ -11,7 +11,7 @@ namespace {
 constexpr Duration kFresh = std::chrono::seconds(10);
 
 /// Resolves a host name (blocking). Returns the addresses in the system's order (RFC 6724).
-Result<Names::Addresses> ask_system(const std::string& host) {
+Result<DnsCache::Addresses> ask_system(const std::string& host) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_ADDRCONFIG;
@@ -21,7 +21,7 @@ Result<Names::Addresses> ask_system(const std::string& host) {
     return fail(Code::unavailable, "cannot resolve '" + host + "': " + ::gai_strerror(result));
   }
   const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> list(raw, &::freeaddrinfo);
-  Names::Addresses found;
+  DnsCache::Addresses found;
   for (const addrinfo* one = list.get(); one != nullptr; one = one->ai_next) {
     asio::ip::tcp::endpoint address;
     if (one->ai_addrlen > address.capacity()) continue;
@@ -34,7 +34,7 @@ Result<Names::Addresses> ask_system(const std::string& host) {
 
 }  // namespace
 
-Task<Names::Addresses> Names::look_up(const Context& context, const std::string& host) {
+Task<DnsCache::Addresses> DnsCache::look_up(const Context& context, const std::string& host) {
   boost::system::error_code is_a_name;
   const auto address = asio::ip::make_address(host, is_a_name);
   if (!is_a_name) co_return Addresses{address};
@@ -54,7 +54,7 @@ Task<Names::Addresses> Names::look_up(const Context& context, const std::string&
   co_return name.addresses;
 }
 
-asio::awaitable<void> Names::ask(Names& names, std::string host) {
+asio::awaitable<void> DnsCache::ask(DnsCache& names, std::string host) {
   auto work = [host] { return ask_system(host); };
   Result<Addresses> found = co_await run_blocking(names.world_, std::move(work));
   Name& name = names.names_[host];

@@ -15,11 +15,11 @@ namespace godwit::patroni {
 /// Runs at most one lookup per name at a time, and refreshes entries after 10 s. Serves the old
 /// addresses during a refresh and while DNS is down.
 /// Use only on the World's executor. Await `close` before destroying the cache.
-class Names {
+class DnsCache {
  public:
   using Addresses = std::vector<asio::ip::address>;
 
-  explicit Names(World& world) : world_(world), tasks_(world.executor()) {}
+  explicit DnsCache(World& world) : world_(world), tasks_(world.executor()) {}
 
   /// Resolves a host name or IP address.
   /// Errors: unavailable (with the resolver's message), timed_out, cancelled.
@@ -36,7 +36,7 @@ class Names {
     bool is_asked = false;
   };
 
-  static asio::awaitable<void> ask(Names& names, std::string host);
+  static asio::awaitable<void> ask(DnsCache& names, std::string host);
 
   World& world_;
   std::map<std::string, Name> names_;

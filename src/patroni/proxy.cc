@@ -23,14 +23,14 @@ constexpr Duration kGreetingLimit = 60s;
 /// Connect timeout, after which the next address or server is tried.
 constexpr Duration kConnectLimit = 2s;
 /// Retry delay for a session without a server. Grows with the number of waiters, to keep the total
-/// below `kMostTries` per second. The first success wakes all waiters.
+/// below `kMaxAttemptsPerSecond` per second. The first success wakes all waiters.
 constexpr Duration kTryAgain = 100ms;
-constexpr Duration::rep kMostTries = 1000;
+constexpr Duration::rep kMaxAttemptsPerSecond = 1000;
 constexpr Duration kCancelLimit = 5s;
 /// Delay after a failed accept, for example when out of file descriptors.
 constexpr Duration kAcceptPause = 100ms;
 /// Up to this many clients above `max_sessions` get an error message. The rest are just closed.
-constexpr std::size_t kMostRefused = 100;
+constexpr std::size_t kMaxRejectedSessions = 100;
 
 /// An established connection to a server.
 struct Found {
@@ -100,10 +100,10 @@ class PostgresProxy final : public Proxy {
   World& world_;
   Leadership& leadership_;
   ProxyOptions options_;
-  Names names_;
+  DnsCache names_;
   Sessions sessions_;
   CancelSource stopping_;
-  CancelSource waiting_;  // cancel to wake the sessions waiting for a server
+  CancelSource waiting_;       // cancel to wake the sessions waiting for a server
   std::size_t beginning_ = 0;  // clients not yet connected to a server
   std::size_t turn_ = 0;
   ProxyCounts counts_;
@@ -130,7 +130,7 @@ asio::awaitable<void> PostgresProxy::accept_all(PostgresProxy& proxy, Socket por
     Socket client(::accept4(port.number(), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (client.is_open()) {
       const std::size_t all = proxy.sessions_.count() + proxy.beginning_;
-      if (all >= proxy.options_.max_sessions + kMostRefused) continue;
+      if (all >= proxy.options_.max_sessions + kMaxRejectedSessions) continue;
       proxy.tasks_.spawn(serve(proxy, std::move(client), access));
     } else if (errno == EAGAIN) {
       (void)co_await wait_for(context, port, Ready::to_read);
@@ -143,7 +143,7 @@ asio::awaitable<void> PostgresProxy::accept_all(PostgresProxy& proxy, Socket por
 asio::awaitable<void> PostgresProxy::follow(PostgresProxy& proxy) {
   while (!proxy.stopping_.token().cancelled()) {
     co_await proxy.leadership_.changed(proxy.stopping_.token());
-    proxy.sessions_.cut_former();
+    proxy.sessions_.close_former_leader_sessions();
     proxy.wake_waiting();
   }
 }
@@ -158,7 +158,7 @@ asio::awaitable<void> PostgresProxy::serve(PostgresProxy& proxy, Socket client, 
 Task<void> PostgresProxy::begin(Socket& client, Access access) {
   const Context context = until_closed().with_timeout(kGreetingLimit);
   GODWIT_CO_TRY(std::string greeting, co_await read_greeting(context, client));
-  if (greeting_of(greeting) != Greeting::cancel) {
+  if (greeting_of(greeting) != StartupKind::cancel) {
     if (sessions_.count() + beginning_ > options_.max_sessions) {
       std::string full = refusal("53300", "godwit has reached its session limit",
                                  "raise max_sessions, or the process's limit of open files");
@@ -172,7 +172,7 @@ Task<void> PostgresProxy::begin(Socket& client, Access access) {
     if (access == Access::read_only) {
       GODWIT_CO_TRY(greeting, co_await ask_for_encryption(client, *found, std::move(greeting)));
     }
-    if (greeting_of(greeting) != Greeting::cancel) {
+    if (greeting_of(greeting) != StartupKind::cancel) {
       ++counts_.begun;
       sessions_.begin(std::move(client), std::move(found->socket), std::move(found->server),
                       greeting);
@@ -193,7 +193,7 @@ Task<Found> PostgresProxy::find_server(Access access) {
     {
       const CancelScope until(patient, waiting_.token());
       const auto waiting = static_cast<Duration::rep>(counts_.waiting);
-      const Duration pause = kTryAgain + Duration(1s) * waiting / kMostTries;
+      const Duration pause = kTryAgain + Duration(1s) * waiting / kMaxAttemptsPerSecond;
       const MonoTime next = std::min(world_.mono_now() + pause, patient.deadline());
       (void)co_await world_.sleep_until(next, until.context().cancel());
     }
@@ -218,7 +218,7 @@ Task<Found> PostgresProxy::connect_to_one(const Context& context, Access access)
     Result<Socket> socket = co_await connect(context, address);
     if (!socket) {
       found = fail(std::move(socket).error());
-    } else if (sessions_.may_pass(*server)) {
+    } else if (sessions_.may_relay(*server)) {
       co_return Found{.socket = *std::move(socket), .server = std::move(server)};
     }
   }
@@ -226,12 +226,12 @@ Task<Found> PostgresProxy::connect_to_one(const Context& context, Access access)
 }
 
 Task<Socket> PostgresProxy::connect(const Context& context, const ServerAddress& server) {
-  GODWIT_CO_TRY(const Names::Addresses addresses, co_await names_.look_up(context, server.host));
+  GODWIT_CO_TRY(const DnsCache::Addresses addresses, co_await names_.look_up(context, server.host));
   Result<Socket> socket = fail(Code::unavailable, "'" + server.host + "' has no address");
   for (const asio::ip::address& address : addresses) {
     const Context brief = context.with_timeout(kConnectLimit);
     const SocketAddress to(address, server.port);
-    socket = co_await connect_from_outside(brief, to);
+    socket = co_await connect_from_non_loopback(brief, to);
     if (socket) break;
   }
   co_return std::move(socket);
@@ -259,9 +259,9 @@ std::vector<ServerAddress> PostgresProxy::servers_for(Access access) {
 Task<std::string> PostgresProxy::ask_for_encryption(const Socket& client, const Found& found,
                                                     std::string greeting) {
   const Context context = until_closed().with_timeout(kGreetingLimit);
-  while (greeting_of(greeting) == Greeting::encryption) {
-    if (!sessions_.may_pass(*found.server)) co_return fail(Code::unavailable,
-        "the server is no longer the leader");
+  while (greeting_of(greeting) == StartupKind::encryption) {
+    if (!sessions_.may_relay(*found.server))
+      co_return fail(Code::unavailable, "the server is no longer the leader");
     tell(found.socket, greeting);
     std::string answer;
     GODWIT_CO_CHECK(co_await read_exactly(context, found.socket, 1, answer));
@@ -277,11 +277,11 @@ Task<std::string> PostgresProxy::ask_for_encryption(const Socket& client, const 
 Task<void> PostgresProxy::refuse(const Socket& client, std::string greeting, std::string response) {
   ++counts_.refused;
   const Context context = until_closed().with_timeout(kGreetingLimit);
-  while (greeting_of(greeting) == Greeting::encryption) {
+  while (greeting_of(greeting) == StartupKind::encryption) {
     tell(client, "N");
     GODWIT_CO_TRY(greeting, co_await read_greeting(context, client));
   }
-  if (greeting_of(greeting) == Greeting::start) tell(client, response);
+  if (greeting_of(greeting) == StartupKind::start) tell(client, response);
   co_return Result<void>();
 }
 
@@ -299,7 +299,7 @@ asio::awaitable<void> PostgresProxy::cancel_at(PostgresProxy& proxy, std::shared
                                                std::string request) {
   const Context context = proxy.until_closed().with_timeout(kCancelLimit);
   const Result<Socket> socket = co_await proxy.connect(context, server->address);
-  if (!socket || !proxy.sessions_.may_pass(*server)) co_return;
+  if (!socket || !proxy.sessions_.may_relay(*server)) co_return;
   tell(*socket, request);
   std::string answer;  // no reply comes; the server closes the connection when done
   (void)co_await read_exactly(context, *socket, 1, answer);

@@ -9,7 +9,7 @@ namespace godwit::patroni {
 
 struct ProxyOptions {
   std::string read_write;  ///< "HOST:PORT" that routes to the leader; empty disables it
-  std::string read_only;  ///< "HOST:PORT" that routes to the standbys, or else the leader
+  std::string read_only;   ///< "HOST:PORT" that routes to the standbys, or else the leader
   Duration patience = std::chrono::seconds(10);  ///< How long a new session waits for a server.
   /// Limit for both ports together. Lowered so that sessions (two file descriptors each) use at
   /// most half of the process's descriptors.
@@ -17,12 +17,12 @@ struct ProxyOptions {
 };
 
 struct ProxyCounts {
-  std::size_t sessions = 0;  ///< current sessions on both ports
-  std::size_t waiting = 0;  ///< sessions waiting for a server
-  std::uint64_t begun = 0;  ///< total sessions started
-  std::uint64_t cut = 0;  ///< sessions closed because their server lost leadership
+  std::size_t sessions = 0;   ///< current sessions on both ports
+  std::size_t waiting = 0;    ///< sessions waiting for a server
+  std::uint64_t begun = 0;    ///< total sessions started
+  std::uint64_t cut = 0;      ///< sessions closed because their server lost leadership
   std::uint64_t refused = 0;  ///< no server in time, or too many sessions
-  Bytes bytes = 0;  ///< total in both directions
+  Bytes bytes = 0;            ///< total in both directions
 };
 
 /// A TCP proxy that routes PostgreSQL sessions to the leader or a standby. Passes TLS through, and

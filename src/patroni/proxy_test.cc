@@ -214,7 +214,7 @@ TEST_F(ProxyTest, passes_a_session_on_to_the_leader_and_not_from_loopback) {
   EXPECT_EQ(client.read(8), "the rest");
 }
 
-TEST_F(ProxyTest, passes_nothing_to_a_former_leader_before_it_is_told_of_the_change) {
+TEST_F(ProxyTest, relays_nothing_to_a_former_leader_even_before_notification) {
   leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
@@ -224,7 +224,7 @@ TEST_F(ProxyTest, passes_nothing_to_a_former_leader_before_it_is_told_of_the_cha
   EXPECT_EQ(client.read_all(), "");
 }
 
-TEST_F(ProxyTest, passes_no_answer_of_a_former_leader) {
+TEST_F(ProxyTest, relays_no_response_from_a_former_leader) {
   leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
@@ -233,7 +233,7 @@ TEST_F(ProxyTest, passes_no_answer_of_a_former_leader) {
   EXPECT_EQ(client.read_all(), "");
 }
 
-TEST_F(ProxyTest, cuts_idle_sessions_when_the_leader_changes) {
+TEST_F(ProxyTest, closes_idle_sessions_when_the_leader_changes) {
   leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
@@ -243,7 +243,7 @@ TEST_F(ProxyTest, cuts_idle_sessions_when_the_leader_changes) {
   EXPECT_EQ(there([&] { return proxy_->counts().cut; }), 1);
 }
 
-TEST_F(ProxyTest, takes_back_what_has_not_reached_a_former_leader) {
+TEST_F(ProxyTest, discards_unsent_data_for_a_former_leader) {
   leadership_.leads = a_.address();
   a_.take_little_at_once();
   start();
@@ -279,7 +279,7 @@ TEST_F(ProxyTest, says_why_it_refuses_a_session_in_the_clients_protocol) {
   EXPECT_NE(answer.find("has no leader"), std::string::npos) << answer;
 }
 
-TEST_F(ProxyTest, passes_a_request_to_cancel_to_the_leader_or_to_all) {
+TEST_F(ProxyTest, forwards_a_cancel_request_to_the_leader_or_to_all_servers) {
   leadership_.leads = a_.address();
   leadership_.follow = {b_.address(), c_.address()};
   start();
@@ -295,7 +295,7 @@ TEST_F(ProxyTest, passes_a_request_to_cancel_to_the_leader_or_to_all) {
   }
 }
 
-TEST_F(ProxyTest, passes_a_request_to_cancel_to_all_also_after_a_no_to_tls) {
+TEST_F(ProxyTest, forwards_a_cancel_request_to_all_servers_after_tls_is_declined) {
   leadership_.follow = {b_.address()};
   start();
   const Peer client = Peer::connect(read_only_);
@@ -332,7 +332,7 @@ TEST_F(ProxyTest, finds_a_server_by_its_name) {
   EXPECT_FALSE(session.second.address_of_client().starts_with("127."));
 }
 
-TEST_F(ProxyTest, gives_readers_to_the_standby_with_the_fewest) {
+TEST_F(ProxyTest, routes_readers_to_the_standby_with_the_fewest_sessions) {
   leadership_.leads = a_.address();
   leadership_.follow = {b_.address()};
   start();
@@ -343,7 +343,7 @@ TEST_F(ProxyTest, gives_readers_to_the_standby_with_the_fewest) {
   const auto fourth = begin(read_only_, c_);
 }
 
-TEST_F(ProxyTest, passes_over_a_standby_that_refuses_and_ends_at_the_leader) {
+TEST_F(ProxyTest, skips_a_refusing_standby_and_falls_back_to_the_leader) {
   leadership_.leads = a_.address();
   leadership_.follow = {b_.address(), c_.address()};
   start();
@@ -354,7 +354,7 @@ TEST_F(ProxyTest, passes_over_a_standby_that_refuses_and_ends_at_the_leader) {
   const auto third = begin(read_only_, a_);
 }
 
-TEST_F(ProxyTest, ends_a_readers_session_with_a_standby_that_has_led) {
+TEST_F(ProxyTest, closes_read_only_sessions_on_a_former_leader) {
   leadership_.leads = a_.address();
   leadership_.follow = {b_.address()};
   start();
@@ -366,7 +366,7 @@ TEST_F(ProxyTest, ends_a_readers_session_with_a_standby_that_has_led) {
   EXPECT_EQ(client.read_all(), "");
 }
 
-TEST_F(ProxyTest, holds_back_who_sends_more_than_the_other_takes) {
+TEST_F(ProxyTest, applies_backpressure_to_a_fast_sender) {
   leadership_.leads = a_.address();
   start();
   const auto [client, server] = begin(read_write_, a_);
@@ -379,7 +379,7 @@ TEST_F(ProxyTest, holds_back_who_sends_more_than_the_other_takes) {
   }
 }
 
-TEST_F(ProxyTest, refuses_more_sessions_than_it_may_have) {
+TEST_F(ProxyTest, rejects_sessions_over_the_limit) {
   leadership_.leads = a_.address();
   start({.max_sessions = 1});
   const auto first = begin(read_write_, a_);
@@ -388,7 +388,7 @@ TEST_F(ProxyTest, refuses_more_sessions_than_it_may_have) {
   EXPECT_NE(client.read_all().find("C53300"), std::string::npos);
 }
 
-TEST_F(ProxyTest, says_what_is_wrong_with_a_port) {
+TEST_F(ProxyTest, reports_why_it_cannot_listen) {
   for (const char* wrong : {"localhost:5000", "127.0.0.1", "127.0.0.1:99999", "5000"}) {
     const auto proxy = Proxy::listen(world_, leadership_, {.read_write = wrong});
     ASSERT_FALSE(proxy) << wrong;

@@ -86,7 +86,7 @@ bool Sessions::pass_piece(Session& session, const End& from, End& to) {
 
 bool Sessions::send(Session& session, End& to, std::string_view bytes) {
   // Check as late as possible, because the process may have stalled since the read.
-  if (!may_pass(*session.with)) {
+  if (!may_relay(*session.with)) {
     cut(session);
     return false;
   }
@@ -102,7 +102,7 @@ bool Sessions::send(Session& session, End& to, std::string_view bytes) {
   return true;
 }
 
-bool Sessions::may_pass(const Server& server) const {
+bool Sessions::may_relay(const Server& server) const {
   if (!server.has_led) return true;
   const ServerAddress* leader = leadership_.leader();
   return leader != nullptr && *leader == server.address;
@@ -125,14 +125,14 @@ void Sessions::cut(Session& session) {
   end(session);
 }
 
-void Sessions::cut_former() {
+void Sessions::close_former_leader_sessions() {
   const ServerAddress* leader = leadership_.leader();
   for (const std::shared_ptr<Server>& server : servers_) {
     if (leader != nullptr && server->address == *leader) server->has_led = true;
   }
   for (auto each = sessions_.begin(); each != sessions_.end();) {
     Session& session = **each++;
-    if (!may_pass(*session.with)) cut(session);
+    if (!may_relay(*session.with)) cut(session);
   }
 }
 

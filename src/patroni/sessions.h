@@ -38,11 +38,11 @@ class Sessions {
   /// Returns the number of sessions on a server, including those being set up.
   [[nodiscard]] std::size_t count_at(const ServerAddress& address) const;
   /// Returns false if `server` is a former leader. Costs one clock read.
-  [[nodiscard]] bool may_pass(const Server& server) const;
+  [[nodiscard]] bool may_relay(const Server& server) const;
   /// Starts relaying. `first` holds the bytes already read from the client.
   void begin(Socket client, Socket server, std::shared_ptr<Server> with, std::string_view first);
   /// Closes the sessions of former leaders. Call whenever the leader changes.
-  void cut_former();
+  void close_former_leader_sessions();
 
   [[nodiscard]] std::size_t count() const { return sessions_.size(); }
   [[nodiscard]] std::uint64_t cuts() const { return cuts_; }
@@ -56,7 +56,7 @@ class Sessions {
   /// One side of a session.
   struct End {
     Socket socket;
-    Watch watch;  ///< readiness notification; does not own the socket
+    Watch watch;         ///< readiness notification; does not own the socket
     std::string unsent;  ///< pending output; the other side is not read until it drains
   };
   struct Session {

@@ -133,9 +133,8 @@ std::string patroni_file(const Plan& plan, std::size_t machine, const Passwords&
 /// Returns the SQL for the monitoring role, which Patroni does not create.
 std::string roles_file(const Passwords& passwords) {
   const std::string role = kMonitor;
-  return
-      "-- Written by godwit pg setup; run once, when the cluster is created.\ncreate role " + role +
-         " login password '" + passwords.at(role) + "' in role pg_monitor;\n" +
+  return "-- Written by godwit pg setup; run once, when the cluster is created.\ncreate role " +
+         role + " login password '" + passwords.at(role) + "' in role pg_monitor;\n" +
          "grant select on pg_hba_file_rules to " + role +
          ";\ngrant execute on function pg_hba_file_rules() to " + role + ";\n";
 }
@@ -151,7 +150,7 @@ Result<void> check(const Plan& plan) {
                        });
   if (!is_name) {
     return fail(Code::invalid_argument,
-        "'" + plan.scope + "' is not a valid name: use a-z, 0-9 and -");
+                "'" + plan.scope + "' is not a valid name: use a-z, 0-9 and -");
   }
   for (const std::string& machine : plan.machines) {
     if (is_address(machine)) continue;
@@ -171,7 +170,7 @@ Passwords make_passwords(World& world) {
   Passwords passwords;
   for (const char* const role : {kSuperuser, kReplicator, kMonitor}) {
     std::array<std::byte, 20> bytes{};
-    world.fill_unguessable(bytes);
+    world.fill_secure_random(bytes);
     passwords[role] = to_hex(bytes);
   }
   return passwords;

@@ -14,8 +14,8 @@ namespace godwit::patroni {
 struct Plan {
   std::string scope = "orders";
   std::vector<std::string> machines;  ///< IP addresses; each machine runs all components
-  std::string postgres = "15";  ///< major version
-  unsigned patroni = 3;  ///< major version; quorum commit needs 4
+  std::string postgres = "15";        ///< major version
+  unsigned patroni = 3;               ///< major version; quorum commit needs 4
 };
 
 /// Validates a plan. Errors: invalid_argument for a bad scope, a machine count other than 3 or 5, a

@@ -140,11 +140,11 @@ Result<Socket> listen_at(const SocketAddress& address) {
   if (error == EACCES) {
     return fail(Error(Code::permission_denied, what).with_hint("ports below 1024 require root"));
   }
-  return fail(Error(Code::invalid_argument, what).with_hint(
-      "does the address belong to this machine?"));
+  return fail(
+      Error(Code::invalid_argument, what).with_hint("does the address belong to this machine?"));
 }
 
-Task<Socket> connect_from_outside(const Context& context, const SocketAddress& server) {
+Task<Socket> connect_from_non_loopback(const Context& context, const SocketAddress& server) {
   const std::string name = name_of(server);
   Socket socket = open_socket(server);
   if (!socket.is_open()) {
@@ -167,7 +167,7 @@ Task<Socket> connect_from_outside(const Context& context, const SocketAddress& s
   }
   if (begun != 0) {
     Result<void> ready = co_await wait_for(context, socket, Ready::to_write);
-    if (!ready) co_return fail(std::move(ready).error().because_of("connect to " + name));
+    if (!ready) co_return fail(std::move(ready).error().with_context("connect to " + name));
   }
   GODWIT_CO_CHECK(check_connected(socket, name));
   co_return std::move(socket);

@@ -42,8 +42,8 @@ using SocketAddress = asio::ip::tcp::endpoint;
 
 /// Connects from a non-loopback source address, even to a local server.
 /// Errors: unavailable (not retryable if there is no such address), timed_out, cancelled.
-[[nodiscard]] Task<Socket> connect_from_outside(const Context& context,
-                                                const SocketAddress& server);
+[[nodiscard]] Task<Socket> connect_from_non_loopback(const Context& context,
+                                                     const SocketAddress& server);
 
 /// Waits until the socket is readable or writable. Errors: timed_out, cancelled.
 [[nodiscard]] Task<void> wait_for(const Context& context, const Socket& socket, Ready ready);

@@ -15,7 +15,7 @@ struct Member {
   std::string name;
   std::string host;  ///< PostgreSQL's address
   std::uint16_t port = 0;
-  std::string api;  ///< Patroni's REST API: "http://10.0.0.1:8008"
+  std::string api;    ///< Patroni's REST API: "http://10.0.0.1:8008"
   std::string role;   ///< "primary", "replica", "sync_standby", "quorum_standby", "standby_leader"
   std::string state;  ///< "running", "streaming", "stopped", "starting"
   std::uint32_t timeline = 0;
@@ -38,11 +38,11 @@ enum class Synchronous : std::uint8_t { off, on, quorum };
 /// A cluster's state, as Patroni stores it in etcd.
 struct State {
   std::int64_t revision = 0;
-  std::string leader;  ///< holder of the leader key; empty if none
+  std::string leader;        ///< holder of the leader key; empty if none
   std::int64_t session = 0;  ///< etcd lease ID of the leader key; 0 if none
   std::vector<Member> members;
   std::vector<std::string> synchronous_standbys;  ///< the members eligible for promotion
-  std::vector<Promotion> history;  ///< oldest first
+  std::vector<Promotion> history;                 ///< oldest first
 
   std::string settings;  ///< dynamic configuration as JSON; empty if none
   // Parsed from `settings`:

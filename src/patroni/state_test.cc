@@ -51,7 +51,7 @@ TEST(PatroniState, is_read_as_patroni_4_writes_it) {
   EXPECT_EQ(state.max_lag_on_failover, 7U);
 }
 
-TEST(PatroniState, of_patroni_3_has_the_same_words) {
+TEST(PatroniState, normalizes_the_terms_of_patroni_3) {
   const State state = parse({{.key = "config", .value = R"({"synchronous_mode":true})"},
                              {.key = "members/a", .value = test::member_json("a", "master")},
                              {.key = "sync", .value = R"({"leader":"a","sync_standby":null})"}})
@@ -62,13 +62,13 @@ TEST(PatroniState, of_patroni_3_has_the_same_words) {
   EXPECT_TRUE(state.synchronous_standbys.empty());
 }
 
-TEST(PatroniState, that_patroni_does_not_write_is_refused_with_its_key) {
+TEST(PatroniState, rejects_an_invalid_value_and_names_its_key) {
   const Result<State> state = parse({{.key = "config", .value = "{"}});
   EXPECT_EQ(state.error().code(), Code::corrupted);
   EXPECT_EQ(state.error().where().key, "/service/orders/config");
 }
 
-TEST(PatroniState, of_an_unknown_scope_names_those_that_there_are) {
+TEST(PatroniState, an_unknown_scope_lists_the_existing_scopes) {
   SimWorld world(1);
   test::FakeEtcd etcd(world);
   test::fill(etcd, "/service/orders/");

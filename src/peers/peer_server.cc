@@ -12,9 +12,9 @@ namespace {
 /// Maximum duration of a `self` long poll.
 constexpr Duration kWait = std::chrono::seconds(15);
 /// How often a long poll checks for changes outside the catalog, such as the store's health.
-constexpr Duration kLook = std::chrono::milliseconds(250);
+constexpr Duration kPollInterval = std::chrono::milliseconds(250);
 /// Each other node may have hundreds of copies, acks and forwarded calls in flight.
-constexpr std::size_t kMostConnections = 4096;
+constexpr std::size_t kMaxConnections = 4096;
 
 Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& store,
                       const std::string& arguments) {
@@ -22,7 +22,7 @@ Task<void> answer_get(const Context& context, http::Exchange& exchange, Store& s
   GetOptions options;
   GODWIT_CO_CHECK(decode_into(arguments, key, options));
   GODWIT_CO_TRY(GetResult got, co_await store.get(context, key, options));
-  const std::string head = pack(Shown{got.info, store.capabilities().etag_is_md5});
+  const std::string head = pack(RemoteObjectInfo{got.info, store.capabilities().etag_is_md5});
   co_return co_await send_object(exchange, head, got, options);
 }
 
@@ -44,7 +44,7 @@ PeerServer::PeerServer(World& world, PeerServerOptions options, const Served& se
 
 Result<std::unique_ptr<PeerServer>> PeerServer::start(World& world, PeerServerOptions options,
                                                       const Served& served) {
-  options.http.max_connections = kMostConnections;
+  options.http.max_connections = kMaxConnections;
   options.http.max_head = 2 * kLongestArguments;
   auto server = std::make_unique<PeerServer>(world, std::move(options), served);
   auto handler = [self = server.get()](http::Exchange& exchange) { return self->answer(exchange); };
@@ -67,10 +67,10 @@ Result<void> PeerServer::renew(const http::TlsOptions& own, std::string token) {
 
 asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   const http::RequestHead& head = exchange.head();
-  if (!http::shows_token(head, options_.token)) {
+  if (!http::is_authorized(head, options_.token)) {
     co_return co_await http::refuse_call(exchange, 401);
   }
-  exchange.keep_place();
+  exchange.mark_authenticated();
   const std::string own = "/" + served_.stores.options().group + "/";
   const std::size_t end = head.target.find('/', std::min(own.size(), head.target.size()));
   const bool is_call = head.target.starts_with(own) && end != std::string::npos;
@@ -94,7 +94,7 @@ asio::awaitable<void> PeerServer::answer(http::Exchange& exchange) {
   if (!arguments) co_return co_await http::refuse_call(exchange, 400);
   if (call != "get") {
     auto work = carry_out(context, replica, call, *arguments);
-    co_return co_await http::answer_call(world_, exchange, std::move(work));
+    co_return co_await http::serve_call(world_, exchange, std::move(work));
   }
   const auto sent = co_await answer_get(context, exchange, replica.store(), *arguments);
   if (!sent && !exchange.answered()) co_await http::refuse_call(exchange, sent.error());
@@ -116,7 +116,7 @@ Task<void> PeerServer::recognize(const Context& context, const http::RequestHead
     if (served_.with_primary == nullptr) co_return Result<void>();
     co_return fail(
         Error(Code::invalid_argument,
-            "the remote node's config does not list '" + from.substr(0, space) + "'")
+              "the remote node's config does not list '" + from.substr(0, space) + "'")
             .with_hint("add the store to `targets` on all nodes, and restart the nodes"));
   }
   // A node with different settings must change nothing here. It learns of the mismatch from `self`.
@@ -137,7 +137,7 @@ Known PeerServer::known_of(const replica::Replica& replica) const {
               .is_paused = self.is_paused,
               .is_complete = self.is_complete,
               .may_vote = self.may_vote,
-              .unrecorded = replica.unrecorded(),
+              .uncommitted_writes = replica.uncommitted_writes(),
               .clock = self.clock,
               .node = options_.known.own,
               .report = served_.stores.report_of(replica.name())};
@@ -158,12 +158,12 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
     std::uint64_t second = 0;
     GODWIT_CO_CHECK(decode_into(arguments, first, second));
     if (call == "read") co_return packed(co_await replica.note_read(context, first, second));
-    const std::size_t most = std::clamp<std::uint64_t>(second, 1, kMostRows);
+    const std::size_t most = std::clamp<std::uint64_t>(second, 1, kMaxRows);
     co_return packed(co_await replica.read_feed(context, first, most));
   }
   if (call == "take") {
     std::string from;
-    catalog::Offer known;
+    catalog::FeedEntry known;
     GODWIT_CO_CHECK(decode_into(arguments, from, known));
     GODWIT_CO_CHECK(co_await served_.stores.take(context, replica.name(), from, known));
     // Check after applying: the next primary gets every write that this node had when it learned of
@@ -180,7 +180,7 @@ Task<std::string> PeerServer::carry_out(const Context& context, replica::Replica
   if (call == "state") co_return packed(co_await replica.state_of(context, key));
   if (call == "head") {
     GODWIT_CO_TRY(const ObjectInfo info, co_await replica.store().head(context, key));
-    co_return pack(Shown{info, replica.store().capabilities().etag_is_md5});
+    co_return pack(RemoteObjectInfo{info, replica.store().capabilities().etag_is_md5});
   }
   if (call != "recheck") co_return fail(Code::unsupported, "unknown peer call '" + call + "'");
   replica.recheck(key);
@@ -194,7 +194,7 @@ Task<Known> PeerServer::wait_for_news(const Context& context, replica::Replica& 
   const MonoTime until = world_.mono_now() + kWait;
   while (known_of(replica) == known && context.check() && world_.mono_now() < until) {
     const CancelScope until_changed(context, replica.next_change());
-    (void)co_await until_changed.context().sleep(kLook);
+    (void)co_await until_changed.context().sleep(kPollInterval);
   }
   co_return known_of(replica);
 }

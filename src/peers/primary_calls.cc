@@ -87,7 +87,7 @@ Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, Pr
     ForwardedBody bytes(exchange);
     auto work = answer_upload_call(context, group, name.substr(kOfUploads.size()), arguments,
                                    {&bytes, exchange.body_size().value_or(0)});
-    co_await http::answer_call(context.world(), exchange, std::move(work), &bytes.is_reading);
+    co_await http::serve_call(context.world(), exchange, std::move(work), &bytes.is_reading);
     co_return Result<void>();
   }
   if (!is_write) {
@@ -106,10 +106,10 @@ Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, Pr
   if (is_write) {
     ForwardedBody bytes(exchange);
     auto work = answer_write(patient, group, name, call, bytes);
-    co_await http::answer_call(context.world(), exchange, std::move(work), &bytes.is_reading);
+    co_await http::serve_call(context.world(), exchange, std::move(work), &bytes.is_reading);
   } else {
     auto work = answer_question(patient, group, name, call);
-    co_await http::answer_call(context.world(), exchange, std::move(work));
+    co_await http::serve_call(context.world(), exchange, std::move(work));
   }
   co_return Result<void>();
 }
@@ -121,7 +121,7 @@ asio::awaitable<void> answer_primary_call(const Context& context, http::Exchange
   if (call == "heartbeat") {
     constexpr bool kIsReading = true;  // the response follows the read immediately
     auto work = answer_heartbeat(exchange, group);
-    co_return co_await http::answer_call(context.world(), exchange, std::move(work), &kIsReading);
+    co_return co_await http::serve_call(context.world(), exchange, std::move(work), &kIsReading);
   }
   const auto answered = co_await answer_forwarded(context, exchange, group, call);
   if (!answered && !exchange.answered()) co_await http::refuse_call(exchange, answered.error());

@@ -47,8 +47,8 @@ class RemoteNode final : public topology::OtherNode {
 
  private:
   RemotePeer& peer_;
-  http::Caller heartbeats_;
-  http::Caller calls_;
+  http::RpcClient heartbeats_;
+  http::RpcClient calls_;
   std::unique_ptr<Multipart> uploads_;
   bool refuses_ = false;
 };

@@ -8,7 +8,7 @@ namespace {
 /// Delay after a failed poll.
 constexpr Duration kPause = std::chrono::seconds(1);
 /// Timeout of the `who` call.
-constexpr Duration kPatience = std::chrono::seconds(2);
+constexpr Duration kTimeout = std::chrono::seconds(2);
 /// How long a duplicate process stays reported. A running duplicate calls every second.
 constexpr Duration kDuplicated = std::chrono::seconds(30);
 
@@ -19,7 +19,7 @@ RemotePeer::RemotePeer(World& world, http::Transport& transport, const NodeInfo&
     : own_(own),
       options_(std::move(options)),
       caller_(transport, options_.node, options_.calls()),
-      store_(make_remote_store(caller_, is_silent_)),
+      store_(make_remote_store(caller_, is_unresponsive_)),
       world_(world),
       changed_(world.executor()),
       tasks_(world.executor()) {}
@@ -31,7 +31,7 @@ asio::awaitable<void> RemotePeer::run(Context context) {
     const auto answer = co_await caller_.ask(context, "self", asked);
     Result<Known> known = check(answer ? decode_known(*answer) : std::unexpected(answer.error()));
     trouble_ = known ? "" : known.error().to_string();
-    is_silent_ = !answer && answer.error().code() == Code::timed_out;
+    is_unresponsive_ = !answer && answer.error().code() == Code::timed_out;
     if (known) {
       hear(*std::move(known));
     } else {
@@ -52,17 +52,17 @@ Result<Known> RemotePeer::check(Result<Known> heard) {
   process_ = heard->node.process;
   const std::string differs = difference(own_.settings, heard->node.settings);
   if (differs.empty()) return heard;
-  refusal_ = Error(Code::invalid_argument, differs)
-                 .with_hint(
-                     "these settings must match on all nodes of a group: correct the config");
+  refusal_ =
+      Error(Code::invalid_argument, differs)
+          .with_hint("these settings must match on all nodes of a group: correct the config");
   return fail(Error(*refusal_));
 }
 
 Task<void> RemotePeer::recognize(const Context& context, const std::string& process) {
-  is_silent_ = false;
+  is_unresponsive_ = false;
   if (process == process_) co_return Result<void>();
   // The node may have restarted since the last poll.
-  const Context patient = context.with_timeout(kPatience);
+  const Context patient = context.with_timeout(kTimeout);
   GODWIT_CO_TRY(process_, co_await ask<std::string>(patient, caller_, "who", ""));
   if (process == process_) co_return Result<void>();
   duplicate_seen_ = world_.mono_now();
@@ -121,10 +121,10 @@ Task<catalog::Page> RemotePeer::read_feed(const Context& context, catalog::FeedP
   return call<catalog::Page>(context, "feed", pack(after, most));
 }
 
-Task<catalog::Offer> RemotePeer::read_key(const Context& context, const std::string& key) {
+Task<catalog::FeedEntry> RemotePeer::read_key(const Context& context, const std::string& key) {
   // Fail fast, because the caller may hold the key's lock and so block writes of the key.
-  if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
-  co_return co_await call<catalog::Offer>(context, "key", pack(key));
+  if (is_unresponsive_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
+  co_return co_await call<catalog::FeedEntry>(context, "key", pack(key));
 }
 
 Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::string& key) {
@@ -132,7 +132,7 @@ Task<replica::Vote> RemotePeer::state_of(const Context& context, const std::stri
 }
 
 Task<void> RemotePeer::take(const Context& context, const std::string& from,
-                            const catalog::Offer& known) {
+                            const catalog::FeedEntry& known) {
   return call<void>(context, "take", pack(from, known));
 }
 

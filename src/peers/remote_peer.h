@@ -37,19 +37,21 @@ class RemotePeer final : public replica::RemoteReplica {
   [[nodiscard]] const std::string& name() const override { return options_.name; }
   [[nodiscard]] const std::string& region() const override { return options_.region; }
   [[nodiscard]] const catalog::ReplicaState& self() const override { return self_; }
-  [[nodiscard]] std::size_t unrecorded() const override { return known_.unrecorded; }
+  [[nodiscard]] std::size_t uncommitted_writes() const override {
+    return known_.uncommitted_writes;
+  }
   [[nodiscard]] const std::string& trouble() const override { return trouble_; }
   [[nodiscard]] const replica::SelfReport& report() const override { return known_.report; }
   [[nodiscard]] asio::awaitable<void> changed() override { return changed_.wait(); }
   void wake() override { changed_.notify_all(); }
   [[nodiscard]] Task<catalog::Page> read_feed(const Context& context, catalog::FeedPosition after,
                                               std::size_t most) override;
-  [[nodiscard]] Task<catalog::Offer> read_key(const Context& context,
-                                              const std::string& key) override;
+  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
+                                                  const std::string& key) override;
   [[nodiscard]] Task<replica::Vote> state_of(const Context& context,
                                              const std::string& key) override;
   [[nodiscard]] Task<void> take(const Context& context, const std::string& from,
-                                const catalog::Offer& known) override;
+                                const catalog::FeedEntry& known) override;
   [[nodiscard]] Task<std::uint64_t> last_of(const Context& context,
                                             catalog::ReplicaId replica) override;
   [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
@@ -80,8 +82,8 @@ class RemotePeer final : public replica::RemoteReplica {
 
   const NodeInfo& own_;
   const RemoteOptions options_;
-  http::Caller caller_;
-  bool is_silent_ = false;  ///< the last poll timed out, and the node has not called since
+  http::RpcClient caller_;
+  bool is_unresponsive_ = false;  ///< the last poll timed out, and the node has not called since
   std::unique_ptr<Store> store_;
   World& world_;
   Known known_;
@@ -92,7 +94,7 @@ class RemotePeer final : public replica::RemoteReplica {
   std::optional<MonoTime> duplicate_seen_;
   Signal changed_;
   std::set<std::string> rechecked_;  ///< keys with a `recheck` request in flight
-  CancelSource stopped_;  ///< cancelled when `run` ends
+  CancelSource stopped_;             ///< cancelled when `run` ends
   TaskGroup tasks_;
 };
 

@@ -9,13 +9,14 @@
 namespace godwit::peers {
 namespace {
 
-TEST(RemotePeer, a_node_that_is_silent_is_not_asked_about_a_key) {
+TEST(RemotePeer, key_lookups_fail_fast_for_an_unresponsive_node) {
   SimWorld world(1);
   CancelSource stop;
-  test::ScriptedTransport transport(world, [&stop](const test::Asked&) -> Result<test::Said> {
-    stop.cancel();
-    return fail(Code::timed_out, "no answer");
-  });
+  test::ScriptedTransport transport(world,
+                                    [&stop](const test::Asked&) -> Result<test::ScriptedResponse> {
+                                      stop.cancel();
+                                      return fail(Code::timed_out, "no answer");
+                                    });
   const NodeInfo own{.store = "sgp1"};
   RemotePeer peer(world, transport, own, {.group = "g", .name = "nyc3"});
   const Context context(world);

@@ -28,7 +28,7 @@ class RemoteBody final : public Body {
 
 class RemoteListing final : public Listing {
  public:
-  RemoteListing(const http::Caller& caller, ListOptions range)
+  RemoteListing(const http::RpcClient& caller, ListOptions range)
       : caller_(caller), range_(std::move(range)) {}
   Task<std::vector<ListEntry>> next(const Context& context) override {
     GODWIT_CO_TRY(auto page,
@@ -38,15 +38,15 @@ class RemoteListing final : public Listing {
   }
 
  private:
-  const http::Caller& caller_;
+  const http::RpcClient& caller_;
   ListOptions range_;  ///< the part that remains to be listed
 };
 
 class RemoteStore final : public Store {
  public:
-  RemoteStore(const http::Caller& caller, const bool& is_silent)
+  RemoteStore(const http::RpcClient& caller, const bool& is_silent)
       : caller_(caller),
-        is_silent_(is_silent),
+        is_unresponsive_(is_silent),
         identity_{
             .scheme = "node", .url = caller.url(), .service = caller.url(), .place = caller.url()} {
     capabilities_.user_metadata = true;
@@ -56,18 +56,18 @@ class RemoteStore final : public Store {
   [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
-    auto shown = co_await ask<Shown>(context, caller_, "head", pack(key));
+    if (is_unresponsive_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
+    auto shown = co_await ask<RemoteObjectInfo>(context, caller_, "head", pack(key));
     if (!shown) co_return failed(std::move(shown).error(), "head", key);
     co_return learn(*std::move(shown));
   }
   Task<GetResult> get(const Context& context, const std::string& key,
                       const GetOptions& options) override {
-    if (is_silent_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
+    if (is_unresponsive_) co_return fail(Code::unavailable, caller_.url() + " is not responding");
     const std::string arguments = pack(key, options);
     auto answer = co_await caller_.begin(context, "get", arguments);
     if (!answer) co_return failed(std::move(answer).error(), "get", key);
-    GODWIT_CO_TRY(Shown shown, decode<Shown>(object_head(*answer)));
+    GODWIT_CO_TRY(RemoteObjectInfo shown, decode<RemoteObjectInfo>(object_head(*answer)));
     co_return GetResult{.info = learn(std::move(shown)),
                         .body = std::make_unique<RemoteBody>(std::move(answer->body))};
   }
@@ -93,7 +93,7 @@ class RemoteStore final : public Store {
 
  private:
   /// Records whether the remote store's ETags are MD5s, which copies use for verification.
-  [[nodiscard]] ObjectInfo learn(Shown shown) {
+  [[nodiscard]] ObjectInfo learn(RemoteObjectInfo shown) {
     capabilities_.etag_is_md5 = shown.etag_is_md5;
     return std::move(shown.info);
   }
@@ -102,15 +102,15 @@ class RemoteStore final : public Store {
     return fail(std::move(error).with(Outcome::not_applied).at(location_of(*this, operation, key)));
   }
 
-  const http::Caller& caller_;
-  const bool& is_silent_;
+  const http::RpcClient& caller_;
+  const bool& is_unresponsive_;
   StoreIdentity identity_;
   Capabilities capabilities_;
 };
 
 }  // namespace
 
-std::unique_ptr<Store> make_remote_store(const http::Caller& caller, const bool& is_silent) {
+std::unique_ptr<Store> make_remote_store(const http::RpcClient& caller, const bool& is_silent) {
   return std::make_unique<RemoteStore>(caller, is_silent);
 }
 
@@ -124,7 +124,7 @@ Task<void> send_object(http::Exchange& exchange, const std::string& head, GetRes
   http::Answer answer;
   answer.headers.set(kInfoHeader, to_base64(as_bytes(head)));
   GODWIT_CO_TRY(const ByteRange range, resolve_range(part, got.info.size));
-  const http::AnswerSize size{.bytes = range.size};
+  const http::ResponseLength size{.bytes = range.size};
   GODWIT_CO_CHECK(co_await exchange.begin(std::move(answer), size));
   std::vector<std::byte> piece(std::min(kPiece, range.size + 1));
   while (true) {

@@ -11,7 +11,7 @@ namespace godwit::peers {
 
 /// Returns a read-only Store for the objects of a replica on another node. While `is_silent` is
 /// true, gets and heads fail immediately, because a copy holds its key's lock through all retries.
-[[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::Caller& caller,
+[[nodiscard]] std::unique_ptr<Store> make_remote_store(const http::RpcClient& caller,
                                                        const bool& is_silent);
 
 /// Returns the `head` that `send_object` sent, or an empty string if the response has none.

@@ -9,14 +9,14 @@ namespace {
 
 class RemoteUploads final : public Multipart {
  public:
-  RemoteUploads(const http::Caller& caller, std::string store)
+  RemoteUploads(const http::RpcClient& caller, std::string store)
       : caller_(caller), store_(std::move(store)) {}
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override {
     return send<UploadId>(context, "create", pack(UploadCall{store_, {key}, options.metadata}));
   }
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override {
     const UploadCall call{.store = store_, .upload = upload, .part = place.number};
     return send<PartInfo>(context, "put_part", pack(call), part);
@@ -32,7 +32,7 @@ class RemoteUploads final : public Multipart {
   }
 
   Task<PartInfo> copy_part(const Context& /*context*/, const UploadId& /*upload*/,
-                           PartPlace /*place*/, const CopySource& /*source*/) override {
+                           PartPosition /*place*/, const CopySource& /*source*/) override {
     co_return fail(Code::unsupported, "parts cannot be copied through another node");
   }
   Task<PutResult> complete(const Context& /*context*/, const UploadId& /*upload*/,
@@ -52,13 +52,13 @@ class RemoteUploads final : public Multipart {
     co_return decode<T>(answer);
   }
 
-  const http::Caller& caller_;
+  const http::RpcClient& caller_;
   std::string store_;
 };
 
 }  // namespace
 
-std::unique_ptr<Multipart> make_remote_uploads(const http::Caller& caller, std::string store) {
+std::unique_ptr<Multipart> make_remote_uploads(const http::RpcClient& caller, std::string store) {
   return std::make_unique<RemoteUploads>(caller, std::move(store));
 }
 
@@ -72,7 +72,7 @@ Task<std::string> answer_upload_call(const Context& context, topology::ReplicaGr
     co_return packed(co_await uploads.create(context, call.upload.key, options));
   }
   if (name == "put_part") {
-    const PartPlace place{call.part, PartPlace::kAnyOffset};
+    const PartPosition place{call.part, PartPosition::kAnyOffset};
     co_return packed(co_await uploads.put_part(context, call.upload, place, part));
   }
   if (name == "parts") co_return packed(co_await uploads.parts(context, call.upload));

@@ -10,7 +10,7 @@
 namespace godwit::peers {
 
 /// See topology::OtherNode::uploads. `caller` must outlive the result.
-[[nodiscard]] std::unique_ptr<Multipart> make_remote_uploads(const http::Caller& caller,
+[[nodiscard]] std::unique_ptr<Multipart> make_remote_uploads(const http::RpcClient& caller,
                                                              std::string store);
 
 /// Handles the call "uploads/NAME" and returns the packed response. `part` is the request body.

@@ -60,7 +60,7 @@ inline constexpr std::uint64_t kProtocol = 5;
 /// Maximum size of a call's arguments, excluding object data.
 inline constexpr Bytes kLongestArguments = 64 * kKiB;
 /// Maximum number of feed rows per response.
-inline constexpr std::uint64_t kMostRows = 1000;
+inline constexpr std::uint64_t kMaxRows = 1000;
 /// The header that carries an object's packed attributes, in base64, when the body is the object.
 inline constexpr const char* kInfoHeader = "X-Godwit-Object";
 
@@ -72,7 +72,7 @@ using Settings = std::map<std::string, std::string>;
 
 /// A node's description of itself.
 struct NodeInfo {
-  std::string store;  ///< the name of one store that the node serves
+  std::string store;         ///< the name of one store that the node serves
   std::string process = {};  ///< random; distinguishes a cloned machine from its original
   Settings settings = {};
   bool operator==(const NodeInfo&) const = default;
@@ -86,7 +86,7 @@ struct Known {
   bool is_paused = false;
   bool is_complete = false;
   bool may_vote = false;
-  std::size_t unrecorded = 0;
+  std::size_t uncommitted_writes = 0;
   catalog::Clock clock = {};
   NodeInfo node = {};
   /// The nodes, each named by a store, for which the sender has recently seen two processes.
@@ -96,7 +96,7 @@ struct Known {
 };
 
 /// The attributes of an object in a replica's store.
-struct Shown {
+struct RemoteObjectInfo {
   ObjectInfo info;
   bool etag_is_md5 = false;  ///< see Capabilities
 };
@@ -155,7 +155,7 @@ template <class T>
 }
 /// Makes a call and decodes its response. Additional errors: those of the call.
 template <class T>
-[[nodiscard]] Task<T> ask(const Context& context, const http::Caller& node, std::string call,
+[[nodiscard]] Task<T> ask(const Context& context, const http::RpcClient& node, std::string call,
                           std::string arguments) {
   GODWIT_CO_TRY(const std::string answer, co_await node.ask(context, call, arguments));
   co_return decode<T>(answer);
@@ -165,11 +165,11 @@ template <class T>
 
 BOOST_DESCRIBE_STRUCT(NodeInfo, (), (store, process, settings))
 BOOST_DESCRIBE_STRUCT(Known, (),
-                      (protocol, id, last, is_paused, is_complete, may_vote, unrecorded, clock,
-                       node, duplicates, report))
+                      (protocol, id, last, is_paused, is_complete, may_vote, uncommitted_writes,
+                       clock, node, duplicates, report))
 BOOST_DESCRIBE_STRUCT(Forwarded, (),
                       (state, timeout, key, write, replaced, read, list, move, s3_etag, etag))
-BOOST_DESCRIBE_STRUCT(Shown, (), (info, etag_is_md5))
+BOOST_DESCRIBE_STRUCT(RemoteObjectInfo, (), (info, etag_is_md5))
 BOOST_DESCRIBE_STRUCT(UploadCall, (), (store, upload, metadata, part))
 BOOST_DESCRIBE_STRUCT(WriteResult, (), (error, receipt))
 
@@ -179,7 +179,7 @@ namespace godwit::catalog {
 BOOST_DESCRIBE_STRUCT(Version, (), (dot, time, epoch))
 BOOST_DESCRIBE_STRUCT(Record, (), (versions, context))
 BOOST_DESCRIBE_STRUCT(StoredObject, (), (size, etag, cuts))
-BOOST_DESCRIBE_STRUCT(Offer, (), (key, record, position, stored))
+BOOST_DESCRIBE_STRUCT(FeedEntry, (), (key, record, position, stored))
 BOOST_DESCRIBE_STRUCT(Page, (), (offers, end, is_last, clock))
 }  // namespace godwit::catalog
 
@@ -196,8 +196,8 @@ BOOST_DESCRIBE_STRUCT(Uploaded, (), (store, upload, parts))
 
 namespace godwit::topology {
 BOOST_DESCRIBE_STRUCT(Heartbeat, (),
-                      (store, state, store_answers, coordinator_answers, is_serving, follows,
-                       finds_primary_dead, is_stopping))
+                      (store, state, store_is_reachable, coordinator_is_reachable, is_serving,
+                       follows, finds_primary_dead, is_stopping))
 }  // namespace godwit::topology
 
 namespace godwit {

@@ -5,7 +5,7 @@
 namespace godwit::peers {
 namespace {
 
-TEST(Wire, gives_back_what_was_packed) {
+TEST(Wire, unpacks_what_was_packed) {
   catalog::Page page{.end = 9, .is_last = true};
   page.clock.raise({.replica = 7, .counter = 3});
   const catalog::Version version{.dot = {.replica = 7, .counter = 3}, .time = {5}};
@@ -27,7 +27,7 @@ TEST(Wire, gives_back_what_was_packed) {
   EXPECT_EQ(decode<catalog::Page>("nonsense").error().code(), Code::corrupted);
 }
 
-TEST(Wire, refuses_what_is_cut_off_goes_on_or_is_out_of_range) {
+TEST(Wire, rejects_truncated_trailing_and_out_of_range_data) {
   const WriteResult result{.error = Error(Code::timed_out, "late").with(Outcome::applied),
                            .receipt = {.etag = "e", .targets = {{"nyc3", Ack::excluded}}}};
   std::string text = pack(result);
@@ -42,13 +42,13 @@ TEST(Wire, refuses_what_is_cut_off_goes_on_or_is_out_of_range) {
   ++text.back();
   EXPECT_FALSE(decode<WriteResult>(text)) << "the Ack value is out of range";
   EXPECT_FALSE(decode<std::uint32_t>(pack(std::uint64_t{1} << 32U)));
-  EXPECT_FALSE(decode<std::vector<ListEntry>>(pack(~std::uint64_t{0}))) <<
-      "a huge count must not allocate memory";
+  EXPECT_FALSE(decode<std::vector<ListEntry>>(pack(~std::uint64_t{0})))
+      << "a huge count must not allocate memory";
   EXPECT_EQ(decode_known(pack(Known{.protocol = 3})).error().code(), Code::unsupported);
 }
 
-TEST(Wire, what_a_node_says_of_itself_arrives_and_is_compared) {
-  Known known{.id = 7, .last = 9, .is_complete = true, .may_vote = true, .unrecorded = 2};
+TEST(Wire, node_settings_are_transmitted_and_compared) {
+  Known known{.id = 7, .last = 9, .is_complete = true, .may_vote = true, .uncommitted_writes = 2};
   known.node = {.store = "sgp1", .process = "42", .settings = {{"topology", "leaderless"}}};
   known.duplicates = {"nyc3"};
   const auto told = decode_known(pack(known));

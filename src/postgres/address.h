@@ -12,7 +12,7 @@ namespace godwit::postgres {
 /// Whether a failed call reached the server.
 enum class Reached : std::uint8_t {
   nobody,  ///< no response
-  server  ///< the server responded with an error
+  server   ///< the server responded with an error
 };
 
 /// The address and login settings of one server.

@@ -65,8 +65,8 @@ void Cluster::Impl::watch(std::size_t server) {
       view.asked(server, now);
     }
     Reached reached{};
-    const Patience patience{.deadline = now + options.connect_timeout,
-                            .is_hopeless = [this] { return is_stopping.load(); }};
+    const WaitLimit patience{.deadline = now + options.connect_timeout,
+                             .should_abort = [this] { return is_stopping.load(); }};
     const Result<Watcher::Look> look = watcher.look(patience, reached);
     std::unique_lock lock(mutex);
     if (look) {
@@ -90,13 +90,13 @@ Cluster::~Cluster() = default;
 Result<std::unique_ptr<Cluster>> Cluster::open(const ClusterOptions& options) {
   GODWIT_TRY(std::vector<Address> addresses, parse_servers(options.servers));
   if (addresses.empty()) return fail(Code::invalid_argument, "no servers are configured");
-  if (addresses.size() > kMostServers) {
+  if (addresses.size() > kMaxServers) {
     return fail(Code::invalid_argument,
-                "more than " + std::to_string(kMostServers) + " servers in one cluster");
+                "more than " + std::to_string(kMaxServers) + " servers in one cluster");
   }
   if (options.max_connections == 0 || options.check_interval <= Duration::zero()) {
     return fail(Code::invalid_argument,
-        "max_connections and check_interval must be greater than 0");
+                "max_connections and check_interval must be greater than 0");
   }
   auto impl = std::make_unique<Impl>(options, std::move(addresses));
   impl->start();

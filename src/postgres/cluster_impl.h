@@ -16,7 +16,7 @@
 namespace godwit::postgres {
 
 /// Each server needs a watcher thread.
-inline constexpr std::size_t kMostServers = 32;
+inline constexpr std::size_t kMaxServers = 32;
 
 /// State shared by all calls on a cluster. `mutex` guards `view`; each `Server` has its own lock.
 struct Cluster::Impl {
@@ -34,7 +34,7 @@ struct Cluster::Impl {
   /// one until `deadline`.
   [[nodiscard]] Result<Server::Lease> lease_primary(MonoTime deadline);
   /// Returns a wait limit that also expires when another server becomes primary.
-  [[nodiscard]] Patience patience_for_primary(const Server& server, MonoTime deadline);
+  [[nodiscard]] WaitLimit wait_limit_for_primary(const Server& server, MonoTime deadline);
 
   const ClusterOptions options;
   std::vector<std::unique_ptr<Server>> servers;

@@ -14,12 +14,12 @@
 namespace godwit::postgres {
 namespace {
 
-/// How often `Patience::is_hopeless` is polled.
+/// How often `WaitLimit::should_abort` is polled.
 constexpr Duration kSlice = std::chrono::milliseconds(50);
 /// Maximum reads of unsolicited data before an idle connection is discarded.
-constexpr int kMostNews = 10;
+constexpr int kMaxPendingReads = 10;
 /// libpq returns one null between results. More nulls mean that no results are pending.
-constexpr int kMostGaps = 2;
+constexpr int kMaxNullResults = 2;
 
 /// Waits up to `at_most` for the socket. Returns false on timeout.
 bool poll_for(int socket, short events, Duration at_most) {
@@ -37,7 +37,7 @@ std::string trimmed(std::string text) {
 }  // namespace
 
 Result<std::unique_ptr<Connection>> Connection::open(const Address& address, Use use,
-                                                     const Patience& patience, Reached& reached) {
+                                                     const WaitLimit& patience, Reached& reached) {
   reached = Reached::nobody;
   std::vector<const char*> keywords;
   std::vector<const char*> values;
@@ -64,7 +64,7 @@ Result<std::unique_ptr<Connection>> Connection::open(const Address& address, Use
 
 Connection::~Connection() { PQfinish(raw_); }
 
-Result<void> Connection::finish_opening(const Patience& patience, Reached& reached) {
+Result<void> Connection::finish_opening(const WaitLimit& patience, Reached& reached) {
   PostgresPollingStatusType wanted = PGRES_POLLING_WRITING;
   bool is_connected = false;  // TCP alone does not count: a frozen server's kernel accepts too
   while (PQstatus(raw_) != CONNECTION_BAD) {
@@ -81,7 +81,7 @@ Result<void> Connection::finish_opening(const Patience& patience, Reached& reach
   return fail(code, trimmed(PQerrorMessage(raw_)));
 }
 
-Result<void> Connection::greet(Use use, const Patience& patience) {
+Result<void> Connection::greet(Use use, const WaitLimit& patience) {
   PQsetNoticeReceiver(raw_, &Connection::take_notice, this);
   if (PQenterPipelineMode(raw_) != 1) return lost("cannot enter pipeline mode");
   // Enable warnings, because one of them reports that a commit may be lost.
@@ -107,7 +107,7 @@ Result<void> Connection::greet(Use use, const Patience& patience) {
 }
 
 std::vector<Result<Rows>> Connection::exchange(const std::vector<Statement>& statements,
-                                               const Patience& patience) {
+                                               const WaitLimit& patience) {
   sync_wait_cancelled_ = false;
   std::vector<Result<Rows>> answers;
   std::size_t sent = 0;
@@ -125,19 +125,19 @@ std::vector<Result<Rows>> Connection::exchange(const std::vector<Statement>& sta
     ++sent;
   }
   for (std::size_t i = 0; i < statements.size(); ++i) {
-    answers.push_back(i < sent ? take_answer(patience) : lost("the connection was lost"));
+    answers.push_back(i < sent ? take_result(patience) : lost("the connection was lost"));
   }
   return answers;
 }
 
-Result<Rows> Connection::run(const Statement& statement, const Patience& patience) {
+Result<Rows> Connection::run(const Statement& statement, const WaitLimit& patience) {
   return std::move(exchange({statement}, patience).front());
 }
 
-Result<Rows> Connection::take_answer(const Patience& patience) {
+Result<Rows> Connection::take_result(const WaitLimit& patience) {
   std::optional<Error> error;
   Rows rows;
-  for (int gaps = 0; gaps <= kMostGaps;) {
+  for (int gaps = 0; gaps <= kMaxNullResults;) {
     if (is_broken_) return lost("the connection was lost");
     GODWIT_CHECK(await_result(patience));
     const std::shared_ptr<PGresult> result(PQgetResult(raw_), &PQclear);
@@ -156,7 +156,7 @@ Result<Rows> Connection::take_answer(const Patience& patience) {
       case PGRES_COPY_BOTH:
         is_broken_ = true;
         return fail(Code::unsupported,
-            "COPY is not supported: use a direct connection to the server");
+                    "COPY is not supported: use a direct connection to the server");
       case PGRES_EMPTY_QUERY:
         error = Error(Code::invalid_argument, "the statement is empty");
         break;
@@ -168,7 +168,7 @@ Result<Rows> Connection::take_answer(const Patience& patience) {
   return lost("the connection was lost");
 }
 
-Result<void> Connection::await_result(const Patience& patience) {
+Result<void> Connection::await_result(const WaitLimit& patience) {
   while (PQisBusy(raw_) == 1) {
     const int left = PQflush(raw_);
     const auto events = static_cast<short>(left == 1 ? POLLIN | POLLOUT : POLLIN);
@@ -182,12 +182,12 @@ Result<void> Connection::await_result(const Patience& patience) {
   return {};
 }
 
-Result<void> Connection::await_socket(short events, const Patience& patience) {
+Result<void> Connection::await_socket(short events, const WaitLimit& patience) {
   for (;;) {
     Duration wait = patience.deadline - real_mono_now();
     if (wait <= Duration::zero()) return fail(Code::timed_out, "timed out waiting for the server");
-    if (patience.is_hopeless) {
-      if (patience.is_hopeless()) return fail(Code::unavailable, "the server stopped responding");
+    if (patience.should_abort) {
+      if (patience.should_abort()) return fail(Code::unavailable, "the server stopped responding");
       wait = std::min(wait, kSlice);
     }
     if (poll_for(PQsocket(raw_), events, std::min<Duration>(wait, std::chrono::hours(1))))
@@ -203,7 +203,7 @@ std::unexpected<Error> Connection::lost(std::string_view what) {
 bool Connection::is_reusable() {
   if (is_broken_ || PQtransactionStatus(raw_) != PQTRANS_IDLE) return false;
   // On an idle connection, input is either a parameter status or a shutdown notice and EOF.
-  for (int i = 0; i < kMostNews && PQstatus(raw_) == CONNECTION_OK; ++i) {
+  for (int i = 0; i < kMaxPendingReads && PQstatus(raw_) == CONNECTION_OK; ++i) {
     if (!poll_for(PQsocket(raw_), POLLIN, Duration::zero())) return true;
     if (PQconsumeInput(raw_) != 1) return false;
   }

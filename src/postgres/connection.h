@@ -20,10 +20,10 @@ struct pg_result;
 namespace godwit::postgres {
 
 /// Limits how long a call waits for a server.
-struct Patience {
+struct WaitLimit {
   MonoTime deadline = kNoDeadline;
   /// Optional. Polled during the wait; returning true aborts the wait before the deadline.
-  std::function<bool()> is_hopeless = {};
+  std::function<bool()> should_abort = {};
 };
 
 /// A SQL statement. Runs in its own transaction unless the connection has one open.
@@ -41,7 +41,7 @@ class Connection {
   };
   /// Server properties at connect time. A primary stays primary for the life of the connection, but
   /// a standby may be promoted.
-  struct Greeting {
+  struct ServerInfo {
     bool is_standby = false;
     std::uint64_t cluster = 0;
     std::uint64_t segment_size = 0;  ///< WAL segment size in bytes
@@ -50,7 +50,7 @@ class Connection {
   /// Connects to a server. `reached` reports whether the server responded.
   /// Errors: unavailable, timed_out, permission_denied (missing password), with libpq's message.
   [[nodiscard]] static Result<std::unique_ptr<Connection>> open(const Address& address, Use use,
-                                                                const Patience& patience,
+                                                                const WaitLimit& patience,
                                                                 Reached& reached);
   Connection(Connection&&) = delete;
   ~Connection();
@@ -59,8 +59,8 @@ class Connection {
   /// the later ones. After a timeout or a lost connection, all outstanding statements fail with
   /// timed_out or unavailable and `Outcome::unknown`.
   [[nodiscard]] std::vector<Result<Rows>> exchange(const std::vector<Statement>& statements,
-                                                   const Patience& patience);
-  [[nodiscard]] Result<Rows> run(const Statement& statement, const Patience& patience);
+                                                   const WaitLimit& patience);
+  [[nodiscard]] Result<Rows> run(const Statement& statement, const WaitLimit& patience);
 
   /// Returns true if the connection is open and not in a transaction. Needs no round trip.
   [[nodiscard]] bool is_reusable();
@@ -68,21 +68,21 @@ class Connection {
   /// Returns true if, during the last exchange, PostgreSQL warned that a commit stopped waiting for
   /// its synchronous standbys.
   [[nodiscard]] bool was_sync_wait_cancelled() const { return sync_wait_cancelled_; }
-  [[nodiscard]] const Greeting& greeting() const { return greeting_; }
+  [[nodiscard]] const ServerInfo& greeting() const { return greeting_; }
   [[nodiscard]] MonoTime opened() const { return opened_; }
 
  private:
   explicit Connection(pg_conn* raw) : raw_(raw) {}
-  [[nodiscard]] Result<void> finish_opening(const Patience& patience, Reached& reached);
-  [[nodiscard]] Result<void> greet(Use use, const Patience& patience);
-  [[nodiscard]] Result<void> await_socket(short events, const Patience& patience);
-  [[nodiscard]] Result<void> await_result(const Patience& patience);
-  [[nodiscard]] Result<Rows> take_answer(const Patience& patience);
+  [[nodiscard]] Result<void> finish_opening(const WaitLimit& patience, Reached& reached);
+  [[nodiscard]] Result<void> greet(Use use, const WaitLimit& patience);
+  [[nodiscard]] Result<void> await_socket(short events, const WaitLimit& patience);
+  [[nodiscard]] Result<void> await_result(const WaitLimit& patience);
+  [[nodiscard]] Result<Rows> take_result(const WaitLimit& patience);
   [[nodiscard]] std::unexpected<Error> lost(std::string_view what);
   static void take_notice(void* self, const pg_result* notice);
 
   pg_conn* raw_;
-  Greeting greeting_;
+  ServerInfo greeting_;
   MonoTime opened_{};
   bool sync_wait_cancelled_ = false;
   bool is_broken_ = false;

@@ -71,12 +71,12 @@ void add(Findings& findings, bool is_wrong, Finding finding) {
 
 void check_servers(const ClusterStatus& status, Findings& findings) {
   for (const std::string& alarm : status.alarms) {
-    findings.push_back({.id = "primaries",
-                        .severity = Severity::problem,
-                        .what = alarm,
-                        .why = "writes to one primary are missing on the other",
-                        .todo =
-                            "stop the server that should not be primary, and run pg_rewind on it"});
+    findings.push_back(
+        {.id = "primaries",
+         .severity = Severity::problem,
+         .what = alarm,
+         .why = "writes to one primary are missing on the other",
+         .todo = "stop the server that should not be primary, and run pg_rewind on it"});
   }
   for (const ServerStatus& server : status.servers) {
     add(findings, server.health != Health::healthy,
@@ -269,7 +269,7 @@ void check_access(const std::vector<ServerFacts>& servers, Findings& findings) {
 
 Result<Json> facts_of(const Address& address, Duration timeout) {
   Reached reached{};
-  const Patience patience{.deadline = real_mono_now() + timeout};
+  const WaitLimit patience{.deadline = real_mono_now() + timeout};
   GODWIT_TRY(const auto connection,
              Connection::open(address, Connection::Use::read, patience, reached));
   GODWIT_TRY(const Rows rows, connection->run({.sql = kFacts}, patience));

@@ -13,9 +13,9 @@ namespace godwit::postgres {
 /// From best to worst.
 enum class Severity : std::uint8_t {
   ok,
-  advice,  ///< a possible improvement
+  advice,   ///< a possible improvement
   warning,  ///< likely to cause harm later
-  problem  ///< causing harm now
+  problem   ///< causing harm now
 };
 [[nodiscard]] std::string_view to_string(Severity severity);
 
@@ -24,8 +24,8 @@ struct Finding {
   std::string id;  ///< stable identifier, such as "slot"
   Severity severity = Severity::ok;
   std::string about;  ///< server name; empty for the whole cluster
-  std::string what;  ///< the finding
-  std::string why;  ///< why the finding matters; empty if the check passed
+  std::string what;   ///< the finding
+  std::string why;    ///< why the finding matters; empty if the check passed
   std::string todo;
 };
 

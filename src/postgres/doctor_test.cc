@@ -75,7 +75,7 @@ TEST_F(DoctorTest, copies_in_one_zone_are_lost_together) {
   EXPECT_EQ(of("zone"), Severity::warning);
 }
 
-TEST_F(DoctorTest, a_slot_that_nobody_reads_fills_the_disk) {
+TEST_F(DoctorTest, reports_an_inactive_slot) {
   servers[0].told["slots"][0]["is_active"] = false;
   EXPECT_EQ(of("slot"), Severity::warning);
   servers[0].told["slots"][0]["status"] = "lost";
@@ -86,7 +86,7 @@ TEST_F(DoctorTest, a_slot_that_nobody_reads_fills_the_disk) {
   EXPECT_EQ(of("own_slot"), Severity::warning);
 }
 
-TEST_F(DoctorTest, commits_that_wait_for_less_are_named) {
+TEST_F(DoctorTest, reports_a_lowered_synchronous_commit) {
   servers[0].told["lowered"].push_back("role app: synchronous_commit=off");
   EXPECT_EQ(of("synchronous_commit"), Severity::advice);
   setting(0, "synchronous_standby_names") = "ANY 1 (b, c)";
@@ -120,14 +120,14 @@ TEST_F(DoctorTest, a_proxy_must_not_get_in_without_a_password) {
   EXPECT_EQ(of("trust"), Severity::advice);
 }
 
-TEST_F(DoctorTest, somebody_must_watch_over_the_cluster) {
+TEST_F(DoctorTest, reports_a_missing_failover_manager) {
   for (ServerFacts& server : servers) server.told["managers"] = Json::array();
   EXPECT_EQ(of("manager"), Severity::warning);
   servers[2].told["sees_all"] = false;
   EXPECT_EQ(of("monitor"), Severity::advice);
 }
 
-TEST_F(DoctorTest, what_a_power_cut_would_damage_is_a_problem) {
+TEST_F(DoctorTest, reports_settings_that_risk_corruption_on_power_loss) {
   setting(0, "fsync") = "off";
   EXPECT_EQ(of("fsync"), Severity::problem);
   setting(2, "wal_log_hints") = "off";

@@ -30,7 +30,7 @@ constexpr std::string_view kWaitForEnd = "select pg_sleep(10)";
 
 /// Crashes the primary. Fails if the server rejects the command or survives it.
 Result<void> crash(Connection& primary) {
-  const Patience patience{.deadline = real_mono_now() + kDying};
+  const WaitLimit patience{.deadline = real_mono_now() + kDying};
   const std::vector<Result<Rows>> answers =
       primary.exchange({{.sql = kCrash}, {.sql = kWaitForEnd}}, patience);
   const Result<Rows>& killed = answers.front();
@@ -94,7 +94,7 @@ void rest() {
 
 /// Checks the role's privileges. Call before creating the table.
 Result<void> check_role(Connection& primary) {
-  const Patience patience{.deadline = real_mono_now() + kDying};
+  const WaitLimit patience{.deadline = real_mono_now() + kDying};
   GODWIT_TRY(
       const Rows allowed,
       primary.run({.sql = "select pg_has_role('pg_execute_server_program', 'usage')"}, patience));

@@ -17,11 +17,11 @@ struct DrillOptions {
 /// The effect of a failover on clients.
 struct DrillReport {
   std::string before;  ///< "HOST:PORT" of the crashed primary
-  std::string after;  ///< the primary after recovery; may be the same server
+  std::string after;   ///< the primary after recovery; may be the same server
   std::uint32_t timeline = 0;
-  Duration silence{};  ///< longest gap between two acknowledged commits
+  Duration silence{};         ///< longest gap between two acknowledged commits
   std::uint64_t commits = 0;  ///< number of acknowledged commits
-  std::uint64_t lost = 0;  ///< acknowledged commits that are now missing
+  std::uint64_t lost = 0;     ///< acknowledged commits that are now missing
 };
 
 /// Runs a failover drill: crashes the real primary under write load, as `pg_ctl stop -m immediate`

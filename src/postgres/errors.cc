@@ -26,7 +26,7 @@ constexpr std::array kMeanings{
     Meaning{"55", Code::precondition_failed},
     Meaning{"57014", Code::cancelled},  // also statement_timeout
     Meaning{"57", Code::unavailable},   // shutdown, crash, starting up
-    Meaning{"58", Code::unavailable},  // system errors, such as disk I/O
+    Meaning{"58", Code::unavailable},   // system errors, such as disk I/O
     Meaning{"XX001", Code::corrupted},
     Meaning{"XX002", Code::corrupted},
     Meaning{"XX", Code::unavailable},

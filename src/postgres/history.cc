@@ -4,7 +4,7 @@
 
 namespace godwit::postgres {
 
-void History::add(MonoTime when, std::uint64_t position) {
+void WalHistory::add(MonoTime when, std::uint64_t position) {
   if (!moments_.empty()) {
     Moment& last = moments_.back();
     if (when <= last.when || position < last.position) return;
@@ -15,15 +15,15 @@ void History::add(MonoTime when, std::uint64_t position) {
       return;
     }
   }
-  if (moments_.size() == kMost) thin_out();
+  if (moments_.size() == kMaxSamples) thin_out();
   moments_.push_back({when, position});
 }
 
-void History::cut(std::uint64_t position) {
+void WalHistory::cut(std::uint64_t position) {
   std::erase_if(moments_, [&](const Moment& each) { return each.position > position; });
 }
 
-std::optional<MonoTime> History::has_until(std::uint64_t position) const {
+std::optional<MonoTime> WalHistory::time_at(std::uint64_t position) const {
   const auto after = std::ranges::upper_bound(moments_, position, {}, &Moment::position);
   if (after == moments_.begin()) return std::nullopt;
   const Moment& before = *std::prev(after);
@@ -35,7 +35,7 @@ std::optional<MonoTime> History::has_until(std::uint64_t position) const {
   return before.when + Duration(static_cast<Duration::rep>(share * passed));
 }
 
-void History::thin_out() {
+void WalHistory::thin_out() {
   std::size_t kept = 0;
   for (std::size_t i = 0; i < moments_.size(); ++i) {
     if (i < moments_.size() / 2 && i % 2 == 1) continue;

@@ -15,11 +15,11 @@ namespace godwit::postgres {
 ///     t=2 s   primary at 300
 ///     A standby at 100 has all writes up to t=1 s; a standby at 200, up to about t=1.5 s.
 ///
-/// Keeps at most `kMost` samples. When full, drops every second sample of the older half, so the
-/// history spans any length of time and is most precise for the recent past.
-class History {
+/// Keeps at most `kMaxSamples` samples. When full, drops every second sample of the older half, so
+/// the history spans any length of time and is most precise for the recent past.
+class WalHistory {
  public:
-  static constexpr std::size_t kMost = 1024;
+  static constexpr std::size_t kMaxSamples = 1024;
 
   /// Adds a sample. Ignores it if time has not advanced or the position has gone backwards.
   void add(MonoTime when, std::uint64_t position);
@@ -28,7 +28,7 @@ class History {
 
   /// Returns the time up to which a standby at `position` has all writes, or nullopt if `position`
   /// precedes the first sample.
-  [[nodiscard]] std::optional<MonoTime> has_until(std::uint64_t position) const;
+  [[nodiscard]] std::optional<MonoTime> time_at(std::uint64_t position) const;
   [[nodiscard]] bool is_empty() const { return moments_.empty(); }
   /// These three accessors require a non-empty history.
   [[nodiscard]] MonoTime first_time() const { return moments_.front().when; }

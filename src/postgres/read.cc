@@ -9,7 +9,7 @@ namespace {
 /// How long a read waits for a standby to replay its token before falling back to the primary.
 constexpr Duration kWaitForStandby = std::chrono::milliseconds(6);
 constexpr Duration kFirstPause = std::chrono::microseconds(100);
-constexpr Duration kLongestPause = std::chrono::milliseconds(50);
+constexpr Duration kMaxPause = std::chrono::milliseconds(50);
 
 /// Must run as a separate statement before the read. A statement's snapshot is taken at its start,
 /// so a position read in the same statement could be newer than the snapshot.
@@ -80,7 +80,7 @@ class Cluster::Reading {
     if (const auto found = next_standby(now, wanted)) return Choice{*found, true};
     if (!cluster_.view.has_seen_primary()) return nobody(primary);
     // No server is usable. Wait for the next poll, then retry them all.
-    cluster_.changed.wait_for(lock, std::min(left, kLongestPause));
+    cluster_.changed.wait_for(lock, std::min(left, kMaxPause));
     has_failed_.assign(has_failed_.size(), false);
     return std::optional<Choice>();
   }
@@ -117,10 +117,10 @@ class Cluster::Reading {
 
   /// Runs the read. Returns nullopt if the standby has not replayed the token's write yet.
   Result<std::optional<Rows>> ask(const Choice& choice) {
-    const Patience patience{.deadline = deadline_, .is_hopeless = [this, &choice] {
-                              const std::scoped_lock lock(cluster_.mutex);
-                              return cluster_.view.is_silent(choice.server, real_mono_now());
-                            }};
+    const WaitLimit patience{.deadline = deadline_, .should_abort = [this, &choice] {
+                               const std::scoped_lock lock(cluster_.mutex);
+                               return cluster_.view.is_silent(choice.server, real_mono_now());
+                             }};
     GODWIT_TRY(Server::Lease lease,
                cluster_.servers[choice.server]->lease(Connection::Use::read, patience));
     if (choice.is_standby && options_.token && !was_seen_to_have_it(choice.server, *lease)) {
@@ -135,14 +135,14 @@ class Cluster::Reading {
   /// Older observations are invalid because a restart can move a standby backwards.
   bool was_seen_to_have_it(std::size_t server, const Connection& connection) const {
     const std::scoped_lock lock(cluster_.mutex);
-    const Sight* sight = cluster_.view.sight(server);
+    const PollResult* sight = cluster_.view.sight(server);
     return sight != nullptr && sight->asked > connection.opened() &&
            cluster_.view.has(*options_.token, sight->timeline, sight->position);
   }
 
   bool has_it(std::size_t server, const Rows& replayed) const {
     const std::scoped_lock lock(cluster_.mutex);
-    const Sight* sight = cluster_.view.sight(server);
+    const PollResult* sight = cluster_.view.sight(server);
     const std::uint32_t seen = sight == nullptr ? 0 : sight->timeline;
     return cluster_.view.has(*options_.token, number<std::uint32_t>(replayed, 1).value_or(seen),
                              number<std::uint64_t>(replayed, 0).value_or(0));
@@ -151,7 +151,7 @@ class Cluster::Reading {
   void pause() {
     std::unique_lock lock(cluster_.mutex);
     cluster_.changed.wait_for(lock, pause_);
-    pause_ = std::min(pause_ * 2, kLongestPause);
+    pause_ = std::min(pause_ * 2, kMaxPause);
   }
 
   Impl& cluster_;

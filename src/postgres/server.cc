@@ -4,7 +4,7 @@
 
 namespace godwit::postgres {
 
-Result<Server::Lease> Server::lease(Connection::Use use, const Patience& patience) {
+Result<Server::Lease> Server::lease(Connection::Use use, const WaitLimit& patience) {
   GODWIT_CHECK(wait_for_place(patience));
   while (std::unique_ptr<Connection> kept = take_idle(use)) {
     if (kept->is_reusable()) return Lease(*this, use, std::move(kept));
@@ -16,7 +16,7 @@ Result<Server::Lease> Server::lease(Connection::Use use, const Patience& patienc
   return fail(std::move(opened).error().with(Outcome::not_applied));
 }
 
-Result<void> Server::wait_for_place(const Patience& patience) {
+Result<void> Server::wait_for_place(const WaitLimit& patience) {
   std::unique_lock lock(mutex_);
   while (in_use_ == max_connections_) {
     const Duration left = patience.deadline - real_mono_now();

@@ -42,7 +42,7 @@ class Server {
 
   /// Reuses or opens a connection, waiting while all `max_connections` are in use.
   /// Errors: timed_out, and those of `Connection::open`.
-  [[nodiscard]] Result<Lease> lease(Connection::Use use, const Patience& patience);
+  [[nodiscard]] Result<Lease> lease(Connection::Use use, const WaitLimit& patience);
   [[nodiscard]] const Address& address() const { return address_; }
 
  private:
@@ -52,7 +52,7 @@ class Server {
   }
   using Idle = std::vector<std::unique_ptr<Connection>>;
   void take_back(Connection::Use use, std::unique_ptr<Connection> connection);
-  [[nodiscard]] Result<void> wait_for_place(const Patience& patience);
+  [[nodiscard]] Result<void> wait_for_place(const WaitLimit& patience);
   [[nodiscard]] std::unique_ptr<Connection> take_idle(Connection::Use use);
   void leave_place();
   [[nodiscard]] Idle& idle(Connection::Use use) {

@@ -25,8 +25,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr Duration kAnswer = std::chrono::seconds(30);
-constexpr std::size_t kLongestName = 63;
+constexpr Duration kResponseTimeout = std::chrono::seconds(30);
+constexpr std::size_t kMaxSlotNameLength = 63;
 
 constexpr std::string_view kForPrimary =
     R"(# postgresql.conf for every server, because any server may become the primary.
@@ -47,7 +47,7 @@ max_standby_streaming_delay = 5s  # maximum time that a query can delay replay a
 
 /// Runs a query and returns its first value, or "".
 Result<std::string> ask(Connection& primary, std::string_view sql, const Values& parameters = {}) {
-  const Patience patience{.deadline = real_mono_now() + kAnswer};
+  const WaitLimit patience{.deadline = real_mono_now() + kResponseTimeout};
   GODWIT_TRY(const Rows rows, primary.run({.sql = sql, .parameters = &parameters}, patience));
   return rows.size() == 0 ? "" : std::string(rows.at(0, 0).value_or(""));
 }
@@ -82,10 +82,10 @@ Result<void> run_program(const std::string& program, const std::vector<std::stri
 /// Returns "15" if `program --version` prints "pg_ctl (PostgreSQL) 15.4", or "" on any failure.
 std::string major_version_of(const std::string& program) {
   constexpr std::string_view kBefore = "(PostgreSQL) ";
-  constexpr std::size_t kLongestLine = 256;
+  constexpr std::size_t kMaxLineLength = 256;
   std::array<int, 2> pipe{};
   if (::pipe2(pipe.data(), O_CLOEXEC | O_NONBLOCK) != 0) return "";
-  std::string line(kLongestLine, '\0');
+  std::string line(kMaxLineLength, '\0');
   const bool has_answered = run_program(program, {"--version"}, "", pipe[1]).has_value() &&
                             ::read(pipe[0], line.data(), line.size()) > 0;
   ::close(pipe[0]);
@@ -154,13 +154,13 @@ Result<void> check_directory(const NewReplica& replica) {
 }
 
 Result<void> check_name(const std::string& name) {
-  const bool is_fine = !name.empty() && name.size() <= kLongestName &&
+  const bool is_fine = !name.empty() && name.size() <= kMaxSlotNameLength &&
                        std::ranges::all_of(name, [](unsigned char c) {
                          return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
                        });
   if (is_fine) return {};
   return fail(Code::invalid_argument,
-      "'" + name + "' is not a valid slot name: use a-z, 0-9 and _");
+              "'" + name + "' is not a valid slot name: use a-z, 0-9 and _");
 }
 
 Result<void> check_room(const NewReplica& replica, Connection& primary) {
@@ -174,8 +174,8 @@ Result<void> check_room(const NewReplica& replica, Connection& primary) {
   const fs::space_info space = fs::space(place, error);
   if (error || space.available >= needed) return {};
   return fail(Error(Code::no_space, "the copy needs " + format_bytes(needed) + ", but only " +
-                                        format_bytes(space.available) +
-                                            " is free at " + place.string())
+                                        format_bytes(space.available) + " is free at " +
+                                        place.string())
                   .with_hint("nothing was written"));
 }
 
@@ -251,7 +251,7 @@ Result<void> start(const NewReplica& replica, const std::string& programs, Conne
   GODWIT_CHECK(run_program(
       programs + "/pg_ctl",
       {"-D", replica.directory, "-l", replica.directory + "/startup.log", "-s", "-w", "start"}));
-  const MonoTime deadline = real_mono_now() + kAnswer;
+  const MonoTime deadline = real_mono_now() + kResponseTimeout;
   while (real_mono_now() < deadline) {
     GODWIT_TRY(const std::string follows,
                ask(primary,
@@ -295,13 +295,13 @@ Result<std::vector<std::string>> add_replica(const NewReplica& replica) {
                     .with_hint("sudo -u postgres godwit pg add-replica ..."));
   }
   GODWIT_TRY(const std::vector<Address> servers, parse_servers({replica.primary}));
-  if (servers.size() != 1) return fail(Code::invalid_argument,
-      "give exactly one server: the primary");
+  if (servers.size() != 1)
+    return fail(Code::invalid_argument, "give exactly one server: the primary");
   Address source = with_local_socket(servers.front());
   // libpq defaults to the role's name, but a replication role has no database of that name.
   if (!is_given(source, "dbname")) source.set("dbname", "postgres");
   Reached reached{};
-  const Patience patience{.deadline = real_mono_now() + kAnswer};
+  const WaitLimit patience{.deadline = real_mono_now() + kResponseTimeout};
   GODWIT_TRY(const auto primary,
              Connection::open(source, Connection::Use::write, patience, reached));
   GODWIT_CHECK(check_primary(replica, *primary));

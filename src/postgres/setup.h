@@ -13,20 +13,20 @@ namespace godwit::postgres {
 /// How a standby connects to its primary.
 struct Link {
   std::string primary = "PRIMARY";  ///< host name
-  std::string name = "standby_1";  ///< name of the standby and of its replication slot
+  std::string name = "standby_1";   ///< name of the standby and of its replication slot
 };
 
 /// Returns commented postgresql.conf settings for streaming replication.
 [[nodiscard]] std::string settings_for(ServerRole role, const Link& link);
 
 struct NewReplica {
-  std::string primary;  ///< connection string; the role needs REPLICATION
-  std::string directory;  ///< data directory; must be empty or absent
-  std::string name;  ///< name of the new replication slot: a-z, 0-9 and _
+  std::string primary;                ///< connection string; the role needs REPLICATION
+  std::string directory;              ///< data directory; must be empty or absent
+  std::string name;                   ///< name of the new replication slot: a-z, 0-9 and _
   std::optional<std::uint16_t> port;  ///< defaults to the primary's port
-  std::string programs;  ///< directory of pg_basebackup; empty: search for it
-  std::string search_path;  ///< directories to search first, in $PATH format
-  bool shows_progress = false;  ///< print progress to standard error
+  std::string programs;               ///< directory of pg_basebackup; empty: search for it
+  std::string search_path;            ///< directories to search first, in $PATH format
+  bool shows_progress = false;        ///< print progress to standard error
   bool starts = true;
 };
 

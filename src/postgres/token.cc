@@ -10,7 +10,7 @@ namespace godwit::postgres {
 namespace {
 
 constexpr std::uint64_t kPage = 8192;
-constexpr std::uint64_t kHeader = 24;  // WAL page header
+constexpr std::uint64_t kHeader = 24;         // WAL page header
 constexpr std::uint64_t kSegmentHeader = 40;  // header of a segment's first page
 
 template <class T>

@@ -8,17 +8,17 @@
 namespace godwit::postgres {
 namespace {
 
-constexpr Duration kLeastSilence = std::chrono::milliseconds(500);
-constexpr int kMissedLooks = 5;
+constexpr Duration kMinUnreachableTime = std::chrono::milliseconds(500);
+constexpr int kMaxMissedPolls = 5;
 
-std::string timeline_of(const Sight& sight) {
+std::string timeline_of(const PollResult& sight) {
   return " (timeline " + std::to_string(sight.timeline) + ")";
 }
 
 }  // namespace
 
 View::View(std::vector<std::string> names, Duration max_lag, Duration check_interval)
-    : max_lag_(max_lag), silence_(std::max(kLeastSilence, kMissedLooks * check_interval)) {
+    : max_lag_(max_lag), silence_(std::max(kMinUnreachableTime, kMaxMissedPolls * check_interval)) {
   for (std::string& name : names) servers_.push_back({.name = std::move(name)});
 }
 
@@ -27,11 +27,11 @@ void View::asked(std::size_t server, MonoTime now) {
   if (!asked.asked) asked.asked = now;
 }
 
-void View::answered(std::size_t server, const Sight& sight) {
+void View::answered(std::size_t server, const PollResult& sight) {
   Server& one = servers_[server];
   one.asked.reset();
   one.error.reset();
-  const std::optional<Sight> before = std::exchange(one.sight, sight);
+  const std::optional<PollResult> before = std::exchange(one.sight, sight);
   if (cluster_ == 0) cluster_ = sight.cluster;
   if (sight.cluster != cluster_) return;
   if (sight.is_standby) {
@@ -52,7 +52,7 @@ void View::learn_ends(const std::map<std::uint32_t, std::uint64_t>& ends) {
   for (const auto& [timeline, end] : ends) ends_[timeline] = end;
 }
 
-void View::take_primary(const Sight& sight, const std::optional<Sight>& before) {
+void View::take_primary(const PollResult& sight, const std::optional<PollResult>& before) {
   if (sight.timeline < timeline_) return;  // ignore a former primary
   if (sight.timeline > timeline_) {
     const bool followed_the_last = before && before->is_standby && before->timeline == timeline_;
@@ -65,14 +65,14 @@ void View::take_primary(const Sight& sight, const std::optional<Sight>& before) 
   history_.add(sight.asked, sight.position);
 }
 
-void View::take_standby(Server& server, const Sight& sight) {
+void View::take_standby(Server& server, const PollResult& sight) {
   server.has_all = !history_.is_empty() && sight.position >= history_.last_position();
   server.is_guessed = false;
   if (is_diverged(server)) {
     server.lag.reset();
   } else if (server.has_all) {
     server.lag = Duration::zero();
-  } else if (const auto until = history_.has_until(sight.position)) {
+  } else if (const auto until = history_.time_at(sight.position)) {
     server.lag = std::max(sight.asked - *until, Duration::zero());
   } else {
     server.lag = lag_by_commits(sight);
@@ -90,7 +90,7 @@ void View::take_standby(Server& server, const Sight& sight) {
 }
 
 /// Returns an upper bound on the lag: the age of the last replayed commit.
-std::optional<Duration> View::lag_by_commits(const Sight& sight) const {
+std::optional<Duration> View::lag_by_commits(const PollResult& sight) const {
   if (!sight.last_commit) return std::nullopt;
   const Duration now =
       clock_offset_ ? sight.asked.time_since_epoch() + *clock_offset_ : sight.clock;
@@ -130,9 +130,9 @@ Result<std::size_t> View::primary(MonoTime now) const {
     // Probably one server under two names. A cloned machine looks the same, so refuse writes.
     if (found && server.sight->started &&
         server.sight->started == servers_[*found].sight->started) {
-      return fail(Error(Code::precondition_failed,
-          "the primary seems to be listed twice: " + claims)
-                      .with_hint("list each server once"));
+      return fail(
+          Error(Code::precondition_failed, "the primary seems to be listed twice: " + claims)
+              .with_hint("list each server once"));
     }
     if (found) {
       return fail(Error(Code::precondition_failed, "two servers are primary: " + claims)
@@ -167,8 +167,8 @@ std::optional<Duration> View::lag(std::size_t server, MonoTime now) const {
 
 Result<void> View::check(const Token& token) const {
   if (cluster_ != 0 && token.cluster != cluster_) {
-    return fail(Code::invalid_argument,
-        "the token belongs to cluster " + std::to_string(token.cluster) +
+    return fail(Code::invalid_argument, "the token belongs to cluster " +
+                                            std::to_string(token.cluster) +
                                             ", but this is cluster " + std::to_string(cluster_));
   }
   if (token.timeline >= timeline_) return {};
@@ -194,7 +194,7 @@ bool View::has(const Token& token, std::uint32_t timeline, std::uint64_t positio
   return end != ends_.end() && token.position <= end->second;
 }
 
-const Sight* View::sight(std::size_t server) const {
+const PollResult* View::sight(std::size_t server) const {
   return servers_[server].sight ? &*servers_[server].sight : nullptr;
 }
 
@@ -277,7 +277,7 @@ ServerStatus View::status_of(const Follower& follower, const Server& primary) co
   if (!follower.position) return status;
   status.position = *follower.position;
   status.lag_bytes = missing(*follower.position);
-  if (const auto until = history_.has_until(*follower.position)) {
+  if (const auto until = history_.time_at(*follower.position)) {
     status.lag = std::max(history_.last_time() - *until, Duration::zero());
   }
   return status;

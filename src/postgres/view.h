@@ -21,7 +21,7 @@ struct Follower {
 };
 
 /// The result of polling one server.
-struct Sight {
+struct PollResult {
   MonoTime asked{};  ///< taken just before the query was sent
   bool is_standby = false;
   std::uint64_t cluster = 0;
@@ -29,9 +29,9 @@ struct Sight {
   std::uint64_t position = 0;  ///< WAL flushed (primary) or replayed (standby)
   /// If the server was promoted while being watched: the end position of its previous timeline.
   std::optional<std::uint64_t> promoted_at;
-  Duration clock{};  ///< the server's clock, since the Unix epoch
+  Duration clock{};                     ///< the server's clock, since the Unix epoch
   std::optional<Duration> last_commit;  ///< last replayed commit, by the primary's clock
-  std::optional<Duration> started;  ///< server start time, by its own clock
+  std::optional<Duration> started;      ///< server start time, by its own clock
   std::vector<Follower> followers;  ///< set only for a primary that is the only configured server
 };
 
@@ -43,7 +43,7 @@ class View {
 
   // Inputs from the watchers.
   void asked(std::size_t server, MonoTime now);
-  void answered(std::size_t server, const Sight& sight);
+  void answered(std::size_t server, const PollResult& sight);
   void failed(std::size_t server, const Error& why, Reached reached);
   /// Records the end positions of earlier timelines, from the primary's history file.
   void learn_ends(const std::map<std::uint32_t, std::uint64_t>& ends);
@@ -68,7 +68,7 @@ class View {
   /// Returns true if a standby at `timeline` and `position` has the token's write.
   [[nodiscard]] bool has(const Token& token, std::uint32_t timeline, std::uint64_t position) const;
   /// Returns the server's last successful poll, or null.
-  [[nodiscard]] const Sight* sight(std::size_t server) const;
+  [[nodiscard]] const PollResult* sight(std::size_t server) const;
   [[nodiscard]] bool knows_end(std::uint32_t timeline) const { return ends_.contains(timeline); }
   /// Returns true once every server has responded or failed.
   [[nodiscard]] bool are_all_known() const;
@@ -80,18 +80,18 @@ class View {
  private:
   struct Server {
     std::string name;
-    std::optional<Sight> sight;  ///< last successful poll
-    std::optional<Error> error;  ///< set if the latest poll failed
+    std::optional<PollResult> sight;    ///< last successful poll
+    std::optional<Error> error;         ///< set if the latest poll failed
     Reached reached = Reached::nobody;  ///< qualifies `error`
-    std::optional<MonoTime> asked;  ///< start of the outstanding poll
-    std::optional<Duration> lag;  ///< lag at the time of `sight`
-    bool has_all = false;  ///< had reached the primary's last known position
-    bool is_guessed = false;  ///< `lag` is estimated from commit timestamps
-    bool is_behind = false;  ///< set above `max_lag_`, cleared at half of it
+    std::optional<MonoTime> asked;      ///< start of the outstanding poll
+    std::optional<Duration> lag;        ///< lag at the time of `sight`
+    bool has_all = false;               ///< had reached the primary's last known position
+    bool is_guessed = false;            ///< `lag` is estimated from commit timestamps
+    bool is_behind = false;             ///< set above `max_lag_`, cleared at half of it
   };
-  void take_primary(const Sight& sight, const std::optional<Sight>& before);
-  void take_standby(Server& server, const Sight& sight);
-  [[nodiscard]] std::optional<Duration> lag_by_commits(const Sight& sight) const;
+  void take_primary(const PollResult& sight, const std::optional<PollResult>& before);
+  void take_standby(Server& server, const PollResult& sight);
+  [[nodiscard]] std::optional<Duration> lag_by_commits(const PollResult& sight) const;
   [[nodiscard]] bool is_heard(const Server& server, MonoTime now) const;
   [[nodiscard]] bool claims_writes(const Server& server, MonoTime now) const;
   [[nodiscard]] bool is_diverged(const Server& server) const;
@@ -104,9 +104,9 @@ class View {
   Duration max_lag_;
   Duration silence_;  ///< a poll pending this long marks the server unreachable
   std::uint64_t cluster_ = 0;
-  std::uint32_t timeline_ = 0;  ///< newest timeline seen on a primary
+  std::uint32_t timeline_ = 0;                   ///< newest timeline seen on a primary
   std::map<std::uint32_t, std::uint64_t> ends_;  ///< known end positions of earlier timelines
-  History history_;
+  WalHistory history_;
   /// The primary's wall clock minus our monotonic clock.
   std::optional<Duration> clock_offset_;
 };

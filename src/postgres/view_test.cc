@@ -45,25 +45,25 @@ class ViewTest : public testing::Test {
   std::optional<Duration> last_commit;
 };
 
-TEST(History, tells_how_long_ago_the_primary_stood_where_a_standby_is) {
-  History history;
+TEST(WalHistory, returns_when_the_primary_was_at_a_standbys_position) {
+  WalHistory history;
   history.add(at(seconds(0)), 100);
   history.add(at(seconds(1)), 100);
   history.add(at(seconds(2)), 300);
-  EXPECT_EQ(history.has_until(99), std::nullopt);
-  EXPECT_EQ(history.has_until(100), at(seconds(1)));
-  EXPECT_EQ(history.has_until(200), at(milliseconds(1500)));
-  EXPECT_EQ(history.has_until(300), at(seconds(2)));
+  EXPECT_EQ(history.time_at(99), std::nullopt);
+  EXPECT_EQ(history.time_at(100), at(seconds(1)));
+  EXPECT_EQ(history.time_at(200), at(milliseconds(1500)));
+  EXPECT_EQ(history.time_at(300), at(seconds(2)));
 }
 
-TEST(History, reaches_back_for_days_in_bounded_memory) {
-  History history;
+TEST(WalHistory, reaches_back_for_days_in_bounded_memory) {
+  WalHistory history;
   constexpr int kDay = 86'400;
   for (int i = 0; i <= 3 * kDay; ++i)
     history.add(at(seconds(i)), static_cast<std::uint64_t>(i) * 10);
-  EXPECT_EQ(history.has_until(0), at(seconds(0)));
+  EXPECT_EQ(history.time_at(0), at(seconds(0)));
   const std::uint64_t an_hour_ago = (3UL * kDay - 3600) * 10;
-  EXPECT_EQ(history.has_until(an_hour_ago), at(seconds(3 * kDay - 3600)));
+  EXPECT_EQ(history.time_at(an_hour_ago), at(seconds(3 * kDay - 3600)));
 }
 
 TEST(Token, is_read_as_it_was_written) {
@@ -97,7 +97,7 @@ TEST(Timelines, are_read_from_the_record_of_a_promoted_server) {
               testing::ElementsAre(testing::Pair(1, 0x40262A8), testing::Pair(2, 0x100000010)));
 }
 
-TEST_F(ViewTest, a_standby_that_has_everything_lags_0_however_long_nobody_writes) {
+TEST_F(ViewTest, a_caught_up_standby_has_no_lag_while_the_primary_is_idle) {
   for (int i = 0; i < 100; ++i) {
     primary(0, seconds(i), 500);
     standby(1, seconds(i) + milliseconds(1), 500);
@@ -116,7 +116,7 @@ TEST_F(ViewTest, the_lag_of_a_standby_that_stands_still_grows) {
   EXPECT_EQ(view.status(at(seconds(10))).servers[1].lag_bytes, 700);
 }
 
-TEST_F(ViewTest, nothing_was_ever_replayed_so_nobody_knows_the_lag) {
+TEST_F(ViewTest, lag_is_unknown_before_the_first_replayed_commit) {
   primary(0, seconds(1), 500);
   standby(1, seconds(1), 400);
   EXPECT_EQ(view.lag(1, at(seconds(1))), std::nullopt);
@@ -140,7 +140,7 @@ TEST_F(ViewTest, a_standby_that_is_cut_off_before_its_first_commit_is_not_health
   EXPECT_EQ(view.status(at(seconds(7))).servers[1].health, Health::healthy);
 }
 
-TEST_F(ViewTest, while_the_primary_is_away_the_lag_grows_and_standbys_go_on_answering) {
+TEST_F(ViewTest, standbys_serve_reads_with_growing_lag_while_the_primary_is_unreachable) {
   primary(0, seconds(0), 500);
   standby(1, seconds(0), 500);
   view.failed(0, Error(Code::unavailable, "refused"), Reached::nobody);
@@ -150,7 +150,7 @@ TEST_F(ViewTest, while_the_primary_is_away_the_lag_grows_and_standbys_go_on_answ
   EXPECT_FALSE(view.is_fresh(1, seconds(5), at(seconds(20))));
 }
 
-TEST_F(ViewTest, a_standby_comes_back_only_when_it_lags_half_of_what_it_may) {
+TEST_F(ViewTest, a_lagging_standby_is_used_again_at_half_of_max_lag) {
   const auto lags = [this](Duration lag, int turn) {
     primary(0, seconds(turn * 100), static_cast<std::uint64_t>(turn) * 1'000'000);
     primary(0, seconds(turn * 100) + lag, static_cast<std::uint64_t>(turn) * 1'000'000 + 1);
@@ -176,7 +176,7 @@ TEST_F(ViewTest, a_write_that_the_new_primary_never_had_is_lost) {
   EXPECT_EQ(view.check({kCluster + 1, 1, 1}).error().code(), Code::invalid_argument);
 }
 
-TEST_F(ViewTest, whether_a_write_outlived_a_failover_that_nobody_saw_is_not_guessed) {
+TEST_F(ViewTest, the_fate_of_a_write_after_an_unobserved_failover_is_unknown) {
   primary(1, seconds(1), 750, 2);
   EXPECT_EQ(view.check({kCluster, 1, 10}).error().code(), Code::precondition_failed);
   view.learn_ends({{1, 700}});
@@ -191,7 +191,7 @@ TEST_F(ViewTest, a_standby_on_the_old_timeline_does_not_have_a_write_of_the_new_
   EXPECT_FALSE(view.has({kCluster, 1, 701}, 2, 800));
 }
 
-TEST_F(ViewTest, two_primaries_take_no_write_and_are_named) {
+TEST_F(ViewTest, two_primaries_block_writes_and_are_reported) {
   primary(0, seconds(1), 900);
   primary(1, seconds(1), 750, 2);
   const auto writer = view.primary(at(seconds(1)));
@@ -201,7 +201,7 @@ TEST_F(ViewTest, two_primaries_take_no_write_and_are_named) {
   EXPECT_THAT(view.status(at(seconds(1))).alarms, testing::SizeIs(1));
 }
 
-TEST_F(ViewTest, a_former_primary_takes_no_write_while_the_new_one_is_away) {
+TEST_F(ViewTest, a_former_primary_gets_no_writes_while_the_new_primary_is_unreachable) {
   primary(1, seconds(1), 750, 2);
   view.failed(1, Error(Code::unavailable, "refused"), Reached::nobody);
   primary(0, seconds(2), 900, 1);
@@ -218,7 +218,7 @@ TEST_F(ViewTest, only_standbys_are_named_with_their_roles) {
             "there is no primary: a is a standby, b is a standby, c: connection refused");
 }
 
-TEST_F(ViewTest, a_standby_beyond_the_end_of_its_timeline_is_out) {
+TEST_F(ViewTest, a_standby_past_the_end_of_its_timeline_is_excluded) {
   primary(0, seconds(0), 900);
   standby(1, seconds(0), 700);
   promoted_at = 700;
@@ -229,7 +229,7 @@ TEST_F(ViewTest, a_standby_beyond_the_end_of_its_timeline_is_out) {
   EXPECT_THAT(view.status(at(seconds(1))).alarms, testing::Contains(HasSubstr("pg_rewind")));
 }
 
-TEST_F(ViewTest, a_server_that_does_not_answer_is_out_in_half_a_second) {
+TEST_F(ViewTest, an_unresponsive_server_is_excluded_within_half_a_second) {
   primary(0, seconds(0), 500);
   standby(1, seconds(0), 500);
   view.asked(1, at(milliseconds(100)));

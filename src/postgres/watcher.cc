@@ -13,7 +13,7 @@ namespace {
 
 /// Only members of pg_monitor can see a standby's current timeline. Other roles fall back to the
 /// control file, which lags by minutes.
-constexpr std::string_view kLook = R"(
+constexpr std::string_view kPollQuery = R"(
 select pg_is_in_recovery()::int,
   case when pg_is_in_recovery() then pg_last_wal_replay_lsn()
        else pg_current_wal_flush_lsn() end - '0/0',
@@ -58,7 +58,7 @@ std::map<std::uint32_t, std::uint64_t> parse_timeline_history(std::string_view t
   return ends;
 }
 
-Result<Watcher::Look> Watcher::look(const Patience& patience, Reached& reached) {
+Result<Watcher::Look> Watcher::look(const WaitLimit& patience, Reached& reached) {
   reached = Reached::server;
   if (!connection_) {
     GODWIT_TRY(connection_, Connection::open(address_, Connection::Use::read, patience, reached));
@@ -71,11 +71,11 @@ Result<Watcher::Look> Watcher::look(const Patience& patience, Reached& reached) 
   return look;
 }
 
-Result<Watcher::Look> Watcher::ask(const Patience& patience) {
+Result<Watcher::Look> Watcher::ask(const WaitLimit& patience) {
   Look look;
   look.sight.asked = real_mono_now();
-  GODWIT_TRY(const Rows rows, connection_->run({.sql = kLook}, patience));
-  Sight& sight = look.sight;
+  GODWIT_TRY(const Rows rows, connection_->run({.sql = kPollQuery}, patience));
+  PollResult& sight = look.sight;
   sight.is_standby = number<int>(rows, 0) == 1;
   sight.cluster = connection_->greeting().cluster;
   sight.position = number<std::uint64_t>(rows, 1).value_or(0);
@@ -96,7 +96,7 @@ Result<Watcher::Look> Watcher::ask(const Patience& patience) {
   return look;
 }
 
-Result<std::vector<Follower>> Watcher::read_followers(const Patience& patience) {
+Result<std::vector<Follower>> Watcher::read_followers(const WaitLimit& patience) {
   GODWIT_TRY(const Rows rows, connection_->run({.sql = kFollowers}, patience));
   std::vector<Follower> followers;
   for (std::size_t i = 0; i < rows.size(); ++i) {
@@ -108,7 +108,7 @@ Result<std::vector<Follower>> Watcher::read_followers(const Patience& patience) 
 }
 
 std::map<std::uint32_t, std::uint64_t> Watcher::read_ends(std::uint32_t timeline,
-                                                          const Patience& patience) {
+                                                          const WaitLimit& patience) {
   // Check the privilege first, to avoid an error in the server's log.
   const Result<Rows> may = connection_->run(
       {.sql = "select has_function_privilege('pg_read_file(text,bigint,bigint,boolean)', "

@@ -18,19 +18,19 @@ class Watcher {
   Watcher(const Address& address, Followers followers) : address_(address), followers_(followers) {}
 
   struct Look {
-    Sight sight;
+    PollResult sight;
     /// End positions of earlier timelines. Read once per new timeline, if the role has permission.
     std::map<std::uint32_t, std::uint64_t> ends;
   };
   /// Polls the server once. `reached` reports whether it responded.
   /// Errors: those of `Connection::open` and `Connection::run`.
-  [[nodiscard]] Result<Look> look(const Patience& patience, Reached& reached);
+  [[nodiscard]] Result<Look> look(const WaitLimit& patience, Reached& reached);
 
  private:
-  [[nodiscard]] Result<Look> ask(const Patience& patience);
-  [[nodiscard]] Result<std::vector<Follower>> read_followers(const Patience& patience);
+  [[nodiscard]] Result<Look> ask(const WaitLimit& patience);
+  [[nodiscard]] Result<std::vector<Follower>> read_followers(const WaitLimit& patience);
   [[nodiscard]] std::map<std::uint32_t, std::uint64_t> read_ends(std::uint32_t timeline,
-                                                                 const Patience& patience);
+                                                                 const WaitLimit& patience);
 
   const Address& address_;
   const Followers followers_;

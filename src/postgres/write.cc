@@ -26,7 +26,7 @@ Result<Token> token_of(const Connection& connection, const Result<Rows>& where) 
                     .with_hint("check the data before repeating the write"));
   }
   if (!where) return fail(Error(where.error()).with(Outcome::applied));
-  const Connection::Greeting& server = connection.greeting();
+  const Connection::ServerInfo& server = connection.greeting();
   return Token{.cluster = server.cluster,
                .timeline = number<std::uint32_t>(*where, 1).value_or(0),
                .position = before_page_header(number<std::uint64_t>(*where, 0).value_or(0),
@@ -61,8 +61,8 @@ Result<Server::Lease> Cluster::Impl::lease_primary(MonoTime deadline) {
   }
 }
 
-Patience Cluster::Impl::patience_for_primary(const Server& server, MonoTime deadline) {
-  return {.deadline = deadline, .is_hopeless = [this, &server] {
+WaitLimit Cluster::Impl::wait_limit_for_primary(const Server& server, MonoTime deadline) {
+  return {.deadline = deadline, .should_abort = [this, &server] {
             const std::scoped_lock lock(mutex);
             const Result<std::size_t> now = view.primary(real_mono_now());
             return now && servers[*now].get() != &server;
@@ -75,13 +75,12 @@ Result<Written> Cluster::write(std::string_view sql, const Values& parameters,
   GODWIT_TRY(Server::Lease lease, impl_->lease_primary(deadline));
   std::vector<Result<Rows>> answers =
       lease->exchange({{.sql = sql, .parameters = &parameters}, kWhere},
-                      impl_->patience_for_primary(lease.server(), deadline));
+                      impl_->wait_limit_for_primary(lease.server(), deadline));
   if (!answers[0]) return std::unexpected(std::move(answers[0]).error());
   if (lease->is_in_transaction()) {
-    return fail(
-        Error(Code::invalid_argument,
-            "write() cannot leave a transaction open; nothing was committed")
-            .with_hint("use transaction() for several statements"));
+    return fail(Error(Code::invalid_argument,
+                      "write() cannot leave a transaction open; nothing was committed")
+                    .with_hint("use transaction() for several statements"));
   }
   GODWIT_TRY(const Token token, token_of(*lease, answers[1]));
   return Written{.rows = *std::move(answers[0]), .token = token};
@@ -91,7 +90,7 @@ Result<Written> Cluster::write(std::string_view sql, const Values& parameters,
 /// is still in a transaction, and the server then aborts the transaction.
 class Transaction::Session {
  public:
-  Session(Server::Lease lease, Patience patience)
+  Session(Server::Lease lease, WaitLimit patience)
       : lease_(std::move(lease)), patience_(std::move(patience)) {}
 
   Result<Rows> run(std::string_view sql, const Values& parameters) {
@@ -124,7 +123,7 @@ class Transaction::Session {
 
  private:
   Server::Lease lease_;
-  Patience patience_;
+  WaitLimit patience_;
   bool has_begun_ = false;
 };
 
@@ -136,7 +135,7 @@ Result<Token> Cluster::transaction(const std::function<Result<void>(Transaction&
                                    const WriteOptions& options) {
   const MonoTime deadline = impl_->deadline(options.timeout);
   GODWIT_TRY(Server::Lease lease, impl_->lease_primary(deadline));
-  const Patience patience = impl_->patience_for_primary(lease.server(), deadline);
+  const WaitLimit patience = impl_->wait_limit_for_primary(lease.server(), deadline);
   Transaction::Session session(std::move(lease), patience);
   Transaction transaction(session);
   if (Result<void> done = work(transaction); !done) {

@@ -14,8 +14,8 @@ constexpr Duration kHedge = std::chrono::milliseconds(250);
 /// One replica's response to a quorum read.
 struct Reply {
   std::size_t rank = 0;  ///< index in `Question::order`
-  Record record;  ///< with a complete context
-  bool counts = true;  ///< false for a new replica, which counts only if all respond
+  Record record;         ///< with a complete context
+  bool counts = true;    ///< false for a new replica, which counts only if all respond
 };
 
 /// The state of a quorum read in progress.
@@ -51,7 +51,7 @@ asio::awaitable<void> ask_next(const Context& context, Poll& poll) {
     }
     if (poll.enough.token().cancelled()) co_return;
     peer.note_failure();
-    poll.error = std::move(vote).error().because_of(peer.name());
+    poll.error = std::move(vote).error().with_context(peer.name());
   }
 }
 
@@ -68,11 +68,11 @@ asio::awaitable<void> hedge(const Context& context, Poll& poll, TaskGroup& asked
 
 Acks::Acks(std::size_t wanted, std::vector<Ask> others)
     : wanted_(wanted), order_(std::move(others)) {
-  std::ranges::stable_sort(order_, {}, &Ask::seems_away);
+  std::ranges::stable_sort(order_, {}, &Ask::seems_unreachable);
 }
 
 void Acks::ask(const std::shared_ptr<Acks>& acks, TaskGroup& tasks, const Context& context) {
-  const auto answer = std::ranges::count(acks->order_, false, &Ask::seems_away);
+  const auto answer = std::ranges::count(acks->order_, false, &Ask::seems_unreachable);
   const std::size_t at_once = std::max(static_cast<std::size_t>(answer), acks->wanted_);
   acks->asking_ = std::min(at_once, acks->order_.size());
   for (std::size_t i = acks->asking_; i > 0; --i) tasks.spawn(ask_next(acks, context));

@@ -20,7 +20,7 @@ class Acks {
   /// One store, and the function that replicates the write to it.
   struct Ask {
     std::string store;
-    bool seems_away = false;
+    bool seems_unreachable = false;
     std::function<Task<void>(const Context&)> replicate_now;
     Duration timeout{};  ///< 0: none. After a timeout, the feed delivers the write
   };
@@ -48,7 +48,7 @@ class Acks {
 
   std::size_t wanted_;
   std::vector<Ask> order_;  ///< stores that appear unreachable come last
-  std::size_t next_ = 0;  ///< index of the next store to try
+  std::size_t next_ = 0;    ///< index of the next store to try
   std::size_t asking_ = 0;  ///< requests in flight
   std::vector<std::string> have_;
   std::string trouble_;
@@ -58,8 +58,8 @@ class Acks {
 struct Question {
   std::string key;
   std::vector<replica::Peer*> order;  ///< the replicas, most preferred first
-  std::size_t quorum = 1;  ///< number of responses required
-  Duration patience{};  ///< timeout per replica
+  std::size_t quorum = 1;             ///< number of responses required
+  Duration patience{};                ///< timeout per replica
   ConflictPolicy policy{};
 };
 
@@ -70,7 +70,7 @@ struct Newest {
   /// ConflictPolicy::merge a holder must have all concurrent versions, so the list can be empty.
   std::vector<replica::Peer*> holders = {};
   std::vector<replica::Peer*> answered = {};  ///< the replicas that responded, in query order
-  catalog::Clock known = {};  ///< covers all current and replaced versions
+  catalog::Clock known = {};                  ///< covers all current and replaced versions
 };
 
 /// Finds the winning version of a key by querying the first `quorum` replicas, and further replicas

@@ -13,8 +13,8 @@ constexpr const char* kKeyMetadata = "godwit-key";
 std::string place_of_name(const std::string& name) { return std::string(kFolder) + name; }
 
 bool is_cut(const std::string& key) {
-  constexpr std::size_t kLongestDot = 50;
-  return kFolder.size() + kLongestDot + key.size() > kLongestKey;
+  constexpr std::size_t kMaxDotLength = 50;
+  return kFolder.size() + kMaxDotLength + key.size() > kLongestKey;
 }
 
 std::string key_of(const ObjectInfo& kept) {

@@ -3,7 +3,7 @@
 namespace godwit::replica {
 
 Finding classify(const FoundObject& object, const KeyRecord& record,
-                 const std::optional<StoreCopy>& copy) {
+                 const std::optional<RestoredStore>& copy) {
   const auto& expected = record.expected;
   const bool is_expected = object.stamp && expected && object.stamp->dot == expected->dot;
   if (object.stamp && !is_expected) {
@@ -15,7 +15,7 @@ Finding classify(const FoundObject& object, const KeyRecord& record,
     return record.others_write || is_edited ? Finding::reused_stamp : Finding::replaced_write;
   }
   // A file that was edited in place still has its stamp.
-  const Finding of_others = record.is_of_target ? Finding::stray : Finding::external;
+  const Finding of_others = record.is_of_target ? Finding::unmanaged : Finding::external;
   if (!copy) return record.is_of_target && expected ? Finding::possibly_recorded : of_others;
   if (is_expected) {
     const bool is_whole = record.stored.etag.empty() || record.stored.size == object.size;

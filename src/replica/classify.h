@@ -11,14 +11,14 @@
 namespace godwit::replica {
 
 enum class Finding : std::uint8_t {
-  external,  ///< an external write, to be imported as a write of this replica
-  stray,  ///< an unmanaged object: an external write at a target, left untouched
-  unheard_write,  ///< a write of the group that the catalog does not know yet
-  replaced_write,  ///< a write of the group that has since been overwritten or deleted
-  reused_stamp,  ///< has the stamp of a replaced write, but appears to be an external write
-  recorded,  ///< the expected version, with a different ETag
+  external,           ///< an external write, to be imported as a write of this replica
+  unmanaged,          ///< an unmanaged object: an external write at a target, left untouched
+  unheard_write,      ///< a write of the group that the catalog does not know yet
+  replaced_write,     ///< a write of the group that has since been overwritten or deleted
+  reused_stamp,       ///< has the stamp of a replaced write, but appears to be an external write
+  recorded,           ///< the expected version, with a different ETag
   possibly_recorded,  ///< the expected version or an older one; the content must be compared
-  removed  ///< an old copy of an object that has since been deleted
+  removed             ///< an old copy of an object that has since been deleted
 };
 
 /// An object found in a store.
@@ -31,22 +31,22 @@ struct FoundObject {
 /// The catalog's state for the object's key, and the settings that affect classification.
 struct KeyRecord {
   std::optional<catalog::Version> expected;  ///< the version that the store should hold, if any
-  catalog::StoredObject stored;  ///< the recorded attributes of `expected`
-  catalog::Clock seen;  ///< covers all known writes, current or replaced
-  bool is_of_target = false;  ///< at a target, external writes replace no versions
-  bool others_write = false;    ///< Detection::others_write
+  catalog::StoredObject stored;              ///< the recorded attributes of `expected`
+  catalog::Clock seen;                       ///< covers all known writes, current or replaced
+  bool is_of_target = false;                 ///< at a target, external writes replace no versions
+  bool others_write = false;                 ///< Detection::others_write
   bool has_late_writes = true;  ///< the store may still apply a request that was abandoned
 };
 
 /// Marks a store whose contents are not the files that the catalog describes, because the store was
 /// emptied, restored from a backup or moved to another disk. Its ETags cannot be trusted.
-struct StoreCopy {
+struct RestoredStore {
   /// Objects modified up to this time (by the store's clock) came with the copy. 1970 means none.
   WallTime made{};
 };
 
 /// Classifies `object`. `copy` is absent unless the store was emptied, restored or moved.
 [[nodiscard]] Finding classify(const FoundObject& object, const KeyRecord& record,
-                               const std::optional<StoreCopy>& copy);
+                               const std::optional<RestoredStore>& copy);
 
 }  // namespace godwit::replica

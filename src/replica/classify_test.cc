@@ -26,13 +26,12 @@ struct Row {
   Finding copy;
 };
 
-TEST(Classify, says_what_an_unexpected_object_is) {
+TEST(Classify, classifies_each_kind_of_unexpected_object) {
   using enum Finding;
   const std::vector<Row> rows = {
       {"the expected write, another token", kExpected, 3, kBefore, true, external, recorded},
-      {
-       "the expected write, another size",
-       kExpected, 4, kBefore, true, external, possibly_recorded},
+      {"the expected write, another size", kExpected, 4, kBefore, true, external,
+       possibly_recorded},
       {"an older write", kReplaced, 3, kBefore, true, replaced_write, replaced_write},
       {"a write of a removed key", kReplaced, 3, kBefore, false, replaced_write, replaced_write},
       {"a later write", kUnheard, 3, kBefore, true, unheard_write, unheard_write},
@@ -48,39 +47,39 @@ TEST(Classify, says_what_an_unexpected_object_is) {
     if (row.is_expected) record.expected = catalog::Version{.dot = kExpected, .time = {}};
     record.seen.raise(kExpected);
     EXPECT_EQ(classify(object, record, std::nullopt), row.same_store) << row.about;
-    EXPECT_EQ(classify(object, record, StoreCopy{kCopied}), row.copy) << row.about;
+    EXPECT_EQ(classify(object, record, RestoredStore{kCopied}), row.copy) << row.about;
   }
 }
 
-TEST(Classify, takes_an_old_stamp_for_the_work_of_others_only_where_that_is_likely) {
+TEST(Classify, treats_an_old_stamp_as_an_external_edit_only_when_likely) {
   FoundObject object{.stamp = Stamp{.dot = kReplaced}, .size = 3, .modified = kAfter};
   KeyRecord record{.expected = catalog::Version{kExpected, HybridTime::at(kCopied)}};
   record.seen.raise(kExpected);
-  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write) <<
-      "the write may have been applied late";
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write)
+      << "the write may have been applied late";
   record.has_late_writes = false;
-  EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp) <<
-      "the object was edited";
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp)
+      << "the object was edited";
   object.modified = kBefore;
-  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write) <<
-      "the object comes from a backup";
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write)
+      << "the object comes from a backup";
   record.others_write = true;
   EXPECT_EQ(classify(object, record, std::nullopt), Finding::reused_stamp);
-  EXPECT_EQ(classify(object, record, StoreCopy{kCopied}), Finding::replaced_write);
+  EXPECT_EQ(classify(object, record, RestoredStore{kCopied}), Finding::replaced_write);
   record.is_of_target = true;
   EXPECT_EQ(classify(object, record, std::nullopt), Finding::replaced_write);
 }
 
-TEST(Classify, leaves_what_others_put_to_a_target_under_a_key_that_the_group_lacks) {
+TEST(Classify, leaves_unmanaged_objects_at_a_target_alone) {
   const FoundObject object{.stamp = {}, .size = 3, .modified = kAfter};
   const KeyRecord record{.expected = {}, .stored = {}, .seen = {}, .is_of_target = true};
-  EXPECT_EQ(classify(object, record, std::nullopt), Finding::stray);
-  EXPECT_EQ(classify(object, record, StoreCopy{kCopied}), Finding::stray);
+  EXPECT_EQ(classify(object, record, std::nullopt), Finding::unmanaged);
+  EXPECT_EQ(classify(object, record, RestoredStore{kCopied}), Finding::unmanaged);
 }
 
-TEST(Classify, takes_unknown_objects_of_a_store_that_was_moved_for_news) {
+TEST(Classify, treats_unknown_objects_of_a_moved_store_as_new) {
   const FoundObject object{.stamp = {}, .size = 3, .modified = kBefore};
-  EXPECT_EQ(classify(object, {}, StoreCopy{}), Finding::external);
+  EXPECT_EQ(classify(object, {}, RestoredStore{}), Finding::external);
 }
 
 }  // namespace

@@ -8,10 +8,10 @@
 namespace godwit::replica {
 
 /// Maximum number of attempts when a key keeps changing.
-inline constexpr int kMostTries = 8;
+inline constexpr int kMaxAttempts = 8;
 inline constexpr catalog::Dot kNothing{};
 /// The timestamp of unmanaged objects: earlier than any real write. See `time_of_external`.
-inline constexpr HybridTime kTimeOfStrays{1};
+inline constexpr HybridTime kUnmanagedObjectTime{1};
 inline const Fetcher::Source kAnybody{};
 inline const catalog::Clock kNoClock{};
 
@@ -51,10 +51,10 @@ inline transfer::Precondition precondition_of(const ObjectInfo* there) {
 /// The effect that applying an offer would have on a key.
 struct Replica::Change {
   std::optional<catalog::Version> before;  ///< the version that the store holds now
-  std::optional<catalog::Version> after;  ///< the version that the store should hold
+  std::optional<catalog::Version> after;   ///< the version that the store should hold
   /// A concurrent version, local or offered, that loses the conflict and must be archived.
   std::optional<catalog::Version> loser;
-  bool is_of_peer = false;  ///< a peer wrote `loser`, so that peer reports the conflict
+  bool is_of_peer = false;       ///< a peer wrote `loser`, so that peer reports the conflict
   catalog::StoredObject stored;  ///< the recorded attributes of `before`
 
   [[nodiscard]] bool is_known() const { return before == after && !loser; }

@@ -8,7 +8,7 @@ namespace godwit::replica {
 bool ExternalChanges::is_ready(const std::string& key, Duration age, MonoTime now) {
   // A modification time in the future is meaningless, so do not wait for it.
   if (age < Duration::zero() || age >= detection_.settle) return true;
-  if (!being_written_.contains(key) && being_written_.size() >= kMostRemembered) return false;
+  if (!being_written_.contains(key) && being_written_.size() >= kMaxRemembered) return false;
   Seen& seen = being_written_.try_emplace(key, Seen{now, now}).first->second;
   seen.last = now;
   return now - seen.first >= detection_.longest_settle;

@@ -32,7 +32,7 @@ class ExternalChanges {
   [[nodiscard]] bool take_removal(MonoTime now);
 
  private:
-  static constexpr std::size_t kMostRemembered = 10'000;
+  static constexpr std::size_t kMaxRemembered = 10'000;
   struct Seen {
     MonoTime first;
     MonoTime last;

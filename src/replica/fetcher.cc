@@ -35,9 +35,8 @@ Task<void> check_replaced(const Context& context, Store& store, const std::strin
   GODWIT_CO_TRY(const auto there, co_await look(context, store, key));
   const std::string etag = there ? there->etag : "";
   if (etag == replaced.etag) co_return Result<void>();
-  co_return fail(
-      Error(Code::precondition_failed, "the object changed before it could be replaced")
-          .at(location_of(store, "put", key)));
+  co_return fail(Error(Code::precondition_failed, "the object changed before it could be replaced")
+                     .at(location_of(store, "put", key)));
 }
 
 }  // namespace
@@ -65,7 +64,7 @@ Task<std::vector<catalog::Record>> Fetcher::ask_all(const Context& context,
   co_return answers;
 }
 
-Fetcher::Fetcher(World& world, const Parts& parts, Peer& own, const Verifier& verifier)
+Fetcher::Fetcher(World& world, const Parts& parts, Peer& own, const StoreTrust& verifier)
     : store_(parts.store),
       options_(parts.options),
       peers_(parts.peers),
@@ -76,12 +75,12 @@ Fetcher::Fetcher(World& world, const Parts& parts, Peer& own, const Verifier& ve
                       .state_directory = options_.state_directory}) {}
 
 /// Lists a version's sources: replicas where it is current, then the conflict archives.
-Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wanted) {
+Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyRequest& wanted) {
   const bool is_for_archive = wanted.target_key != wanted.key;
-  std::vector<Peer*> shown_by = peers_;
-  if (is_for_archive) shown_by.insert(shown_by.begin(), &own_);
+  std::vector<Peer*> held_by = peers_;
+  if (is_for_archive) held_by.insert(held_by.begin(), &own_);
   Sources sources;
-  for (Peer* const replica : shown_by) {
+  for (Peer* const replica : held_by) {
     const auto known = co_await replica->read_key(context, wanted.key);
     if (!known) {
       sources.unheard = not_heard(*replica, known.error());
@@ -103,7 +102,7 @@ Task<Fetcher::Sources> Fetcher::sources(const Context& context, const Wanted& wa
   co_return sources;
 }
 
-Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const Wanted& wanted,
+Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyRequest& wanted,
                                            const Source& first) {
   std::vector<Source> all;
   if (first.replica != nullptr) all.push_back(first);
@@ -133,7 +132,7 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const Wanted&
   co_return fail(std::move(last).at(location_of(store_, "copy", wanted.key)));
 }
 
-Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Wanted& wanted,
+Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const CopyRequest& wanted,
                                               const std::string& etag) {
   GODWIT_CO_TRY(const ObjectInfo there, co_await store_.head(context, wanted.key));
   const auto stamp = stamp_of(there.metadata, options_.owner_of(wanted.key));
@@ -147,7 +146,7 @@ Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const Want
 
 /// Copies from one source. Errors: also not_found if the source does not hold the version.
 Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& source,
-                                          const Wanted& wanted) {
+                                          const CopyRequest& wanted) {
   Store& from = source.replica->store();
   ListEntry row = source.row;
   if (row.etag.empty()) {
@@ -161,7 +160,7 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
     return stamp && stamp->dot == wanted.version.dot;
   };
   bool is_other = false;
-  const transfer::Fits fits = [&](const ObjectInfo& info) {
+  const transfer::SourcePredicate fits = [&](const ObjectInfo& info) {
     is_other = !is_stamped(info) && info.etag != source.row.etag;
     return !is_other;
   };
@@ -230,7 +229,7 @@ Task<void> Fetcher::archive(const Context& context, const std::string& key,
   const auto stamp = there ? stamp_of(there->metadata, options_.owner_of(key)) : std::nullopt;
   if (stamp && stamp->dot == loser.dot) co_return Result<void>();
   context.world().mark("a version that loses a conflict is kept");
-  const Wanted wanted{key, loser, kept, {}};
+  const CopyRequest wanted{key, loser, kept, {}};
   const Source anybody;
   const auto fetched = co_await fetch(context, wanted, anybody);
   const bool is_gone = !fetched && fetched.error().code() == Code::not_found;
@@ -277,9 +276,9 @@ Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& there,
   co_return co_await transfer::same_content(context, stores, theirs_row, own_row);
 }
 
-Task<bool> Fetcher::is_shown_by_peer(const Context& context, const ObjectInfo& there,
-                                     const catalog::Version& version) {
-  const Wanted wanted{there.key, version, there.key, {}};
+Task<bool> Fetcher::is_held_by_peer(const Context& context, const ObjectInfo& there,
+                                    const catalog::Version& version) {
+  const CopyRequest wanted{there.key, version, there.key, {}};
   GODWIT_CO_TRY(Sources found, co_await sources(context, wanted));
   for (const Source& source : found.all) {
     if (source.row.key != there.key) break;

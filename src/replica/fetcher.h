@@ -16,7 +16,7 @@ namespace godwit::replica {
 class Fetcher {
  public:
   /// `own` is this replica. `own` and `verifier` must outlive this object.
-  Fetcher(World& world, const Parts& parts, Peer& own, const Verifier& verifier);
+  Fetcher(World& world, const Parts& parts, Peer& own, const StoreTrust& verifier);
 
   /// Returns every peer's record of `key`. Errors: unavailable if any peer does not respond.
   [[nodiscard]] Task<std::vector<catalog::Record>> ask_all(const Context& context,
@@ -29,18 +29,18 @@ class Fetcher {
     std::vector<Bytes> cuts = {};  ///< see catalog::StoredObject
 
     /// Returns the location of the object that `peer` described in `offer`.
-    [[nodiscard]] static Source of(Peer& peer, const catalog::Offer& offer) {
+    [[nodiscard]] static Source of(Peer& peer, const catalog::FeedEntry& offer) {
       const catalog::StoredObject& stored = offer.stored;
       return {&peer, {.key = offer.key, .size = stored.size, .etag = stored.etag}, stored.cuts};
     }
   };
   /// A version to copy, and its destination.
-  struct Wanted {
+  struct CopyRequest {
     std::string key;
     catalog::Version version;
     std::string target_key;
     transfer::Precondition replaced;  ///< the precondition on the object at `target_key`
-    std::optional<Stamp> as = {};  ///< the stamp for the copy; default: the version's own stamp
+    std::optional<Stamp> as = {};     ///< the stamp for the copy; default: the version's own stamp
   };
 
   /// Copies a version into this replica's store from any replica that holds it, either as the
@@ -48,11 +48,12 @@ class Fetcher {
   /// Errors: not_found if all peers responded and none holds the version; unavailable if a peer
   /// that may hold it did not respond; precondition_failed if `wanted.replaced` fails; store
   /// errors.
-  [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context, const Wanted& wanted,
+  [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context, const CopyRequest& wanted,
                                                   const Source& first);
   /// Copies the current version of a key, identified by `etag`, within this replica's store.
   /// Errors: as for `fetch`; not_found if the store holds a different version.
-  [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context, const Wanted& wanted,
+  [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context,
+                                                     const CopyRequest& wanted,
                                                      const std::string& etag);
   /// Copies `loser` to the conflict archive from any replica that holds it. Succeeds without a copy
   /// if no replica does.
@@ -66,8 +67,8 @@ class Fetcher {
                                     const Source& source);
   /// Like `is_equal`, for any peer that holds `version`.
   /// Errors: unavailable if no responding peer has an equal object and some peer did not respond.
-  [[nodiscard]] Task<bool> is_shown_by_peer(const Context& context, const ObjectInfo& there,
-                                            const catalog::Version& version);
+  [[nodiscard]] Task<bool> is_held_by_peer(const Context& context, const ObjectInfo& there,
+                                           const catalog::Version& version);
   /// Returns the number of objects that `archive` and `keep` have archived.
   [[nodiscard]] std::uint64_t archived() const { return archived_; }
 
@@ -76,9 +77,9 @@ class Fetcher {
     std::vector<Source> all;
     std::optional<Error> unheard;  ///< set if an unreachable peer may also hold the version
   };
-  [[nodiscard]] Task<Sources> sources(const Context& context, const Wanted& wanted);
+  [[nodiscard]] Task<Sources> sources(const Context& context, const CopyRequest& wanted);
   [[nodiscard]] Task<catalog::StoredObject> copy(const Context& context, const Source& source,
-                                                 const Wanted& wanted);
+                                                 const CopyRequest& wanted);
   [[nodiscard]] Task<catalog::StoredObject> copy_with(const Context& context,
                                                       transfer::Copier& copier,
                                                       const ListEntry& row, const std::string& key,
@@ -93,7 +94,7 @@ class Fetcher {
   const ReplicaOptions& options_;
   const std::vector<Peer*>& peers_;
   Peer& own_;
-  const Verifier& verifier_;
+  const StoreTrust& verifier_;
   transfer::Copies copies_;
   std::uint64_t archived_ = 0;
 };

@@ -57,15 +57,15 @@ Task<Continuity> Identity::check(const Context& context) {
   if (markers_.is_copy() && !is_marked_) co_return Continuity::ahead;
   const auto number = there_ > 0 ? std::optional(there_) : std::nullopt;
   const auto known = markers_.of(name_);
-  const Continuity continuity = is_elsewhere ? Continuity::set_back : judge(known, number);
-  if (continuity == Continuity::set_back) copy_ = StoreCopy{.made = changed_};
+  const Continuity continuity = is_elsewhere ? Continuity::rolled_back : judge(known, number);
+  if (continuity == Continuity::rolled_back) copy_ = RestoredStore{.made = changed_};
   if (is_elsewhere) co_return continuity;
   // A marker with a lower number may be a late write of a previous process.
   const bool is_of_others = is_marked_ && writer_ != self_ && known && there_ >= known->sent;
   if (!is_of_others) co_return continuity;
-  co_return fail(Error(Code::precondition_failed,
-                       store_.identity().url + " is now served by another process")
-                     .with_hint("stop one of the two processes and restart the other"));
+  co_return fail(
+      Error(Code::precondition_failed, store_.identity().url + " is now served by another process")
+          .with_hint("stop one of the two processes and restart the other"));
 }
 
 Task<bool> Identity::is_whole(const Context& context) const {
@@ -129,7 +129,7 @@ Task<std::uint64_t> Identity::read(const Context& context) {
   const std::string name = json["target"];
   writer_ = json.value("writer", "");
   changed_ = restored_until(json, got->info.modified);
-  if (json.contains("copy")) copy_ = StoreCopy{.made = to_time(json.value("copy", 0L))};
+  if (json.contains("copy")) copy_ = RestoredStore{.made = to_time(json.value("copy", 0L))};
   if (copy_) changed_ = std::max(changed_, copy_->made);
   if (group == group_ && name == name_) co_return json.value("number", std::uint64_t{1});
   co_return fail(
@@ -139,7 +139,7 @@ Task<std::uint64_t> Identity::read(const Context& context) {
                      "' from the store if that group no longer exists"));
 }
 
-Task<void> Identity::mark(const Context& context, const std::optional<StoreCopy>& copy) {
+Task<void> Identity::mark(const Context& context, const std::optional<RestoredStore>& copy) {
   auto put = [this, &context, &copy](std::uint64_t number) {
     return this->put(context, number, copy);
   };
@@ -150,7 +150,7 @@ Task<void> Identity::mark(const Context& context, const std::optional<StoreCopy>
 
 Task<void> Identity::claim(const Context& context) {
   if (!has_marker()) co_return Result<void>();
-  const std::optional<StoreCopy> copy = copy_;
+  const std::optional<RestoredStore> copy = copy_;
   const bool was_marked = is_marked_;
   const auto claimed = co_await put(context, there_ + 1, copy);
   is_marked_ = was_marked;
@@ -160,7 +160,7 @@ Task<void> Identity::claim(const Context& context) {
 
 /// Writes a marker and returns the name of the store's current location.
 Task<std::string> Identity::put(const Context& context, std::uint64_t number,
-                                const std::optional<StoreCopy>& copy) {
+                                const std::optional<RestoredStore>& copy) {
   if (self_.empty()) self_ = std::to_string(context.world().random());
   Json json = {{"format", kFormat}, {"group", group_},
                {"target", name_},   {"number", number},

@@ -34,10 +34,10 @@ class Identity {
   /// Returns true if the store had a marker at the last `check` or `mark`.
   [[nodiscard]] bool has_marker() const { return there_ > 0; }
   /// Set from when the store is found emptied or restored until it is known to be intact again.
-  [[nodiscard]] const std::optional<StoreCopy>& copy() const { return copy_; }
+  [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
   /// Writes the next marker. Pass `copy` before a comparison, and nullopt once the catalog matches
   /// the store. Errors: precondition_failed if the previous marker is gone; store errors.
-  [[nodiscard]] Task<void> mark(const Context& context, const std::optional<StoreCopy>& copy);
+  [[nodiscard]] Task<void> mark(const Context& context, const std::optional<RestoredStore>& copy);
   /// Overwrites the marker to notify its writer that another process now serves the store. This
   /// process still treats the marker as foreign until `mark`. Call after `check`.
   [[nodiscard]] Task<void> claim(const Context& context);
@@ -46,18 +46,18 @@ class Identity {
   [[nodiscard]] Task<std::uint64_t> read(const Context& context);
   [[nodiscard]] Task<bool> is_elsewhere(const Context& context);
   [[nodiscard]] Task<std::string> put(const Context& context, std::uint64_t number,
-                                      const std::optional<StoreCopy>& copy);
+                                      const std::optional<RestoredStore>& copy);
 
   Store& store_;
   LastMarkers& markers_;
   std::string group_;
   std::string name_;
   std::uint64_t there_ = 0;  ///< the number of the store's marker; 0 if there is none
-  std::string etag_;  ///< the marker's ETag
-  std::string writer_;  ///< the process that wrote the marker
-  WallTime changed_{};  ///< if the store was restored: the latest time of a restored object
-  std::optional<StoreCopy> copy_;
-  std::string self_;  ///< this process's writer ID in markers
+  std::string etag_;         ///< the marker's ETag
+  std::string writer_;       ///< the process that wrote the marker
+  WallTime changed_{};       ///< if the store was restored: the latest time of a restored object
+  std::optional<RestoredStore> copy_;
+  std::string self_;        ///< this process's writer ID in markers
   bool is_marked_ = false;  ///< this process has written a marker
 };
 

@@ -23,8 +23,8 @@ std::string Newcomer::missing(const catalog::ReplicaState& self, const std::vect
     if (goal.of != there.id) goal = {there.id, there.last, there.clock};
     const bool is_read =
         position_of(self.read_from, there.id) >= goal.position && self.clock.covers(goal.clock);
-    if (!is_read) return
-        "this store has not read the whole change feed of " + peer->name() + " yet";
+    if (!is_read)
+      return "this store has not read the whole change feed of " + peer->name() + " yet";
   }
   return "";
 }

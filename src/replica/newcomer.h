@@ -33,7 +33,7 @@ class Newcomer {
     catalog::FeedPosition position = 0;
     catalog::Clock clock;
   };
-  catalog::ReplicaId id_ = 0;  ///< the new replica's ID
+  catalog::ReplicaId id_ = 0;      ///< the new replica's ID
   catalog::FeedPosition own_ = 0;  ///< the end of its feed when its store was compared
   std::map<const Peer*, Goal> goals_;
 };

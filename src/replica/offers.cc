@@ -11,7 +11,7 @@ namespace godwit::replica {
 using catalog::CatalogTables;
 using catalog::Changes;
 using catalog::Dot;
-using catalog::Offer;
+using catalog::FeedEntry;
 using catalog::Record;
 using catalog::StoredObject;
 
@@ -20,11 +20,11 @@ Task<catalog::Page> Replica::read_feed(const Context& /*context*/, catalog::Feed
   return catalog_->read_feed(after, most);
 }
 
-Task<Offer> Replica::read_key(const Context& /*context*/, const std::string& key) {
+Task<FeedEntry> Replica::read_key(const Context& /*context*/, const std::string& key) {
   return catalog_->read_key(key);
 }
 
-Task<Offer> Replica::read_resolved_key(const Context& context, const std::string& key) {
+Task<FeedEntry> Replica::read_resolved_key(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   co_return co_await catalog_->read_key(key);
@@ -129,13 +129,13 @@ Replica::Change Replica::compare(const catalog::Entry& old, const catalog::Clock
   return change;
 }
 
-Task<std::vector<Offer>> Replica::apply_metadata_only(const Context& context,
-                                                      std::vector<Offer> offers) {
+Task<std::vector<FeedEntry>> Replica::apply_metadata_only(const Context& context,
+                                                          std::vector<FeedEntry> offers) {
   GODWIT_CO_CHECK(co_await verifier_.until_known(context));
   const ReplicaIds peers = peer_ids();
-  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::vector<Offer>> {
-    std::vector<Offer> left;
-    for (Offer& offer : offers) {
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::vector<FeedEntry>> {
+    std::vector<FeedEntry> left;
+    for (FeedEntry& offer : offers) {
       GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, offer.key));
       const bool is_known = compare(old, tables.self().clock, offer.record, peers).is_known();
       if (is_known && !tables.intents().contains(offer.key)) {
@@ -151,19 +151,19 @@ Task<std::vector<Offer>> Replica::apply_metadata_only(const Context& context,
 
 /// A version that was replaced while its offer was queued can no longer be copied. In that case,
 /// apply its successor under the same lock: on a busy key, a requeued offer would be stale again.
-Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& offer) {
+Task<Applied> Replica::apply(const Context& context, Peer& peer, const FeedEntry& offer) {
   GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, offer.key));
   // An unmanaged object may be identical to the offered object, which saves the copy.
-  const Stance stance{.imports_stray = !offer.record.versions.empty()};
-  if (!verifier_.is_known() || has_strays_) {
+  const ReconcileOptions stance{.imports_unmanaged = !offer.record.versions.empty()};
+  if (!verifier_.is_known() || has_unmanaged_) {
     GODWIT_CO_CHECK(co_await reconcile_locked(context, offer.key, stance));
   }
-  std::optional<Offer> newer;
+  std::optional<FeedEntry> newer;
   for (int tries = 1;; ++tries) {
-    const Offer& tried = newer ? *newer : offer;
+    const FeedEntry& tried = newer ? *newer : offer;
     auto applied = co_await apply_locked(context, peer, tried);
-    if (applied || tries == kMostTries || !peer.trouble().empty()) co_return applied;
+    if (applied || tries == kMaxAttempts || !peer.trouble().empty()) co_return applied;
     auto now = co_await peer.read_key(context, offer.key);
     if (!now || !now->record.context.covers(tried.record.context)) co_return applied;
     if (now->record.versions == tried.record.versions) co_return applied;
@@ -171,7 +171,7 @@ Task<Applied> Replica::apply(const Context& context, Peer& peer, const Offer& of
   }
 }
 
-Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Offer& offer) {
+Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const FeedEntry& offer) {
   const std::string& key = offer.key;
   const Fetcher::Source source = Fetcher::Source::of(peer, offer);
   GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
@@ -181,7 +181,7 @@ Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Of
   }
   Applied applied;
   std::optional<catalog::Version> judged;
-  for (int tries = 0; tries < kMostTries; ++tries) {
+  for (int tries = 0; tries < kMaxAttempts; ++tries) {
     GODWIT_CO_TRY(const Change change, co_await begin_apply(offer, judged));
     if (change.loser && change.loser != judged) {
       GODWIT_CO_TRY(const bool equal, co_await is_equal(context, change, source));
@@ -204,19 +204,19 @@ Task<Applied> Replica::apply_locked(const Context& context, Peer& peer, const Of
     }
     if (shown.error().code() != Code::precondition_failed) co_return std::unexpected(shown.error());
     // The store holds an external write. Import it, so that it takes part in conflict resolution.
-    const Stance stance{.imports_stray = true};
+    const ReconcileOptions stance{.imports_unmanaged = true};
     GODWIT_CO_CHECK(co_await reconcile_locked(context, key, stance));
   }
   co_return write_in_doubt(*store_, key);
 }
 
 /// Applies an offer's change to the store. REQUIRES: the key's lock and a durable intent.
-Task<StoredObject> Replica::carry_out(const Context& context, Peer& peer, const Offer& offer,
+Task<StoredObject> Replica::carry_out(const Context& context, Peer& peer, const FeedEntry& offer,
                                       const Change& change) {
   const std::string& key = offer.key;
   const bool is_there = change.before && !change.stored.is_removed();
   if (is_there && keeps_versions_of(key)) {
-    const Shown shown{*change.before, change.stored};
+    const CurrentVersion shown{*change.before, change.stored};
     auto kept = co_await keep_replaced(context, peer, offer, shown);
     if (!kept) {
       const Result<StoredObject> unsent = fail(std::move(kept).error().with(Outcome::not_applied));
@@ -232,7 +232,7 @@ Task<StoredObject> Replica::carry_out(const Context& context, Peer& peer, const 
 
 /// Records the offer, or the intent to copy it, and returns the change. Records nothing if the
 /// change has a loser other than `judged`, the version that the caller has already archived.
-Task<Replica::Change> Replica::begin_apply(const Offer& offer,
+Task<Replica::Change> Replica::begin_apply(const FeedEntry& offer,
                                            const std::optional<catalog::Version>& judged) {
   const ReplicaIds peers = peer_ids();
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<Change> {
@@ -263,7 +263,7 @@ Task<bool> Replica::is_equal(const Context& context, const Change& change,
   co_return co_await fetcher_.is_equal(context, *there, source);
 }
 
-Task<void> Replica::take_equal(const Offer& offer) {
+Task<void> Replica::take_equal(const FeedEntry& offer) {
   world_.mark("what is equal is not copied");
   auto step = [&](CatalogTables& tables, Changes& changes) {
     return tables.take(changes, offer.key, offer.record);
@@ -274,7 +274,7 @@ Task<void> Replica::take_equal(const Offer& offer) {
 /// Copies the key's current object to the conflict archive before it is replaced.
 /// REQUIRES: the key's lock is held. Otherwise a version that arrives in between would be replaced
 /// without being archived.
-Task<void> Replica::archive_shown(const Context& context, const std::string& key) {
+Task<void> Replica::archive_current(const Context& context, const std::string& key) {
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   GODWIT_CO_CHECK(co_await reconcile_locked(context, key));
   GODWIT_CO_TRY(const auto shown, co_await look(context, *store_, key));
@@ -304,7 +304,7 @@ Task<StoredObject> Replica::deliver(const Context& context, const std::string& k
                                     const Fetcher::Source& source) {
   Result<StoredObject> sent;
   if (version) {
-    const Fetcher::Wanted wanted{key, *version, key, replaced};
+    const Fetcher::CopyRequest wanted{key, *version, key, replaced};
     const bool may_be_here = is_version_key(key);
     if (may_be_here) sent = co_await copy_from_current(context, wanted);
     if (!may_be_here || (!sent && sent.error().outcome() == Outcome::not_applied)) {

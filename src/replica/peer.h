@@ -18,10 +18,10 @@ struct Vote {
 /// The status of a replica, as reported by the node that serves it.
 struct SelfReport {
   Health health = Health::unknown;
-  std::string last_error;  ///< why the replica is unhealthy or lagging
-  bool caught_up = false;  ///< holds every write that it knows about
-  std::uint64_t tasks = 0;  ///< writes from other replicas that it has not applied
-  WallTime lacks_since{};  ///< when the oldest of those writes was made; 1970 if none
+  std::string last_error;      ///< why the replica is unhealthy or lagging
+  bool caught_up = false;      ///< holds every write that it knows about
+  std::uint64_t tasks = 0;     ///< writes from other replicas that it has not applied
+  WallTime lacks_since{};      ///< when the oldest of those writes was made; 1970 if none
   std::uint64_t in_doubt = 0;  ///< keys with an in-doubt write
   std::uint64_t replicated = 0;
   Bytes bytes = 0;  ///< total size of the replicated writes
@@ -43,10 +43,10 @@ class Peer {
   /// Returns the peer's last reported state. Its `id` is 0 before the first report.
   [[nodiscard]] virtual const catalog::ReplicaState& self() const = 0;
   /// Returns the number of acknowledged writes that are not yet in the peer's feed.
-  [[nodiscard]] virtual std::size_t unrecorded() const = 0;
+  [[nodiscard]] virtual std::size_t uncommitted_writes() const = 0;
   /// Returns why the peer is unreachable, or an empty string if it is reachable.
   [[nodiscard]] virtual const std::string& trouble() const = 0;
-  /// Waits until `self`, `unrecorded` or `trouble` may have changed.
+  /// Waits until `self`, `uncommitted_writes` or `trouble` may have changed.
   [[nodiscard]] virtual asio::awaitable<void> changed() = 0;
   /// Wakes all waiters of `changed`.
   virtual void wake() = 0;
@@ -56,8 +56,8 @@ class Peer {
                                                       catalog::FeedPosition after,
                                                       std::size_t most) = 0;
   /// Returns the peer's complete record of `key`.
-  [[nodiscard]] virtual Task<catalog::Offer> read_key(const Context& context,
-                                                      const std::string& key) = 0;
+  [[nodiscard]] virtual Task<catalog::FeedEntry> read_key(const Context& context,
+                                                          const std::string& key) = 0;
   /// Returns the peer's record of `key`, after checking the record against its store.
   [[nodiscard]] virtual Task<Vote> state_of(const Context& context, const std::string& key) = 0;
   /// Reports that `reader` durably applied the feed up to `position`, for tombstone collection.
@@ -78,7 +78,7 @@ class RemoteReplica : public Peer {
   [[nodiscard]] virtual const SelfReport& report() const = 0;
   /// Makes the replica apply `known`, an offer from the local replica `from`, ahead of the feed.
   [[nodiscard]] virtual Task<void> take(const Context& context, const std::string& from,
-                                        const catalog::Offer& known) = 0;
+                                        const catalog::FeedEntry& known) = 0;
   /// Returns the highest write counter of `replica` that the remote replica knows, or 0.
   [[nodiscard]] virtual Task<std::uint64_t> last_of(const Context& context,
                                                     catalog::ReplicaId replica) = 0;

@@ -100,7 +100,7 @@ Task<KeyRecord> Replica::key_record(const std::string& key) const {
       .seen = seen(known.record, catalog_->self().clock),
       .is_of_target = is_of_target,
       .others_write = options_.detection.others_write && is_open_to_others,
-      .has_late_writes = !store_->capabilities().ends_with_process || !is_open_to_others};
+      .has_late_writes = !store_->capabilities().no_late_writes || !is_open_to_others};
 }
 
 Task<void> Replica::reconcile(const Context& context, const std::string& key) {
@@ -133,8 +133,8 @@ Task<ExternalChange> Replica::import_change(const Context& context, const std::s
         hint.etag->empty() ? known.record.versions.empty() : *hint.etag == known.stored.etag;
     if (is_as_known) co_return ExternalChange::own_write;
   }
-  Stance stance{.waits_for_rest = true};
-  if (!hint.may_be_removed) stance.absence = Stance::Absence::is_left;
+  ReconcileOptions stance{.wait_until_stable = true};
+  if (!hint.may_be_removed) stance.absence = ReconcileOptions::Absence::is_left;
   GODWIT_CO_TRY(const ExternalChange change, co_await reconcile_locked(context, key, stance));
   external_.forget(key);
   // `read_key` syncs the catalog, which makes the import durable.
@@ -143,7 +143,7 @@ Task<ExternalChange> Replica::import_change(const Context& context, const std::s
 }
 
 Task<void> Replica::reconcile_locked(const Context& context, const std::string& key) {
-  const Stance as_it_is;
+  const ReconcileOptions as_it_is;
   GODWIT_CO_CHECK(co_await reconcile_locked(context, key, as_it_is));
   co_return Result<void>();
 }
@@ -151,7 +151,7 @@ Task<void> Replica::reconcile_locked(const Context& context, const std::string& 
 /// Makes the store and the catalog agree on `key`. They can differ after an external change, a late
 /// write or a restore from a backup, or if the catalog is new. REQUIRES: the key's lock is held.
 Task<ExternalChange> Replica::reconcile_locked(const Context& context, const std::string& key,
-                                               Stance stance) {
+                                               ReconcileOptions stance) {
   GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
   if (!is_resolved) co_return write_in_doubt(*store_, key);
   GODWIT_CO_TRY(const auto there, co_await look(context, *store_, key));
@@ -174,12 +174,12 @@ Task<ExternalChange> Replica::reconcile_locked(const Context& context, const std
 /// Handles a missing object. Restores the object if the store lost it, or records an external
 /// delete if Detection allows external deletes.
 Task<ExternalChange> Replica::reconcile_absence(const Context& context, const std::string& key,
-                                                const KeyRecord& record, Stance stance) {
+                                                const KeyRecord& record, ReconcileOptions stance) {
   const Detection& detection = options_.detection;
   bool is_removal =
       !is_target() && !is_version_key(key) &&
       (detection.propagate_removals || (detection.others_write && roles_.has_primary));
-  if (stance.absence == Stance::Absence::is_left && !is_version_key(key)) {
+  if (stance.absence == ReconcileOptions::Absence::is_left && !is_version_key(key)) {
     co_return ExternalChange::kept;
   }
   if (is_removal) {
@@ -189,7 +189,8 @@ Task<ExternalChange> Replica::reconcile_absence(const Context& context, const st
     GODWIT_CO_CHECK(co_await restore_expected(context, key, record.expected, nullptr, kAnybody));
     co_return ExternalChange::none;
   }
-  const bool may_go = detection.propagate_removals && stance.absence == Stance::Absence::counts;
+  const bool may_go =
+      detection.propagate_removals && stance.absence == ReconcileOptions::Absence::counts;
   if (may_go && external_.take_removal(world_.mono_now())) {
     GODWIT_CO_CHECK(co_await record_removal(key));
     co_return ExternalChange::removed;
@@ -203,7 +204,7 @@ Task<ExternalChange> Replica::reconcile_absence(const Context& context, const st
 
 /// Handles an unexpected object according to the result of `classify`.
 Task<ExternalChange> Replica::reconcile_object(const Context& context, const ObjectInfo& there,
-                                               const KeyRecord& record, Stance stance) {
+                                               const KeyRecord& record, ReconcileOptions stance) {
   const std::string& key = there.key;
   const FoundObject object = found_object(there, options_.owner_of(key));
   Finding finding = classify(object, record, verifier_.copy());
@@ -212,21 +213,21 @@ Task<ExternalChange> Replica::reconcile_object(const Context& context, const Obj
     GODWIT_CO_TRY(const bool is_whole, co_await verifier_.is_whole(context));
     finding = is_whole ? Finding::external : Finding::replaced_write;
   }
-  if (finding == Finding::stray && !stance.imports_stray) {
-    has_strays_ = true;
-    ++strays_;
+  if (finding == Finding::unmanaged && !stance.imports_unmanaged) {
+    has_unmanaged_ = true;
+    ++unmanaged_count_;
     co_return ExternalChange::none;
   }
-  if (finding == Finding::external || finding == Finding::stray) {
+  if (finding == Finding::external || finding == Finding::unmanaged) {
     const Duration age = world_.wall_now() - there.modified;
-    if (stance.waits_for_rest && !external_.is_ready(key, age, world_.mono_now())) {
+    if (stance.wait_until_stable && !external_.is_ready(key, age, world_.mono_now())) {
       co_return fail(Error(Code::unavailable, "the object was modified too recently to import")
                          .at(location_of(*store_, "head", key)));
     }
     GODWIT_CO_CHECK(co_await import_external(there, time_of_external(there)));
-    if (finding == Finding::stray) {
-      ++strays_imported_;
-      has_fewer_strays_ = has_strays_;
+    if (finding == Finding::unmanaged) {
+      ++unmanaged_imported_;
+      unmanaged_count_is_stale_ = has_unmanaged_;
     }
     co_return ExternalChange::written;
   }
@@ -236,8 +237,7 @@ Task<ExternalChange> Replica::reconcile_object(const Context& context, const Obj
   }
   bool is_recorded = finding == Finding::recorded;
   if (finding == Finding::possibly_recorded) {
-    GODWIT_CO_TRY(is_recorded,
-                  co_await fetcher_.is_shown_by_peer(context, there, *record.expected));
+    GODWIT_CO_TRY(is_recorded, co_await fetcher_.is_held_by_peer(context, there, *record.expected));
   }
   if (is_recorded) {
     const StoredObject stored{there.size, there.etag};
@@ -310,16 +310,16 @@ Task<void> Replica::accept_removal(const Context& context, const std::string& ke
   if (there) co_return fail(Code::precondition_failed, "'" + key + "' was written again");
   GODWIT_CO_TRY(const bool is_whole, co_await verifier_.is_whole(context));
   if (!is_whole) {
-    co_return fail(Code::precondition_failed, name() +
-        " was emptied or rolled back, and is being refilled");
+    co_return fail(Code::precondition_failed,
+                   name() + " was emptied or rolled back, and is being refilled");
   }
   GODWIT_CO_CHECK(co_await record_removal(key));
   GODWIT_CO_CHECK(co_await catalog_->read_key(key));  // syncs the catalog
   co_return Result<void>();
 }
 
-Task<void> Replica::replace_shown(const Context& context, const std::string& key, Peer& source) {
-  GODWIT_CO_TRY(const catalog::Offer offer, co_await source.read_key(context, key));
+Task<void> Replica::repair_object(const Context& context, const std::string& key, Peer& source) {
+  GODWIT_CO_TRY(const catalog::FeedEntry offer, co_await source.read_key(context, key));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await until_resolved(context, key));
   GODWIT_CO_CHECK(co_await catalog_->find_latest(key));
@@ -365,7 +365,7 @@ Task<void> Replica::import_version(const Context& context, const Stamp& stamp,
 HybridTime Replica::time_of_external(const ObjectInfo& there) const {
   if (imports()) return HybridTime::at(there.modified);
   const bool is_first_kept = options_.policy == ConflictPolicy::first_write_wins;
-  return is_first_kept ? HybridTime::at(world_.wall_now()) : kTimeOfStrays;
+  return is_first_kept ? HybridTime::at(world_.wall_now()) : kUnmanagedObjectTime;
 }
 
 /// Replaces `there` (null: no object) with the `expected` version, or with no object.
@@ -437,11 +437,11 @@ Task<void> Replica::restore_survivor(const Context& context, const std::string& 
   };
   GODWIT_CO_TRY(const auto intent, co_await catalog_->write(step, kv::Durability::now));
   if (!intent) co_return write_in_doubt(*store_, key);
-  const Fetcher::Wanted wanted{.key = key,
-                               .version = version,
-                               .target_key = key,
-                               .replaced = precondition_of(there),
-                               .as = stamp_of_own(*intent, version.time)};
+  const Fetcher::CopyRequest wanted{.key = key,
+                                    .version = version,
+                                    .target_key = key,
+                                    .replaced = precondition_of(there),
+                                    .as = stamp_of_own(*intent, version.time)};
   const auto sent = co_await fetcher_.fetch(context, wanted, kAnybody);
   end(key, sent);
   if (!sent) co_return fail(Error(sent.error()).with(Outcome::not_applied));
@@ -451,13 +451,13 @@ Task<void> Replica::restore_survivor(const Context& context, const std::string& 
 
 void Replica::recheck(const std::string& key) {
   if (stopped_.token().cancelled()) return;
-  if (rechecked_.insert(key).second) tasks_.spawn(look_again(key));
+  if (rechecked_.insert(key).second) tasks_.spawn(recheck_key(key));
 }
 
 /// Reconciles a key for `recheck`. Runs in the background, because the requesting peer holds its
 /// lock on the key and reconciling may query that peer. The delay keeps two replicas from
 /// triggering each other's rechecks in a tight loop.
-asio::awaitable<void> Replica::look_again(std::string key) {
+asio::awaitable<void> Replica::recheck_key(std::string key) {
   const Context patient =
       Context(world_).with_cancel(stopped_.token()).with_timeout(options_.probe_timeout);
   (void)co_await patient.sleep(kUntilAsked);

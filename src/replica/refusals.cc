@@ -16,7 +16,7 @@ bool is_refused(const Store& store, const Error& error) {
 /// Handles a version that the store rejected. In a file system, a file yields to keys below its
 /// name ("a" to "a/b"), but a directory never yields to a file. If the store still cannot hold the
 /// version, archives the version and returns a gap for the catalog to record.
-Task<StoredObject> Replica::take_refusal(const Context& context, const Fetcher::Wanted& wanted,
+Task<StoredObject> Replica::take_refusal(const Context& context, const Fetcher::CopyRequest& wanted,
                                          const Fetcher::Source& source, Error refusal) {
   GODWIT_CO_TRY(const bool has_room, co_await make_room(context, wanted.key));
   if (has_room) {
@@ -79,8 +79,8 @@ Task<void> Replica::fill_gap(const Context& context, const std::string& key, cat
   GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
   if (!is_resolved) co_return write_in_doubt(*store_, key);
   GODWIT_CO_TRY(const catalog::Entry known, co_await catalog_->find_latest(key));
-  if (known.stored.gap != gap) co_return fail(Code::not_found, "'" + key +
-      "' is not awaiting review");
+  if (known.stored.gap != gap)
+    co_return fail(Code::not_found, "'" + key + "' is not awaiting review");
   const auto wanted = copy_of(chosen(options_.policy, known.record.versions));
   GODWIT_CO_CHECK(co_await restore_expected(context, key, wanted, nullptr, kAnybody));
   GODWIT_CO_CHECK(co_await catalog_->find_latest(key));

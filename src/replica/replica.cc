@@ -16,7 +16,7 @@ using catalog::Intent;
 using catalog::StoredObject;
 
 /// Interval at which a blocked write polls for the outcome of an in-doubt write.
-constexpr Duration kLook = std::chrono::milliseconds(500);
+constexpr Duration kPollInterval = std::chrono::milliseconds(500);
 /// How long a key stays in `given_up_`, after `late_write_window` has passed.
 constexpr Duration kLatestWrite = std::chrono::minutes(10);
 /// Initial delay before a merged read is retried, to let peers' writes arrive. Doubles each time.
@@ -31,10 +31,10 @@ HybridTime exact_time(WallTime time) {
   return {whole.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
 }
 
-StoredObject foreseen_of(const transfer::BegunBody& body) {
+StoredObject expected_object_of(const transfer::BegunBody& body) {
   const transfer::Uploaded* const uploaded = body.rest.uploaded;
   return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or(""),
-          .cuts = transfer::cuts_of(body)};
+          .cuts = transfer::part_sizes_of(body)};
 }
 
 }  // namespace
@@ -66,7 +66,7 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const Shared& shared,
                 co_await catalog::Catalog::open(world, shared.engine, options.directory));
   auto replica = std::unique_ptr<Replica>(
       new Replica(world, shared, std::move(store), std::move(options), std::move(catalog)));
-  const bool has_ended = replica->store().capabilities().ends_with_process;
+  const bool has_ended = replica->store().capabilities().no_late_writes;
   for (const auto& [key, write] : replica->catalog_->pending()) {
     replica->doubt(key);
     replica->unfinished_.insert(key);
@@ -77,7 +77,8 @@ Task<std::unique_ptr<Replica>> Replica::open(World& world, const Shared& shared,
     (void)co_await replica->close();
     co_return std::unexpected(std::move(loaded).error());
   }
-  replica->has_strays_ = replica->verifier_.last_comparison().value_or(LastComparison()).extra > 0;
+  replica->has_unmanaged_ =
+      replica->verifier_.last_comparison().value_or(LastComparison()).extra > 0;
   co_return replica;
 }
 
@@ -102,11 +103,12 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
   GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
   GODWIT_CO_CHECK(co_await prepare_write(context, key, request.expected));
-  if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_shown(context, key));
+  if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_current(context, key));
   PutOptions options{.metadata = request.metadata};
   std::optional<catalog::Clock> joined;
   if (request.is_joined) {
-    GODWIT_CO_TRY(joined, co_await join_with_all(context, key, request.body, options.metadata));
+    GODWIT_CO_TRY(joined,
+                  co_await merge_stored_versions(context, key, request.body, options.metadata));
   }
   HybridTime time = clock_.tick(world_.wall_now());
   if (request.time) {
@@ -116,9 +118,9 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
     if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
   }
   if (keeps_versions_of(key)) GODWIT_CO_CHECK(co_await keep_current(context, key, time));
-  const StoredObject foreseen = foreseen_of(request.body);
+  const StoredObject expected_object = expected_object_of(request.body);
   GODWIT_CO_TRY(const Intent intent,
-                co_await begin(context, key, time, request.replaced, joined, &foreseen));
+                co_await begin(context, key, time, request.replaced, joined, &expected_object));
   Written written{.stamp = stamp_of_own(intent, intent.change.versions.front().time)};
   put_stamp(options.metadata, options_.owner_of(key), written.stamp);
   transfer::BegunBody& body = request.body;
@@ -130,7 +132,7 @@ Task<Written> Replica::put(const Context& context, const std::string& key,
   }
   written.etag = std::move(put->etag);
   // If the size is unknown, record no attributes. A later copy then gets them from the store.
-  end(key, size ? StoredObject{.size = *size, .etag = written.etag, .cuts = foreseen.cuts}
+  end(key, size ? StoredObject{.size = *size, .etag = written.etag, .cuts = expected_object.cuts}
                 : StoredObject());
   if (body.rest.uploaded == nullptr) co_return written;
   // S3 fixed the upload's metadata before the write had a stamp, so only the catalog can identify
@@ -172,8 +174,8 @@ std::uint32_t Replica::epoch_of_writes() const {
 
 /// Merges all stored versions of the key into `body`. Returns the context that covers the merged
 /// versions, which the write must replace exactly. REQUIRES: the key's lock is held.
-Task<catalog::Clock> Replica::join_with_all(const Context& context, const std::string& key,
-                                            transfer::BegunBody& body, Metadata& metadata) {
+Task<catalog::Clock> Replica::merge_stored_versions(const Context& context, const std::string& key,
+                                                    transfer::BegunBody& body, Metadata& metadata) {
   if (!options_.joiner) {
     co_return fail(Error(Code::unsupported, "merging is not enabled for this group")
                        .with_hint("set conflict_resolution = \"merge\""));
@@ -222,7 +224,7 @@ Task<bool> Replica::has_later(const Context& context, const std::string& key, Hy
 Task<Intent> Replica::begin(const Context& context, const std::string& key,
                             std::optional<HybridTime> time, const catalog::Clock& replaced,
                             const std::optional<catalog::Clock>& joined,
-                            const StoredObject* foreseen) {
+                            const StoredObject* expected_object) {
   const std::uint32_t epoch = epoch_of_writes();
   auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::optional<Intent>> {
     if (tables.intents().contains(key)) return std::nullopt;
@@ -236,7 +238,7 @@ Task<Intent> Replica::begin(const Context& context, const std::string& key,
       all->join(replaced);
     }
     return tables.begin(changes, key, time, std::move(all), epoch,
-                        foreseen == nullptr ? StoredObject() : *foreseen);
+                        expected_object == nullptr ? StoredObject() : *expected_object);
   };
   while (true) {
     GODWIT_CO_CHECK(co_await until_resolved(context, key));
@@ -296,7 +298,7 @@ Task<void> Replica::until_resolved(const Context& context, const std::string& ke
   while (true) {
     GODWIT_CO_TRY(const bool is_resolved, co_await resolve_doubt(context, key));
     if (is_resolved) co_return Result<void>();
-    if (!co_await context.sleep(kLook)) co_return write_in_doubt(*store_, key);
+    if (!co_await context.sleep(kPollInterval)) co_return write_in_doubt(*store_, key);
   }
 }
 
@@ -314,16 +316,17 @@ Task<bool> Replica::resolve_doubt(const Context& context, const std::string& key
     const Dot& wanted = *known.pending;
     // A completed multipart upload has no stamp, so match its ETag. The previous object may have
     // had the same ETag.
-    const bool is_foreseen = there && !stamp && there->etag == known.foreseen.etag &&
-                             !there->etag.empty() && (is_over || there->etag != known.stored.etag);
-    const Dot shown = stamp ? stamp->dot : is_foreseen ? wanted : kNothing;
+    const bool is_expected_object = there && !stamp && there->etag == known.expected_object.etag &&
+                                    !there->etag.empty() &&
+                                    (is_over || there->etag != known.stored.etag);
+    const Dot shown = stamp ? stamp->dot : is_expected_object ? wanted : kNothing;
     // A missing object does not prove that the delete ran: the key may have been absent before.
     const bool has_landed = shown == wanted && (wanted != kNothing || (is_over && !there));
     if (!has_landed && !is_over) co_return false;
     if (!has_landed) given_up_[key] = world_.mono_now();
     std::optional<StoredObject> ended;
     if (has_landed) ended = there ? StoredObject{there->size, there->etag} : StoredObject();
-    if (ended) ended->cuts = known.foreseen.cuts;
+    if (ended) ended->cuts = known.expected_object.cuts;
     auto step = [&](CatalogTables& tables, Changes& changes) {
       return tables.finish(changes, key, ended);
     };
@@ -340,7 +343,7 @@ Task<bool> Replica::resolve_doubt(const Context& context, const std::string& key
   co_return std::unexpected(reconciled.error());
 }
 
-Task<void> Replica::tidy(const Context& context) {
+Task<void> Replica::run_maintenance(const Context& context) {
   const ReplicaIds peers = peer_ids();
   auto collect = [&peers](CatalogTables& tables, Changes& changes) {
     return tables.collect(changes, peers);
@@ -375,9 +378,9 @@ Task<void> Replica::prepare_write(const Context& context, const std::string& key
   }
   const bool is_as_expected = there.has_value() == expected->version.has_value();
   if (is_as_expected && version == expected->version) co_return Result<void>();
-  co_return fail(Error(Code::precondition_failed,
-      "the object does not match the write's precondition")
-                     .at(location_of(*store_, "put", key)));
+  co_return fail(
+      Error(Code::precondition_failed, "the object does not match the write's precondition")
+          .at(location_of(*store_, "put", key)));
 }
 
 // Reads.
@@ -386,7 +389,7 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
   GODWIT_CO_CHECK(co_await verifier_.until_open(context));
   GODWIT_CO_TRY(const bool is_joined, co_await has_several(key));
   const GetOptions whole{.range = {}, .if_match = options.if_match};
-  for (int tries = 0; tries < kMostTries; ++tries) {
+  for (int tries = 0; tries < kMaxAttempts; ++tries) {
     auto got = co_await store_->get(context, key, is_joined ? whole : options);
     if (!got && !can_hold(*store_, key)) got = no_such_object();
     if (!got && got.error().code() != Code::not_found) co_return std::unexpected(got.error());
@@ -399,7 +402,7 @@ Task<Got> Replica::get(const Context& context, const std::string& key, const Get
     if (version) {
       Got shown{*std::move(got), *std::move(version)};
       if (!is_joined) co_return shown;
-      const bool is_last = tries + 1 == kMostTries;
+      const bool is_last = tries + 1 == kMaxAttempts;
       auto all = co_await merging_.with_others(context, key, options, std::move(shown), is_last);
       const bool is_superseded = !all && all.error().code() == Code::not_found;
       if (!is_superseded) co_return all;
@@ -431,7 +434,7 @@ Task<bool> Replica::has_several(const std::string& key) {
 }
 
 Task<Head> Replica::head_now(const Context& context, const std::string& key) {
-  for (int tries = 0; tries < kMostTries; ++tries) {
+  for (int tries = 0; tries < kMaxAttempts; ++tries) {
     auto info = co_await store_->head(context, key);
     if (!info && !can_hold(*store_, key)) info = no_such_object();
     if (!info && info.error().code() != Code::not_found) co_return std::unexpected(info.error());

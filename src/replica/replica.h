@@ -67,8 +67,8 @@ class Replica final : public Peer {
   /// catalog.
   [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
   /// Like `read_key`, but first waits until any in-doubt write of the key is resolved.
-  [[nodiscard]] Task<catalog::Offer> read_resolved_key(const Context& context,
-                                                       const std::string& key);
+  [[nodiscard]] Task<catalog::FeedEntry> read_resolved_key(const Context& context,
+                                                           const std::string& key);
 
   /// Returns the staging area for the parts of S3 multipart uploads, which `put` then completes.
   /// The reference is valid for the lifetime of this replica.
@@ -78,12 +78,12 @@ class Replica final : public Peer {
 
   /// Applies the offers that change only the catalog, and returns the rest, which need `apply`.
   /// REQUIRES: each `record.context` is complete.
-  [[nodiscard]] Task<std::vector<catalog::Offer>> apply_metadata_only(
-      const Context& context, std::vector<catalog::Offer> offers);
+  [[nodiscard]] Task<std::vector<catalog::FeedEntry>> apply_metadata_only(
+      const Context& context, std::vector<catalog::FeedEntry> offers);
   /// Applies an offer from `peer` to the store and then to the catalog. A version that loses a
   /// conflict is archived first.
   [[nodiscard]] Task<Applied> apply(const Context& context, Peer& peer,
-                                    const catalog::Offer& offer);
+                                    const catalog::FeedEntry& offer);
   /// Durably records how far a peer's feed has been applied.
   [[nodiscard]] Task<void> save_progress(const FeedProgress& progress);
   /// Durably pauses or resumes replication with all peers.
@@ -110,13 +110,15 @@ class Replica final : public Peer {
   /// Returns true if a full scan is due: after a demotion, after a promotion with unmanaged objects
   /// (Finding::stray), or to recount those objects.
   [[nodiscard]] bool needs_scan() const {
-    if (!is_target()) return has_strays_;
-    return is_former_primary_ || (has_strays_ && has_fewer_strays_ && self().may_vote);
+    if (!is_target()) return has_unmanaged_;
+    return is_former_primary_ || (has_unmanaged_ && unmanaged_count_is_stale_ && self().may_vote);
   }
   /// Returns true if the last comparison's count of unmanaged objects is current. In a store that
   /// was filled before it joined the group, every object is unmanaged until the feed delivers its
   /// key.
-  [[nodiscard]] bool knows_strays() const { return self().may_vote && !has_fewer_strays_; }
+  [[nodiscard]] bool knows_unmanaged() const {
+    return self().may_vote && !unmanaged_count_is_stale_;
+  }
 
   // Operator actions.
 
@@ -134,16 +136,16 @@ class Replica final : public Peer {
   [[nodiscard]] Task<void> accept_removal(const Context& context, const std::string& key);
   /// Repairs a damaged or unmanaged object: archives it, and restores the state that the catalog
   /// expects, copying from `source` if possible.
-  [[nodiscard]] Task<void> replace_shown(const Context& context, const std::string& key,
+  [[nodiscard]] Task<void> repair_object(const Context& context, const std::string& key,
                                          Peer& source);
 
   // Maintenance.
 
   /// Returns the component that checks that the store matches the catalog.
-  [[nodiscard]] Verifier& verifier() { return verifier_; }
+  [[nodiscard]] StoreTrust& verifier() { return verifier_; }
   /// Collects the tombstones that all peers have read, and resolves in-doubt writes where possible.
   /// Call every few seconds.
-  [[nodiscard]] Task<void> tidy(const Context& context);
+  [[nodiscard]] Task<void> run_maintenance(const Context& context);
   /// Deletes retained versions that have expired. Does nothing at a target, which replicates the
   /// primary's deletes instead. Cost: a catalog scan of the retained versions.
   [[nodiscard]] Task<void> expire_versions(const Context& context);
@@ -176,14 +178,16 @@ class Replica final : public Peer {
   [[nodiscard]] const std::string& name() const override { return options_.name; }
   [[nodiscard]] const std::string& region() const override { return options_.region; }
   [[nodiscard]] const catalog::ReplicaState& self() const override { return catalog_->self(); }
-  [[nodiscard]] std::size_t unrecorded() const override { return unrecorded_ + unfinished_.size(); }
+  [[nodiscard]] std::size_t uncommitted_writes() const override {
+    return unrecorded_ + unfinished_.size();
+  }
   [[nodiscard]] const std::string& trouble() const override { return trouble_; }
   [[nodiscard]] asio::awaitable<void> changed() override { return catalog_->changed(); }
   void wake() override { catalog_->wake(); }
   [[nodiscard]] Task<catalog::Page> read_feed(const Context& context, catalog::FeedPosition after,
                                               std::size_t most) override;
-  [[nodiscard]] Task<catalog::Offer> read_key(const Context& context,
-                                              const std::string& key) override;
+  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
+                                                  const std::string& key) override;
   [[nodiscard]] Task<Vote> state_of(const Context& context, const std::string& key) override;
   [[nodiscard]] Task<void> note_read(const Context& context, catalog::ReplicaId reader,
                                      catalog::FeedPosition position) override;
@@ -208,19 +212,19 @@ class Replica final : public Peer {
   [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
   [[nodiscard]] Task<bool> has_several(const std::string& key);
   [[nodiscard]] Task<Head> head_now(const Context& context, const std::string& key);
-  [[nodiscard]] Task<void> archive_shown(const Context& context, const std::string& key);
+  [[nodiscard]] Task<void> archive_current(const Context& context, const std::string& key);
   [[nodiscard]] Task<catalog::Intent> begin(const Context& context, const std::string& key,
                                             std::optional<HybridTime> time,
                                             const catalog::Clock& replaced = {},
                                             const std::optional<catalog::Clock>& joined = {},
-                                            const catalog::StoredObject* foreseen = nullptr);
+                                            const catalog::StoredObject* expected_object = nullptr);
   [[nodiscard]] Task<bool> has_later(const Context& context, const std::string& key,
                                      HybridTime time);
   [[nodiscard]] Stamp stamp_of_own(const catalog::Intent& intent, HybridTime time) const;
   void end(const std::string& key, const Result<catalog::StoredObject>& sent);
   void end_removal(const std::string& key, const Result<void>& removed,
                    const catalog::StoredObject& gap = {});
-  [[nodiscard]] asio::awaitable<void> look_again(std::string key);
+  [[nodiscard]] asio::awaitable<void> recheck_key(std::string key);
   void doubt(const std::string& key);
   [[nodiscard]] Task<void> until_resolved(const Context& context, const std::string& key);
   [[nodiscard]] Task<bool> resolve_doubt(const Context& context, const std::string& key);
@@ -239,10 +243,10 @@ class Replica final : public Peer {
                                                  Scan& scan);
 
   // Options for reconciling a key whose object does not match the catalog.
-  struct Stance {
-    bool waits_for_rest = false;  ///< postpone importing an object that may still be changing
+  struct ReconcileOptions {
+    bool wait_until_stable = false;  ///< postpone importing an object that may still be changing
     /// import an unmanaged object, because it is in the way of a write
-    bool imports_stray = false;
+    bool imports_unmanaged = false;
     /// How to treat a missing object: as a delete (`counts`), by reporting `kept` and changing
     /// nothing (`is_left`), or by holding the delete for review (`is_held`).
     enum class Absence : std::uint8_t { counts, is_left, is_held } absence = Absence::counts;
@@ -255,13 +259,16 @@ class Replica final : public Peer {
   [[nodiscard]] Task<KeyRecord> key_record(const std::string& key) const;
   [[nodiscard]] Task<void> reconcile_locked(const Context& context, const std::string& key);
   [[nodiscard]] Task<ExternalChange> reconcile_locked(const Context& context,
-                                                      const std::string& key, Stance stance);
+                                                      const std::string& key,
+                                                      ReconcileOptions stance);
   [[nodiscard]] Task<ExternalChange> reconcile_absence(const Context& context,
                                                        const std::string& key,
-                                                       const KeyRecord& record, Stance stance);
+                                                       const KeyRecord& record,
+                                                       ReconcileOptions stance);
   [[nodiscard]] Task<ExternalChange> reconcile_object(const Context& context,
                                                       const ObjectInfo& there,
-                                                      const KeyRecord& record, Stance stance);
+                                                      const KeyRecord& record,
+                                                      ReconcileOptions stance);
   [[nodiscard]] Task<void> record_external(const std::string& key, std::optional<HybridTime> time,
                                            catalog::StoredObject stored);
   [[nodiscard]] Task<void> record_removal(const std::string& key);
@@ -283,23 +290,25 @@ class Replica final : public Peer {
   };
   [[nodiscard]] Task<void> restore_survivor(const Context& context, const std::string& key,
                                             const Survivor& survivor, const ObjectInfo* there);
-  [[nodiscard]] Task<catalog::Clock> join_with_all(const Context& context, const std::string& key,
-                                                   transfer::BegunBody& body, Metadata& metadata);
+  [[nodiscard]] Task<catalog::Clock> merge_stored_versions(const Context& context,
+                                                           const std::string& key,
+                                                           transfer::BegunBody& body,
+                                                           Metadata& metadata);
 
   // offers.cc, refusals.cc
   [[nodiscard]] Change compare(const catalog::Entry& old, const catalog::Clock& clock,
                                const catalog::Record& offer, const ReplicaIds& peers) const;
   [[nodiscard]] ReplicaIds peer_ids() const;
   [[nodiscard]] Task<Applied> apply_locked(const Context& context, Peer& peer,
-                                           const catalog::Offer& offer);
-  [[nodiscard]] Task<Change> begin_apply(const catalog::Offer& offer,
+                                           const catalog::FeedEntry& offer);
+  [[nodiscard]] Task<Change> begin_apply(const catalog::FeedEntry& offer,
                                          const std::optional<catalog::Version>& judged);
   [[nodiscard]] Task<catalog::StoredObject> carry_out(const Context& context, Peer& peer,
-                                                      const catalog::Offer& offer,
+                                                      const catalog::FeedEntry& offer,
                                                       const Change& change);
   [[nodiscard]] Task<bool> is_equal(const Context& context, const Change& change,
                                     const Fetcher::Source& source);
-  [[nodiscard]] Task<void> take_equal(const catalog::Offer& offer);
+  [[nodiscard]] Task<void> take_equal(const catalog::FeedEntry& offer);
   [[nodiscard]] Task<void> begin_copy(const std::string& key, const catalog::Record& offer,
                                       const std::optional<catalog::Version>& shows);
   [[nodiscard]] Task<catalog::StoredObject> deliver(const Context& context, const std::string& key,
@@ -307,7 +316,7 @@ class Replica final : public Peer {
                                                     const transfer::Precondition& replaced,
                                                     const Fetcher::Source& source);
   [[nodiscard]] Task<catalog::StoredObject> take_refusal(const Context& context,
-                                                         const Fetcher::Wanted& wanted,
+                                                         const Fetcher::CopyRequest& wanted,
                                                          const Fetcher::Source& source,
                                                          Error refusal);
   [[nodiscard]] Task<bool> make_room(const Context& context, const std::string& key);
@@ -317,7 +326,7 @@ class Replica final : public Peer {
   // older_versions.cc
   //
   // The version of a key that the store currently holds.
-  struct Shown {
+  struct CurrentVersion {
     catalog::Version version;
     catalog::StoredObject stored;
   };
@@ -326,11 +335,12 @@ class Replica final : public Peer {
   [[nodiscard]] Task<void> keep_current(const Context& context, const std::string& key,
                                         HybridTime time);
   [[nodiscard]] Task<void> keep_replaced(const Context& context, Peer& peer,
-                                         const catalog::Offer& offer, const Shown& shown);
+                                         const catalog::FeedEntry& offer,
+                                         const CurrentVersion& shown);
   [[nodiscard]] Task<void> keep_version(const Context& context, const std::string& key,
-                                        const Shown& shown, HybridTime replaced);
+                                        const CurrentVersion& shown, HybridTime replaced);
   [[nodiscard]] Task<catalog::StoredObject> copy_from_current(const Context& context,
-                                                              const Fetcher::Wanted& kept);
+                                                              const Fetcher::CopyRequest& kept);
 
   World& world_;
   std::unique_ptr<Store> store_;
@@ -340,28 +350,28 @@ class Replica final : public Peer {
   std::vector<Peer*> peers_;
   HybridClock& clock_;
   const Roles& roles_;
-  Verifier verifier_;
+  StoreTrust verifier_;
   Fetcher fetcher_;
   Merging merging_;
   KeyLocks locks_;
   ExternalChanges external_;
-  bool is_former_primary_ = false;  ///< see `note_demotion`
-  bool has_strays_ = false;  ///< the store has unmanaged objects; see Finding::stray
-  bool has_fewer_strays_ = false;  ///< some were imported since the last comparison began
-  std::uint64_t strays_imported_ = 0;
-  std::uint64_t strays_ = 0;  ///< number of times an unmanaged object was encountered
-  std::uint64_t restored_ = 0;  ///< objects repaired because they were missing or unexpected
-  std::uint64_t put_back_ = 0;  ///< the subset of `restored_` that was missing
+  bool is_former_primary_ = false;         ///< see `note_demotion`
+  bool has_unmanaged_ = false;             ///< the store has unmanaged objects; see Finding::stray
+  bool unmanaged_count_is_stale_ = false;  ///< some were imported since the last comparison began
+  std::uint64_t unmanaged_imported_ = 0;
+  std::uint64_t unmanaged_count_ = 0;  ///< number of times an unmanaged object was encountered
+  std::uint64_t restored_ = 0;         ///< objects repaired because they were missing or unexpected
+  std::uint64_t put_back_ = 0;         ///< the subset of `restored_` that was missing
   /// The keys with an in-doubt write, and the time until which the store may still apply each
   /// write.
   std::map<std::string, MonoTime> doubts_;
   /// When each key's in-doubt write was abandoned. For a while afterwards, an object with an old
   /// stamp may be that write arriving late, and is not treated as an external change.
   std::map<std::string, MonoTime> given_up_;
-  std::set<std::string> rechecked_;  ///< keys with a `recheck` in progress
-  std::size_t unrecorded_ = 0;  ///< finished writes whose result is being committed
+  std::set<std::string> rechecked_;   ///< keys with a `recheck` in progress
+  std::size_t unrecorded_ = 0;        ///< finished writes whose result is being committed
   std::set<std::string> unfinished_;  ///< keys whose write result could not be committed
-  const std::string trouble_ = {};  ///< always empty: a local replica is reachable
+  const std::string trouble_ = {};    ///< always empty: a local replica is reachable
   CancelSource stopped_;
   TaskGroup tasks_;
 };

@@ -24,7 +24,9 @@ class QuietPeer final : public Peer {
   [[nodiscard]] const std::string& name() const override { return replica_.name(); }
   [[nodiscard]] const std::string& region() const override { return replica_.region(); }
   [[nodiscard]] const catalog::ReplicaState& self() const override { return replica_.self(); }
-  [[nodiscard]] std::size_t unrecorded() const override { return replica_.unrecorded(); }
+  [[nodiscard]] std::size_t uncommitted_writes() const override {
+    return replica_.uncommitted_writes();
+  }
   [[nodiscard]] const std::string& trouble() const override { return replica_.trouble(); }
   [[nodiscard]] asio::awaitable<void> changed() override { return replica_.changed(); }
   void wake() override { replica_.wake(); }
@@ -32,8 +34,8 @@ class QuietPeer final : public Peer {
                                               std::size_t most) override {
     return replica_.read_feed(context, after, most);
   }
-  [[nodiscard]] Task<catalog::Offer> read_key(const Context& context,
-                                              const std::string& key) override {
+  [[nodiscard]] Task<catalog::FeedEntry> read_key(const Context& context,
+                                                  const std::string& key) override {
     if (is_quiet) co_return fail(Code::timed_out, "no answer");
     co_return co_await replica_.read_key(context, key);
   }
@@ -134,7 +136,7 @@ class ReplicaTest : public testing::Test {
     EXPECT_TRUE(run(region.replica->verifier().verify(context_)));
   }
   /// Repeats the exchange until a store that was rolled back is trusted again.
-  void meet_until_whole(Region& region) {
+  void meet_until_trusted(Region& region) {
     for (int i = 0; i < 3; ++i) verify_store(region);
     EXPECT_EQ(region.replica->verifier().incomplete(), "");
   }
@@ -151,7 +153,7 @@ class ReplicaTest : public testing::Test {
   }
   /// Applies the record of `key` from `source` to `region`.
   void follow(Region& region, Region& source, const std::string& key) {
-    const catalog::Offer offer = run(source.replica->read_key(context_, key)).value();
+    const catalog::FeedEntry offer = run(source.replica->read_key(context_, key)).value();
     EXPECT_TRUE(run(region.replica->apply(context_, *source.peer, offer)));
   }
   void put_everywhere(const std::string& key, const std::string& text) {
@@ -214,16 +216,16 @@ class ReplicaTest : public testing::Test {
   Region b_{.name = "b", .data_dir = "/b"};
 };
 
-TEST_F(ReplicaTest, a_store_that_is_emptied_right_after_a_look_at_it_is_filled_again) {
+TEST_F(ReplicaTest, a_store_emptied_right_after_a_check_is_refilled) {
   put_everywhere("k", "1");
   is_emptied_ = true;
   EXPECT_FALSE(run(a_.replica->verifier().verify(context_)))
       << "the emptied store has the marker of an intact store";
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   EXPECT_TRUE(run(open("a")->head(context_, "k")));
 }
 
-TEST_F(ReplicaTest, what_a_peer_may_have_that_does_not_answer_is_not_removed) {
+TEST_F(ReplicaTest, an_object_that_an_unreachable_peer_may_hold_is_not_deleted) {
   put_everywhere("k", "1");
   empty(a_, kMarker);
   empty(a_, "k");
@@ -233,12 +235,12 @@ TEST_F(ReplicaTest, what_a_peer_may_have_that_does_not_answer_is_not_removed) {
   EXPECT_NE(a_.replica->verifier().incomplete(), "") << "the store is not known to be complete";
   EXPECT_EQ(shown("k"), "unavailable|1");
   b_.peer->is_quiet = false;
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   follow(b_, a_, "k");
   EXPECT_EQ(shown("k"), "1|1");
 }
 
-TEST_F(ReplicaTest, an_old_copy_takes_the_place_of_nothing_while_a_peer_does_not_answer) {
+TEST_F(ReplicaTest, an_old_copy_replaces_nothing_while_a_peer_is_unreachable) {
   put_everywhere("k", "1");
   copy_all("a", "backup", true);
   put_everywhere("k", "2");
@@ -248,12 +250,12 @@ TEST_F(ReplicaTest, an_old_copy_takes_the_place_of_nothing_while_a_peer_does_not
   verify_store(a_);
   EXPECT_EQ(shown("k"), "unavailable|2");
   b_.peer->is_quiet = false;
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   follow(b_, a_, "k");
   EXPECT_EQ(shown("k"), "2|2");
 }
 
-TEST_F(ReplicaTest, restored_catalogs_bring_no_loser_of_a_conflict_back_in_place_of_a_removal) {
+TEST_F(ReplicaTest, restored_catalogs_do_not_resurrect_a_losing_version_of_a_deleted_key) {
   late_write_window_ = std::chrono::minutes(1);
   for (Region* const region : {&a_, &b_}) {
     stop(*region);
@@ -279,47 +281,47 @@ TEST_F(ReplicaTest, restored_catalogs_bring_no_loser_of_a_conflict_back_in_place
   EXPECT_EQ(archived("b"), 2U);
 }
 
-TEST_F(ReplicaTest, an_offer_that_was_replaced_while_it_waited_brings_its_successor) {
+TEST_F(ReplicaTest, a_superseded_feed_entry_copies_the_newer_version) {
   put(a_, "k", "1");
-  const catalog::Offer offer = run(a_.replica->read_key(context_, "k")).value();
+  const catalog::FeedEntry offer = run(a_.replica->read_key(context_, "k")).value();
   put(a_, "k", "2");
   EXPECT_TRUE(run(b_.replica->apply(context_, *a_.peer, offer)));
   EXPECT_EQ(shown("k"), "2|2");
 }
 
-TEST_F(ReplicaTest, where_the_newest_is_lost_the_one_before_comes_back) {
+TEST_F(ReplicaTest, the_previous_version_returns_if_the_newest_is_lost) {
   put_everywhere("k", "1");
   put(a_, "k", "2");
   empty(a_, kMarker);
   empty(a_, "k");
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   follow(b_, a_, "k");
   follow(a_, b_, "k");
   EXPECT_EQ(shown("k"), "1|1");
 }
 
-TEST_F(ReplicaTest, a_removal_that_the_lost_write_had_not_seen_holds) {
+TEST_F(ReplicaTest, a_delete_concurrent_with_a_lost_write_stays_in_effect) {
   put_everywhere("k", "1");
   copy_all("a", "backup", true);
   put(a_, "k", "2");
   remove(b_, "k");
   verify_store(a_);
   copy_all("backup", "a", true);
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   follow(b_, a_, "k");
   EXPECT_EQ(shown("k"), "not_found|not_found");
 }
 
-TEST_F(ReplicaTest, what_no_store_has_is_removed) {
+TEST_F(ReplicaTest, an_object_lost_from_all_stores_is_deleted) {
   put(a_, "k", "1");
   empty(a_, kMarker);
   empty(a_, "k");
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   follow(b_, a_, "k");
   EXPECT_EQ(shown("k"), "not_found|not_found");
 }
 
-TEST_F(ReplicaTest, a_store_is_not_whole_while_somebody_goes_on_to_remove_its_objects) {
+TEST_F(ReplicaTest, a_store_is_incomplete_while_external_deletes_continue) {
   for (const char* const key : {"1", "2", "3"}) put_everywhere(key, key);
   empty(a_, kMarker);
   for (const char* const key : {"1", "2", "3"}) {
@@ -332,13 +334,13 @@ TEST_F(ReplicaTest, a_store_is_not_whole_while_somebody_goes_on_to_remove_its_ob
   meet_each_other();
   verify_store(a_);
   EXPECT_EQ(shown("3"), "3|3");
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   for (const char* const key : {"1", "2", "3"}) {
     EXPECT_EQ(shown(key), std::string(key) + "|" + key);
   }
 }
 
-TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_machine_is_copied_to_another_disk) {
+TEST_F(ReplicaTest, deletes_persist_when_a_machine_is_copied_to_another_disk) {
   for (const char* const key : {"kept", "gone"}) put_everywhere(key, "1");
   verify_store(a_);
   const std::string markers = read_file(world_.disk(), "/a/markers-g", kMiB).value();
@@ -350,7 +352,7 @@ TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_machine_is_copied_to_anothe
   ASSERT_TRUE(replace_file(world_.disk(), "/copy/markers-g", as_bytes(markers)));
   start(a_);
   meet_each_other();
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   for (const char* const key : {"kept", "gone"}) {
     follow(a_, b_, key);
     follow(b_, a_, key);
@@ -359,7 +361,7 @@ TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_machine_is_copied_to_anothe
   EXPECT_EQ(shown("gone"), "not_found|not_found");
 }
 
-TEST_F(ReplicaTest, a_machine_that_is_moved_before_its_store_has_a_marker_writes_nothing_anew) {
+TEST_F(ReplicaTest, a_machine_moved_before_its_first_marker_rewrites_nothing) {
   put_everywhere("k", "1");
   const auto versions = [this] {
     return run(a_.replica->record_of("k", Pending::left_out))->versions;
@@ -372,11 +374,11 @@ TEST_F(ReplicaTest, a_machine_that_is_moved_before_its_store_has_a_marker_writes
   start(a_);
   meet_each_other();
   ASSERT_TRUE(run(a_.replica->verifier().renew(Outdated::yes)));
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   EXPECT_EQ(versions(), before);
 }
 
-TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_store_is_restored_without_its_metadata) {
+TEST_F(ReplicaTest, deletes_persist_when_a_store_is_restored_without_metadata) {
   for (const char* const key : {"kept", "changed", "gone"}) put_everywhere(key, "1");
   wait(std::chrono::minutes(1));
   copy_all("a", "backup", false);
@@ -386,7 +388,7 @@ TEST_F(ReplicaTest, what_was_removed_stays_so_when_a_store_is_restored_without_i
   verify_store(a_);
   wait(std::chrono::minutes(1));
   copy_all("backup", "a", false);
-  meet_until_whole(a_);
+  meet_until_trusted(a_);
   for (const char* const key : {"kept", "changed", "gone"}) follow(b_, a_, key);
   EXPECT_EQ(shown("kept"), "1|1");
   EXPECT_EQ(shown("changed"), "2|2");

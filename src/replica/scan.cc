@@ -20,7 +20,7 @@ bool is_of_one_key(Code code) {
 struct Replica::Scan {
   ComparedBy by = ComparedBy::sync;
   const ScanWatch* watch = nullptr;
-  Stance stance = {};
+  ReconcileOptions stance = {};
   Comparison found = {};
   /// Keys that were deleted externally. The deletes are propagated at the end of the scan, all or
   /// none, so that emptying the store by mistake loses no data.
@@ -36,7 +36,7 @@ Task<Comparison> Replica::compare_all(const Context& context) {
 
 Task<ScanReport> Replica::scan(const Context& context, ComparedBy by, const ScanWatch* watch) {
   GODWIT_CO_CHECK(co_await verifier_.until_open(context));
-  Scan scan{.by = by, .watch = watch, .stance = {.waits_for_rest = by == ComparedBy::scan}};
+  Scan scan{.by = by, .watch = watch, .stance = {.wait_until_stable = by == ComparedBy::scan}};
   GODWIT_CO_CHECK(co_await compare_all(context, scan));
   co_return std::move(scan.found.report);
 }
@@ -45,16 +45,16 @@ Task<void> Replica::compare_all(const Context& context, Scan& scan) {
   world_.mark("a store is compared with its catalog");
   const MonoTime begun = world_.mono_now();
   const std::uint64_t restored = restored_;
-  const std::uint64_t strays = strays_;
+  const std::uint64_t unmanaged_objects = unmanaged_count_;
   const bool was_target = is_target();
-  const std::uint64_t strays_imported = strays_imported_;
+  const std::uint64_t unmanaged_imported = unmanaged_imported_;
   const bool may_remove = options_.detection.propagate_removals && !was_target && !verifier_.copy();
-  if (may_remove) scan.stance.absence = Stance::Absence::is_left;
+  if (may_remove) scan.stance.absence = ReconcileOptions::Absence::is_left;
   const std::string of_users;
   GODWIT_CO_CHECK(co_await compare_below(context, of_users, scan));
   ScanReport& report = scan.found.report;
   const std::uint64_t total = report.total;
-  if (scan.stance.absence == Stance::Absence::is_left) scan.stance.absence = {};
+  if (scan.stance.absence == ReconcileOptions::Absence::is_left) scan.stance.absence = {};
   co_await compare(context, scan.removed, scan);
   const std::string of_versions(kVersionKeys);
   if (keeps_versions_of("")) GODWIT_CO_CHECK(co_await compare_below(context, of_versions, scan));
@@ -62,12 +62,13 @@ Task<void> Replica::compare_all(const Context& context, Scan& scan) {
   if (options_.joiner) GODWIT_CO_CHECK(co_await merging_.drop_replaced(context));
   report.total = total;
   scan.found.restored = restored_ - restored;
-  has_strays_ = strays_ > strays;
-  has_fewer_strays_ = has_strays_ && strays_imported_ > strays_imported;
+  has_unmanaged_ = unmanaged_count_ > unmanaged_objects;
+  unmanaged_count_is_stale_ = has_unmanaged_ && unmanaged_imported_ > unmanaged_imported;
   if (was_target && report.failed == 0) is_former_primary_ = false;
   external_.forget_before(begun);
-  const LastComparison left{.by = scan.by, .compared = total, .extra = strays_ - strays};
-  const Reach reach{.is_whole = scan.found.lacks.empty()};
+  const LastComparison left{
+      .by = scan.by, .compared = total, .extra = unmanaged_count_ - unmanaged_objects};
+  const ComparisonCoverage reach{.is_whole = scan.found.lacks.empty()};
   co_return co_await verifier_.note_comparison(left, reach);
 }
 
@@ -138,13 +139,13 @@ Task<ExternalChange> Replica::compare_key(const Context& context, const std::str
     co_return std::unexpected(there.error());
   }
   GODWIT_CO_TRY(const auto held, co_await locks_.acquire(context, key));
-  const Stance stance = scan.stance;
+  const ReconcileOptions stance = scan.stance;
   GODWIT_CO_TRY(const ExternalChange change, co_await reconcile_locked(context, key, stance));
-  if (change != ExternalChange::kept || stance.absence != Stance::Absence::is_left)
+  if (change != ExternalChange::kept || stance.absence != ReconcileOptions::Absence::is_left)
     co_return change;
   scan.removed.push_back(key);
   const bool are_too_many = scan.removed.size() > external_.removals_left(world_.mono_now());
-  if (are_too_many) scan.stance.absence = Stance::Absence::is_held;
+  if (are_too_many) scan.stance.absence = ReconcileOptions::Absence::is_held;
   co_return ExternalChange::none;
 }
 

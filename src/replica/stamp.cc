@@ -11,7 +11,7 @@ namespace godwit::replica {
 namespace {
 
 /// Maximum number of context dots in a stamp. S3 limits an object's user metadata to 2 KiB.
-constexpr std::size_t kMostDots = 16;
+constexpr std::size_t kMaxDots = 16;
 
 std::uint32_t check_of(const Owner& owner) {
   Crc32c crc;
@@ -67,7 +67,7 @@ void put_stamp(Metadata& metadata, const Owner& owner, const Stamp& stamp) {
   std::snprintf(check.data(), check.size(), "%08x", check_of(owner));
   std::string text = check.data();
   add(text, '-', stamp.dot);
-  if (stamp.context.dots().size() <= kMostDots) {
+  if (stamp.context.dots().size() <= kMaxDots) {
     for (const catalog::Dot& dot : stamp.context.dots()) add(text, ',', dot);
   }
   metadata.user[kStampMetadata] = std::move(text);

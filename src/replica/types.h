@@ -20,14 +20,14 @@ namespace godwit::replica {
 
 struct ReplicaOptions {
   std::string group;
-  std::string name;  ///< the store's name in the group
-  std::string region;  ///< recorded in the versions of local writes
-  std::string directory;  ///< the catalog's directory
+  std::string name;             ///< the store's name in the group
+  std::string region;           ///< recorded in the versions of local writes
+  std::string directory;        ///< the catalog's directory
   std::string state_directory;  ///< for the progress of resumable copies
   /// Larger objects are copied in parts of this size, so that a retry can resume.
   Bytes part_size = 16 * kMiB;
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
-  Joiner joiner = {};  ///< the merger for ConflictPolicy::merge
+  AnnotatedMerger joiner = {};  ///< the merger for ConflictPolicy::merge
   /// How long a write that got no response may still be applied by the store.
   Duration late_write_window = std::chrono::minutes(1);
   Duration probe_timeout = std::chrono::seconds(5);  ///< for reading the store's marker
@@ -72,9 +72,9 @@ struct Got {
 /// The result of applying an offer.
 struct Applied {
   bool is_shown = false;  ///< the store's object changed
-  Bytes bytes = 0;  ///< bytes copied
+  Bytes bytes = 0;        ///< bytes copied
   bool has_lost = false;  ///< a write made at this store lost a conflict
-  std::string refusal;  ///< if not empty: why the store rejected the object
+  std::string refusal;    ///< if not empty: why the store rejected the object
 };
 
 /// Receives the number of keys that a scan has processed. An error aborts the scan.
@@ -84,11 +84,11 @@ using ScanWatch = std::function<Result<void>(std::uint64_t keys)>;
 struct PutRequest {
   transfer::BegunBody& body;
   Metadata metadata;
-  std::optional<Expected> expected;  ///< the compare-and-set precondition
+  std::optional<Expected> expected;   ///< the compare-and-set precondition
   std::optional<WallTime> time = {};  ///< the write's timestamp; default: now
-  catalog::Clock replaced = {};  ///< also replace these versions, even if not seen here
-  bool is_joined = false;  ///< merge with the stored object; see WriteOptions::merge
-  bool keeps_replaced = false;  ///< archive the stored object before replacing it
+  catalog::Clock replaced = {};       ///< also replace these versions, even if not seen here
+  bool is_joined = false;             ///< merge with the stored object; see WriteOptions::merge
+  bool keeps_replaced = false;        ///< archive the stored object before replacing it
 };
 
 /// How far a replica has applied a peer's feed.

@@ -17,7 +17,7 @@ constexpr Duration kFirstVote = std::chrono::milliseconds(200);
 
 }  // namespace
 
-Verifier::Verifier(World& world, const Parts& parts, const Shared& shared, Compare compare)
+StoreTrust::StoreTrust(World& world, const Parts& parts, const Shared& shared, Compare compare)
     : world_(world),
       store_(parts.store),
       catalog_(parts.catalog),
@@ -27,7 +27,7 @@ Verifier::Verifier(World& world, const Parts& parts, const Shared& shared, Compa
       compare_(std::move(compare)),
       identity_(store_, shared.markers, options_.group, options_.name) {}
 
-bool Verifier::is_outdated(Continuity continuity) const {
+bool StoreTrust::is_outdated(Continuity continuity) const {
   // A catalog with writes must have a record of its markers, unless it is a copy. An empty catalog
   // may be older than the store's marker. The counter restarts with each ID, so check `last` too.
   const ReplicaState& self = catalog_.self();
@@ -36,13 +36,13 @@ bool Verifier::is_outdated(Continuity continuity) const {
   return continuity == Continuity::ahead || is_copy;
 }
 
-Task<bool> Verifier::is_outdated(const Context& context) {
+Task<bool> StoreTrust::is_outdated(const Context& context) {
   const Context looking = context.with_timeout(options_.probe_timeout);
   GODWIT_CO_TRY(const Continuity continuity, co_await identity_.check(looking));
   co_return is_outdated(continuity);
 }
 
-Task<void> Verifier::renew(Outdated outdated) {
+Task<void> StoreTrust::renew(Outdated outdated) {
   world_.mark("a catalog that is out of date gets another id");
   const catalog::ReplicaId id = catalog::random_id(world_);
   auto step = [id, outdated](CatalogTables& tables, Changes& /*changes*/) {
@@ -56,7 +56,7 @@ Task<void> Verifier::renew(Outdated outdated) {
   co_return Result<void>();
 }
 
-Task<void> Verifier::verify(const Context& context) {
+Task<void> StoreTrust::verify(const Context& context) {
   if (has_failed_.token().cancelled()) has_failed_ = CancelSource();
   const Context looking = context.with_timeout(options_.probe_timeout);
   const auto checked = co_await identity_.check(looking);
@@ -71,17 +71,17 @@ Task<void> Verifier::verify(const Context& context) {
   copy_ = identity_.copy();
   // A restored store that has a marker predates the last change, so any object that has been
   // deleted since the backup is older than that change.
-  const bool is_restored = continuity == Continuity::set_back && identity_.has_marker();
+  const bool is_restored = continuity == Continuity::rolled_back && identity_.has_marker();
   if (is_restored) copy_->made = std::max(copy_->made, HybridTime{last}.wall());
   if (is_outdated(continuity)) {
-    copy_ = StoreCopy();
+    copy_ = RestoredStore();
     if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
   }
   const bool is_same = continuity == Continuity::same && catalog_.self().is_complete;
   const bool is_itself = is_same && !copy_;
   if (is_itself && is_known_ && last == marked_) co_return Result<void>();
   // A restored store can serve requests, because every response is reconciled with the catalog.
-  is_known_ = is_known_ || is_same || continuity == Continuity::set_back;
+  is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
   is_open_ = roles_.has_primary;
   if (!is_itself) {
     GODWIT_CO_TRY(const bool is_whole, co_await compare_copy(context, continuity));
@@ -106,13 +106,13 @@ Task<void> Verifier::verify(const Context& context) {
 /// have deleted the marker and still be emptying the store. A restored or emptied store therefore
 /// counts as complete only if its new marker is intact both before and after a comparison that
 /// finds nothing to repair.
-Task<bool> Verifier::compare_copy(const Context& context, Continuity continuity) {
-  const bool is_set_back = continuity == Continuity::set_back;
-  if (is_set_back) {
+Task<bool> StoreTrust::compare_copy(const Context& context, Continuity continuity) {
+  const bool is_rolled_back = continuity == Continuity::rolled_back;
+  if (is_rolled_back) {
     incomplete_ = "the store was emptied or rolled back, and is being compared with its catalog";
     lacks_objects_ = true;
     const Context marking = context.with_timeout(options_.probe_timeout);
-    const std::optional<StoreCopy> copy = copy_;
+    const std::optional<RestoredStore> copy = copy_;
     GODWIT_CO_CHECK(co_await identity_.mark(marking, copy));
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context));
@@ -123,18 +123,18 @@ Task<bool> Verifier::compare_copy(const Context& context, Continuity continuity)
     co_return false;
   }
   lacks_objects_ = false;
-  if (continuity != Continuity::same || !copy_) co_return !is_set_back;
+  if (continuity != Continuity::same || !copy_) co_return !is_rolled_back;
   const Context looking = context.with_timeout(options_.probe_timeout);
   GODWIT_CO_TRY(const Continuity now, co_await identity_.check(looking));
   const bool is_whole = now == Continuity::same && compared.restored == 0;
   co_return is_whole;
 }
 
-Task<void> Verifier::until_known(const Context& context) { return until(context, is_known_); }
+Task<void> StoreTrust::until_known(const Context& context) { return until(context, is_known_); }
 
-Task<void> Verifier::until_open(const Context& context) { return until(context, is_open_); }
+Task<void> StoreTrust::until_open(const Context& context) { return until(context, is_open_); }
 
-Task<void> Verifier::until(const Context& context, const bool& is_ready) {
+Task<void> StoreTrust::until(const Context& context, const bool& is_ready) {
   const Context patient = context.with_timeout(options_.probe_timeout);
   while (!(is_known_ || is_ready) || refusal_) {
     if (refusal_) co_return fail(Error(*refusal_));
@@ -146,13 +146,13 @@ Task<void> Verifier::until(const Context& context, const bool& is_ready) {
                          .at(location_of(store_, "open", "")));
     }
     co_return fail(Error(Code::unavailable,
-        "the store has not responded yet, or is being compared with its catalog")
+                         "the store has not responded yet, or is being compared with its catalog")
                        .at(location_of(store_, "open", "")));
   }
   co_return Result<void>();
 }
 
-Task<bool> Verifier::is_whole(const Context& context) {
+Task<bool> StoreTrust::is_whole(const Context& context) {
   if (copy_) co_return false;
   GODWIT_CO_TRY(const bool has_marker, co_await identity_.is_whole(context));
   if (!has_marker) note_failure();
@@ -162,7 +162,8 @@ Task<bool> Verifier::is_whole(const Context& context) {
 // Comparison results.
 
 std::optional<LastComparison> after_comparison(std::optional<LastComparison> known,
-                                               const LastComparison& found, const Reach& reach) {
+                                               const LastComparison& found,
+                                               const ComparisonCoverage& reach) {
   if (!reach.is_whole && found.found_nothing()) return known;
   if (!known) return found;
   const bool sees_all =
@@ -179,12 +180,12 @@ std::optional<LastComparison> after_comparison(std::optional<LastComparison> kno
   return both;
 }
 
-Task<void> Verifier::load() {
+Task<void> StoreTrust::load() {
   GODWIT_CO_TRY(last_, co_await catalog_.last_comparison());
   co_return Result<void>();
 }
 
-Task<void> Verifier::note_comparison(LastComparison found, Reach reach) {
+Task<void> StoreTrust::note_comparison(LastComparison found, ComparisonCoverage reach) {
   found.when = world_.wall_now();
   last_ = after_comparison(std::move(last_), found, reach);
   if (!last_) co_return Result<void>();
@@ -197,11 +198,11 @@ Task<void> Verifier::note_comparison(LastComparison found, Reach reach) {
 
 // Votes.
 
-std::string Verifier::missing_for_vote() {
+std::string StoreTrust::missing_for_vote() {
   return catalog_.self().may_vote ? "" : newcomer_.missing(catalog_.self(), peers_);
 }
 
-Task<void> Verifier::begin_to_vote() {
+Task<void> StoreTrust::begin_to_vote() {
   if (catalog_.self().may_vote) co_return Result<void>();
   const std::string missing = missing_for_vote();
   if (!missing.empty()) {
@@ -211,12 +212,12 @@ Task<void> Verifier::begin_to_vote() {
   co_return co_await catalog_.set(&ReplicaState::may_vote, true, kv::Durability::now);
 }
 
-Task<void> Verifier::stop_voting() {
+Task<void> StoreTrust::stop_voting() {
   return catalog_.set(&ReplicaState::may_vote, false, kv::Durability::later);
 }
 
 /// A short wait suffices for replicas that start together, because their feeds are short.
-Task<void> Verifier::until_voting(const Context& context) {
+Task<void> StoreTrust::until_voting(const Context& context) {
   const Context patient = context.with_timeout(kFirstVote);
   while (true) {
     auto votes = co_await begin_to_vote();

@@ -12,7 +12,7 @@ namespace godwit::replica {
 
 /// Whether a catalog is outdated and therefore needs a new replica ID.
 enum class Outdated : std::uint8_t {
-  yes,  ///< the replica must catch up with its peers before it votes again
+  yes,   ///< the replica must catch up with its peers before it votes again
   maybe  ///< could not be determined
 };
 
@@ -20,11 +20,11 @@ enum class Outdated : std::uint8_t {
 struct Comparison {
   ScanReport report;
   std::uint64_t restored = 0;  ///< objects repaired because they were missing or unexpected
-  std::string lacks;  ///< why an object could not be restored; empty if none is missing
+  std::string lacks;           ///< why an object could not be restored; empty if none is missing
 };
 
 /// The coverage of a comparison: which differences it could have detected.
-struct Reach {
+struct ComparisonCoverage {
   VerifyLevel level = VerifyLevel::listing;
   bool is_whole = true;  ///< every key under the comparison's prefix was checked
 };
@@ -33,7 +33,7 @@ struct Reach {
 /// only the differences that it could have detected. Pure.
 [[nodiscard]] std::optional<LastComparison> after_comparison(std::optional<LastComparison> known,
                                                              const LastComparison& found,
-                                                             const Reach& reach);
+                                                             const ComparisonCoverage& reach);
 
 /// Tracks whether a replica can be trusted. The store matches its catalog as long as it holds the
 /// latest marker (identity.h). Otherwise the two are compared in full, and only then is the store
@@ -41,10 +41,10 @@ struct Reach {
 ///
 /// Errors of all calls: those of Identity and of the catalog.
 /// Thread safety: engine executor only; one `verify` at a time.
-class Verifier {
+class StoreTrust {
  public:
   using Compare = std::function<Task<Comparison>(const Context&)>;
-  Verifier(World& world, const Parts& parts, const Shared& shared, Compare compare);
+  StoreTrust(World& world, const Parts& parts, const Shared& shared, Compare compare);
 
   /// Returns true if the store's marker is newer than the catalog. `data_dir` is then an old copy,
   /// so the catalogs of all other stores are outdated too.
@@ -73,7 +73,7 @@ class Verifier {
   /// Returns why this replica must not serve the store, if there is a reason.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
   /// Set while the store's contents are not the files that the catalog describes. See StoreCopy.
-  [[nodiscard]] const std::optional<StoreCopy>& copy() const { return copy_; }
+  [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
   /// Returns why the store may lack objects that the catalog lists. Empty if the store is complete.
   [[nodiscard]] const std::string& incomplete() const { return incomplete_; }
   /// Returns true until a comparison has restored all objects. Listings are incomplete until then.
@@ -85,7 +85,7 @@ class Verifier {
 
   /// Returns the result of the last comparison, which persists across restarts. Call `load` first.
   [[nodiscard]] const std::optional<LastComparison>& last_comparison() const { return last_; }
-  [[nodiscard]] Task<void> note_comparison(LastComparison found, Reach reach);
+  [[nodiscard]] Task<void> note_comparison(LastComparison found, ComparisonCoverage reach);
   [[nodiscard]] Task<void> load();
 
   /// Returns why the replica may not vote yet, or an empty string if it may.
@@ -116,8 +116,8 @@ class Verifier {
   std::optional<Error> refusal_;
   std::optional<LastComparison> last_;
   catalog::FeedPosition marked_ = 0;  ///< the feed's end when the last marker was written
-  std::optional<MonoTime> renewed_;  ///< when the catalog got a new replica ID
-  std::optional<StoreCopy> copy_;
+  std::optional<MonoTime> renewed_;   ///< when the catalog got a new replica ID
+  std::optional<RestoredStore> copy_;
   std::string incomplete_;
   bool lacks_objects_ = false;
   CancelSource has_failed_;

@@ -39,22 +39,23 @@ std::vector<Schema> system_schemas() {
       {"Role", {{"role", "read|operate"}}},
       {"StoreRole", {{"role", "primary|target|away", "away: the primary is unreachable"}}},
       {"Reloaded",
-       {{"applied", "[string]",
-           "config keys whose new values are in effect"}, {"refused", "[NotReloaded]"}}},
+       {{"applied", "[string]", "config keys whose new values are in effect"},
+        {"refused", "[NotReloaded]"}}},
       {"NotReloaded", {{"key", "string"}, {"why", "string"}}},
       {"Diagnosis",
        {{"severity", "ok|advice|warning|problem", "the highest severity of all checks"},
         {"checks", "[Check]", "most severe first"},
         {"probed", "boolean", "true if the stores were also probed"}}},
-      of(Checked()),
+      of(CheckResult()),
       {"Heard",
        {{"queued", "integer", "number of changes queued for checking"},
         {"ignored?", "[Ignored]"},
         {"subscription?", "Subscription", "present if SNS requests a subscription confirmation"}}},
       {"Ignored", {{"event", "string"}, {"key", "string"}, {"why", "string"}}},
       {"Subscription",
-       {{"topic", "string"}, {"confirm", "string",
-           "the confirmation URL"}, {"what_to_do", "string"}}}};
+       {{"topic", "string"},
+        {"confirm", "string", "the confirmation URL"},
+        {"what_to_do", "string"}}}};
 }
 
 std::vector<Schema> postgres_schemas() {
@@ -71,8 +72,8 @@ std::vector<Schema> postgres_schemas() {
             {"lag_bytes", "integer?"}}},
           of(patroni::Promotion()),
           of(patroni::ProxyCounts()),
-          {"PostgresPort", {{"server", "string",
-              "the server that receives the next session; \"\" if none"}}}};
+          {"PostgresPort",
+           {{"server", "string", "the server that receives the next session; \"\" if none"}}}};
 }
 
 std::vector<Schema> group_schemas() {

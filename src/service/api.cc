@@ -10,13 +10,13 @@
 namespace godwit::service {
 namespace {
 
-constexpr Bytes kMostJson = 64 * kKiB;
-constexpr std::size_t kLongestId = 64;
+constexpr Bytes kMaxJsonBytes = 64 * kKiB;
+constexpr std::size_t kMaxIdLength = 64;
 
 /// Returns the client's X-Request-Id if it is safe to log, otherwise a new ID.
 std::string id_of(Service& service, const http::RequestHead& head) {
   const std::string_view given = head.headers.find("X-Request-Id").value_or("");
-  const bool fit = !given.empty() && given.size() <= kLongestId &&
+  const bool fit = !given.empty() && given.size() <= kMaxIdLength &&
                    std::ranges::all_of(given, [](unsigned char c) {
                      return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
                    });
@@ -73,8 +73,8 @@ Hook check_hook(Service& service, const http::RequestHead& head, const Found& fo
   if (group == groups.end() || group->second.detect.hook_secret.empty()) return Hook::unknown;
   const std::string& secret = group->second.detect.hook_secret;
   for (const std::string& shown :
-       shown_secrets(head.headers.find("Authorization").value_or(""), query)) {
-    if (http::is_token(shown, secret)) return Hook::welcome;
+       candidate_secrets(head.headers.find("Authorization").value_or(""), query)) {
+    if (http::matches_token(shown, secret)) return Hook::welcome;
   }
   // Without tokens, the normal access check admits everyone, so enforce the secret here.
   const ApiConfig& api = service.config().api;
@@ -84,9 +84,8 @@ Hook check_hook(Service& service, const http::RequestHead& head, const Found& fo
 
 Reply no_token(const Route& route, const std::string& id) {
   const bool hook = route.access == Access::hook;
-  Error error(Code::permission_denied, hook ?
-      "the webhook secret is required" :
-      "a valid token is required");
+  Error error(Code::permission_denied,
+              hook ? "the webhook secret is required" : "a valid token is required");
   Reply reply = refusal(401, std::move(error).with_hint("Authorization: Bearer TOKEN"), id);
   reply.headers.set("WWW-Authenticate", hook ? "Basic realm=\"godwit\"" : "Bearer");
   return reply;
@@ -96,9 +95,9 @@ std::optional<Reply> check_access(const Service& service, const http::RequestHea
                                   const Route& route, const std::string& id) {
   if (is_foreign_page(service, head)) {
     Error error(Code::permission_denied,
-        "requests from web pages of other hosts or ports are not allowed");
-    return refusal(403, std::move(error).with_hint(
-        "connect to 127.0.0.1, or configure a token"), id);
+                "requests from web pages of other hosts or ports are not allowed");
+    return refusal(403, std::move(error).with_hint("connect to 127.0.0.1, or configure a token"),
+                   id);
   }
   if (route.access == Access::open) return std::nullopt;
   const ApiConfig& api = service.config().api;
@@ -106,8 +105,8 @@ std::optional<Reply> check_access(const Service& service, const http::RequestHea
       access_of(head.headers.find("Authorization").value_or(""), api.read_token, api.operate_token);
   if (!access) return no_token(route, id);
   if (*access == Access::operate || route.access == Access::read) return std::nullopt;
-  return refusal(403, Error(Code::permission_denied,
-      "this operation requires the operate token"), id);
+  return refusal(403, Error(Code::permission_denied, "this operation requires the operate token"),
+                 id);
 }
 
 /// Health checks, metrics and other open routes must stay available when a client floods the API.
@@ -145,7 +144,7 @@ std::optional<Reply> check_rate(Service& service, const http::RequestHead& head,
 Task<Reply> work_of(Call& call, const Route& route) {
   GODWIT_CO_CHECK(check_query(call.query, route.query));
   if (route.input == Input::json) {
-    const auto body = co_await call.exchange.read_body(kMostJson);
+    const auto body = co_await call.exchange.read_body(kMaxJsonBytes);
     if (!body) co_return std::unexpected(body.error());
     GODWIT_CO_TRY(call.body, parse_fields(*body, route.fields));
   }
@@ -164,8 +163,9 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
   }
   if (found->route == nullptr) {
     Reply reply = refusal(
-        405, Error(Code::invalid_argument, asked->path +
-            " does not support the method " + head.method), id);
+        405,
+        Error(Code::invalid_argument, asked->path + " does not support the method " + head.method),
+        id);
     reply.headers.set("Allow", found->other_methods);
     co_return reply;
   }
@@ -177,7 +177,7 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
     co_return *std::move(limited);
   }
   if (denied) co_return *std::move(denied);
-  if (found->route->access != Access::open) exchange.keep_place();
+  if (found->route->access != Access::open) exchange.mark_authenticated();
   Call call{.service = service,
             .exchange = exchange,
             .id = id,
@@ -194,7 +194,7 @@ asio::awaitable<Reply> reply_to(Service& service, http::Exchange& exchange, cons
 }
 
 /// A completed request, for logging.
-struct Answered {
+struct RequestOutcome {
   const std::string& id;
   const Reply& reply;
   const http::RequestHead& head;
@@ -202,7 +202,7 @@ struct Answered {
 };
 
 /// Open-ended streams never count as slow.
-bool is_slow(const Service& service, const Answered& answered) {
+bool is_slow(const Service& service, const RequestOutcome& answered) {
   const Duration most = service.config().log.slow;
   return most > Duration::zero() && answered.took > most && !answered.reply.follows;
 }
@@ -214,7 +214,7 @@ std::string error_of(const Reply& reply) {
   return error != reply.body.end() && error->is_object() ? error->value("message", "") : "";
 }
 
-void log_request(Service& service, const Answered& answered) {
+void log_request(Service& service, const RequestOutcome& answered) {
   const Reply& reply = answered.reply;
   const std::string error = error_of(reply);
   // A 503 without an error body, such as "not ready", is not a failure.

@@ -17,7 +17,7 @@ struct Reply {
   unsigned status = 200;
   Json body;
   http::Headers headers;
-  bool sent = false;  ///< the handler has already sent the response
+  bool sent = false;     ///< the handler has already sent the response
   bool follows = false;  ///< an open-ended stream; never logged as slow
 };
 
@@ -25,10 +25,10 @@ struct Reply {
 struct Call {
   Service& service;
   http::Exchange& exchange;
-  std::string id;  ///< request ID, for logs and errors
-  std::map<std::string, std::string> path;  ///< values of the {NAME} placeholders
+  std::string id;                            ///< request ID, for logs and errors
+  std::map<std::string, std::string> path;   ///< values of the {NAME} placeholders
   std::map<std::string, std::string> query;  ///< decoded; only parameters that the route declares
-  Json body;  ///< object with only the route's declared fields
+  Json body;                                 ///< object with only the route's declared fields
 
   [[nodiscard]] std::string argument(const std::string& name) const {
     const auto found = query.find(name);
@@ -43,7 +43,7 @@ enum class Access : std::uint8_t {
   hook  ///< needs the group's hook secret or the operate token
 };
 
-enum class Type : std::uint8_t { text, truth, count };
+enum class Type : std::uint8_t { text, boolean, count };
 
 /// A query parameter or JSON body field of a route.
 struct Argument {
@@ -70,7 +70,7 @@ struct Route {
   Work work = nullptr;
   std::string summary;
   std::string answer;  ///< `Property::type` (answers.h) or media type; "" for no body
-  unsigned fails_alike = 0;  ///< error status whose body also has the type `answer`
+  unsigned error_status_with_body = 0;  ///< error status whose body also has the type `answer`
   std::vector<Argument> query;
   Input input = Input::nothing;
   std::vector<Argument> fields;

@@ -26,7 +26,7 @@ NodeFacts node_facts(Service& service) {
 /// Collects a group's facts. Blocks.
 Result<void> fill(const ServedGroup& group, Probing probing, GroupFacts& facts) {
   GODWIT_TRY(facts.status, group.store->status());
-  facts.scan_trouble = group.scan_trouble();
+  facts.last_scan_error = group.last_scan_error();
   facts.last_drill = group.drills->last();
   if (probing == Probing::no) return {};
   GODWIT_TRY(facts.probes, group.store->probe());
@@ -46,7 +46,7 @@ std::vector<ClusterFacts> clusters_named(PostgresClusters& clusters, const std::
 }
 
 /// A snapshot of a group, taken when the request arrived.
-struct Patient {
+struct GroupSnapshot {
   const ServedGroup* group;
   std::shared_ptr<const ReplicationConfig> config;
   bool is_open;
@@ -57,7 +57,7 @@ Task<Reply> answer(Call& call, Probing probing) {
   const std::string only = call.argument("group");
   std::vector<ClusterFacts> clusters = clusters_named(service.postgres(), only);
   if (!only.empty() && clusters.empty()) GODWIT_CO_CHECK(service.groups().find(only));
-  std::vector<Patient> patients;
+  std::vector<GroupSnapshot> patients;
   for (const auto& [name, group] : service.groups().all()) {
     if (only.empty() || only == name) patients.push_back({&group, group.config, !!group.store});
   }
@@ -66,7 +66,7 @@ Task<Reply> answer(Call& call, Probing probing) {
                  clusters = std::move(clusters)]() mutable -> Result<Json> {
     Facts facts{.node = node, .groups = {}, .clusters = std::move(clusters)};
     if (const auto space = world.disk().space(data_dir)) facts.node.space = *space;
-    for (const Patient& patient : patients) {
+    for (const GroupSnapshot& patient : patients) {
       GroupFacts& each =
           facts.groups.emplace_back(GroupFacts{.config = *patient.config,
                                                .detects = patient.group->detect.any(),
@@ -83,8 +83,8 @@ Task<Reply> answer(Call& call, Probing probing) {
   co_return reply;
 }
 
-Task<Reply> look(Call& call) { co_return co_await answer(call, Probing::no); }
-Task<Reply> look_and_probe(Call& call) { co_return co_await answer(call, Probing::yes); }
+Task<Reply> diagnose(Call& call) { co_return co_await answer(call, Probing::no); }
+Task<Reply> diagnose_and_probe(Call& call) { co_return co_await answer(call, Probing::yes); }
 
 }  // namespace
 
@@ -92,14 +92,14 @@ std::vector<Route> doctor_routes() {
   const std::vector<Argument> query = {{.name = "group", .help = "check only this group"}};
   return {{.method = "GET",
            .path = "/api/v1/doctor",
-           .work = look,
+           .work = diagnose,
            .summary = "Checks the configuration and current state; most severe findings first",
            .answer = "Diagnosis",
            .query = query},
           {.method = "POST",
            .path = "/api/v1/doctor",
            .access = Access::operate,
-           .work = look_and_probe,
+           .work = diagnose_and_probe,
            .summary = "Runs the checks and probes each store with a small object under .godwit/",
            .answer = "Diagnosis",
            .query = query}};

@@ -25,7 +25,7 @@ Task<Reply> json_reply(Call& call, F ask) {
 Task<Json> json_of(Call& call, const ServedGroup& group) {
   auto ask = [&group, config = group.config]() -> Result<Json> {
     GODWIT_TRY(const GroupStatus status, group.store->status());
-    return shape_of(status, *config, group.scan_trouble(), group.drills->last()).json();
+    return shape_of(status, *config, group.last_scan_error(), group.drills->last()).json();
   };
   co_return co_await call.service.calls().quick(std::move(ask));
 }
@@ -110,8 +110,8 @@ Task<Reply> move(Call& call, MoveOptions options) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   if (!options.dry_run) {
     const std::array fields{LogField{"to", options.to}, LogField{"request_id", call.id}};
-    call.service.log().line(LogLevel::warning, "primary change requested",
-                            group->config->name, fields);
+    call.service.log().line(LogLevel::warning, "primary change requested", group->config->name,
+                            fields);
   }
   auto work = [store = group->store.get(), options] { return store->move_primary(options); };
   const auto report = co_await call.service.calls().slow(std::move(work));
@@ -189,7 +189,7 @@ std::vector<Argument> move_fields(const char* to) {
   std::vector<Argument> fields;
   if (to != nullptr) fields.push_back({.name = "to", .help = to});
   fields.push_back({.name = "dry_run",
-                    .type = Type::truth,
+                    .type = Type::boolean,
                     .help = "true (default): report the plan without changing anything"});
   fields.push_back({.name = "patience", .help = "timeout for the new primary, such as 30s"});
   return fields;
@@ -209,29 +209,28 @@ Route move_route(std::string path, Work work, std::string summary, const char* t
 /// Routes that report or change the primary.
 std::vector<Route> primary_routes(const std::string& base) {
   const char* to = "the target to promote (default: the best candidate)";
-  return {move_route(base + "/failover", failover,
-                     "Promotes a target even if the primary is unreachable", to),
-          move_route(base + "/switchover", switchover,
-                     "Promotes a target after it has caught up", to),
-          move_route(base + "/failback", failback,
-                     "Switches back to the configured primary", nullptr),
-          {.method = "POST",
-           .path = base + "/failover/pause",
-           .access = Access::operate,
-           .work = pause_failover,
-           .summary = "Pauses automatic failover"},
-          {.method = "POST",
-           .path = base + "/failover/resume",
-           .access = Access::operate,
-           .work = resume_failover,
-           .summary = "Resumes automatic failover, if enabled in the config"},
-          {.method = "GET",
-           .path = "/primary/{group}/{target}",
-           .access = Access::open,
-           .work = store_role,
-           .summary = "Returns 200 if the store accepts writes, otherwise 503; for load balancers",
-           .answer = "StoreRole",
-           .fails_alike = 503}};
+  return {
+      move_route(base + "/failover", failover,
+                 "Promotes a target even if the primary is unreachable", to),
+      move_route(base + "/switchover", switchover, "Promotes a target after it has caught up", to),
+      move_route(base + "/failback", failback, "Switches back to the configured primary", nullptr),
+      {.method = "POST",
+       .path = base + "/failover/pause",
+       .access = Access::operate,
+       .work = pause_failover,
+       .summary = "Pauses automatic failover"},
+      {.method = "POST",
+       .path = base + "/failover/resume",
+       .access = Access::operate,
+       .work = resume_failover,
+       .summary = "Resumes automatic failover, if enabled in the config"},
+      {.method = "GET",
+       .path = "/primary/{group}/{target}",
+       .access = Access::open,
+       .work = store_role,
+       .summary = "Returns 200 if the store accepts writes, otherwise 503; for load balancers",
+       .answer = "StoreRole",
+       .error_status_with_body = 503}};
 }
 
 }  // namespace
@@ -240,10 +239,10 @@ std::vector<Route> group_routes() {
   const std::string base = "/api/v1/groups/{group}";
   const Argument key{.name = "key", .required = true, .help = "key of the object on the primary"};
   const Argument priority{.name = "priority", .help = "urgent or normal"};
-  const Argument after{.name = "after", .type = Type::count, .help =
-      "return only entries with a higher number"};
+  const Argument after{
+      .name = "after", .type = Type::count, .help = "return only entries with a higher number"};
   const Argument writes{.name = "writes",
-                        .type = Type::truth,
+                        .type = Type::boolean,
                         .help = "false: omit write_replicated events (one per write)"};
   std::vector<Route> routes = {
       {.method = "GET",

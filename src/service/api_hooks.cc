@@ -9,10 +9,10 @@ namespace godwit::service {
 namespace {
 
 /// Maximum notification size. SNS messages have at most 256 KiB.
-constexpr Bytes kMostNotification = kMiB;
+constexpr Bytes kMaxNotificationBytes = kMiB;
 
 /// Describes an ignored event.
-Json passed_over(const S3Event& event, const std::string& why) {
+Json ignored_event(const S3Event& event, const std::string& why) {
   return {{"event", event.name}, {"key", event.keys.front()}, {"why", why}};
 }
 
@@ -22,7 +22,7 @@ std::optional<std::string> within(const StoreSpec& store, const std::string& key
   return key.substr(store.prefix.size());
 }
 
-struct Sorted {
+struct ClassifiedEvents {
   std::vector<Change> changes;  ///< only for stores that accept writes
   Json ignored = Json::array();
 };
@@ -47,14 +47,14 @@ std::vector<Holder> holders_of(const DetectConfig& detect, const S3Event& event,
 
 Change change_of(const S3Event& event, const std::string& key) {
   if (event.removes) return {.key = key, .absence = Absence::is_removal, .etag = ""};
-  Change change{.key = key, .absence = Absence::is_no_removal};
+  Change change{.key = key, .absence = Absence::never_removal};
   if (!event.etag.empty()) change.etag = event.etag;
   return change;
 }
 
 /// Classifies `event` as a change or as ignored. `primary` is empty if all stores accept writes.
 Result<void> sort(const DetectConfig& detect, const std::string& primary, const S3Event& event,
-                  Sorted& sorted) {
+                  ClassifiedEvents& sorted) {
   bool known = false;
   const auto holders = holders_of(detect, event, known);
   if (!known) {
@@ -63,7 +63,7 @@ Result<void> sort(const DetectConfig& detect, const std::string& primary, const 
                     .with_hint("send the bucket's events to the group that uses the bucket"));
   }
   if (!event.changes) {
-    sorted.ignored.push_back(passed_over(event, "the event changes no object"));
+    sorted.ignored.push_back(ignored_event(event, "the event changes no object"));
     return {};
   }
   std::string why = "the key is outside the prefix of every store";
@@ -78,7 +78,7 @@ Result<void> sort(const DetectConfig& detect, const std::string& primary, const 
       taken = true;
     }
   }
-  if (!taken) sorted.ignored.push_back(passed_over(event, why));
+  if (!taken) sorted.ignored.push_back(ignored_event(event, why));
   return {};
 }
 
@@ -91,12 +91,12 @@ Reply subscription(Call& call, const S3Notification& notification) {
                           "the request",
                           call.path["group"], fields);
   Reply reply;
-  reply.body = {{"queued", 0},
-                {"subscription",
-                 {{"topic", notification.topic},
-                  {"confirm", notification.link},
-                  {"what_to_do",
-                      "open the link to confirm; godwit never requests URLs that it receives"}}}};
+  reply.body = {
+      {"queued", 0},
+      {"subscription",
+       {{"topic", notification.topic},
+        {"confirm", notification.link},
+        {"what_to_do", "open the link to confirm; godwit never requests URLs that it receives"}}}};
   return reply;
 }
 
@@ -106,13 +106,13 @@ Task<Reply> s3_hook(Call& call) {
     co_return fail(Error(Code::precondition_failed, "webhooks are not enabled for this group")
                        .with_hint("add detect_changes = \"webhook\" to the group"));
   }
-  GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMostNotification));
+  GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMaxNotificationBytes));
   GODWIT_CO_TRY(const S3Notification notification, parse_s3_notification(body));
   if (notification.kind == S3Message::subscription) co_return subscription(call, notification);
   auto ask = [store = group->store.get()] { return store->status(); };
   const auto status = co_await call.service.calls().quick(std::move(ask));
   if (!status) co_return std::unexpected(status.error());
-  Sorted sorted;
+  ClassifiedEvents sorted;
   // Queue all events or none, because a sender resends the whole message after an error.
   for (const S3Event& event : notification.events) {
     GODWIT_CO_CHECK(sort(group->detect, status->primary, event, sorted));
@@ -127,16 +127,15 @@ Task<Reply> s3_hook(Call& call) {
 }  // namespace
 
 std::vector<Route> hook_routes() {
-  return {
-      {.method = "POST",
-       .path = "/api/v1/groups/{group}/hooks/s3",
-       .access = Access::hook,
-       .work = s3_hook,
-       .summary = "Receives S3 event notifications (AWS, SNS, MinIO, Ceph RGW) for the group",
-       .answer = "Heard",
-       .query = {{.name = "secret",
-                  .help = "the group's hook_secret, for senders that cannot set a header"}},
-       .input = Input::bytes}};
+  return {{.method = "POST",
+           .path = "/api/v1/groups/{group}/hooks/s3",
+           .access = Access::hook,
+           .work = s3_hook,
+           .summary = "Receives S3 event notifications (AWS, SNS, MinIO, Ceph RGW) for the group",
+           .answer = "Heard",
+           .query = {{.name = "secret",
+                      .help = "the group's hook_secret, for senders that cannot set a header"}},
+           .input = Input::bytes}};
 }
 
 }  // namespace godwit::service

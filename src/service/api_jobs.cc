@@ -10,8 +10,8 @@
 namespace godwit::service {
 namespace {
 
-Result<JobOrder> order_of(const Call& call) {
-  JobOrder order{.target = field(call, "target"), .prefix = field(call, "prefix")};
+Result<JobRequest> order_of(const Call& call) {
+  JobRequest order{.target = field(call, "target"), .prefix = field(call, "prefix")};
   GODWIT_TRY(order.kind, word_field(call, "kind", JobKind::verify));
   GODWIT_TRY(order.level, word_field(call, "level", VerifyLevel::checksum));
   GODWIT_TRY(order.extra, word_field(call, "extra", Extra::keep));
@@ -30,7 +30,7 @@ Result<JobOrder> order_of(const Call& call) {
   }
   if (is_drill && !order.target.empty()) {
     return fail(Code::invalid_argument,
-        "'target' does not apply to a drill, which tests all stores");
+                "'target' does not apply to a drill, which tests all stores");
   }
   return order;
 }
@@ -43,10 +43,9 @@ Task<void> check_target(Call& call, const ServedGroup& group, const std::string&
     std::vector<std::string> names;
     for (const TargetStatus& each : status.targets) names.push_back(each.name);
     if (std::ranges::find(names, target) != names.end()) return {};
-    return fail(
-        Error(Code::not_found, "there is no target '" + target + "'")
-            .with_hint(target == status.primary ?
-                "that store is the primary" : suggest(target, names)));
+    return fail(Error(Code::not_found, "there is no target '" + target + "'")
+                    .with_hint(target == status.primary ? "that store is the primary"
+                                                        : suggest(target, names)));
   };
   GODWIT_CO_CHECK(co_await call.service.calls().quick(std::move(ask)));
   co_return Result<void>();
@@ -54,7 +53,7 @@ Task<void> check_target(Call& call, const ServedGroup& group, const std::string&
 
 Task<Reply> start_job(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
-  GODWIT_CO_TRY(JobOrder order, order_of(call));
+  GODWIT_CO_TRY(JobRequest order, order_of(call));
   GODWIT_CO_CHECK(co_await check_target(call, *group, order.target));
   order.group = group->config->name;
   GODWIT_CO_TRY(const std::uint64_t number, call.service.jobs().start(*group, order));
@@ -97,46 +96,43 @@ Task<Reply> cancel_job(Call& call) {
 }  // namespace
 
 std::vector<Route> job_routes() {
-  return {{.method = "POST",
-           .path = "/api/v1/groups/{group}/jobs",
-           .access = Access::operate,
-           .work = start_job,
-           .summary =
-               "Starts a sync, verify, repair or drill; the Location header has the job's URL",
-           .answer = "Job",
-           .input = Input::json,
-           .fields = {{.name = "kind", .required = true, .help = "sync, verify, repair or drill"},
-                      {.name = "target", .help =
-                          "target name; optional for a sync (default: all targets)"},
-                      {.name = "prefix", .help = "verify or repair only the keys with this prefix"},
-                      {.name = "level", .help = "listing, checksum or content"},
-                      {.name = "extra", .help =
-                          "how a repair handles extra objects: keep or remove"},
-                      {.name = "max_delete",
-                       .type = Type::count,
-                       .help =
-                           "with extra=remove: remove nothing if there are more extra objects "
+  return {
+      {.method = "POST",
+       .path = "/api/v1/groups/{group}/jobs",
+       .access = Access::operate,
+       .work = start_job,
+       .summary = "Starts a sync, verify, repair or drill; the Location header has the job's URL",
+       .answer = "Job",
+       .input = Input::json,
+       .fields = {{.name = "kind", .required = true, .help = "sync, verify, repair or drill"},
+                  {.name = "target",
+                   .help = "target name; optional for a sync (default: all targets)"},
+                  {.name = "prefix", .help = "verify or repair only the keys with this prefix"},
+                  {.name = "level", .help = "listing, checksum or content"},
+                  {.name = "extra", .help = "how a repair handles extra objects: keep or remove"},
+                  {.name = "max_delete",
+                   .type = Type::count,
+                   .help = "with extra=remove: remove nothing if there are more extra objects "
                            "(default: half of the target's objects)"},
-                      {.name = "timeout",
-                       .help =
-                           "default: 1h; for a drill, the timeout for replicating the object "
+                  {.name = "timeout",
+                   .help = "default: 1h; for a drill, the timeout for replicating the object "
                            "and again for its removal (default: 5m)"}}},
-          {.method = "GET",
-           .path = "/api/v1/jobs",
-           .work = list_jobs,
-           .summary = "Lists jobs, newest first",
-           .answer = "Jobs"},
-          {.method = "GET",
-           .path = "/api/v1/jobs/{job}",
-           .work = get_job,
-           .summary = "Returns a job with its first 1000 findings",
-           .answer = "Job"},
-          {.method = "DELETE",
-           .path = "/api/v1/jobs/{job}",
-           .access = Access::operate,
-           .work = cancel_job,
-           .summary = "Cancels a job; store operations in flight are completed",
-           .answer = "Job"}};
+      {.method = "GET",
+       .path = "/api/v1/jobs",
+       .work = list_jobs,
+       .summary = "Lists jobs, newest first",
+       .answer = "Jobs"},
+      {.method = "GET",
+       .path = "/api/v1/jobs/{job}",
+       .work = get_job,
+       .summary = "Returns a job with its first 1000 findings",
+       .answer = "Job"},
+      {.method = "DELETE",
+       .path = "/api/v1/jobs/{job}",
+       .access = Access::operate,
+       .work = cancel_job,
+       .summary = "Cancels a job; store operations in flight are completed",
+       .answer = "Job"}};
 }
 
 }  // namespace godwit::service

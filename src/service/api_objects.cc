@@ -16,7 +16,7 @@ constexpr Bytes kBodiesHeld = 64 * kMiB;
 /// Memory charged per streamed upload, which buffers at least one part.
 constexpr Bytes kUploadHeld = 8 * kMiB;
 constexpr Bytes kUploadsHeld = 512 * kMiB;
-constexpr std::uint64_t kMostListed = 1000;
+constexpr std::uint64_t kMaxListed = 1000;
 constexpr std::string_view kMetaPrefix = "x-godwit-meta-";
 
 Result<Duration> timeout_of(const Call& call) {
@@ -112,7 +112,7 @@ http::Headers headers_of(const Head& head) {
 }
 
 /// A requested byte range: "bytes=5-9", "bytes=5-" or "bytes=-5".
-struct AskedRange {
+struct RequestedRange {
   std::optional<Bytes> first;  ///< absent for a suffix range; `last` is then its length
   std::optional<Bytes> last;
 
@@ -125,7 +125,7 @@ struct AskedRange {
 };
 
 /// Parses a Range header. Returns nullopt if there is no valid range: the whole object is sent.
-std::optional<AskedRange> range_of(std::string_view text) {
+std::optional<RequestedRange> range_of(std::string_view text) {
   constexpr std::string_view kUnit = "bytes=";
   if (!text.starts_with(kUnit)) return std::nullopt;
   text.remove_prefix(kUnit.size());
@@ -137,8 +137,8 @@ std::optional<AskedRange> range_of(std::string_view text) {
     const bool whole = read.ec == std::errc() && read.ptr == digits.data() + digits.size();
     return whole ? std::optional(value) : std::nullopt;
   };
-  const AskedRange asked{.first = number(text.substr(0, dash)),
-                         .last = number(text.substr(dash + 1))};
+  const RequestedRange asked{.first = number(text.substr(0, dash)),
+                             .last = number(text.substr(dash + 1))};
   if (!asked.first && !asked.last) return std::nullopt;
   if (asked.first && asked.last && *asked.last < *asked.first) return std::nullopt;
   return asked;
@@ -151,9 +151,9 @@ struct FoundObject {
 };
 
 /// Opens a suffix range, or a range that may start past the end. Needs an extra HEAD for the size.
-Task<FoundObject> look_and_open(api::ObjectCalls& objects, const std::string& key,
-                                ReadOptions options, const AskedRange& asked) {
-  constexpr int kMostLooks = 5;
+Task<FoundObject> head_and_open(api::ObjectCalls& objects, const std::string& key,
+                                ReadOptions options, const RequestedRange& asked) {
+  constexpr int kMaxOpenAttempts = 5;
   for (int looks = 1;; ++looks) {
     FoundObject found;
     GODWIT_CO_TRY(found.object.head, co_await objects.head(key, options));
@@ -164,7 +164,7 @@ Task<FoundObject> look_and_open(api::ObjectCalls& objects, const std::string& ke
     auto opened = co_await objects.get(key, options);
     // A different size means that the object was overwritten after the HEAD.
     const bool is_same = opened && opened->head.info.size == size;
-    if (!is_same && looks < kMostLooks) continue;
+    if (!is_same && looks < kMaxOpenAttempts) continue;
     if (!opened) co_return std::unexpected(opened.error());
     if (!is_same) co_return fail(Code::unavailable, "the object keeps changing during the read");
     found.object = *std::move(opened);
@@ -173,14 +173,14 @@ Task<FoundObject> look_and_open(api::ObjectCalls& objects, const std::string& ke
 }
 
 Task<FoundObject> open_object(api::ObjectCalls& objects, const std::string& key,
-                              ReadOptions options, const std::optional<AskedRange>& asked) {
-  if (asked && !asked->first) co_return co_await look_and_open(objects, key, options, *asked);
+                              ReadOptions options, const std::optional<RequestedRange>& asked) {
+  if (asked && !asked->first) co_return co_await head_and_open(objects, key, options, *asked);
   if (asked) options.range = asked->of(std::numeric_limits<Bytes>::max());
   FoundObject found;
   auto opened = co_await objects.get(key, options);
   const bool may_lie_behind = asked && !opened && opened.error().code() == Code::invalid_argument;
   options.range.reset();
-  if (may_lie_behind) co_return co_await look_and_open(objects, key, options, *asked);
+  if (may_lie_behind) co_return co_await head_and_open(objects, key, options, *asked);
   if (!opened) co_return std::unexpected(opened.error());
   found.object = *std::move(opened);
   const Bytes size = found.object.head.info.size;
@@ -228,7 +228,7 @@ Task<Reply> get_object(Call& call) {
   World& world = call.service.world();
   // Without an explicit timeout, only the start of the response has a deadline.
   if (call.argument("timeout").empty()) {
-    call.exchange.answer_by(world.mono_now() + std::exchange(options.timeout, {}));
+    call.exchange.set_response_deadline(world.mono_now() + std::exchange(options.timeout, {}));
   }
   api::ObjectCalls objects(world, *group->store, call.exchange.unwanted());
   const auto asked = range_of(call.exchange.head().headers.find("Range").value_or(""));
@@ -251,7 +251,7 @@ Task<Reply> get_object(Call& call) {
   co_return reply;
 }
 
-Task<Reply> look_at_object(Call& call) {
+Task<Reply> head_object_route(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
   api::ObjectCalls objects(call.service.world(), *group->store);
@@ -265,8 +265,8 @@ Task<Reply> look_at_object(Call& call) {
 
 /// Builds the response to a write. If the write was applied but lacks acknowledgements, the error
 /// includes the receipt, which lists the stores that hold the write.
-Result<Reply> answer_write(const Call& call, const Result<Receipt>& written,
-                           const Receipt& receipt) {
+Result<Reply> write_reply(const Call& call, const Result<Receipt>& written,
+                          const Receipt& receipt) {
   Reply reply;
   if (written) {
     reply.body = shape_of(*written).json();
@@ -305,7 +305,7 @@ class RequestBody final : public Body {
 
 Task<std::unique_ptr<Budget::Share>> take_memory(Call& call, std::optional<Bytes> size) {
   Service& service = call.service;
-  const bool is_held = size && *size <= api::ObjectCalls::kHeldBody;
+  const bool is_held = size && *size <= api::ObjectCalls::kMaxBufferedBody;
   if (is_held) co_return co_await service.bodies().take(service.world(), *size, kBodiesHeld);
   co_return co_await service.uploads().take(service.world(), kUploadHeld, kUploadsHeld);
 }
@@ -317,7 +317,7 @@ Task<Reply> put_object(Call& call) {
   const Bytes most = call.service.config().api.max_body;
   const std::optional<Bytes> size = call.exchange.body_size();
   if (size.value_or(0) > most) co_return RequestBody::too_large(most);
-  const bool is_large = size.value_or(kUploadHeld) > api::ObjectCalls::kHeldBody;
+  const bool is_large = size.value_or(kUploadHeld) > api::ObjectCalls::kMaxBufferedBody;
   // A large upload has no deadline unless the client sets one.
   if (is_large && call.argument("timeout").empty()) options.timeout = {};
   GODWIT_CO_TRY(const auto share, co_await take_memory(call, size));
@@ -326,12 +326,12 @@ Task<Reply> put_object(Call& call) {
   RequestBody body(call.exchange, most);
   api::ObjectCalls objects(call.service.world(), *group->store);
   const api::SentBody sent{
-      .body = &body, .size = size, .give_up = [&call] { call.exchange.refuse_body(); }};
+      .body = &body, .size = size, .give_up = [&call] { call.exchange.abort_body(); }};
   const auto written = co_await objects.put(call.path["key"], sent, options);
   if (!written && written.error().code() == Code::limit_exceeded) {
     co_return std::unexpected(written.error());
   }
-  co_return answer_write(call, written, receipt);
+  co_return write_reply(call, written, receipt);
 }
 
 Task<Reply> remove_object(Call& call) {
@@ -341,14 +341,14 @@ Task<Reply> remove_object(Call& call) {
   options.receipt = &receipt;
   api::ObjectCalls objects(call.service.world(), *group->store);
   const Result<Receipt> written = co_await objects.remove(call.path["key"], options);
-  co_return answer_write(call, written, receipt);
+  co_return write_reply(call, written, receipt);
 }
 
 Task<Reply> list_objects(Call& call) {
   GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
   GODWIT_CO_TRY(const ReadOptions options, read_options(call));
   const std::uint64_t most =
-      std::clamp<std::uint64_t>(count_argument(call, "limit", kMostListed), 1, kMostListed);
+      std::clamp<std::uint64_t>(count_argument(call, "limit", kMaxListed), 1, kMaxListed);
   const ListRange range{.prefix = call.argument("prefix"),
                         .start_after = call.argument("start_after")};
   api::ObjectCalls objects(call.service.world(), *group->store);
@@ -380,13 +380,12 @@ std::vector<Route> object_routes() {
       {.name = "mode", .help = "sync, semi_sync or async"},
       {.name = "region", .help = "with several primaries: the region whose store takes the write"},
       {.name = "expected",
-       .help =
-           "absent (same as 'If-None-Match: *'), or the version that the store must hold"},
+       .help = "absent (same as 'If-None-Match: *'), or the version that the store must hold"},
       timeout};
   std::vector<Argument> puts = writes;
   puts.push_back(
       {.name = "merge",
-       .type = Type::truth,
+       .type = Type::boolean,
        .help =
            "merge with the current object instead of replacing it, if the group merges conflicts"});
   return {{.method = "GET",
@@ -403,7 +402,7 @@ std::vector<Route> object_routes() {
            .query = reads},
           {.method = "HEAD",
            .path = one,
-           .work = look_at_object,
+           .work = head_object_route,
            .summary = "Returns the metadata of an object",
            .query = reads},
           {.method = "PUT",

@@ -77,13 +77,13 @@ std::vector<Route> postgres_routes() {
            .work = read_write_port,
            .summary = "Returns 200 if this node can open sessions to the leader, otherwise 503",
            .answer = "PostgresPort",
-           .fails_alike = 503},
+           .error_status_with_body = 503},
           {.method = "GET",
            .path = one + "/read-only",
            .work = read_only_port,
            .summary = "Returns 200 if this node can open read-only sessions, otherwise 503",
            .answer = "PostgresPort",
-           .fails_alike = 503}};
+           .error_status_with_body = 503}};
 }
 
 }  // namespace godwit::service

@@ -8,13 +8,13 @@
 namespace godwit::service {
 namespace {
 
-constexpr std::uint64_t kMostItems = 1000;
+constexpr std::uint64_t kMaxItems = 1000;
 
 Task<Reply> list_review(Call& call) {
   ReviewQuery query{
       .store = call.argument("store"),
       .start_after = call.argument("start_after"),
-      .most = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMostItems)};
+      .most = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMaxItems)};
   if (const std::string kind = call.argument("kind"); !kind.empty()) {
     GODWIT_CO_TRY(query.kind, parse_review_kind(kind));
   }
@@ -62,10 +62,9 @@ std::vector<Route> review_routes() {
        .fields = {{.name = "id", .required = true, .help = "the item's id in the review list"},
                   {.name = "action",
                    .required = true,
-                   .help =
-                       "dead letter: retry. Conflict: restore rewrites the losing version, "
-                       "drop deletes it. Removal: restore puts the object back, drop removes "
-                       "it from all stores"}}}};
+                   .help = "dead letter: retry. Conflict: restore rewrites the losing version, "
+                           "drop deletes it. Removal: restore puts the object back, drop removes "
+                           "it from all stores"}}}};
 }
 
 }  // namespace godwit::service

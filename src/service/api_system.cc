@@ -13,7 +13,7 @@ namespace godwit::service {
 namespace {
 
 /// Interval between keep-alive comments in an event stream.
-constexpr Duration kStillHere = std::chrono::seconds(15);
+constexpr Duration kKeepAliveInterval = std::chrono::seconds(15);
 
 Task<void> respond(Call& call, const char* type, std::string text) {
   http::Answer answer{.body = std::move(text)};
@@ -62,31 +62,31 @@ Task<Reply> role(Call& call) {
 
 Task<Reply> metrics(Call& call) {
   Service& service = call.service;
-  service.note_scrape();
+  service.record_scrape();
   std::vector<const ServedGroup*> open;
   for (const auto& [name, group] : service.groups().all()) {
     if (group.store) open.push_back(&group);
   }
-  auto collect = [open]() -> Result<std::vector<GroupFigures>> {
-    std::vector<GroupFigures> figures;
+  auto collect = [open]() -> Result<std::vector<GroupMetricsInput>> {
+    std::vector<GroupMetricsInput> figures;
     for (const ServedGroup* group : open) {
       GODWIT_TRY(GroupStatus status, group->store->status());
       GODWIT_TRY(ReplicationMetrics counts, group->store->metrics());
       figures.push_back({.status = std::move(status),
                          .metrics = std::move(counts),
-                         .scan_in_trouble = !group->scan_trouble().empty(),
+                         .scan_failing = !group->last_scan_error().empty(),
                          .last_drill = group->drills->last()});
     }
     return figures;
   };
   const auto figures = co_await service.calls().quick(std::move(collect));
   if (!figures) co_return std::unexpected(figures.error());
-  const auto usable = [](const GroupFigures& group) { return has_store(group.status); };
+  const auto usable = [](const GroupMetricsInput& group) { return has_store(group.status); };
   const bool ready = service.is_ready() && service.groups().all_open();
-  const ProcessFigures process{.ready = ready && std::ranges::all_of(*figures, usable),
-                               .connections = service.connections(),
-                               .jobs_running = service.jobs().running()};
-  std::vector<PostgresFigures> clusters;
+  const ProcessMetricsInput process{.ready = ready && std::ranges::all_of(*figures, usable),
+                                    .connections = service.connections(),
+                                    .jobs_running = service.jobs().running()};
+  std::vector<PostgresMetricsInput> clusters;
   for (const auto& [name, served] : service.postgres().all()) {
     if (served.cluster) clusters.push_back({.name = name, .status = served.cluster->status()});
   }
@@ -109,7 +109,7 @@ Task<void> send_events(Call& call, Subscription& subscription) {
   GODWIT_CO_CHECK(co_await call.exchange.send(as_bytes(": following\n\n")));
   const CancelToken& stopping = call.exchange.stopping();
   while (!stopping.cancelled()) {
-    co_await subscription.wait(call.service.world(), kStillHere, stopping);
+    co_await subscription.wait(call.service.world(), kKeepAliveInterval, stopping);
     std::string lines = server_sent(subscription.take());
     if (lines.empty() && !stopping.cancelled()) lines = ": still here\n\n";
     GODWIT_CO_CHECK(co_await call.exchange.send(as_bytes(lines)));
@@ -151,7 +151,7 @@ Task<Reply> reload(Call& call) {
 std::vector<Route> system_routes() {
   const Argument group{.name = "group", .help = "only events of this group"};
   const Argument writes{.name = "writes",
-                        .type = Type::truth,
+                        .type = Type::boolean,
                         .help = "false: omit write_replicated events (one per write)"};
   return {{.method = "GET",
            .path = "/healthz",
@@ -165,7 +165,7 @@ std::vector<Route> system_routes() {
            .work = readyz,
            .summary = "Returns 200 if each servable group has a reachable store, otherwise 503",
            .answer = "Readiness",
-           .fails_alike = 503},
+           .error_status_with_body = 503},
           {.method = "GET",
            .path = "/api/v1/role",
            .work = role,

@@ -71,13 +71,12 @@ Result<StoreSpec> store_of(const Call& call, const Config& written) {
   const auto now = written.stores.find(name);
   const std::string url = store->second.to_url();
   if (now == written.stores.end() || now->second.to_url() == url) return store->second;
-  return fail(Error(Code::precondition_failed, "the location of [stores." +
-                                                   name +
-                                                       "] has changed since the daemon started "
-                                                       "with " +
-                                                   url)
-                  .with_hint(
-                      "restart the daemon, then run `godwit status` for the remaining steps"));
+  return fail(
+      Error(Code::precondition_failed, "the location of [stores." + name +
+                                           "] has changed since the daemon started "
+                                           "with " +
+                                           url)
+          .with_hint("restart the daemon, then run `godwit status` for the remaining steps"));
 }
 
 /// Returns the config entry for the store at `url`, whether a target or the initial primary.
@@ -85,7 +84,7 @@ std::optional<ReplicaTarget> entry_of(const Config& written, const std::string& 
                                       const std::string& url) {
   const auto found = std::ranges::find(written.groups, group, &ReplicationConfig::name);
   if (found == written.groups.end()) return std::nullopt;
-  const PrimaryStore& primary = found->primary;
+  const StoreConfig& primary = found->primary;
   if (primary.url == url) {
     return ReplicaTarget{
         .name = primary.name, .url = url, .region = primary.region, .secrets = primary.secrets};
@@ -142,7 +141,7 @@ std::vector<Route> target_routes() {
                   {.name = "region", .help = "the target's region"},
                   {.name = "priority", .type = Type::count, .help = "failover order, lowest first"},
                   {.name = "is_read_replica",
-                   .type = Type::truth,
+                   .type = Type::boolean,
                    .help = "true: never promote this target"}}},
       {.method = "DELETE",
        .path = one,

@@ -26,7 +26,7 @@ testing::AssertionResult is_error(const Answered& got, unsigned status, const st
   return testing::AssertionFailure() << got.status << " " << got.body;
 }
 
-TEST_F(ApiTest, what_is_not_there_is_not_found) {
+TEST_F(ApiTest, unknown_resources_return_404) {
   open();
   EXPECT_TRUE(is_error(ask("GET", "/api/v1/nothing"), 404, "not_found"));
   const Answered other = ask("PATCH", kGroup);
@@ -34,7 +34,7 @@ TEST_F(ApiTest, what_is_not_there_is_not_found) {
   EXPECT_EQ(other.headers.find("Allow"), "GET");
 }
 
-TEST_F(ApiTest, an_object_goes_in_and_comes_back_from_where_it_was_asked) {
+TEST_F(ApiTest, an_object_is_written_and_read_from_the_preferred_store) {
   open();
   const Answered put = ask("PUT", kGroup + "/objects/dir/a%20b?mode=sync", "hello world",
                            {{"Content-Type", "text/x"}, {"X-Godwit-Meta-Colour", "blue"}});
@@ -73,7 +73,7 @@ TEST_F(ApiTest, an_object_goes_in_and_comes_back_from_where_it_was_asked) {
   EXPECT_EQ(ask("GET", kGroup + "/objects").json()["objects"].size(), 0U);
 }
 
-TEST_F(ApiTest, objects_of_no_byte_and_of_many_pieces_come_back_whole) {
+TEST_F(ApiTest, empty_and_multipart_objects_round_trip) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/empty").status, 200U);
   const Answered empty = ask("GET", kGroup + "/objects/empty");
@@ -84,7 +84,7 @@ TEST_F(ApiTest, objects_of_no_byte_and_of_many_pieces_come_back_whole) {
   EXPECT_TRUE(ask("GET", kGroup + "/objects/large").body == large);
 }
 
-TEST_F(ApiTest, a_key_that_is_written_all_the_time_is_always_read_whole) {
+TEST_F(ApiTest, a_constantly_rewritten_key_is_always_read_whole) {
   open();
   ReplicatedStore& store = *service_->groups().find("g").value()->store;
   ASSERT_TRUE(store.put("k", "0000"));
@@ -113,7 +113,7 @@ Task<unsigned> send_half(http::Client& client, Context context, http::Request& r
   co_return response ? response->status : 0U;
 }
 
-TEST_F(ApiTest, a_large_body_that_breaks_off_writes_nothing) {
+TEST_F(ApiTest, a_truncated_large_body_writes_nothing) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/large", "before").status, 200U);
   const std::string half(6'000'000, 'x');
@@ -128,7 +128,7 @@ TEST_F(ApiTest, a_large_body_that_breaks_off_writes_nothing) {
   EXPECT_TRUE(is_error(ask("PUT", kGroup + "/objects/.godwit/x", half), 400, "invalid_argument"));
 }
 
-TEST_F(ApiTest, a_write_can_depend_on_what_is_there) {
+TEST_F(ApiTest, writes_can_be_conditional) {
   open();
   const std::string key = kGroup + "/objects/k";
   const Answered first = ask("PUT", key + "?expected=absent", "1");
@@ -143,7 +143,7 @@ TEST_F(ApiTest, a_write_can_depend_on_what_is_there) {
   EXPECT_EQ(ask("GET", key).body, "3");
 }
 
-TEST_F(ApiTest, keys_and_arguments_that_cannot_be_are_refused) {
+TEST_F(ApiTest, invalid_keys_and_arguments_are_refused) {
   open();
   const std::string objects = kGroup + "/objects/";
   EXPECT_TRUE(is_error(ask("PUT", objects + ".godwit/x", "1"), 400, "invalid_argument"));
@@ -187,7 +187,7 @@ TEST_F(ApiTest, a_paused_target_waits_and_catches_up_when_resumed) {
   EXPECT_EQ(ask("PUT", target + "/workers", R"({"workers": 0})").status, 400U);
 }
 
-TEST_F(ApiTest, a_target_is_taken_away_and_another_one_is_added) {
+TEST_F(ApiTest, targets_can_be_removed_and_added) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   EXPECT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
@@ -200,7 +200,7 @@ TEST_F(ApiTest, a_target_is_taken_away_and_another_one_is_added) {
   EXPECT_EQ(ask("GET", kGroup).json()["targets"].size(), 2U);
 }
 
-TEST_F(ApiTest, a_move_is_dry_unless_it_says_otherwise) {
+TEST_F(ApiTest, a_primary_change_is_a_dry_run_by_default) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
   const Answered dry = ask("POST", kGroup + "/switchover", R"({"to": "b"})");
@@ -219,7 +219,7 @@ TEST_F(ApiTest, a_move_is_dry_unless_it_says_otherwise) {
   EXPECT_EQ(ask("POST", kGroup + "/failover", R"({"to": "nobody"})").status, 404U);
 }
 
-TEST_F(ApiTest, a_move_to_a_primary_that_was_lost_says_why_it_cannot_be) {
+TEST_F(ApiTest, a_move_to_a_lost_primary_fails_with_the_reason) {
   open();
   ASSERT_TRUE(settled());
   lose("a");
@@ -230,7 +230,7 @@ TEST_F(ApiTest, a_move_to_a_primary_that_was_lost_says_why_it_cannot_be) {
   EXPECT_NE(back.body.find("'a' "), std::string::npos) << back.body;
 }
 
-TEST_F(ApiTest, jobs_say_how_far_they_are_and_what_they_found) {
+TEST_F(ApiTest, jobs_report_progress_and_findings) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
   write("b/k", "damaged");
@@ -277,7 +277,7 @@ TEST_F(ApiTest, jobs_say_how_far_they_are_and_what_they_found) {
   EXPECT_TRUE(is_error(ask("DELETE", "/api/v1/jobs/1"), 409, "precondition_failed"));
 }
 
-TEST_F(ApiTest, a_verify_and_a_repair_may_be_of_what_is_below_a_prefix) {
+TEST_F(ApiTest, verify_and_repair_can_be_limited_to_a_prefix) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/in/k", "1").status, 200U);
   ASSERT_EQ(ask("PUT", kGroup + "/objects/out/k", "1").status, 200U);
@@ -309,7 +309,7 @@ TEST_F(ApiTest, an_object_is_read_from_the_store_that_is_named) {
   EXPECT_TRUE(is_error(ask("GET", kGroup + "/objects/k?from=d"), 400, "invalid_argument"));
 }
 
-TEST_F(ApiTest, what_others_wrote_to_the_primary_is_brought_to_all_when_asked) {
+TEST_F(ApiTest, an_external_write_is_replicated_on_request) {
   open();
   write("a/backup", "theirs");
   const Answered asked = ask("POST", kGroup + "/replicate", R"({"key": "backup"})");
@@ -348,7 +348,7 @@ Task<std::string> follow_a_put(World& world, http::Client& client, http::Request
   co_return co_await read_until(*stream.body, "write_replicated\ndata: {\"group\":\"g\"");
 }
 
-TEST_F(ApiTest, events_are_followed_as_they_happen_and_the_last_can_be_asked_for) {
+TEST_F(ApiTest, events_are_streamed_and_recent_events_are_listed) {
   open();
   client_ = http::make_client(world_);
   http::Request events{
@@ -370,7 +370,7 @@ TEST_F(ApiTest, events_are_followed_as_they_happen_and_the_last_can_be_asked_for
   EXPECT_EQ(ask("GET", "/api/v1/events?group=x").status, 404U);
 }
 
-TEST_F(ApiTest, who_stops_following_events_leaves_no_warning) {
+TEST_F(ApiTest, a_disconnected_event_subscriber_logs_no_warning) {
   slow = "1ms";
   open();
   client_ = http::make_client(world_);
@@ -390,7 +390,7 @@ TEST_F(ApiTest, who_stops_following_events_leaves_no_warning) {
   EXPECT_TRUE(got.ends_with("status=200")) << got;
 }
 
-TEST_F(ApiTest, figures_have_prometheus_form_and_the_names_of_the_guide_when_asked_for) {
+TEST_F(ApiTest, metrics_use_the_prometheus_format_with_optional_aliases) {
   api = "metrics_alias = \"genesis_replication_\"\n";
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "12345").status, 200U);
@@ -438,7 +438,7 @@ TEST_F(ApiTest, figures_have_prometheus_form_and_the_names_of_the_guide_when_ask
   EXPECT_TRUE(has("genesis_replication_total{group=\"g\",target=\"b\",region=\"b\"} 1"));
 }
 
-TEST_F(ApiTest, key_figures_come_with_their_limits) {
+TEST_F(ApiTest, kpis_include_their_limits) {
   open();
   ASSERT_TRUE(settled());
   const Json before = ask("GET", kGroup + "/kpis").json();
@@ -462,7 +462,7 @@ TEST_F(ApiTest, key_figures_come_with_their_limits) {
   EXPECT_FALSE(after["all_met"]);
 }
 
-TEST_F(ApiTest, what_needs_attention_is_said_in_words) {
+TEST_F(ApiTest, status_describes_problems_as_text) {
   open();
   ASSERT_TRUE(settled());
   const Json well = ask("GET", kGroup).json();
@@ -472,13 +472,14 @@ TEST_F(ApiTest, what_needs_attention_is_said_in_words) {
   EXPECT_EQ(well["primary_region"], "a");
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause").status, 204U);
   const Json listed = ask("GET", "/api/v1/groups").json()["groups"][0];
-  EXPECT_EQ(listed["attention"], Json::array({{{"kind", "paused"},
-                                               {"message", "paused by an operator; 0 writes pending"},
-                                               {"target", "b"},
-                                               {"todo", "godwit targets resume b --group g"}}}));
+  EXPECT_EQ(listed["attention"],
+            Json::array({{{"kind", "paused"},
+                          {"message", "paused by an operator; 0 writes pending"},
+                          {"target", "b"},
+                          {"todo", "godwit targets resume b --group g"}}}));
 }
 
-TEST_F(ApiTest, the_last_hour_is_known_from_the_start_on) {
+TEST_F(ApiTest, history_is_available_from_startup) {
   open();
   ASSERT_TRUE(
       eventually_responds(kGroup + "/history", [](const Json& json) { return json["last"] == 1; }));
@@ -490,7 +491,7 @@ TEST_F(ApiTest, the_last_hour_is_known_from_the_start_on) {
   EXPECT_TRUE(ask("GET", kGroup + "/history?after=1").json()["at_ms"].empty());
 }
 
-TEST_F(ApiTest, more_calls_than_a_group_takes_may_be_made_later) {
+TEST_F(ApiTest, calls_over_the_group_limit_get_a_retryable_error) {
   group = "max_pending_calls = 1\n";
   open();
   // The history sampler also calls the group, but only periodically.
@@ -520,13 +521,13 @@ asio::awaitable<void> wait_for_a_store(Service& service, std::shared_future<void
   (void)co_await service.calls().slow(std::move(work));
 }
 
-TEST_F(ApiTest, calls_that_wait_for_stores_keep_no_reader_out) {
+TEST_F(ApiTest, calls_blocked_on_stores_do_not_block_readers) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   std::promise<void> answer;
   TaskGroup waiting(world_.executor());
   const std::shared_future<void> answered = answer.get_future().share();
-  for (std::size_t i = 0; i < Calls::kMostSlow; ++i) {
+  for (std::size_t i = 0; i < Calls::kMaxSlowCalls; ++i) {
     waiting.spawn(wait_for_a_store(*service_, answered));
   }
   EXPECT_EQ(ask("GET", kGroup + "/objects/k").body, "1");
@@ -536,7 +537,7 @@ TEST_F(ApiTest, calls_that_wait_for_stores_keep_no_reader_out) {
   world_.run(waiting.join());
 }
 
-TEST_F(ApiTest, a_caller_can_ask_what_his_token_allows) {
+TEST_F(ApiTest, a_caller_can_query_the_role_of_its_token) {
   api = "read_token = \"look\"\noperate_token = \"act\"\n";
   open();
   for (const auto& [name, role] : {std::pair("look", "read"), std::pair("act", "operate")}) {
@@ -545,7 +546,7 @@ TEST_F(ApiTest, a_caller_can_ask_what_his_token_allows) {
   }
 }
 
-TEST(EventHub, a_listener_is_spared_the_writes_if_it_wants) {
+TEST(EventHub, a_subscriber_can_filter_out_write_events) {
   const Event write{.number = 1, .type = EventType::write_replicated};
   const Event healthy{.number = 2, .type = EventType::target_healthy};
   Subscription quiet({.group = "g", .writes = Writes::none});
@@ -562,7 +563,7 @@ TEST(EventHub, a_listener_is_spared_the_writes_if_it_wants) {
   EXPECT_EQ(all.take().size(), 2U);
 }
 
-TEST_F(ApiTest, pages_of_other_hosts_do_nothing_where_nobody_needs_a_token) {
+TEST_F(ApiTest, cross_origin_requests_are_refused_if_no_token_is_configured) {
   open();
   const std::string own = service_->endpoint().authority();
   for (const std::string& foreign : {std::string("http://evil.example"), "https://" + own,
@@ -574,7 +575,7 @@ TEST_F(ApiTest, pages_of_other_hosts_do_nothing_where_nobody_needs_a_token) {
   EXPECT_EQ(ask("GET", kGroup, "", {{"Origin", "http://" + own}}).status, 200U);
 }
 
-TEST_F(ApiTest, an_id_goes_from_the_request_to_its_answer_and_the_log) {
+TEST_F(ApiTest, the_request_id_appears_in_the_response_and_the_log) {
   open();
   const Answered given = ask("GET", kGroup + "x", "", {{"X-Request-Id", "mine-1"}});
   EXPECT_EQ(given.headers.find("X-Request-Id"), "mine-1");
@@ -584,7 +585,7 @@ TEST_F(ApiTest, an_id_goes_from_the_request_to_its_answer_and_the_log) {
   EXPECT_NE(log_.str().find("id=mine-1"), std::string::npos);
 }
 
-TEST_F(ApiTest, what_takes_long_is_logged_with_the_id_of_the_request) {
+TEST_F(ApiTest, slow_operations_are_logged_with_the_request_id) {
   slow = "1ms";
   open();
   ASSERT_EQ(ask("POST", "/api/v1/doctor", "", {{"X-Request-Id", "mine-2"}}).status, 200U);
@@ -600,14 +601,14 @@ TEST_F(ApiTest, what_takes_long_is_logged_with_the_id_of_the_request) {
       << log_.str();
 }
 
-TEST_F(ApiTest, nothing_is_slow_where_nobody_wants_to_know) {
+TEST_F(ApiTest, slow_request_logging_can_be_disabled) {
   slow = "0s";
   open();
   ASSERT_EQ(ask("POST", "/api/v1/doctor").status, 200U);
   EXPECT_EQ(log_.str().find("slow"), std::string::npos) << log_.str();
 }
 
-TEST_F(ApiTest, the_last_events_can_be_had_without_those_of_each_write) {
+TEST_F(ApiTest, recent_events_can_exclude_write_events) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "1").status, 200U);
   const auto has_writes = [](const Json& json) {
@@ -621,7 +622,7 @@ TEST_F(ApiTest, the_last_events_can_be_had_without_those_of_each_write) {
   EXPECT_TRUE(is_error(ask("GET", kGroup + "/events?writes=no"), 400, "invalid_argument"));
 }
 
-TEST_F(ApiTest, who_was_primary_is_known_after_a_restart_though_much_was_written_since) {
+TEST_F(ApiTest, primary_change_events_survive_many_writes_and_a_restart) {
   open();
   ASSERT_TRUE(settled());
   EXPECT_EQ(ask("GET", "/primary/g/a").status, 200U);
@@ -642,7 +643,7 @@ TEST_F(ApiTest, who_was_primary_is_known_after_a_restart_though_much_was_written
   EXPECT_TRUE(has_move(ask("GET", kGroup + "/events?writes=false").json()));
 }
 
-TEST_F(ApiTest, failovers_that_are_paused_stay_so_over_a_restart_and_status_says_it) {
+TEST_F(ApiTest, a_failover_pause_survives_a_restart_and_appears_in_status) {
   open();
   ASSERT_EQ(ask("POST", kGroup + "/failover/pause").status, 204U);
   close();

@@ -9,7 +9,7 @@
 namespace godwit::service {
 namespace {
 
-constexpr std::uint64_t kMostSteps = 1000;
+constexpr std::uint64_t kMaxSteps = 1000;
 
 Task<Reply> list_versions(Call& call) {
   auto work = [key = call.argument("key")](ReplicatedStore& store) { return store.versions(key); };
@@ -31,7 +31,7 @@ Result<RestoreOptions> restore_options(const Call& call) {
       .remove_newer = call.body.value("remove_newer", false),
       .dry_run = call.body.value("dry_run", true),
       .start_after = field(call, "start_after"),
-      .most = std::clamp<std::uint64_t>(call.body.value("limit", kMostSteps), 1, kMostSteps)};
+      .most = std::clamp<std::uint64_t>(call.body.value("limit", kMaxSteps), 1, kMaxSteps)};
   if (call.body.contains("at")) {
     GODWIT_TRY(options.at, parse_past_time(field(call, "at"), call.service.world().wall_now()));
   }
@@ -74,17 +74,17 @@ std::vector<Route> version_routes() {
        .input = Input::json,
        .fields = {
            {.name = "key", .help = "the key to restore"},
-           {.name = "prefix", .help =
-               "instead of `key`: all keys with this prefix; \"\" for all keys"},
+           {.name = "prefix",
+            .help = "instead of `key`: all keys with this prefix; \"\" for all keys"},
            {.name = "at",
             .help =
                 "time to restore to: ISO 8601 (UTC unless a zone is given), or an age such as 2h"},
            {.name = "version", .help = "instead of `at`, for one key: the version id"},
            {.name = "remove_newer",
-            .type = Type::truth,
+            .type = Type::boolean,
             .help = "true: remove keys that did not exist at that time"},
            {.name = "dry_run",
-            .type = Type::truth,
+            .type = Type::boolean,
             .help = "true (default): report the plan without changing anything"},
            {.name = "start_after", .help = "`next` from the previous response"},
            {.name = "limit",

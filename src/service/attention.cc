@@ -19,7 +19,7 @@ std::string waiting(const TargetStatus& target) {
 }
 
 /// Lists the unreachable stores of other nodes, whose recent writes are unknown: "nyc3, fra1".
-std::string who_is_silent(const GroupStatus& status) {
+std::string unreachable_replicas(const GroupStatus& status) {
   std::string names;
   for (const TargetStatus& each : status.targets) {
     const bool is_silent = each.is_remote && each.health == Health::unhealthy;
@@ -29,7 +29,7 @@ std::string who_is_silent(const GroupStatus& status) {
 }
 
 /// Returns a target's worst problem that does not depend on alert thresholds.
-std::optional<Attention> trouble_of(const TargetStatus& target) {
+std::optional<Attention> target_problem(const TargetStatus& target) {
   const auto found = [&target](const char* kind, std::string message) {
     return Attention{.kind = kind, .target = target.name, .message = std::move(message)};
   };
@@ -131,8 +131,8 @@ std::optional<Attention> quorum_of(const GroupStatus& status) {
 }
 
 /// Returns the problems that concern the group or its primary.
-std::vector<Attention> group_trouble_of(const GroupStatus& status,
-                                        const std::string& scan_trouble) {
+std::vector<Attention> group_problems(const GroupStatus& status,
+                                      const std::string& last_scan_error) {
   std::vector<Attention> all;
   if (status.primary_health == Health::unhealthy) {
     const std::string why =
@@ -152,17 +152,17 @@ std::vector<Attention> group_trouble_of(const GroupStatus& status,
                    .message = "failovers are paused: no store takes over if the primary is lost"});
   }
   if (!status.etcd_error.empty()) {
-    all.push_back({.kind = "etcd",
-                   .message = "automatic failover is unavailable because etcd fails: " +
-                              status.etcd_error});
+    all.push_back(
+        {.kind = "etcd",
+         .message = "automatic failover is unavailable because etcd fails: " + status.etcd_error});
   }
   if (auto missed = quorum_of(status)) all.push_back(*std::move(missed));
   if (status.targets.empty()) {
     all.push_back({.kind = "one_copy", .message = status.primary + " has the only copy"});
   }
-  if (!scan_trouble.empty()) {
+  if (!last_scan_error.empty()) {
     all.push_back(
-        {.kind = "scan", .message = "some external changes may be undetected: " + scan_trouble});
+        {.kind = "scan", .message = "some external changes may be undetected: " + last_scan_error});
   }
   return all;
 }
@@ -191,7 +191,7 @@ std::vector<Attention> review_of(const GroupStatus& status, const ReplicationCon
 }
 
 /// Explains why automatic failover is on hold, and for how long.
-std::string held_back(const FailoverHold& hold, WallTime now) {
+std::string describe_failover_hold(const FailoverHold& hold, WallTime now) {
   std::string text = "automatic failover is blocked";
   if (hold.until)
     text += " for " + format_duration(std::max<Duration>(*hold.until - now, {})) + " more";
@@ -208,20 +208,20 @@ std::string todo_of_group(const std::string& kind, const GroupStatus& status,
   if (kind == "primary_away") {
     std::string failover = "godwit failover" + group;
     if (!config.failover.automatic) return failover;
-    if (status.failover_hold) return held_back(*status.failover_hold, status.at) + failover;
+    if (status.failover_hold)
+      return describe_failover_hold(*status.failover_hold, status.at) + failover;
     if (!status.etcd_error.empty()) return "make the primary or etcd reachable again";
     return "automatic failover should follow within seconds; otherwise run: " + failover;
   }
   if (kind == "writes_refused") {
-    std::string mend =
-        "free disk space or grant godwit write access; godwit drill " + config.name +
-            " tests the fix";
-    if (status.refusal->store.empty()) return mend;
-    return mend + "; until then another store can take the writes: godwit switchover" + group;
+    std::string remedy = "free disk space or grant godwit write access; godwit drill " +
+                         config.name + " tests the fix";
+    if (status.refusal->store.empty()) return remedy;
+    return remedy + "; until then another store can take the writes: godwit switchover" + group;
   }
   if (kind == "failover_paused") return "godwit failover --resume" + group;
-  if (kind == "etcd") return
-      "restore access to etcd; until then writes continue while all daemons are reachable";
+  if (kind == "etcd")
+    return "restore access to etcd; until then writes continue while all daemons are reachable";
   if (kind == "no_quorum") return "make the stores listed below available again";
   if (kind == "one_copy") return "godwit targets add STORE" + group;
   return "give the daemon read access to the location in the message";
@@ -234,18 +234,18 @@ std::string todo_of(const Attention& attention, const std::string& group) {
   if (kind == "dead_letters") return "godwit review --kind dead_letter --store" + where;
   if (kind == "differs") return "godwit jobs repair" + where;
   if (kind == "extra") {
-    return
-        "to keep these objects, write them through godwit; to move them to the conflict archive: "
-        "godwit jobs repair" +
+    return "to keep these objects, write them through godwit; to move them to the conflict "
+           "archive: "
+           "godwit jobs repair" +
            where + " --delete";
   }
   if (kind == "paused") return "godwit targets resume" + where;
-  if (kind == "warning") return
-      "wait for the comparison or initial sync to finish; otherwise fix the reported error";
+  if (kind == "warning")
+    return "wait for the comparison or initial sync to finish; otherwise fix the reported error";
   if (kind == "full") return "free space on the store; removals are still replicated";
   if (kind == "failed") {
-    return "fix the reported error, or replace the store: godwit targets remove" +
-           where + " --yes, then godwit targets add" + where;
+    return "fix the reported error, or replace the store: godwit targets remove" + where +
+           " --yes, then godwit targets add" + where;
   }
   if (kind == "lag" || kind == "queue") {
     return "godwit queue " + group + "; raise `workers`, or use a nearer or faster store";
@@ -256,8 +256,8 @@ std::string todo_of(const Attention& attention, const std::string& group) {
 /// Returns the remedy for a target that another daemon serves.
 std::string todo_elsewhere(const Attention& attention) {
   if (attention.kind == "away") {
-    return
-        "check that the daemon of " + attention.target + " is running and reachable; see its log";
+    return "check that the daemon of " + attention.target +
+           " is running and reachable; see its log";
   }
   return "on the daemon of " + attention.target + ": " + attention.todo;
 }
@@ -265,12 +265,12 @@ std::string todo_elsewhere(const Attention& attention) {
 }  // namespace
 
 std::vector<Attention> attention_of(const GroupStatus& status, const ReplicationConfig& config,
-                                    const std::string& scan_trouble) {
-  std::vector<Attention> all = group_trouble_of(status, scan_trouble);
+                                    const std::string& last_scan_error) {
+  std::vector<Attention> all = group_problems(status, last_scan_error);
   for (Attention& each : all) each.todo = todo_of_group(each.kind, status, config);
   std::ranges::move(review_of(status, config), std::back_inserter(all));
   for (const TargetStatus& target : status.targets) {
-    auto found = trouble_of(target);
+    auto found = target_problem(target);
     if (!found) found = difference_of(target, status);
     if (!found) found = alert_of(target, config);
     if (!found) found = warning_of(target);
@@ -302,10 +302,10 @@ std::string role_of(const GroupStatus& status, const std::string& store) {
 }
 
 std::string note_of(const TargetStatus& target, const GroupStatus& status) {
-  const auto trouble = trouble_of(target);
+  const auto trouble = target_problem(target);
   if (trouble) return trouble->message;
   if (target.caught_up) {
-    const std::string silent = who_is_silent(status);
+    const std::string silent = unreachable_replicas(status);
     if (silent.empty()) return "has every write made through godwit";
     return "has every known write; later writes to " + silent + " are unknown";
   }

@@ -21,10 +21,10 @@ struct Attention {
 };
 
 /// Returns the problems of the group and its primary, then the worst problem of each target. An
-/// empty result means healthy. `scan_trouble` comes from `Changes::trouble`.
+/// empty result means healthy. `last_scan_error` comes from `Changes::trouble`.
 [[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
                                                   const ReplicationConfig& config,
-                                                  const std::string& scan_trouble = {});
+                                                  const std::string& last_scan_error = {});
 
 /// Returns true if the primary or at least one locally served store is reachable.
 [[nodiscard]] bool has_store(const GroupStatus& status);

@@ -21,14 +21,14 @@ std::vector<std::string> lines_of(const GroupStatus& status, const ReplicationCo
   return lines;
 }
 
-TEST(Attention, is_nothing_when_all_is_well) {
+TEST(Attention, is_empty_for_a_healthy_group) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b"), target("c")};
   EXPECT_TRUE(lines_of(status).empty());
   EXPECT_EQ(note_of(status.targets[0]), "has every write made through godwit");
 }
 
-TEST(Attention, names_a_store_from_its_first_failed_check_on) {
+TEST(Attention, reports_a_store_after_its_first_failed_check) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   status.targets[0].health = Health::degraded;
@@ -46,7 +46,7 @@ TEST(Attention, says_that_a_new_group_needs_etcd_to_begin) {
   EXPECT_EQ(attention_of(status, {}).front().todo, "make the primary or etcd reachable again");
 }
 
-TEST(Attention, tells_what_a_comparison_has_found_and_what_helps) {
+TEST(Attention, reports_comparison_results_with_a_remedy) {
   using namespace std::chrono_literals;
   const WallTime now(20'000h);
   GroupStatus status{.at = now, .primary = "a", .primary_health = Health::healthy};
@@ -69,7 +69,7 @@ TEST(Attention, tells_what_a_comparison_has_found_and_what_helps) {
   EXPECT_EQ(comparison_of(lacking, now), "2.0s ago below logs/: all the same");
 }
 
-TEST(Attention, tells_when_too_few_stores_are_there_for_a_quorum) {
+TEST(Attention, reports_a_lost_quorum) {
   GroupStatus status{.write_quorum = 2, .read_quorum = 2};
   status.targets = {target("a"), target("b"), target("c")};
   status.targets[0].health = Health::unhealthy;
@@ -78,7 +78,7 @@ TEST(Attention, tells_when_too_few_stores_are_there_for_a_quorum) {
   EXPECT_EQ(lines_of(status)[0], "no_quorum||1 of 3 stores available: a write needs 2, a read 2");
 }
 
-TEST(Attention, says_how_to_keep_what_others_put_to_a_target_before_how_to_remove_it) {
+TEST(Attention, suggests_keeping_extra_objects_before_removing_them) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   status.targets[0].last_comparison = LastComparison{.extra = 5};
@@ -89,7 +89,7 @@ TEST(Attention, says_how_to_keep_what_others_put_to_a_target_before_how_to_remov
   EXPECT_NE(gone, std::string::npos) << todo;
 }
 
-TEST(Attention, tells_since_when_and_why_writes_are_refused) {
+TEST(Attention, reports_the_duration_and_cause_of_refused_writes) {
   using namespace std::chrono_literals;
   const WallTime now(20'000h);
   GroupStatus status{.at = now, .primary = "a", .primary_health = Health::healthy};
@@ -109,23 +109,22 @@ TEST(Attention, tells_since_when_and_why_writes_are_refused) {
   EXPECT_EQ(attention_of(status, {}).size(), 1U);
 }
 
-TEST(Attention, tells_that_there_is_one_copy_only) {
+TEST(Attention, reports_a_single_copy) {
   const GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   EXPECT_EQ(lines_of(status), (std::vector<std::string>{"one_copy||a has the only copy"}));
 }
 
-TEST(Attention, does_not_ask_for_a_failover_that_comes_by_itself) {
+TEST(Attention, announces_a_pending_automatic_failover) {
   GroupStatus status{.primary = "a", .primary_health = Health::unhealthy};
   status.targets = {target("b")};
   ReplicationConfig config{.name = "g"};
   config.failover.automatic = true;
-  EXPECT_TRUE(
-      attention_of(status, config)[0].todo.starts_with("automatic failover should follow"));
+  EXPECT_TRUE(attention_of(status, config)[0].todo.starts_with("automatic failover should follow"));
   config.failover.automatic = false;
   EXPECT_EQ(attention_of(status, config)[0].todo, "godwit failover --group g");
 }
 
-TEST(Attention, says_why_no_failover_comes_for_how_long_and_how_to_make_one) {
+TEST(Attention, explains_a_blocked_failover_and_the_manual_override) {
   using namespace std::chrono_literals;
   const WallTime now(20'000h);
   GroupStatus status{.at = now, .primary = "a", .primary_health = Health::unhealthy};
@@ -143,7 +142,7 @@ TEST(Attention, says_why_no_failover_comes_for_how_long_and_how_to_make_one) {
   EXPECT_EQ(attention_of(status, {.name = "g"})[0].todo, "godwit failover --resume --group g");
 }
 
-TEST(Attention, of_another_region_tells_what_waits_or_that_nobody_knows_and_whom_to_ask) {
+TEST(Attention, reports_the_queue_of_a_remote_target_and_refers_to_its_daemon) {
   GroupStatus status{.write_quorum = 1, .read_quorum = 1};
   TargetStatus away = target("nyc3");
   away.is_remote = true;
@@ -166,7 +165,7 @@ TEST(Attention, of_another_region_tells_what_waits_or_that_nobody_knows_and_whom
   EXPECT_FALSE(has_store(status));
 }
 
-TEST(Attention, knows_who_takes_writes_for_load_balancers) {
+TEST(Attention, reports_store_roles_for_load_balancers) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   EXPECT_EQ(role_of(status, "a"), "primary");
@@ -178,7 +177,7 @@ TEST(Attention, knows_who_takes_writes_for_load_balancers) {
   EXPECT_EQ(role_of(status, "b"), "primary") << "all stores accept writes";
 }
 
-TEST(Attention, names_the_worst_of_each_target_and_the_primary_first) {
+TEST(Attention, lists_the_primary_first_then_the_worst_problem_of_each_target) {
   GroupStatus status{.primary = "sgp1", .primary_health = Health::unhealthy};
   TargetStatus failed = target("b");
   failed.state = State::failed;
@@ -196,19 +195,19 @@ TEST(Attention, names_the_worst_of_each_target_and_the_primary_first) {
   TargetStatus dead = target("e");
   dead.dead_letters = 2;
   status.targets = {failed, paused, away, full, dead};
-  EXPECT_EQ(lines_of(status),
-            (std::vector<std::string>{"primary_away||primary sgp1 is unreachable",
-                                      "failed|b|failed: its bucket is another one",
-                                      "paused|c|paused by an operator; 1 write pending",
-                                      "away|d|is unreachable; 1234 writes pending",
-                                      "full|f|is out of space; 2 writes pending",
-                                      "dead_letters|e|has 2 dead letters"}));
+  EXPECT_EQ(
+      lines_of(status),
+      (std::vector<std::string>{
+          "primary_away||primary sgp1 is unreachable", "failed|b|failed: its bucket is another one",
+          "paused|c|paused by an operator; 1 write pending",
+          "away|d|is unreachable; 1234 writes pending", "full|f|is out of space; 2 writes pending",
+          "dead_letters|e|has 2 dead letters"}));
   EXPECT_EQ(note_of(away), "is unreachable; 1234 writes pending");
   away.last_error = "AccessDenied";
   EXPECT_EQ(note_of(away), "fails: AccessDenied; 1234 writes pending");
 }
 
-TEST(Attention, tells_what_somebody_should_see_to_though_all_works) {
+TEST(Attention, reports_warnings_of_a_working_group) {
   GroupStatus status;
   status.targets = {target("sgp1")};
   status.targets[0].last_error = "two processes call themselves so";
@@ -216,7 +215,7 @@ TEST(Attention, tells_what_somebody_should_see_to_though_all_works) {
             std::vector<std::string>{"warning|sgp1|two processes call themselves so"});
 }
 
-TEST(Attention, tells_that_scans_of_the_primary_break_off) {
+TEST(Attention, reports_failing_scans_of_the_primary) {
   GroupStatus status{.primary = "a", .primary_health = Health::healthy};
   status.targets = {target("b")};
   const auto all = attention_of(status, {}, "/srv/a/closed: Permission denied");
@@ -225,14 +224,15 @@ TEST(Attention, tells_that_scans_of_the_primary_break_off) {
   EXPECT_NE(all[0].message.find("/srv/a/closed: Permission denied"), std::string::npos);
 }
 
-TEST(Attention, names_the_review_command_for_each_kind_that_waits_for_a_person) {
+TEST(Attention, names_the_review_command_for_each_kind_of_item) {
   GroupStatus status{
       .primary = "a", .primary_health = Health::healthy, .conflicts = 1, .removals_held = 2000};
   status.targets = {target("b")};
   status.targets[0].dead_letters = 3;
   EXPECT_EQ(lines_of(status),
             (std::vector<std::string>{
-                "conflicts||1 conflict needs manual review; " "until then reads return the newer version",
+                "conflicts||1 conflict needs manual review; "
+                "until then reads return the newer version",
                 "removals_held||2000 removals are on hold: external clients removed more than "
                 "1000 objects in an hour",
                 "dead_letters|b|has 3 dead letters"}));
@@ -242,14 +242,14 @@ TEST(Attention, names_the_review_command_for_each_kind_that_waits_for_a_person) 
   EXPECT_EQ(all[2].todo, "godwit review --kind dead_letter --store b --group g");
 }
 
-TEST(Attention, is_not_needed_for_a_failover_that_is_over) {
+TEST(Attention, ignores_a_completed_failover) {
   GroupStatus status{
       .primary = "b", .primary_health = Health::healthy, .last_failover = WallTime()};
   status.targets = {target("a")};
   EXPECT_TRUE(lines_of(status).empty());
 }
 
-TEST(Attention, tells_what_is_beyond_the_alerts_of_the_config) {
+TEST(Attention, reports_exceeded_alert_limits) {
   ReplicationConfig config;
   config.max_replication_lag = std::chrono::seconds(5);
   config.alerts.queue = 10;

@@ -17,7 +17,7 @@ class Calls {
  public:
   /// Recommended size of the blocking pool.
   static constexpr std::size_t kThreads = 16;
-  static constexpr std::size_t kMostSlow = 12;
+  static constexpr std::size_t kMaxSlowCalls = 12;
 
   explicit Calls(World& world) : world_(world) {}
 
@@ -26,13 +26,13 @@ class Calls {
   [[nodiscard]] asio::awaitable<std::invoke_result_t<F&>> quick(F work) {
     co_return co_await run_blocking(world_, std::move(work));
   }
-  /// Runs a call that may wait for stores. `work` must return a Result. Waits while `kMostSlow`
-  /// calls are in flight, and fails with throttled after `kLongestTurn`.
+  /// Runs a call that may wait for stores. `work` must return a Result. Waits while `kMaxSlowCalls`
+  /// calls are in flight, and fails with throttled after `kMaxAdmissionWait`.
   template <class F>
   [[nodiscard]] asio::awaitable<std::invoke_result_t<F&>> slow(F work) {
-    const Context patient = Context(world_).with_timeout(kLongestTurn);
-    while (slow_ >= kMostSlow) {
-      const Result<void> slept = co_await patient.sleep(kLookForTurn);
+    const Context patient = Context(world_).with_timeout(kMaxAdmissionWait);
+    while (slow_ >= kMaxSlowCalls) {
+      const Result<void> slept = co_await patient.sleep(kAdmissionPollInterval);
       if (!slept) co_return too_busy("too many requests are waiting for stores");
     }
     ++slow_;

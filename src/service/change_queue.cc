@@ -8,7 +8,7 @@ namespace godwit::service {
 Result<void> ChangeQueue::offer(std::span<const Change> changes, Duration in) {
   const std::lock_guard lock(mutex_);
   if (stopped_) return fail(Code::unavailable, "the group is being closed");
-  if (keys_.size() + changes.size() > kMost) {
+  if (keys_.size() + changes.size() > kMaxQueued) {
     return fail(Error(Code::throttled, std::to_string(keys_.size()) + " changes are already queued")
                     .with(Retry::later)
                     .with_retry_after(std::chrono::seconds(5)));
@@ -28,8 +28,8 @@ void ChangeQueue::add(Change change, MonoTime at) {
     // Merge with the queued entry. If the two ETags differ, neither is a reliable hint.
     const Waiting::iterator before = found->second;
     if (before->second.etag != change.etag) change.etag.reset();
-    change.looks_left = std::max(change.looks_left, before->second.looks_left);
-    if (before->second.absence != change.absence) change.absence = Absence::is_so_far;
+    change.rechecks_left = std::max(change.rechecks_left, before->second.rechecks_left);
+    if (before->second.absence != change.absence) change.absence = Absence::removed_on_last_check;
     at = std::min(at, before->first);
     waiting_.erase(before);
     keys_.erase(found);

@@ -17,8 +17,8 @@ namespace godwit::service {
 /// How to interpret a key that is missing from the store.
 enum class Absence : std::uint8_t {
   is_removal,
-  is_so_far,  ///< both a write and a deletion were reported; the last check decides
-  is_no_removal  ///< only writes were reported, and they may not be visible yet
+  removed_on_last_check,  ///< both a write and a deletion were reported; the last check decides
+  never_removal           ///< only writes were reported, and they may not be visible yet
 };
 
 /// A key that was reported as changed externally.
@@ -26,16 +26,16 @@ struct Change {
   std::string key;
   Absence absence = Absence::is_removal;
   /// Remaining rechecks after the next check, used while the change is not yet visible.
-  std::size_t looks_left = 0;
+  std::size_t rechecks_left = 0;
   std::optional<std::string> etag{};  ///< see ChangeHint
 };
 
 /// A bounded, deduplicating delay queue of keys to check for external changes. Thread-safe.
 class ChangeQueue {
  public:
-  static constexpr std::size_t kMost = 100'000;
+  static constexpr std::size_t kMaxQueued = 100'000;
   /// At this queue length rechecks are dropped, in favour of keys that have not been checked yet.
-  static constexpr std::size_t kFlood = kMost / 2;
+  static constexpr std::size_t kFlood = kMaxQueued / 2;
 
   explicit ChangeQueue(World& world) : world_(world) {}
 

@@ -11,19 +11,19 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 
 /// Maximum number of concurrent key checks. High, because the primary may be far away.
-constexpr std::size_t kMostLooks = 64;
+constexpr std::size_t kMaxConcurrentChecks = 64;
 /// Delay before retrying a failed check or watch.
 constexpr Duration kOnceMore = seconds(2);
 /// How often a watch thread checks for shutdown or a change of primary.
-constexpr Duration kBreath = milliseconds(500);
+constexpr Duration kWatchPollInterval = milliseconds(500);
 /// Default scan interval.
-constexpr Duration kUsual = minutes(15);
-constexpr Duration kWhenBlind = minutes(1);
+constexpr Duration kDefaultScanInterval = minutes(15);
+constexpr Duration kUnwatchedScanInterval = minutes(1);
 /// Initial backoff after an incomplete scan. Doubles with each failure.
 constexpr Duration kFirstRetry = seconds(1);
 
 /// Returns why a scan was incomplete, or "" if it was complete.
-std::string gap_of(const Result<ScanReport>& report) {
+std::string scan_error_of(const Result<ScanReport>& report) {
   if (!report) return report.error().to_string();
   if (report->error) return report->error->to_string();
   if (report->failed > 0) {
@@ -36,7 +36,7 @@ std::string gap_of(const Result<ScanReport>& report) {
 }  // namespace
 
 Changes::Changes(World& world, ReplicatedStore& store, const DetectConfig& config,
-                 std::shared_ptr<LogSink> log, const LookTimes& times)
+                 std::shared_ptr<LogSink> log, const CheckDelays& times)
     : store_(store),
       config_(config),
       times_(times),
@@ -77,7 +77,7 @@ void Changes::stop() {
 }
 
 Result<void> Changes::offer(std::vector<Change> heard) {
-  for (Change& change : heard) change.looks_left = times_.size() - 1;
+  for (Change& change : heard) change.rechecks_left = times_.size() - 1;
   return queue_.offer(heard, times_.front());
 }
 
@@ -91,11 +91,12 @@ void Changes::import_all() {
   while (const auto change = queue_.take()) {
     {
       std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return looks_ < kMostLooks; });
+      changed_.wait(lock, [this] { return looks_ < kMaxConcurrentChecks; });
       ++looks_;
     }
-    const bool may_be_removed = change->absence == Absence::is_removal ||
-                                (change->absence == Absence::is_so_far && change->looks_left == 0);
+    const bool may_be_removed =
+        change->absence == Absence::is_removal ||
+        (change->absence == Absence::removed_on_last_check && change->rechecks_left == 0);
     const auto begun = store_.import_change_async(
         change->key, {.may_be_removed = may_be_removed, .etag = change->etag},
         [this, change = *change](const Result<ExternalChange>& found) { looked(change, found); });
@@ -118,9 +119,9 @@ void Changes::follow_up(Change change, const Result<ExternalChange>& found) {
   }
   const bool nothing_new =
       found && (*found == ExternalChange::none || *found == ExternalChange::kept);
-  if (nothing_new && change.looks_left > 0 && queue_.size() < ChangeQueue::kFlood) {
-    const Duration pause = times_.at(times_.size() - change.looks_left);
-    --change.looks_left;
+  if (nothing_new && change.rechecks_left > 0 && queue_.size() < ChangeQueue::kFlood) {
+    const Duration pause = times_.at(times_.size() - change.rechecks_left);
+    --change.rechecks_left;
     queue_.put_back(std::move(change), pause);
   }
   const LogLevel level = found ? LogLevel::debug : LogLevel::warning;
@@ -155,7 +156,7 @@ void Changes::scan_all() {
       scan_wanted_ = false;
     }
     const auto report = store_.scan();
-    note_trouble(report);
+    record_scan_error(report);
     log_scan(report);
     pause = until_next(report);
   }
@@ -163,8 +164,8 @@ void Changes::scan_all() {
 
 Duration Changes::interval() const {
   if (config_.scan_interval > Duration::zero()) return config_.scan_interval;
-  if (blind_ > 0) return kWhenBlind;
-  return config_.scan ? kUsual : Duration::zero();
+  if (blind_ > 0) return kUnwatchedScanInterval;
+  return config_.scan ? kDefaultScanInterval : Duration::zero();
 }
 
 Duration Changes::until_next(const Result<ScanReport>& report) {
@@ -173,14 +174,14 @@ Duration Changes::until_next(const Result<ScanReport>& report) {
     after_failure_ = Duration::zero();
     return interval();
   }
-  const Duration most = std::max(interval(), kUsual);
+  const Duration most = std::max(interval(), kDefaultScanInterval);
   after_failure_ = std::clamp(2 * after_failure_, kFirstRetry, most);
   const Duration usual = interval();
   return usual > Duration::zero() ? std::min(usual, after_failure_) : after_failure_;
 }
 
 void Changes::log_scan(const Result<ScanReport>& report) const {
-  if (const std::string gap = gap_of(report); !gap.empty()) {
+  if (const std::string gap = scan_error_of(report); !gap.empty()) {
     const bool is_closing = !report && report.error().code() == Code::cancelled;
     // Warn only on repeated failures: the first scan may start before a target has been compared.
     const LogLevel level = lasts_ ? LogLevel::warning : LogLevel::debug;
@@ -199,8 +200,8 @@ void Changes::log_scan(const Result<ScanReport>& report) const {
                {"held", report->held}});
 }
 
-void Changes::note_trouble(const Result<ScanReport>& report) {
-  std::string why = gap_of(report);
+void Changes::record_scan_error(const Result<ScanReport>& report) {
+  std::string why = scan_error_of(report);
   const std::lock_guard lock(mutex_);
   lasts_ = !why.empty() && !trouble_.empty();
   trouble_ = std::move(why);
@@ -223,14 +224,14 @@ void Changes::watch_all(const std::string& store) {
 void Changes::watch_once(Watch& watch) {
   if (moved_.exchange(false)) watch.directory.reset();
   if (!watch.directory && !open_watch(watch)) return;
-  const auto seen = watch.directory->wait(kBreath);
-  if (seen) heed(watch, *seen);
+  const auto seen = watch.directory->wait(kWatchPollInterval);
+  if (seen) queue_events(watch, *seen);
   if (!seen || seen->gone) watch.directory.reset();
   // A scan finds the changes made before the watch is reopened.
   if (!watch.directory) ask_for_scan();
 }
 
-void Changes::add_place(const std::string& name, const StoreSpec& place) {
+void Changes::add_store(const std::string& name, const StoreSpec& place) {
   const std::lock_guard lock(mutex_);
   places_[name] = place;
 }
@@ -250,34 +251,35 @@ bool Changes::open_watch(Watch& watch) {
   auto opened = DirectoryWatch::open(place->prefix, ".godwit");
   if (!opened) {
     if (opened.error().code() == Code::unavailable) {
-      go_blind(watch,
-               "out of inotify watches, falling back to scans; raise fs.inotify.max_user_watches "
-               "or max_user_instances");
+      fall_back_to_scans(
+          watch,
+          "out of inotify watches, falling back to scans; raise fs.inotify.max_user_watches "
+          "or max_user_instances");
     }
     return false;
   }
   watch.directory = *std::move(opened);
-  if (std::exchange(watch.is_blind, false)) --blind_;
+  if (std::exchange(watch.needs_scans, false)) --blind_;
   ask_for_scan();
   return true;
 }
 
-void Changes::go_blind(Watch& watch, const std::string& why) {
-  if (std::exchange(watch.is_blind, true)) return;
+void Changes::fall_back_to_scans(Watch& watch, const std::string& why) {
+  if (std::exchange(watch.needs_scans, true)) return;
   ++blind_;
   log_->write(LogLevel::warning, why, {});
   ask_for_scan();
 }
 
-void Changes::heed(Watch& watch, const DirectoryWatch::Changes& seen) {
+void Changes::queue_events(Watch& watch, const DirectoryWatch::Changes& seen) {
   std::vector<Change> changes;
   for (const std::string& path : seen.paths) changes.push_back({.key = path});
   const auto taken = queue_.offer(changes, config_.settle);
   if (seen.rescan || !taken) ask_for_scan();
   if (watch.directory->sees_all()) return;
-  go_blind(watch,
-           "too few inotify watches for all directories, scanning the rest; raise "
-           "fs.inotify.max_user_watches");
+  fall_back_to_scans(watch,
+                     "too few inotify watches for all directories, scanning the rest; raise "
+                     "fs.inotify.max_user_watches");
 }
 
 }  // namespace godwit::service

@@ -49,12 +49,12 @@ class ChangesTest : public ServiceTest {
     return changes;
   }
 
-  static constexpr LookTimes kTimes{std::chrono::milliseconds(1), std::chrono::milliseconds(1),
-                                    std::chrono::seconds(1)};
+  static constexpr CheckDelays kTimes{std::chrono::milliseconds(1), std::chrono::milliseconds(1),
+                                      std::chrono::seconds(1)};
   std::shared_ptr<CountingLog> lines_ = std::make_shared<CountingLog>();
 };
 
-TEST_F(ChangesTest, a_file_that_is_put_into_the_primary_gets_to_the_targets_with_no_call) {
+TEST_F(ChangesTest, a_file_written_directly_to_the_primary_is_replicated) {
   group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
   open();
   ASSERT_TRUE(settled());
@@ -67,7 +67,7 @@ TEST_F(ChangesTest, a_file_that_is_put_into_the_primary_gets_to_the_targets_with
   EXPECT_TRUE(becomes("b/dir/k", ""));
 }
 
-TEST_F(ChangesTest, each_directory_is_watched_where_all_take_writes) {
+TEST_F(ChangesTest, every_directory_is_watched_in_a_multi_primary_group) {
   topology = "multi_primary";
   group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
   open();
@@ -83,7 +83,7 @@ TEST_F(ChangesTest, each_directory_is_watched_where_all_take_writes) {
   EXPECT_TRUE(becomes("a/two", ""));
 }
 
-TEST_F(ChangesTest, what_others_remove_from_one_of_several_primaries_is_put_back) {
+TEST_F(ChangesTest, an_external_removal_from_one_of_several_primaries_is_undone) {
   topology = "multi_primary";
   group = "detect_changes = \"inotify\"\n";
   open();
@@ -93,7 +93,7 @@ TEST_F(ChangesTest, what_others_remove_from_one_of_several_primaries_is_put_back
   EXPECT_TRUE(becomes("b/k", "ours"));
 }
 
-TEST_F(ChangesTest, a_directory_that_is_moved_moves_at_the_targets) {
+TEST_F(ChangesTest, a_directory_move_is_replicated) {
   group = "detect_changes = \"inotify\"\npropagate_removals = true\n";
   open();
   write("a/old/sub/k", "theirs");
@@ -103,7 +103,7 @@ TEST_F(ChangesTest, a_directory_that_is_moved_moves_at_the_targets) {
   EXPECT_TRUE(becomes("b/old/sub/k", ""));
 }
 
-TEST_F(ChangesTest, what_happened_while_it_was_down_is_found_at_the_start) {
+TEST_F(ChangesTest, changes_made_during_downtime_are_found_at_startup) {
   group = "detect_changes = \"webhook\"\n";
   open();
   ASSERT_TRUE(settled());
@@ -125,7 +125,7 @@ TEST_F(ChangesTest,
   EXPECT_EQ(contents("b/k"), "theirs");
 }
 
-TEST_F(ChangesTest, a_name_that_no_key_can_say_holds_up_nothing) {
+TEST_F(ChangesTest, a_file_name_that_is_not_a_valid_key_blocks_nothing) {
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   write("a/caf\xe9", "theirs");
   open();
@@ -135,7 +135,7 @@ TEST_F(ChangesTest, a_name_that_no_key_can_say_holds_up_nothing) {
   EXPECT_EQ(ask("GET", "/api/v1/groups/g").json()["attention"], Json::array());
 }
 
-TEST_F(ChangesTest, that_scans_break_off_is_shown_until_they_do_not) {
+TEST_F(ChangesTest, scan_failures_are_reported_until_a_scan_succeeds) {
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   open();
   ASSERT_TRUE(settled());
@@ -151,7 +151,7 @@ TEST_F(ChangesTest, that_scans_break_off_is_shown_until_they_do_not) {
   EXPECT_TRUE(test::eventually(world_, [&] { return attention().empty(); }));
 }
 
-TEST_F(ChangesTest, only_the_second_of_two_scans_that_break_off_is_a_warning) {
+TEST_F(ChangesTest, only_a_repeated_scan_failure_is_a_warning) {
   open();
   ASSERT_TRUE(settled());
   std::string too_deep = "a";
@@ -166,7 +166,7 @@ TEST_F(ChangesTest, only_the_second_of_two_scans_that_break_off_is_a_warning) {
   remove("a/d");
 }
 
-TEST_F(ChangesTest, that_scans_of_several_primaries_break_off_is_shown_too) {
+TEST_F(ChangesTest, scan_failures_are_reported_in_a_multi_primary_group) {
   topology = "multi_primary";
   group = "detect_changes = \"scan\"\nscan_interval = \"300ms\"\n";
   open();
@@ -194,14 +194,14 @@ TEST_F(ChangesTest, our_own_writes_are_delivered_once) {
   for (const Json& target : json["targets"]) EXPECT_EQ(target["replicated"], 2);
 }
 
-TEST_F(ChangesTest, what_the_config_cannot_mean_is_refused) {
+TEST_F(ChangesTest, invalid_detection_settings_are_refused) {
   group = "detect_changes = \"inotfy\"\n";
   const auto wrong = read_config();
   ASSERT_FALSE(wrong);
   EXPECT_NE(wrong.error().hint().find("inotify"), std::string::npos) << wrong.error().to_string();
 }
 
-TEST_F(ChangesTest, what_is_reported_before_the_store_shows_it_is_looked_at_once_more) {
+TEST_F(ChangesTest, a_change_reported_before_it_is_visible_is_rechecked) {
   open();
   ASSERT_TRUE(settled());
   const auto changes = changes_of(*service_->groups().find("g").value());
@@ -211,7 +211,7 @@ TEST_F(ChangesTest, what_is_reported_before_the_store_shows_it_is_looked_at_once
   EXPECT_TRUE(becomes("b/k", "theirs"));
 }
 
-TEST_F(ChangesTest, what_is_reported_to_be_written_is_no_removal) {
+TEST_F(ChangesTest, a_missing_key_reported_as_written_is_not_a_removal) {
   group = "propagate_removals = true\n";
   open();
   for (const char* key : {"k", "l"}) {
@@ -221,7 +221,7 @@ TEST_F(ChangesTest, what_is_reported_to_be_written_is_no_removal) {
   const auto changes = changes_of(*service_->groups().find("g").value());
   remove("a/k");
   remove("a/l");
-  ASSERT_TRUE(changes->offer({{.key = "k", .absence = Absence::is_no_removal},
+  ASSERT_TRUE(changes->offer({{.key = "k", .absence = Absence::never_removal},
                               {.key = "l", .absence = Absence::is_removal}}));
   EXPECT_TRUE(becomes("b/l", ""));
   ASSERT_TRUE(logged("checked key k", kTimes.size()));
@@ -231,7 +231,7 @@ TEST_F(ChangesTest, what_is_reported_to_be_written_is_no_removal) {
   EXPECT_EQ(lines_->count("scan finished"), 1U);
 }
 
-TEST(ChangeQueueTest, a_key_waits_once_for_its_time_and_no_more_than_there_is_room_for) {
+TEST(ChangeQueueTest, keys_are_deduplicated_delayed_and_bounded) {
   RealWorld world;
   ChangeQueue queue(world);
   const std::vector<Change> changes{{.key = "a"}, {.key = "b"}, {.key = "a"}};
@@ -244,7 +244,8 @@ TEST(ChangeQueueTest, a_key_waits_once_for_its_time_and_no_more_than_there_is_ro
   EXPECT_EQ(queue.take()->key, "c");
   EXPECT_GE(world.mono_now() - begun, std::chrono::milliseconds(19));
   std::vector<Change> many;
-  for (std::size_t i = 0; i < ChangeQueue::kMost; ++i) many.push_back({.key = std::to_string(i)});
+  for (std::size_t i = 0; i < ChangeQueue::kMaxQueued; ++i)
+    many.push_back({.key = std::to_string(i)});
   ASSERT_TRUE(queue.offer(many, {}));
   const auto full = queue.offer(changes, {});
   ASSERT_FALSE(full);
@@ -254,30 +255,30 @@ TEST(ChangeQueueTest, a_key_waits_once_for_its_time_and_no_more_than_there_is_ro
   EXPECT_FALSE(queue.take());
 }
 
-TEST(ChangeQueueTest, a_key_that_waits_for_its_last_look_is_taken_at_once_when_it_is_named_again) {
+TEST(ChangeQueueTest, a_new_report_makes_a_pending_recheck_due_immediately) {
   RealWorld world;
   ChangeQueue queue(world);
   queue.put_back({.key = "k"}, std::chrono::hours(1));
-  const std::vector<Change> changes{{.key = "k", .looks_left = 2}};
+  const std::vector<Change> changes{{.key = "k", .rechecks_left = 2}};
   ASSERT_TRUE(queue.offer(changes, {}));
   EXPECT_EQ(queue.size(), 1U);
   const auto taken = queue.take();
   EXPECT_EQ(taken->key, "k");
-  EXPECT_EQ(taken->looks_left, 2U);
+  EXPECT_EQ(taken->rechecks_left, 2U);
   EXPECT_EQ(queue.size(), 0U);
 }
 
-TEST(ChangeQueueTest, of_a_write_and_a_removal_in_any_order_the_last_look_tells) {
+TEST(ChangeQueueTest, the_last_check_decides_between_a_write_and_a_removal) {
   RealWorld world;
   ChangeQueue queue(world);
-  const std::vector<Change> changes{{.key = "w", .absence = Absence::is_no_removal},
-                                    {.key = "b", .absence = Absence::is_no_removal},
+  const std::vector<Change> changes{{.key = "w", .absence = Absence::never_removal},
+                                    {.key = "b", .absence = Absence::never_removal},
                                     {.key = "b", .absence = Absence::is_removal},
-                                    {.key = "b", .absence = Absence::is_no_removal},
-                                    {.key = "w", .absence = Absence::is_no_removal}};
+                                    {.key = "b", .absence = Absence::never_removal},
+                                    {.key = "w", .absence = Absence::never_removal}};
   ASSERT_TRUE(queue.offer(changes, {}));
-  EXPECT_EQ(queue.take()->absence, Absence::is_no_removal);
-  EXPECT_EQ(queue.take()->absence, Absence::is_so_far);
+  EXPECT_EQ(queue.take()->absence, Absence::never_removal);
+  EXPECT_EQ(queue.take()->absence, Absence::removed_on_last_check);
 }
 
 /// Tests the webhook of a group whose primary is a bucket. The stores are unreachable.
@@ -294,7 +295,7 @@ class HookTest : public ServiceTest {
   }
 };
 
-TEST_F(HookTest, only_who_knows_the_secret_is_heard) {
+TEST_F(HookTest, a_notification_requires_the_secret) {
   open();
   const std::string body = event("ObjectCreated:Put", "x", "k");
   EXPECT_EQ(tell(body, "").status, 401U);
@@ -309,7 +310,7 @@ TEST_F(HookTest, only_who_knows_the_secret_is_heard) {
   EXPECT_EQ(log_.str().find("sesame"), std::string::npos);
 }
 
-TEST_F(HookTest, rubbish_is_refused_with_the_reason) {
+TEST_F(HookTest, invalid_notifications_are_refused_with_the_reason) {
   open();
   EXPECT_EQ(tell("").status, 400U);
   EXPECT_EQ(tell("{").status, 400U);
@@ -320,7 +321,7 @@ TEST_F(HookTest, rubbish_is_refused_with_the_reason) {
   EXPECT_EQ(ask("POST", "/api/v1/groups/gg/hooks/s3?secret=sesame", "{}").status, 404U);
 }
 
-TEST_F(HookTest, sns_hears_that_a_person_must_confirm) {
+TEST_F(HookTest, an_sns_subscription_needs_manual_confirmation) {
   open();
   const Answered got =
       tell(R"({"Type":"SubscriptionConfirmation","TopicArn":"t","SubscribeURL":"https://sns/x"})");
@@ -329,7 +330,7 @@ TEST_F(HookTest, sns_hears_that_a_person_must_confirm) {
   EXPECT_NE(log_.str().find("https://sns/x"), std::string::npos);
 }
 
-TEST_F(HookTest, the_bucket_of_a_target_counts_only_where_all_take_writes) {
+TEST_F(HookTest, events_of_a_target_bucket_count_only_in_a_multi_primary_group) {
   stores = {"a", "c"};
   group += "health_check_timeout = \"100ms\"\n";
   more =
@@ -347,7 +348,7 @@ TEST_F(HookTest, the_bucket_of_a_target_counts_only_where_all_take_writes) {
   EXPECT_EQ(tell(body).json()["queued"], 1);
 }
 
-TEST_F(HookTest, a_group_that_takes_no_webhooks_says_so) {
+TEST_F(HookTest, a_group_without_webhooks_refuses_notifications) {
   group.clear();
   open();
   EXPECT_EQ(tell("{}", "").status, 409U);

@@ -31,7 +31,7 @@ std::optional<Value> value_of(World& world, const toml::node& node) {
   if (const auto* text = node.as_string()) return Value{world, text->get()};
   if (const auto* number = node.as_integer()) return Value{world, number->get()};
   if (const auto* fraction = node.as_floating_point()) return Value{world, fraction->get()};
-  if (const auto* truth = node.as_boolean()) return Value{world, truth->get()};
+  if (const auto* boolean = node.as_boolean()) return Value{world, boolean->get()};
   const toml::array* array = node.as_array();
   if (array == nullptr) return std::nullopt;
   if (!array->empty() && !array->is_homogeneous<std::string>()) return std::nullopt;
@@ -131,7 +131,7 @@ Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
     const std::string name(key.str());
     const auto known = std::ranges::find(keys, name, [](const Key<T>& k) { return k.info.name; });
     if (known == keys.end()) {
-      if (const auto hint = hint_of_gone_key(name)) {
+      if (const auto hint = removed_key_hint(name)) {
         return at(value, "'" + name + "' is no longer a key of " + what, *hint);
       }
       return at(value, "'" + name + "' is not a key of " + what, suggest(name, names_of(keys)));
@@ -140,7 +140,7 @@ Result<void> Reader::read_table(const toml::node& node, const Keys<T>& keys,
     const auto given = value_of(world_, value);
     if (!given) return at(value, "'" + name + "' cannot be a table, a list or a date", "");
     auto taken = take(*known, what, *given, into, config_);
-    if (!taken) return at(value, std::move(taken).error().because_of("'" + name + "'"));
+    if (!taken) return at(value, std::move(taken).error().with_context("'" + name + "'"));
   }
   return {};
 }
@@ -190,7 +190,7 @@ Result<void> Reader::read_store(const std::string& name, const toml::node& node)
     if (file == spec->options.end() || !file->second.starts_with('/')) continue;
     std::string path;
     auto read = read_path({world_, file->second}, path);
-    if (!read) return at(node, std::move(read).error().because_of(option));
+    if (!read) return at(node, std::move(read).error().with_context(option));
   }
   spec->secrets = std::move(draft.secrets);
   for (const auto& [option, value] : draft.coding) spec->options[option] = value;
@@ -243,7 +243,7 @@ Result<void> Reader::read_target(const toml::node& node, const std::string& grou
   if (!draft.target.node.empty() && draft.store.empty()) {
     if (draft.target.name.empty())
       return at(node, "a target with a 'node' needs a 'name'",
-          "use the name of the store on that node");
+                "use the name of the store on that node");
     if (draft.target.region.empty()) draft.target.region = draft.target.name;
     into.targets.push_back(std::move(draft.target));
     return {};
@@ -264,9 +264,9 @@ Result<void> Reader::read_replica(const toml::node& node, const std::string& gro
                                   ReplicationConfig& into) {
   ReplicaDraft draft;
   GODWIT_CHECK(read_table(node, replica_keys(), path_of_store(node, group, kReplicas), draft));
-  PrimaryStore replica{.name = draft.name.empty() ? draft.store : draft.name,
-                       .region = draft.region,
-                       .node = draft.node};
+  StoreConfig replica{.name = draft.name.empty() ? draft.store : draft.name,
+                      .region = draft.region,
+                      .node = draft.node};
   if (draft.node.empty() || !draft.store.empty()) {
     const toml::node* named = node.as_table()->get("store");
     GODWIT_TRY(const StoreSpec* spec,
@@ -327,7 +327,7 @@ Result<void> Reader::read_group(const std::string& name, const toml::node& node)
   if (!valid) return blame(table, valid.error());
   if (!draft.event_webhook.empty()) {
     const auto url = http::parse_url(draft.event_webhook);
-    if (!url) return blame(table, Error(url.error()).because_of("event_webhook"));
+    if (!url) return blame(table, Error(url.error()).with_context("event_webhook"));
     config_.event_webhooks[name] = std::move(draft.event_webhook);
   }
   config_.detect[name] = std::move(draft.detect);
@@ -360,14 +360,14 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
   ReplicationConfig& group = draft.config;
   group.detection.others_write = detect.any();
   detect.has_primary = group.topology == Topology::primary_replica;
-  const auto add_place = [&detect](const auto& store) -> Result<void> {
+  const auto add_store = [&detect](const auto& store) -> Result<void> {
     if (store.url.empty()) return {};
     GODWIT_TRY(detect.places[store.name], parse_store_url(store.url, "/"));
     return {};
   };
-  GODWIT_CHECK(add_place(group.primary));
-  for (const ReplicaTarget& target : group.targets) GODWIT_CHECK(add_place(target));
-  for (const PrimaryStore& replica : group.replicas) GODWIT_CHECK(add_place(replica));
+  GODWIT_CHECK(add_store(group.primary));
+  for (const ReplicaTarget& target : group.targets) GODWIT_CHECK(add_store(target));
+  for (const StoreConfig& replica : group.replicas) GODWIT_CHECK(add_store(replica));
   // If the primary is on another node, any local store may become primary.
   const bool writes_to_directory = std::ranges::any_of(detect.places, [&group](const auto& each) {
     const bool takes_writes = group.primary.url.empty() || each.first == group.primary.name;
@@ -375,8 +375,7 @@ Result<void> Reader::read_detection(const toml::table& table, GroupDraft& draft)
   });
   if (detect.inotify && !writes_to_directory) {
     return at(*table.get("detect_changes"),
-        "'detect_changes': inotify works only for directory stores",
-              "webhook, scan");
+              "'detect_changes': inotify works only for directory stores", "webhook, scan");
   }
   if (writes_to_directory) detect.settle = std::chrono::seconds(1);
   group.detection.settle = detect.settle;
@@ -478,8 +477,8 @@ Result<void> Reader::read_access_key(const std::string& name, const toml::node& 
   for (const auto* const right : {&key.read, &key.write, &key.remove, &key.list}) {
     named.insert(named.end(), right->begin(), right->end());
   }
-  if (named.empty()) return at(node, section +
-      " has no permissions", "such as read = [\"BUCKET\"]");
+  if (named.empty())
+    return at(node, section + " has no permissions", "such as read = [\"BUCKET\"]");
   const auto has_path = [](const std::string& pattern) { return pattern.contains('/'); };
   if (std::ranges::any_of(named, has_path)) {
     return at(node, section + ": permissions apply to whole buckets, not to keys",
@@ -514,7 +513,7 @@ Result<void> take_environment(World& world, Config& config) {
       auto found = world.environment(variable);
       if (!found) continue;
       auto taken = take(key, section, Value{world, *std::move(found), true}, into, config);
-      if (!taken) return fail(std::move(taken).error().because_of("$" + variable));
+      if (!taken) return fail(std::move(taken).error().with_context("$" + variable));
     }
     return {};
   };
@@ -531,7 +530,7 @@ Result<void> take_override(World& world, const Overrides::value_type& given, Con
       if (names.back() != given.first) continue;
       known = true;
       auto taken = take(key, section, Value{world, given.second, true}, into, config);
-      if (!taken) return fail(std::move(taken).error().because_of("'" + given.first + "'"));
+      if (!taken) return fail(std::move(taken).error().with_context("'" + given.first + "'"));
     }
     return {};
   };
@@ -557,13 +556,13 @@ SectionInfo info_of(std::string name, const Keys<T>& keys) {
 
 }  // namespace
 
-Result<void> check_reach(const ApiConfig& api) {
+Result<void> check_listen_security(const ApiConfig& api) {
   GODWIT_TRY(const ListenAt at, parse_listen(api.listen));
   if (at.is_loopback() || !api.operate_token.empty()) return {};
-  return fail(Error(Code::invalid_argument,
-                    "api.listen: " + api.listen +
-                        " is reachable from other hosts, but no token is set")
-                  .with_hint("set api.operate_token_file, or listen on 127.0.0.1"));
+  return fail(
+      Error(Code::invalid_argument,
+            "api.listen: " + api.listen + " is reachable from other hosts, but no token is set")
+          .with_hint("set api.operate_token_file, or listen on 127.0.0.1"));
 }
 
 std::vector<SectionInfo> config_sections() {
@@ -635,7 +634,7 @@ Result<Config> load_config(World& world, const std::string& named,
   return parse_config(world, "", "", overrides, working_directory);
 }
 
-std::vector<std::string> idle_keys(const Config& config, const ReplicationConfig& group) {
+std::vector<std::string> ineffective_keys(const Config& config, const ReplicationConfig& group) {
   if (group.topology == Topology::primary_replica) return {};
   std::vector<std::string> idle;
   const std::string path = "groups." + group.name + ".";

@@ -65,8 +65,8 @@ struct DetectConfig {
   bool scan = false;
   bool inotify = false;
   bool has_primary = true;
-  Duration scan_interval{};  ///< 0: `Changes` picks the interval
-  Duration settle{};  ///< how long a file must be unchanged before import
+  Duration scan_interval{};                 ///< 0: `Changes` picks the interval
+  Duration settle{};                        ///< how long a file must be unchanged before import
   std::string hook_secret;                  ///< never printed
   std::map<std::string, StoreSpec> places;  ///< this node's stores, by their name in the group
 
@@ -81,10 +81,10 @@ struct Config {
   std::optional<S3Config> s3;
   LogConfig log;
   std::map<std::string, StoreSpec> stores;
-  std::vector<ReplicationConfig> groups;  ///< validated and sorted by name
+  std::vector<ReplicationConfig> groups;              ///< validated and sorted by name
   std::map<std::string, DetectConfig> detect;         ///< by group
   std::map<std::string, std::string> event_webhooks;  ///< URL by group; never printed
-  std::vector<patroni::ClusterConfig> postgres;  ///< validated and sorted by name
+  std::vector<patroni::ClusterConfig> postgres;       ///< validated and sorted by name
   /// Every explicit setting from the file, environment and flags, keyed by "SECTION.KEY". Reloads
   /// compare these maps. Secrets are stored resolved, so that rotation is detected. Never printed.
   std::map<std::string, std::string> settings;
@@ -94,11 +94,11 @@ struct Config {
 using Overrides = std::vector<std::pair<std::string, std::string>>;
 
 /// Fails with invalid_argument if the API has a non-loopback address but no operate token.
-[[nodiscard]] Result<void> check_reach(const ApiConfig& api);
+[[nodiscard]] Result<void> check_listen_security(const ApiConfig& api);
 
 /// Returns the configured keys that have no effect because `group` has no primary.
-[[nodiscard]] std::vector<std::string> idle_keys(const Config& config,
-                                                 const ReplicationConfig& group);
+[[nodiscard]] std::vector<std::string> ineffective_keys(const Config& config,
+                                                        const ReplicationConfig& group);
 
 /// Describes a config key for docs/reference/config.md.
 struct KeyInfo {

@@ -129,7 +129,7 @@ TEST(ServiceConfig, secrets_come_from_variables_from_files_and_from_the_text_its
   }
 }
 
-TEST(ServiceConfig, a_secret_that_others_can_read_is_refused_but_for_one_that_systemd_guards) {
+TEST(ServiceConfig, a_secret_file_readable_by_others_is_refused_except_systemd_credentials) {
   FakeWorld world;
   for (const char* name : {"token", "secret"}) {
     world.write(name, "x");
@@ -167,7 +167,7 @@ TEST(ServiceConfig, a_private_key_that_others_can_read_is_refused_wherever_it_is
             "fine");
 }
 
-TEST(ServiceConfig, relative_paths_begin_where_godwit_is_started) {
+TEST(ServiceConfig, relative_paths_resolve_against_the_working_directory) {
   FakeWorld world;
   const std::string text =
       "[node]\ndata_dir = \"data\"\n[stores.a]\nurl = \"a\"\n[stores.b]\nurl = \"./b\"\n"
@@ -180,7 +180,7 @@ TEST(ServiceConfig, relative_paths_begin_where_godwit_is_started) {
   EXPECT_EQ(config->groups[0].targets[0].url, "file:///home/me/b");
 }
 
-TEST(ServiceConfig, a_certificate_and_its_key_are_found_as_secrets_are) {
+TEST(ServiceConfig, certificate_paths_resolve_like_secret_paths) {
   FakeWorld world;
   world.variables["CREDENTIALS_DIRECTORY"] = world.path("");
   world.write("api.pem", "x");
@@ -194,7 +194,7 @@ TEST(ServiceConfig, a_certificate_and_its_key_are_found_as_secrets_are) {
                    "f.toml:2: 'certificate_file': " + world.path("") + "/old.pem does not exist"));
 }
 
-TEST(ServiceConfig, what_a_daemon_could_not_run_with_is_named_at_its_line) {
+TEST(ServiceConfig, invalid_daemon_settings_are_reported_with_their_line) {
   FakeWorld world;
   const std::vector<std::pair<std::string, std::string>> wrong = {
       {"[api]\nlisten = \"garbage\"\n", "'listen': 'garbage' has no port"},
@@ -209,7 +209,7 @@ TEST(ServiceConfig, what_a_daemon_could_not_run_with_is_named_at_its_line) {
   }
 }
 
-TEST(ServiceConfig, how_a_store_is_coded_is_said_in_its_table_and_goes_with_its_url) {
+TEST(ServiceConfig, coding_options_of_a_store_are_added_to_its_url) {
   FakeWorld world;
   const std::string store = "[stores.a]\nurl = \"s3://bucket\"\n";
   const auto config = parse_config(world,
@@ -269,7 +269,7 @@ TEST(ServiceConfig, a_group_is_made_of_named_stores_with_their_secrets) {
   EXPECT_EQ(target.max_retry_attempts, 4U);
 }
 
-TEST(ServiceConfig, what_is_wrong_with_a_group_is_named_at_its_line) {
+TEST(ServiceConfig, group_errors_are_reported_with_their_line) {
   FakeWorld world;
   const auto message = [&world](const std::string& group) {
     return message_of(world, std::string(kTwoStores) + "[groups.g]\n" + group);
@@ -294,7 +294,7 @@ TEST(ServiceConfig, what_is_wrong_with_a_group_is_named_at_its_line) {
   EXPECT_TRUE(says(message("primary = \"sgp1\"\nmax_clock_drift = \"-1s\"\n"), "f.toml:12: "));
 }
 
-TEST(ServiceConfig, keys_of_earlier_releases_are_refused_with_what_to_do_instead) {
+TEST(ServiceConfig, removed_keys_are_refused_with_a_migration_hint) {
   FakeWorld world;
   const auto message = [&world](const std::string& key) {
     return message_of(world, std::string(kTwoStores) + "[groups.g]\nprimary = \"sgp1\"\n" + key);
@@ -316,7 +316,7 @@ TEST(ServiceConfig, keys_of_earlier_releases_are_refused_with_what_to_do_instead
   EXPECT_TRUE(says(of_target("most_workers"), "(use `workers` to"));
 }
 
-TEST(ServiceConfig, a_group_says_how_long_older_versions_and_losers_of_conflicts_are_kept) {
+TEST(ServiceConfig, a_group_sets_the_retention_of_versions_and_conflicts) {
   FakeWorld world;
   const auto config = parse_config(
       world,
@@ -396,7 +396,7 @@ TEST(ServiceConfig, a_group_of_several_primaries_names_its_replicas_alone) {
   EXPECT_TRUE(says(message_of(world, stores + "replicas = [{ store = \"sgp2\" }]\n"), "'sgp1'"));
 }
 
-TEST(ServiceConfig, the_file_is_stronger_than_the_environment_and_flags_than_both) {
+TEST(ServiceConfig, flags_override_the_file_which_overrides_the_environment) {
   FakeWorld world;
   world.variables = {{"GODWIT_API_LISTEN", "127.0.0.1:1"},
                      {"GODWIT_NODE_NAME", "from-environment"},
@@ -421,7 +421,7 @@ TEST(ServiceConfig, the_file_is_stronger_than_the_environment_and_flags_than_bot
   EXPECT_TRUE(says(wrong.error().to_string(), "$GODWIT_API_MAX_CONNECTIONS: "));
 }
 
-TEST(ServiceConfig, what_flags_and_the_environment_say_is_compared_too) {
+TEST(ServiceConfig, settings_from_flags_and_the_environment_are_compared_too) {
   FakeWorld world;
   world.write("token", "old");
   world.variables["GODWIT_API_READ_TOKEN_FILE"] = world.path("token");
@@ -437,7 +437,7 @@ TEST(ServiceConfig, what_flags_and_the_environment_say_is_compared_too) {
   }
 }
 
-TEST(ServiceConfig, every_key_of_the_reference_is_read_and_its_default_is_what_it_says) {
+TEST(ServiceConfig, every_documented_key_is_parsed_and_has_its_documented_default) {
   FakeWorld world;
   const std::string rest_of_s3 =
       "[s3.buckets.all]\ngroup = \"g\"\n[s3.keys.k]\nsecret_key = \"s\"\nread = \"all\"\n"
@@ -461,7 +461,7 @@ TEST(ServiceConfig, every_key_of_the_reference_is_read_and_its_default_is_what_i
   }
 }
 
-TEST(ServiceConfig, without_a_file_the_variables_of_the_guide_make_a_group) {
+TEST(ServiceConfig, environment_variables_define_a_group_without_a_file) {
   FakeWorld world;
   Config config;
   ASSERT_TRUE(add_group_of_environment(world, config));

@@ -15,10 +15,10 @@ struct DaemonOptions {
 
 /// Why the daemon exited.
 enum class DaemonEnd : std::uint8_t {
-  stopped,  ///< on request; replication resumes at the next start
+  stopped,     ///< on request; replication resumes at the next start
   bad_config,  ///< invalid configuration
-  taken,  ///< another process or node holds the port, the data_dir or the group
-  failed  ///< a restart may succeed
+  taken,       ///< another process or node holds the port, the data_dir or the group
+  failed       ///< a restart may succeed
 };
 
 /// Runs the service until SIGTERM or SIGINT, then drains. A second signal exits immediately, and

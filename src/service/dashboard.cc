@@ -32,7 +32,7 @@ Task<Reply> send_asset(Call& call, std::string_view name) {
     co_return fail(Error(Code::not_found, "the dashboard has no file '" + std::string(name) + "'")
                        .with_hint("open the dashboard at /"));
   }
-  http::Answer answer = answer_with(*asset, call.exchange.head().headers);
+  http::Answer answer = asset_response(*asset, call.exchange.head().headers);
   answer.headers.set("X-Request-Id", call.id);
   Reply reply{.status = answer.status, .sent = true};
   GODWIT_CO_CHECK(co_await call.exchange.respond(std::move(answer)));
@@ -51,7 +51,7 @@ const Asset* find_asset(std::string_view name) {
   return found == all.end() ? nullptr : &*found;
 }
 
-http::Answer answer_with(const Asset& asset, const http::Headers& asked) {
+http::Answer asset_response(const Asset& asset, const http::Headers& asked) {
   http::Answer answer;
   answer.headers.set("Content-Security-Policy", kPolicy);
   answer.headers.set("X-Content-Type-Options", "nosniff");

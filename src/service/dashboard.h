@@ -21,6 +21,6 @@ struct Asset {
 [[nodiscard]] const Asset* find_asset(std::string_view name);
 /// Builds the response for the request headers `asked`: gzip if accepted, 304 if the ETag matches.
 /// The Content-Security-Policy restricts the page to this daemon's scripts and API.
-[[nodiscard]] http::Answer answer_with(const Asset& asset, const http::Headers& asked);
+[[nodiscard]] http::Answer asset_response(const Asset& asset, const http::Headers& asked);
 
 }  // namespace godwit::service

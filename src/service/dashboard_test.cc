@@ -29,7 +29,7 @@ TEST_F(DashboardTest, the_page_and_its_files_need_no_token_and_may_load_nothing_
   EXPECT_EQ(ask("GET", "/dashboard/icon.svg").headers.find("Content-Type"), "image/svg+xml");
 }
 
-TEST_F(DashboardTest, files_go_compressed_to_who_takes_that_and_once) {
+TEST_F(DashboardTest, files_are_compressed_on_request_and_cacheable) {
   open();
   const std::string path = "/dashboard/dygraph.min.js";
   const Answered plain = ask("GET", path);
@@ -63,7 +63,7 @@ TEST_F(DashboardTest, nothing_but_its_files_is_served_whatever_the_path) {
   }
 }
 
-TEST(Dashboard, is_whole_small_and_speaks_to_no_other_host) {
+TEST(Dashboard, is_complete_small_and_contacts_no_other_host) {
   std::size_t size = 0;
   for (const Asset& asset : assets()) {
     size += asset.gzip.size();

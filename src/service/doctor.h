@@ -20,13 +20,13 @@ namespace godwit::service {
 using postgres::Severity;
 
 /// The result of one check.
-struct Checked {
+struct CheckResult {
   std::string id;  ///< stable identifier, such as "clock"
   Severity severity = Severity::ok;
   std::string group;  ///< group or PostgreSQL cluster; empty for the daemon
   std::string about;  ///< store name; empty for the whole group
-  std::string what;  ///< the finding
-  std::string why;  ///< why the finding matters; empty if the check passed
+  std::string what;   ///< the finding
+  std::string why;    ///< why the finding matters; empty if the check passed
   std::string todo;
 };
 
@@ -34,10 +34,10 @@ struct Checked {
 struct GroupFacts {
   ReplicationConfig config;
   bool detects = false;  ///< external change detection is enabled
-  bool open = true;  ///< if false, the fields below are not set
+  bool open = true;      ///< if false, the fields below are not set
   GroupStatus status;
-  std::string scan_trouble;  ///< from `Changes::trouble`
-  Json last_drill;  ///< from `DrillRecord::last`
+  std::string last_scan_error;     ///< from `Changes::trouble`
+  Json last_drill;                 ///< from `DrillRecord::last`
   std::vector<StoreProbe> probes;  ///< empty unless the stores were probed
 };
 
@@ -66,10 +66,10 @@ struct Facts {
 };
 
 /// Runs all checks. Returns the results, including passes, most severe first.
-[[nodiscard]] std::vector<Checked> examine(const Facts& facts);
+[[nodiscard]] std::vector<CheckResult> examine(const Facts& facts);
 
-[[nodiscard]] Shape shape_of(const Checked& check);
+[[nodiscard]] Shape shape_of(const CheckResult& check);
 /// Returns {"severity", "checks": [...]}.
-[[nodiscard]] Json shape(const std::vector<Checked>& checks);
+[[nodiscard]] Json shape(const std::vector<CheckResult>& checks);
 
 }  // namespace godwit::service

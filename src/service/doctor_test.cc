@@ -67,8 +67,8 @@ Facts well() {
 }
 
 /// Returns the most severe result of a check, if the check was run.
-std::optional<Checked> found(const Facts& facts, const std::string& id) {
-  for (const Checked& each : examine(facts)) {
+std::optional<CheckResult> found(const Facts& facts, const std::string& id) {
+  for (const CheckResult& each : examine(facts)) {
     if (each.id == id) return each;
   }
   return std::nullopt;
@@ -147,8 +147,8 @@ const std::vector<Case>& cases() {
   return all;
 }
 
-TEST(Doctor, finds_nothing_where_all_is_well) {
-  for (const Checked& each : examine(well())) {
+TEST(Doctor, passes_every_check_of_a_healthy_daemon) {
+  for (const CheckResult& each : examine(well())) {
     EXPECT_EQ(each.severity, Severity::ok) << each.id << ": " << each.what;
     EXPECT_TRUE(each.why.empty() && each.todo.empty()) << each.id;
   }
@@ -167,11 +167,11 @@ void check(const Case& each) {
   EXPECT_EQ(examine(facts).front().severity, each.severity) << each.id << ": most severe first";
 }
 
-TEST(Doctor, each_check_is_green_until_it_is_red_and_says_why_and_what_to_do) {
+TEST(Doctor, each_check_can_fail_with_a_reason_and_a_remedy) {
   for (const Case& each : cases()) check(each);
 }
 
-TEST(Doctor, a_comparison_is_red_when_it_is_old_or_has_found_something) {
+TEST(Doctor, the_comparison_check_fails_if_stale_or_with_differences) {
   using enum Severity;
   const std::vector<Case> all = {
       {"comparison", advice, "nyc3",
@@ -185,7 +185,7 @@ TEST(Doctor, a_comparison_is_red_when_it_is_old_or_has_found_something) {
   for (const Case& each : all) check(each);
 }
 
-TEST(Doctor, a_cluster_of_postgresql_servers_is_judged_by_how_patroni_stands) {
+TEST(Doctor, a_postgresql_cluster_is_checked_using_patroni_state) {
   using enum Severity;
   const std::vector<Case> all = {
       {"leader", problem, "", [](Facts& f) { f.clusters[0].state->leader.clear(); }},
@@ -196,21 +196,21 @@ TEST(Doctor, a_cluster_of_postgresql_servers_is_judged_by_how_patroni_stands) {
   for (const Case& each : all) check(each);
 }
 
-TEST(Doctor, one_that_has_just_begun_is_not_said_to_be_unwatched) {
+TEST(Doctor, a_new_daemon_is_not_reported_as_unmonitored) {
   Facts facts = well();
   facts.node.since_scrape.reset();
   facts.node.up = 1min;
   EXPECT_EQ(found(facts, "alerts")->severity, Severity::ok);
 }
 
-TEST(Doctor, of_a_store_that_was_not_asked_nothing_is_said) {
+TEST(Doctor, an_unprobed_store_has_no_probe_checks) {
   Facts facts = well();
   facts.groups[0].probes = {{.store = "nyc3", .asked = false}};
   EXPECT_FALSE(found(facts, "access"));
   EXPECT_FALSE(found(facts, "clock"));
 }
 
-TEST(Doctor, what_helps_a_store_that_takes_nothing_depends_on_why_it_does_not) {
+TEST(Doctor, the_remedy_for_a_failed_probe_depends_on_the_error) {
   const auto todo_of = [](Code code) {
     Facts facts = well();
     facts.groups[0].probes = {{.store = "nyc3", .error = Error(code, "no")}};
@@ -221,7 +221,7 @@ TEST(Doctor, what_helps_a_store_that_takes_nothing_depends_on_why_it_does_not) {
   EXPECT_NE(todo_of(Code::unavailable).find("is running"), std::string::npos);
 }
 
-TEST(Doctor, the_answer_names_the_worst) {
+TEST(Doctor, the_response_has_the_highest_severity) {
   Facts facts = well();
   EXPECT_EQ(shape(examine(facts))["severity"], "ok");
   facts.groups[0].detects = false;
@@ -242,7 +242,7 @@ class DoctorOfService : public ServiceTest {
   }
 };
 
-TEST_F(DoctorOfService, tries_the_stores_when_asked_and_leaves_nothing_there) {
+TEST_F(DoctorOfService, probes_the_stores_on_request_and_cleans_up) {
   open();
   const Json looked = ask("GET", "/api/v1/doctor").json();
   EXPECT_EQ(looked["probed"], false);
@@ -260,7 +260,7 @@ TEST_F(DoctorOfService, tries_the_stores_when_asked_and_leaves_nothing_there) {
   }
 }
 
-TEST_F(DoctorOfService, names_a_store_that_takes_nothing) {
+TEST_F(DoctorOfService, reports_a_store_that_rejects_writes) {
   group = "health_check_timeout = \"300ms\"\n";
   open();
   ASSERT_TRUE(settled());
@@ -276,7 +276,7 @@ TEST_F(DoctorOfService, names_a_store_that_takes_nothing) {
   EXPECT_TRUE(check(tried, "clock", "c").is_null());
 }
 
-TEST_F(DoctorOfService, an_unknown_group_is_refused_with_the_nearest) {
+TEST_F(DoctorOfService, an_unknown_group_is_refused_with_a_suggestion) {
   open();
   for (const char* method : {"GET", "POST"}) {
     const Answered got = ask(method, "/api/v1/doctor?group=h");

@@ -18,12 +18,12 @@ constexpr Bytes kSize = 64 * kKiB;
 /// Metadata that distinguishes drill objects from user objects under the same prefix.
 constexpr const char* kMadeBy = "made-by";
 constexpr const char* kDrill = "godwit drill";
-constexpr std::size_t kMostLeftovers = 1000;
-constexpr Bytes kMostRecord = kMiB;
+constexpr std::size_t kMaxLeftovers = 1000;
+constexpr Bytes kMaxRecordBytes = kMiB;
 /// Poll interval, as a fallback for dropped events.
-constexpr Duration kLook = std::chrono::seconds(1);
+constexpr Duration kFallbackPollInterval = std::chrono::seconds(1);
 /// Poll interval if a target is on another node, whose arrivals raise no local events.
-constexpr Duration kLookAtRemote = std::chrono::milliseconds(10);
+constexpr Duration kRemotePollInterval = std::chrono::milliseconds(10);
 /// Read timeout, so that a hung store does not delay the others.
 constexpr Duration kRead = std::chrono::seconds(10);
 
@@ -116,7 +116,7 @@ class Drill {
 
   Result<DrillReport> run() {
     const MonoTime begun = world_.mono_now();
-    GODWIT_CHECK(look_around());
+    GODWIT_CHECK(list_stores());
     remove_leftovers();
     GODWIT_TRY(const std::uint64_t handler, store_.on_event([this](const Event& event) {
       if (event.key == report_.key) arrivals_.hear(event);
@@ -155,7 +155,7 @@ class Drill {
     return "see godwit status for details";
   }
 
-  Result<void> look_around() {
+  Result<void> list_stores() {
     GODWIT_TRY(const GroupStatus status, store_.status());
     group_ = status.name;
     const bool all_write = status.topology != Topology::primary_replica;
@@ -169,7 +169,7 @@ class Drill {
     if (all_write) region_ = region;
     for (const TargetStatus& target : status.targets) {
       if (target.name == writer || (all_write && target.is_remote)) continue;
-      if (target.is_remote) between_looks_ = kLookAtRemote;
+      if (target.is_remote) between_looks_ = kRemotePollInterval;
       StoreDrill store{
           .store = target.name, .region = target.region, .role = all_write ? "replica" : "target"};
       const bool served = target.state == State::active || target.state == State::syncing;
@@ -190,7 +190,7 @@ class Drill {
     const ListRange range{.prefix = std::string(kDrillPrefix)};
     (void)store_.list(range, [&keys](const ListEntry& entry) {
       keys.push_back(entry.key);
-      return keys.size() < kMostLeftovers;
+      return keys.size() < kMaxLeftovers;
     });
     for (const std::string& key : keys) {
       const auto head = store_.head(key, {.preference = ReadPreference::primary});
@@ -344,7 +344,7 @@ class Drill {
   std::string region_;  ///< region that takes the write; empty for the primary
   DrillReport report_;
   MonoTime acknowledged_{};
-  Duration between_looks_ = kLook;
+  Duration between_looks_ = kFallbackPollInterval;
   std::uint64_t tried_ = 0;  // number of targets under test
   std::uint64_t done_ = 0;
 };
@@ -389,7 +389,7 @@ Result<DrillReport> run_drill(World& world, ReplicatedStore& store, const DrillO
 }
 
 Result<void> DrillRecord::load() {
-  GODWIT_TRY(const auto text, read_file_if_there(world_.disk(), path_, kMostRecord));
+  GODWIT_TRY(const auto text, read_file_if_there(world_.disk(), path_, kMaxRecordBytes));
   if (!text) return {};
   Json json = Json::parse(*text, nullptr, false);
   const bool is_drill = json.is_object() && json.contains("result") && json["result"].is_string() &&

@@ -32,15 +32,15 @@ BOOST_DESCRIBE_ENUM(Proof, proven, not_proven, failed)
 struct StoreDrill {
   std::string store;
   std::string region;
-  std::string_view role;  ///< "primary", "target", or "replica" if there is no primary
+  std::string_view role;     ///< "primary", "target", or "replica" if there is no primary
   bool takes_write = false;  ///< the drill wrote to this store directly
   Proof proof = Proof::not_proven;
   /// Write latency if `takes_write`, otherwise the time from acknowledgement to arrival.
   std::optional<Duration> written;
-  bool verified = false;  ///< the object was read back intact
+  bool verified = false;            ///< the object was read back intact
   std::optional<Duration> removed;  ///< like `written`, for the deletion
-  std::string why;  ///< empty if proven
-  std::string hint;  ///< suggested remedy
+  std::string why;                  ///< empty if proven
+  std::string hint;                 ///< suggested remedy
 };
 
 struct DrillReport {
@@ -48,7 +48,7 @@ struct DrillReport {
   WallTime began{};
   Duration took{};
   Bytes size = 0;
-  bool cleaned = false;  ///< the test object's deletion was acknowledged
+  bool cleaned = false;            ///< the test object's deletion was acknowledged
   std::vector<StoreDrill> stores;  ///< starts with the store that took the write
 
   /// Returns the worst result of any store.

@@ -63,7 +63,7 @@ TEST_F(DrillTest, proves_every_store_and_leaves_nothing) {
   }
 }
 
-TEST_F(DrillTest, the_last_one_is_known_also_after_a_restart) {
+TEST_F(DrillTest, the_last_report_survives_a_restart) {
   open();
   EXPECT_EQ(ask("GET", "/metrics").body.find("last_drill_success{"), std::string::npos);
   const Json report = drill()["report"];
@@ -75,7 +75,7 @@ TEST_F(DrillTest, the_last_one_is_known_also_after_a_restart) {
   EXPECT_NE(metrics.find("godwit_last_drill_timestamp_seconds{group=\"g\"} "), std::string::npos);
 }
 
-TEST_F(DrillTest, a_record_that_is_damaged_is_logged_and_written_anew) {
+TEST_F(DrillTest, a_corrupt_record_is_logged_and_overwritten) {
   write("data/g/drill", "{\"result\": 1}");
   std::filesystem::permissions(path("data/g"), std::filesystem::perms(0700));
   open();
@@ -87,7 +87,7 @@ TEST_F(DrillTest, a_record_that_is_damaged_is_logged_and_written_anew) {
   EXPECT_EQ(ask("GET", kGroup).json()["last_drill"]["result"], "proven");
 }
 
-TEST_F(DrillTest, a_store_that_damages_what_it_is_given_is_named) {
+TEST_F(DrillTest, a_store_that_corrupts_data_is_reported) {
   open();
   ReplicatedStore& served = *(*service_->groups().find("g"))->store;
   // Handlers run in registration order, so the drill sees the event after the corruption.
@@ -130,7 +130,7 @@ TEST_F(DrillTest, a_paused_target_is_not_proven_and_says_what_to_do) {
   EXPECT_EQ(objects_in("b"), 0U);
 }
 
-TEST_F(DrillTest, a_target_that_takes_nothing_has_failed_when_the_time_is_over) {
+TEST_F(DrillTest, a_target_that_rejects_writes_fails_at_the_timeout) {
   open();
   ASSERT_TRUE(settled());
   lose("c");
@@ -145,7 +145,7 @@ TEST_F(DrillTest, a_target_that_takes_nothing_has_failed_when_the_time_is_over) 
   EXPECT_EQ(objects_in("a") + objects_in("b"), 0U);
 }
 
-TEST_F(DrillTest, a_primary_that_takes_nothing_is_named) {
+TEST_F(DrillTest, a_primary_that_rejects_writes_is_reported) {
   group = "enable_failover = false\n";
   open();
   lose("a");
@@ -157,7 +157,7 @@ TEST_F(DrillTest, a_primary_that_takes_nothing_is_named) {
   EXPECT_EQ(store(job, "b")["why"], "not tested because the write failed");
 }
 
-TEST_F(DrillTest, one_that_is_cancelled_removes_its_object_and_proves_nothing) {
+TEST_F(DrillTest, a_cancelled_drill_removes_its_object_and_proves_nothing) {
   open();
   ASSERT_TRUE(settled());
   lose("c");
@@ -176,7 +176,7 @@ TEST_F(DrillTest, one_that_is_cancelled_removes_its_object_and_proves_nothing) {
   EXPECT_EQ(ask("DELETE", kJob).status, 409U) << "the drill has finished";
 }
 
-TEST_F(DrillTest, what_a_killed_one_has_left_is_removed_and_nothing_of_others) {
+TEST_F(DrillTest, only_leftovers_of_a_killed_drill_are_removed) {
   open();
   const std::string object = kGroup + "/objects/godwit-drill/";
   ASSERT_EQ(ask("PUT", object + "left", "x", {{"X-Godwit-Meta-made-by", "godwit drill"}}).status,
@@ -190,7 +190,7 @@ TEST_F(DrillTest, what_a_killed_one_has_left_is_removed_and_nothing_of_others) {
   }
 }
 
-TEST_F(DrillTest, orders_that_make_no_sense_are_refused) {
+TEST_F(DrillTest, invalid_drill_requests_are_refused) {
   open();
   for (const char* order :
        {R"({"kind": "drill", "target": "b"})", R"({"kind": "drill", "prefix": "x"})",

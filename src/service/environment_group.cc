@@ -15,7 +15,7 @@ Result<void> take_variable(World& world, const std::string& name, const Replicat
   if (!text || text->empty()) return {};
   Result<void> taken = take(Value{world, *std::move(text), true});
   if (taken) taken = group.validate();
-  if (!taken) return fail(std::move(taken).error().because_of("$" + name));
+  if (!taken) return fail(std::move(taken).error().with_context("$" + name));
   return {};
 }
 
@@ -40,15 +40,15 @@ Result<Side> side_of(World& world, const std::string& prefix) {
   const std::string access_key = world.environment("DO_SPACES_KEY").value_or("");
   const std::string secret_key = world.environment("DO_SPACES_SECRET").value_or("");
   if (access_key.empty() != secret_key.empty()) {
-    return fail(Error(Code::invalid_argument,
-        "only one of $DO_SPACES_KEY and $DO_SPACES_SECRET is set")
-                    .with_hint("set both, or neither"));
+    return fail(
+        Error(Code::invalid_argument, "only one of $DO_SPACES_KEY and $DO_SPACES_SECRET is set")
+            .with_hint("set both, or neither"));
   }
   if (!access_key.empty()) {
     side.spec.secrets = {{"access_key", access_key}, {"secret_key", secret_key}};
   }
   auto legal = parse_store_url(side.spec.to_url(), "/");
-  if (!legal) return fail(std::move(legal).error().because_of("$" + prefix + "_BUCKET"));
+  if (!legal) return fail(std::move(legal).error().with_context("$" + prefix + "_BUCKET"));
   return side;
 }
 
@@ -67,13 +67,13 @@ const std::vector<KeyInfo>& group_variables() {
   static const std::vector<KeyInfo> variables = {
       {"PRIMARY_REGION", "text", "", "the region of the primary"},
       {"PRIMARY_ENDPOINT", "text", "",
-          "the endpoint URL of the primary (default: the AWS endpoint of the region)"},
+       "the endpoint URL of the primary (default: the AWS endpoint of the region)"},
       {"PRIMARY_BUCKET", "text", "", "the bucket of the primary"},
       {"SECONDARY_REGION", "text", "", "the region of the target"},
       {"SECONDARY_ENDPOINT", "text", "", ""},
       {"SECONDARY_BUCKET", "text", "", ""},
       {"DO_SPACES_KEY", "text", "",
-          "the access key for both stores (default: the usual S3 credential lookup)"},
+       "the access key for both stores (default: the usual S3 credential lookup)"},
       {"DO_SPACES_SECRET", "text", "", "the secret key for both stores"},
       {"REPLICATION_MAX_WORKERS", "number", "5", "maximum number of concurrent copies"},
       {"REPLICATION_LAG_THRESHOLD", "number", "300",
@@ -106,8 +106,9 @@ Result<void> add_group_of_environment(World& world, Config& config) {
                            .secrets = secondary.spec.secrets});
   group.detection.others_write = true;
   auto valid = group.validate();
-  if (!valid) return fail(std::move(valid).error().because_of(
-      "the group defined by environment variables"));
+  if (!valid)
+    return fail(
+        std::move(valid).error().with_context("the group defined by environment variables"));
   ReplicaTarget& target = group.targets.front();
   const auto workers = [&](const Value& value) { return read_value(value, target.workers); };
   const auto attempts = [&](const Value& value) {

@@ -21,7 +21,7 @@ void Subscription::push(const std::string& group, const Event& event) {
   Json json{{"group", group}};
   json.update(Json::parse(to_json(event)));
   waiting_.push_back(std::move(json));
-  if (waiting_.size() > kMostWaiting) waiting_.pop_front();
+  if (waiting_.size() > kMaxQueuedEvents) waiting_.pop_front();
   if (wake_ != nullptr) wake_->cancel();
 }
 

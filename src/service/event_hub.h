@@ -24,7 +24,7 @@ struct EventFilter {
 class Subscription {
  public:
   /// Maximum queue length. The oldest events are dropped first.
-  static constexpr std::size_t kMostWaiting = 1000;
+  static constexpr std::size_t kMaxQueuedEvents = 1000;
 
   explicit Subscription(EventFilter filter) : filter_(std::move(filter)) {}
   void push(const std::string& group, const Event& event);

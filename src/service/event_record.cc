@@ -7,10 +7,10 @@
 namespace godwit::service {
 namespace {
 
-constexpr std::array kMost = {EventRecord::kMostOfKeys, EventRecord::kMostOfMoves,
-                              EventRecord::kMostOfOthers};
+constexpr std::array kMaxEvents = {EventRecord::kMaxKeyEvents, EventRecord::kMaxPrimaryEvents,
+                                   EventRecord::kMaxOtherEvents};
 /// The file is compacted when it reaches this many lines.
-constexpr std::size_t kMostLines = 2 * (kMost[0] + kMost[1] + kMost[2]);
+constexpr std::size_t kMaxLines = 2 * (kMaxEvents[0] + kMaxEvents[1] + kMaxEvents[2]);
 /// Maximum file size to load; far above any valid file.
 constexpr Bytes kLargest = 64 * kMiB;
 
@@ -21,7 +21,7 @@ bool is_event(const Json& json) {
 
 std::uint64_t number_of(const Json& event) { return event["number"].get<std::uint64_t>(); }
 
-/// Returns the event's category, as an index into `kMost`.
+/// Returns the event's category, as an index into `kMaxEvents`.
 std::size_t kind_of(const Json& event) {
   constexpr std::array kMoves = {EventType::failover_triggered, EventType::failover_failed,
                                  EventType::primary_moved, EventType::taken_over};
@@ -33,11 +33,11 @@ std::size_t kind_of(const Json& event) {
 
 /// Drops the oldest events of each category that is over its limit.
 void trim(std::deque<Json>& events) {
-  std::array<std::size_t, kMost.size()> counts{};
+  std::array<std::size_t, kMaxEvents.size()> counts{};
   for (const Json& event : events) ++counts.at(kind_of(event));
   std::erase_if(events, [&counts](const Json& event) {
     const std::size_t kind = kind_of(event);
-    const bool is_old = counts.at(kind) > kMost.at(kind);
+    const bool is_old = counts.at(kind) > kMaxEvents.at(kind);
     if (is_old) --counts.at(kind);
     return is_old;
   });
@@ -64,7 +64,7 @@ Result<void> EventRecord::note(const Event& event) {
   const auto place = std::ranges::lower_bound(kept_, event.number, {}, number_of);
   if (place != kept_.end() && number_of(*place) == event.number) return {};
   const Json& noted = *kept_.insert(place, Json::parse(to_json(event)));
-  if (!file_ || lines_ >= kMostLines) return rewrite();
+  if (!file_ || lines_ >= kMaxLines) return rewrite();
   const std::string line = dump(noted) + "\n";
   GODWIT_CHECK(file_->write_at(size_, as_bytes(line)));
   size_ += line.size();

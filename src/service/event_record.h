@@ -19,9 +19,9 @@ class EventRecord {
  public:
   // Separate limits per category, so that a flood of conflicts or a flapping region cannot push out
   // the record of a failover.
-  static constexpr std::size_t kMostOfKeys = 200;
-  static constexpr std::size_t kMostOfMoves = 200;  ///< primary changes and failed failovers
-  static constexpr std::size_t kMostOfOthers = 600;
+  static constexpr std::size_t kMaxKeyEvents = 200;
+  static constexpr std::size_t kMaxPrimaryEvents = 200;  ///< primary changes and failed failovers
+  static constexpr std::size_t kMaxOtherEvents = 600;
 
   /// `directory` must exist before `note` is called.
   EventRecord(World& world, const std::string& directory)
@@ -43,7 +43,7 @@ class EventRecord {
   mutable std::mutex mutex_;
   std::deque<Json> kept_;  ///< sorted by event number
   std::unique_ptr<File> file_;
-  Bytes size_ = 0;  ///< file size
+  Bytes size_ = 0;         ///< file size
   std::size_t lines_ = 0;  ///< number of lines in the file
 };
 

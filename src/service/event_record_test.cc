@@ -30,7 +30,7 @@ class EventRecordTest : public testing::Test {
   std::uint64_t last_ = 0;
 };
 
-TEST_F(EventRecordTest, what_happened_before_a_restart_is_known_after_it) {
+TEST_F(EventRecordTest, recorded_events_survive_a_restart) {
   EXPECT_TRUE(known().empty());
   EventRecord record(world_, "/data");
   ASSERT_TRUE(record.load());
@@ -43,7 +43,7 @@ TEST_F(EventRecordTest, what_happened_before_a_restart_is_known_after_it) {
   EXPECT_EQ(known(), (std::vector<std::string>{"failover_triggered 1", "conflict_detected 3"}));
 }
 
-TEST_F(EventRecordTest, neither_conflicts_nor_a_region_that_comes_and_goes_push_out_a_failover) {
+TEST_F(EventRecordTest, conflicts_and_a_flapping_region_do_not_evict_a_failover_event) {
   for (int run = 0; run < 3; ++run) {
     EventRecord record(world_, "/data");
     ASSERT_TRUE(record.load());
@@ -58,7 +58,7 @@ TEST_F(EventRecordTest, neither_conflicts_nor_a_region_that_comes_and_goes_push_
   const auto all = known();
   EXPECT_EQ(all.front(), "failover_triggered 1");
   EXPECT_EQ(all.back(), "target_unhealthy 15001");
-  EXPECT_EQ(all.size(), 1 + EventRecord::kMostOfKeys + EventRecord::kMostOfOthers);
+  EXPECT_EQ(all.size(), 1 + EventRecord::kMaxKeyEvents + EventRecord::kMaxOtherEvents);
   EXPECT_LT(world_.disk().stat("/data/events")->size, 300 * kKiB);
 }
 

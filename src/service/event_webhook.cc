@@ -6,9 +6,9 @@
 namespace godwit::service {
 namespace {
 
-constexpr Duration kPatience = std::chrono::seconds(10);  // per attempt
+constexpr Duration kRequestTimeout = std::chrono::seconds(10);  // per attempt
 constexpr Duration kFirstPause = std::chrono::seconds(1);
-constexpr int kMostTries = 6;  // 31 s of backoff in total
+constexpr int kMaxAttempts = 6;  // 31 s of backoff in total
 constexpr Duration kListening = std::chrono::seconds(15);
 
 /// Formats an event for people: "backups: primary moved: nyc3: from sgp1".
@@ -30,18 +30,18 @@ Task<void> post(const Context& context, http::Transport& transport, const http::
                         .body = &body,
                         .body_size = text.size()};
   request.headers.set("Content-Type", "application/json");
-  const Context patient = context.with_timeout(kPatience);
+  const Context patient = context.with_timeout(kRequestTimeout);
   GODWIT_CO_TRY(const http::Response response, co_await transport.send(patient, request));
   if (response.status / 100 == 2) co_return Result<void>();
   co_return fail(Code::unavailable, "status " + std::to_string(response.status));
 }
 
-Task<void> post_until_taken(const Context& context, http::Transport& transport,
-                            const http::Url& url, const std::string& text) {
+Task<void> post_with_retries(const Context& context, http::Transport& transport,
+                             const http::Url& url, const std::string& text) {
   Duration pause = kFirstPause;
   for (int tried = 1;; ++tried) {
     auto posted = co_await post(context, transport, url, text);
-    if (posted || tried == kMostTries) co_return posted;
+    if (posted || tried == kMaxAttempts) co_return posted;
     GODWIT_CO_CHECK(co_await context.sleep(pause));
     pause *= 2;
   }
@@ -59,7 +59,7 @@ asio::awaitable<void> post_events(Context context, http::Transport& transport, L
     for (Json& event : news) {
       event["text"] = words_of(event);
       const std::string text = dump(event);
-      const auto posted = co_await post_until_taken(context, transport, *url, text);
+      const auto posted = co_await post_with_retries(context, transport, *url, text);
       if (posted || !context.check()) continue;
       const std::array fields{LogField{"event", event["event"].get<std::string>()},
                               LogField{"error", posted.error().message()}};

@@ -30,14 +30,15 @@ class EventWebhookTest : public testing::Test {
   std::ostringstream lines_;
   LineLog log_{world_, lines_, {}};
   unsigned status_ = 200;
-  test::ScriptedTransport transport_{world_, [this](const test::Asked&) {
-                                       return test::Said{.status = std::exchange(status_, 200)};
-                                     }};
+  test::ScriptedTransport transport_{
+      world_, [this](const test::Asked&) {
+        return test::ScriptedResponse{.status = std::exchange(status_, 200)};
+      }};
   std::shared_ptr<Subscription> events_ =
       std::make_shared<Subscription>(EventFilter{.group = "g", .writes = Writes::none});
 };
 
-TEST_F(EventWebhookTest, posts_each_event_until_it_is_taken) {
+TEST_F(EventWebhookTest, retries_each_event_until_it_is_accepted) {
   status_ = 503;
   events_->push(
       "g", {.number = 7, .type = EventType::primary_moved, .target = "b", .message = "from a"});
@@ -50,8 +51,8 @@ TEST_F(EventWebhookTest, posts_each_event_until_it_is_taken) {
   EXPECT_EQ(lines_.str(), "");
 }
 
-TEST_F(EventWebhookTest, gives_up_after_a_while_and_says_so_without_the_secret) {
-  transport_.script = [](const test::Asked&) { return test::Said{.status = 404}; };
+TEST_F(EventWebhookTest, gives_up_eventually_and_logs_without_the_secret) {
+  transport_.script = [](const test::Asked&) { return test::ScriptedResponse{.status = 404}; };
   events_->push("g", {.number = 7, .type = EventType::primary_moved});
   EXPECT_TRUE(world_.run(post_for(std::chrono::minutes(5))));
   EXPECT_EQ(transport_.asked.size(), 6U);

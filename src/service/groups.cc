@@ -94,7 +94,7 @@ asio::awaitable<void> Groups::open_one(Groups& groups, ServedGroup& group) {
 /// are lightly loaded. Groups with S3 buckets share the first loop with the gateway.
 void Groups::prepare(const Config& config) {
   const std::size_t wanted = config.node.event_loops;
-  const std::size_t most = wanted > 0 ? wanted : RealThread::most_at_once();
+  const std::size_t most = wanted > 0 ? wanted : RealThread::hardware_threads();
   std::vector<std::shared_ptr<EventLoop>> loops(most);
   std::size_t turn = config.s3 ? 1 : 0;
   for (const ReplicationConfig& each : config.groups) {
@@ -116,7 +116,7 @@ void Groups::prepare(const Config& config) {
 
 /// Makes the data directory private. Failure, as on a volume owned by another user, is ignored
 /// because each group protects its own subdirectory.
-asio::awaitable<void> Groups::close_data_dir() {
+asio::awaitable<void> Groups::make_data_dir_private() {
   std::vector<std::string> own;
   for (const auto& [name, group] : groups_) own.push_back(group.config->data_dir);
   if (own.empty()) co_return;
@@ -131,20 +131,21 @@ Task<void> Groups::open(const Config& config) {
   data_dir_ = config.node.data_dir;
   prepare(config);
   for (const ReplicationConfig& group : config.groups) {
-    for (const std::string& key : idle_keys(config, group)) {
+    for (const std::string& key : ineffective_keys(config, group)) {
       const std::array fields{LogField{"key", key}};
       log_.line(LogLevel::warning,
-          "this setting has no effect in a group where all stores accept writes", group.name, fields);
+                "this setting has no effect in a group where all stores accept writes", group.name,
+                fields);
     }
   }
-  co_await close_data_dir();
+  co_await make_data_dir_private();
   TaskGroup openings(world_.executor());
   for (auto& [name, group] : groups_) openings.spawn(open_one(*this, group));
   co_await openings.join();
   const auto failed = [](const auto& each) { return each.second.failure.has_value(); };
   if (!groups_.empty() && std::ranges::all_of(groups_, failed)) {
     const auto& [name, group] = *groups_.begin();
-    co_return fail(Error(*group.failure).because_of("group " + name));
+    co_return fail(Error(*group.failure).with_context("group " + name));
   }
   for (const auto& [name, group] : groups_) {
     if (!group.failure) continue;
@@ -174,7 +175,7 @@ asio::awaitable<std::vector<GroupClosing>> Groups::close(Duration drain) {
   co_return closings;
 }
 
-asio::awaitable<void> Groups::note_history() {
+asio::awaitable<void> Groups::sample_history() {
   std::vector<ServedGroup*> open;
   for (auto& [name, group] : groups_) {
     if (group.store) open.push_back(&group);
@@ -206,7 +207,7 @@ Task<void> Groups::add_target(ServedGroup& group, ReplicaTarget target) {
   GODWIT_CO_TRY(StoreSpec place, parse_store_url(target.url, "/"));
   auto add = [store = group.store.get(), target] { return store->add_target(target); };
   GODWIT_CO_CHECK(co_await calls_.slow(std::move(add)));
-  if (group.changes) group.changes->add_place(target.name, place);
+  if (group.changes) group.changes->add_store(target.name, place);
   group.detect.places[target.name] = std::move(place);
   group.config = std::make_shared<ReplicationConfig>(with_target(*group.config, std::move(target)));
   co_return Result<void>();
@@ -249,9 +250,9 @@ Result<ServedGroup*> Groups::find(const std::string& name) {
   if (found == groups_.end()) {
     std::vector<std::string> names;
     for (const auto& [known, group] : groups_) names.push_back(known);
-    return fail(Error(Code::not_found, "there is no group '" + name + "'")
-                    .with_hint(names.empty() ?
-                        "the config defines no groups" : suggest(name, names)));
+    return fail(
+        Error(Code::not_found, "there is no group '" + name + "'")
+            .with_hint(names.empty() ? "the config defines no groups" : suggest(name, names)));
   }
   const std::optional<Error>& failure = found->second.failure;
   if (failure) {

@@ -23,14 +23,14 @@ struct ServedGroup {
   std::shared_ptr<const ReplicationConfig> config;  ///< immutable; replaced on every change
   DetectConfig detect;
   std::unique_ptr<ReplicatedStore> store;  ///< null until the group is open
-  std::optional<Error> failure;  ///< why opening failed; cleared only by a restart
-  std::unique_ptr<Changes> changes;  ///< null if change detection is off
+  std::optional<Error> failure;            ///< why opening failed; cleared only by a restart
+  std::unique_ptr<Changes> changes;        ///< null if change detection is off
   History history;
   std::unique_ptr<DrillRecord> drills;
   std::shared_ptr<EventRecord> record;
 
   /// See `Changes::trouble`.
-  [[nodiscard]] std::string scan_trouble() const {
+  [[nodiscard]] std::string last_scan_error() const {
     return changes ? changes->trouble() : std::string();
   }
 };
@@ -53,11 +53,11 @@ class Groups {
   /// Errors: those of `check_places`; if no group opens, the error of the first group by name.
   [[nodiscard]] Task<void> open(const Config& config);
   /// Closes all open groups concurrently (see `ReplicatedStore::close`). The objects stay valid
-  /// until `let_go`, because requests and jobs may still refer to them.
+  /// until `destroy_groups`, because requests and jobs may still refer to them.
   [[nodiscard]] asio::awaitable<std::vector<GroupClosing>> close(Duration drain);
   /// Adds a sample to the history of each open group. Must not overlap with `close`.
-  [[nodiscard]] asio::awaitable<void> note_history();
-  void let_go() { groups_.clear(); }
+  [[nodiscard]] asio::awaitable<void> sample_history();
+  void destroy_groups() { groups_.clear(); }
 
   // These methods change an open group. They return the errors of ReplicatedStore and
   // ReplicationManager; `add_target` also those of `check_places`.
@@ -75,7 +75,7 @@ class Groups {
 
  private:
   void prepare(const Config& config);
-  [[nodiscard]] asio::awaitable<void> close_data_dir();
+  [[nodiscard]] asio::awaitable<void> make_data_dir_private();
   [[nodiscard]] Result<void> check_place_of(const ServedGroup& group,
                                             const ReplicaTarget& target) const;
   static asio::awaitable<void> open_one(Groups& groups, ServedGroup& group);

@@ -63,11 +63,11 @@ History::Sample History::sample(const Series& series, const TargetStatus& target
   return made;
 }
 
-/// Drops series without samples, then the least recently seen series beyond `kMostTargets`.
+/// Drops series without samples, then the least recently seen series beyond `kMaxTargets`.
 void History::forget() {
   std::erase_if(series_,
-                [this](const auto& each) { return last_ - each.second.seen >= kMostMoments; });
-  while (series_.size() > kMostTargets) {
+                [this](const auto& each) { return last_ - each.second.seen >= kMaxSamples; });
+  while (series_.size() > kMaxTargets) {
     series_.erase(
         std::ranges::min_element(series_, {}, [](const auto& each) { return each.second.seen; }));
   }
@@ -94,7 +94,7 @@ Json History::tell(const std::string& name, const Series& series, std::uint64_t 
 
 Json History::tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const {
   using std::chrono::milliseconds;
-  const std::uint64_t oldest = last_ < kMostMoments ? 1 : last_ - kMostMoments + 1;
+  const std::uint64_t oldest = last_ < kMaxSamples ? 1 : last_ - kMaxSamples + 1;
   // An `after` beyond `last_` comes from before a restart, so send everything.
   const std::uint64_t first = after > last_ ? oldest : std::max(oldest, after + 1);
   Json at = Json::array();

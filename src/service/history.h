@@ -16,11 +16,11 @@ namespace godwit::service {
 class History {
  public:
   static constexpr Duration kInterval = std::chrono::seconds(5);
-  static constexpr std::size_t kMostMoments = 720;
+  static constexpr std::size_t kMaxSamples = 720;
   /// Includes targets that were removed within the last hour.
-  static constexpr std::size_t kMostTargets = 100;
+  static constexpr std::size_t kMaxTargets = 100;
 
-  /// Adds a sample. Drops the oldest sample beyond `kMostMoments`.
+  /// Adds a sample. Drops the oldest sample beyond `kMaxSamples`.
   void note(MonoTime now, const GroupStatus& status);
 
   /// Returns the samples numbered above `after`, oldest first, as {"interval_ms", "last", "at_ms":
@@ -40,12 +40,12 @@ class History {
   };
   struct Series {
     std::vector<Sample> samples;  ///< same indexes as `times_`
-    std::uint64_t seen = 0;  ///< number of the latest sample with this target
-    TargetCounts counts;  ///< counters at that sample
+    std::uint64_t seen = 0;       ///< number of the latest sample with this target
+    TargetCounts counts;          ///< counters at that sample
   };
 
   /// Returns a sample's index in the ring buffer.
-  static std::size_t place(std::uint64_t number) { return (number - 1) % kMostMoments; }
+  static std::size_t place(std::uint64_t number) { return (number - 1) % kMaxSamples; }
   [[nodiscard]] Sample sample(const Series& series, const TargetStatus& target,
                               Duration since) const;
   [[nodiscard]] Json tell(const std::string& name, const Series& series, std::uint64_t first) const;

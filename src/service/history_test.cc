@@ -29,14 +29,14 @@ Json json_of(const History& history, std::uint64_t after = 0, MonoTime now = kSt
   return history.tell(after, kWall, now);
 }
 
-TEST(History, is_empty_before_its_first_moment) {
+TEST(History, is_empty_before_the_first_sample) {
   const Json json = json_of(History());
   EXPECT_EQ(json["last"], 0);
   EXPECT_TRUE(json["at_ms"].empty());
   EXPECT_TRUE(json["targets"].empty());
 }
 
-TEST(History, tells_lag_and_queue_at_once_and_rates_from_the_second_moment_on) {
+TEST(History, reports_lag_and_queue_immediately_and_rates_from_the_second_sample) {
   History history;
   TargetStatus b = target_status("b", 10, 1000);
   b.lag = milliseconds(1500);
@@ -54,7 +54,7 @@ TEST(History, tells_lag_and_queue_at_once_and_rates_from_the_second_moment_on) {
   EXPECT_EQ(series["writes_per_second"], Json({nullptr, 5.0}));
 }
 
-TEST(History, never_tells_a_little_as_nothing) {
+TEST(History, never_rounds_a_small_value_to_zero) {
   History history;
   TargetStatus b = target_status("b");
   b.lag = std::chrono::microseconds(3);
@@ -66,7 +66,7 @@ TEST(History, never_tells_a_little_as_nothing) {
   EXPECT_EQ(series["writes_per_second"][1], 0.1);
 }
 
-TEST(History, has_gaps_where_a_target_was_none_and_no_rate_where_counts_began_anew) {
+TEST(History, has_gaps_for_absent_targets_and_no_rate_after_a_counter_reset) {
   History history;
   history.note(kStart, group({target_status("b", 5)}));
   history.note(kStart + seconds(5), group({target_status("c", 90)}));
@@ -81,7 +81,7 @@ TEST(History, has_gaps_where_a_target_was_none_and_no_rate_where_counts_began_an
   EXPECT_EQ(c["writes_per_second"], Json({nullptr, nullptr, nullptr, 0.2}));
 }
 
-TEST(History, tells_what_came_after_a_number_and_everything_for_one_of_another_process) {
+TEST(History, returns_samples_after_a_number_or_all_for_a_number_of_another_process) {
   History history;
   for (int i = 0; i < 10; ++i) history.note(kStart + seconds(i), group({target_status("b")}));
   EXPECT_EQ(json_of(history)["at_ms"].size(), 10U);
@@ -91,10 +91,10 @@ TEST(History, tells_what_came_after_a_number_and_everything_for_one_of_another_p
   EXPECT_EQ(json_of(history, 500)["at_ms"].size(), 10U);
 }
 
-TEST(History, keeps_an_hour_and_forgets_targets_with_it) {
+TEST(History, keeps_samples_and_removed_targets_for_an_hour) {
   History history;
   history.note(kStart, group({target_status("gone")}));
-  const std::size_t more = History::kMostMoments + 5;
+  const std::size_t more = History::kMaxSamples + 5;
   for (std::size_t i = 1; i <= more; ++i) {
     TargetStatus b = target_status("b");
     b.tasks = i;
@@ -102,7 +102,7 @@ TEST(History, keeps_an_hour_and_forgets_targets_with_it) {
   }
   const Json json = json_of(history, 0, kStart + seconds(more));
   EXPECT_EQ(json["last"], more + 1);
-  ASSERT_EQ(json["at_ms"].size(), History::kMostMoments);
+  ASSERT_EQ(json["at_ms"].size(), History::kMaxSamples);
   EXPECT_EQ(json["at_ms"].back(), 1'700'000'000'000);
   ASSERT_EQ(json["targets"].size(), 1U);
   const Json& tasks = json["targets"][0]["tasks"];
@@ -112,11 +112,11 @@ TEST(History, keeps_an_hour_and_forgets_targets_with_it) {
 
 TEST(History, has_a_bound_for_targets_that_come_and_go) {
   History history;
-  for (std::size_t i = 0; i < 2 * History::kMostTargets; ++i) {
+  for (std::size_t i = 0; i < 2 * History::kMaxTargets; ++i) {
     history.note(kStart + seconds(i), group({target_status("t" + std::to_string(1000 + i))}));
   }
   const Json targets = json_of(history)["targets"];
-  ASSERT_EQ(targets.size(), History::kMostTargets);
+  ASSERT_EQ(targets.size(), History::kMaxTargets);
   EXPECT_EQ(targets.back()["name"], "t1199");
 }
 

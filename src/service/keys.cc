@@ -59,8 +59,7 @@ Key<T> secret_key(const std::string& name, SecretIn where, const Field& field,
   return made;
 }
 
-constexpr const char* kCredential =
-    "; a relative path is resolved in `$CREDENTIALS_DIRECTORY`";
+constexpr const char* kCredential = "; a relative path is resolved in `$CREDENTIALS_DIRECTORY`";
 
 /// Defines the three forms of a secret: NAME_env, NAME_file and NAME.
 template <class T, class Field>
@@ -128,7 +127,7 @@ Keys<NodeConfig> make_node_keys() {
   };
   const auto data_dir =
       text("data_dir", &T::data_dir,
-          "directory for catalogs and group state; used by one process at a time");
+           "directory for catalogs and group state; used by one process at a time");
   return {text("name", &T::name, "node name, used in logs"),
           text("region", &T::region, "region of this node, for `read_preference = \"nearest\"`"),
           judged(data_dir, judge_data_dir),
@@ -204,7 +203,7 @@ Keys<S3Config> make_s3_keys() {
   Keys<T> keys = {
       judged(listen, judge_listen<T>),
       text("region", &gateway::Config::region,
-          "region reported to clients; signatures for any region are accepted"),
+           "region reported to clients; signatures for any region are accepted"),
       text("domain", &gateway::Config::domain,
            "enables virtual-hosted addressing as `BUCKET.DOMAIN` (default: path style only)"),
       text("new_buckets_in", &gateway::Config::new_buckets_in,
@@ -212,10 +211,10 @@ Keys<S3Config> make_s3_keys() {
            "(default: clients cannot create buckets)"),
       judged(connections, judge_connections<T>)};
   add_certificate(keys);
-  keys.push_back({.info = {.name = kAccessKeys, .values = "tables", .help =
-      "one table per access key id"}});
-  keys.push_back({.info = {.name = kBuckets, .values = "tables", .help =
-      "one table per bucket name"}});
+  keys.push_back(
+      {.info = {.name = kAccessKeys, .values = "tables", .help = "one table per access key id"}});
+  keys.push_back(
+      {.info = {.name = kBuckets, .values = "tables", .help = "one table per bucket name"}});
   return keys;
 }
 
@@ -237,16 +236,15 @@ Keys<gateway::AccessKey> make_access_key_keys() {
 
 Keys<LogConfig> make_log_keys() {
   using T = LogConfig;
-  return {
-      key<T>(
-          "level", [](T& t) -> auto& { return t.level; }, "minimum level to log"),
-      key<T>(
-          "format", [](T& t) -> auto& { return t.format; },
+  return {key<T>(
+              "level", [](T& t) -> auto& { return t.level; }, "minimum level to log"),
+          key<T>(
+              "format", [](T& t) -> auto& { return t.format; },
               "format of the log lines on standard error"),
-      key<T>(
-          "slow", [](T& t) -> auto& { return t.slow; },
-          "requests and store calls that take longer are logged as warnings; `0s`: disabled; a "
-          "change applies to store calls only after a restart")};
+          key<T>(
+              "slow", [](T& t) -> auto& { return t.slow; },
+              "requests and store calls that take longer are logged as warnings; `0s`: disabled; a "
+              "change applies to store calls only after a restart")};
 }
 
 /// Defines a key for an option that every store URL accepts. The value is validated with the URL.
@@ -426,9 +424,8 @@ Keys<GroupDraft> make_bound_keys() {
                       "maximum number of pending calls; further calls are rejected")};
   Key<T> lag{.info = {.name = "lag_alert",
                       .values = "duration",
-                      .help =
-                          "lag of a target above which an event is emitted (default: "
-                          "`max_replication_lag_ms`); can be reloaded"}};
+                      .help = "lag of a target above which an event is emitted (default: "
+                              "`max_replication_lag_ms`); can be reloaded"}};
   lag.take = [](T& into, const Value& given) {
     return read_value(given, into.config.alerts.lag.emplace());
   };
@@ -461,13 +458,12 @@ Result<void> read_detectors(const Value& value, DetectConfig& into) {
 void add_detection_keys(Keys<GroupDraft>& keys) {
   using T = GroupDraft;
   Key<T> detectors{
-      .info = {
-          .name = "detect_changes",
-          .values = "text",
-          .help =
-              "how to detect external changes to the stores that accept writes: `webhook`, "
-              "`inotify` (directories only), `scan`, or a comma-separated list; also runs one "
-              "scan at startup (default: no detection)"}};
+      .info = {.name = "detect_changes",
+               .values = "text",
+               .help =
+                   "how to detect external changes to the stores that accept writes: `webhook`, "
+                   "`inotify` (directories only), `scan`, or a comma-separated list; also runs one "
+                   "scan at startup (default: no detection)"}};
   detectors.take = [](T& into, const Value& given) { return read_detectors(given, into.detect); };
   keys.push_back(std::move(detectors));
   keys.push_back(key<T>(
@@ -509,16 +505,15 @@ void add_failover_keys(Keys<GroupDraft>& keys) {
   keys.push_back(key<T>(
       "failover_most_per_day", [](T& t) -> auto& { return t.config.failover.most_per_day; },
       "maximum number of automatic failovers per UTC day"));
-  keys.push_back({.info = {.name = kTargets,
-                           .values = "array of tables",
-                           .help =
-                               "the stores that receive all writes; see the target keys below"}});
+  keys.push_back(
+      {.info = {.name = kTargets,
+                .values = "array of tables",
+                .help = "the stores that receive all writes; see the target keys below"}});
   keys.push_back(
       {.info = {.name = kReplicas,
                 .values = "array of tables",
-                .help =
-                    "for the other topologies, instead of `primary` and `targets`: all stores, "
-                    "each with `store`, `name` and `region`"}});
+                .help = "for the other topologies, instead of `primary` and `targets`: all stores, "
+                        "each with `store`, `name` and `region`"}});
 }
 
 Keys<ReplicaDraft> make_replica_keys() {
@@ -532,7 +527,8 @@ Keys<ReplicaDraft> make_replica_keys() {
       key<T>(
           "name", [](T& t) -> auto& { return t.name; },
           "unique in the group, and the same on all nodes (default: the store's name)"),
-      key<T>("region", [](T& t) -> auto& { return t.region; },
+      key<T>(
+          "region", [](T& t) -> auto& { return t.region; },
           "region of the replica (default: its name)")};
 }
 
@@ -594,8 +590,7 @@ Keys<patroni::ClusterConfig> make_access_keys() {
           "scope", [](T& t) -> auto& { return t.scope; },
           "the cluster's name in Patroni (default: NAME)"),
       key<T>(
-          "namespace", [](T& t) -> auto& { return t.name_space; },
-          "Patroni's `namespace` setting"),
+          "namespace", [](T& t) -> auto& { return t.name_space; }, "Patroni's `namespace` setting"),
       key<T>(
           "etcd_user", [](T& t) -> auto& { return t.etcd.user; },
           "etcd user that may read the scope and end sessions (default: no authentication)"),
@@ -604,7 +599,7 @@ Keys<patroni::ClusterConfig> make_access_keys() {
           "user from `restapi.authentication` in Patroni's config (default: none)")};
   add_secret<T>(
       keys, "etcd_password", [](T& t) -> auto& { return t.etcd.password; },
-          "the password of `etcd_user`");
+      "the password of `etcd_user`");
   add_secret<T>(
       keys, "patroni_password", [](T& t) -> auto& { return t.login.password; },
       "the password of `patroni_user`");
@@ -641,7 +636,7 @@ Keys<patroni::ClusterConfig> make_cluster_keys() {
 
 }  // namespace
 
-std::optional<std::string> hint_of_gone_key(const std::string& name) {
+std::optional<std::string> removed_key_hint(const std::string& name) {
   const char* const survives =
       "remove the key; with mode = \"semi_sync\" an acknowledged write survives loss of the "
       "primary";
@@ -684,7 +679,7 @@ const Keys<gateway::BucketPlace>& bucket_keys() {
   static const Keys<T> keys = {
       key<T>(
           "group", [](T& t) -> auto& { return t.group; },
-              "the group that holds the bucket's objects"),
+          "the group that holds the bucket's objects"),
       key<T>(
           "prefix", [](T& t) -> auto& { return t.prefix; },
           "key prefix in the group, ending in `/` (default: the bucket is the whole group)")};

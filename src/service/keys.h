@@ -68,7 +68,7 @@ struct GroupDraft {
 [[nodiscard]] const Keys<patroni::ClusterConfig>& cluster_keys();
 
 /// Returns migration advice if `name` is a key that has been removed.
-[[nodiscard]] std::optional<std::string> hint_of_gone_key(const std::string& name);
+[[nodiscard]] std::optional<std::string> removed_key_hint(const std::string& name);
 
 // Keys of a group that list its stores.
 inline constexpr const char* kTargets = "targets";

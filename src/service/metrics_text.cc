@@ -70,13 +70,13 @@ class Page {
   std::string text_;
 };
 
-using Groups = std::vector<GroupFigures>;
+using Groups = std::vector<GroupMetricsInput>;
 
-std::string labels_of(const GroupFigures& group) {
+std::string labels_of(const GroupMetricsInput& group) {
   return "group=\"" + escaped(group.status.name) + "\"";
 }
 
-std::string labels_of(const GroupFigures& group, const TargetStatus& target) {
+std::string labels_of(const GroupMetricsInput& group, const TargetStatus& target) {
   return labels_of(group) + ",target=\"" + escaped(target.name) + "\",region=\"" +
          escaped(target.region) + "\"";
 }
@@ -87,7 +87,7 @@ struct GroupMetric {
   std::string name;
   Kind kind;
   const char* help;
-  double (*value)(const GroupFigures&);
+  double (*value)(const GroupMetricsInput&);
 };
 
 struct TargetMetric {
@@ -98,7 +98,7 @@ struct TargetMetric {
 };
 
 const std::vector<GroupMetric>& group_metrics() {
-  using G = const GroupFigures&;
+  using G = const GroupMetricsInput&;
   static const std::vector<GroupMetric> metrics = {
       {"godwit_writes_total", Kind::counter, "Writes accepted by the primary.",
        [](G g) { return double(g.metrics.writes_to_primary); }},
@@ -118,8 +118,7 @@ const std::vector<GroupMetric>& group_metrics() {
       {"godwit_moving_seconds_total", Kind::counter,
        "Time during which at least one transfer to a target was in flight.",
        [](G g) { return seconds(g.metrics.moving_time); }},
-      {"godwit_conflicts", Kind::gauge,
-       "Conflicts awaiting review under the manual policy.",
+      {"godwit_conflicts", Kind::gauge, "Conflicts awaiting review under the manual policy.",
        [](G g) { return double(g.status.conflicts); }},
       {"godwit_removals_held", Kind::gauge,
        "External removals above most_removals that await review.",
@@ -138,11 +137,11 @@ const std::vector<GroupMetric>& group_metrics() {
        [](G g) { return double(!g.status.etcd_error.empty()); }},
       {"godwit_scan_in_trouble", Kind::gauge,
        "1 if scans of the primary fail, so that external changes may be missed.",
-       [](G g) { return double(g.scan_in_trouble); }},
+       [](G g) { return double(g.scan_failing); }},
       {"godwit_epoch", Kind::gauge, "Increases by one with each change of the primary.",
        [](G g) { return double(g.status.epoch); }},
       {"godwit_events_dropped_total", Kind::counter,
-          "Events dropped because handlers were too slow.",
+       "Events dropped because handlers were too slow.",
        [](G g) { return double(g.status.events_dropped); }}};
   return metrics;
 }
@@ -174,7 +173,7 @@ const std::vector<TargetMetric>& target_metrics() {
       {"godwit_deliveries_active", Kind::gauge, "Deliveries in flight.",
        [](T t) { return double(t.active); }},
       {"godwit_round_trip_seconds", Kind::gauge,
-          "Smoothed probe round-trip time; 0 before the first.",
+       "Smoothed probe round-trip time; 0 before the first.",
        [](T t) { return seconds(t.round_trip); }},
       {"godwit_replicated_total", Kind::counter, "Writes replicated, each counted once.",
        [](T t) { return double(t.counts.replicated); }},
@@ -189,7 +188,7 @@ const std::vector<TargetMetric>& target_metrics() {
 
 void add_target(Page& page, const Groups& groups, const TargetMetric& metric) {
   page.begin(metric.name, metric.kind, metric.help);
-  for (const GroupFigures& group : groups) {
+  for (const GroupMetricsInput& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
       // The target's own node exports its counters, so a sum over all nodes counts each once.
       if (target.is_remote && metric.kind == Kind::counter) continue;
@@ -209,7 +208,7 @@ void add_states(Page& page, const std::string& labels, E is) {
 
 template <class E>
 void add_states_of_targets(Page& page, const Groups& groups, E TargetStatus::* state) {
-  for (const GroupFigures& group : groups) {
+  for (const GroupMetricsInput& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
       add_states(page, labels_of(group, target), target.*state);
     }
@@ -217,15 +216,15 @@ void add_states_of_targets(Page& page, const Groups& groups, E TargetStatus::* s
 }
 
 void add_histograms(Page& page, const Groups& groups) {
-  page.begin("godwit_write_seconds", Kind::histogram,
-             "Latency of successful writes.");
-  for (const GroupFigures& group : groups) page.value(labels_of(group), group.metrics.write_time);
-  page.begin("godwit_read_seconds", Kind::histogram,
-             "Time to first byte of successful reads.");
-  for (const GroupFigures& group : groups) page.value(labels_of(group), group.metrics.read_time);
+  page.begin("godwit_write_seconds", Kind::histogram, "Latency of successful writes.");
+  for (const GroupMetricsInput& group : groups)
+    page.value(labels_of(group), group.metrics.write_time);
+  page.begin("godwit_read_seconds", Kind::histogram, "Time to first byte of successful reads.");
+  for (const GroupMetricsInput& group : groups)
+    page.value(labels_of(group), group.metrics.read_time);
   page.begin("godwit_replication_seconds", Kind::histogram,
              "Time from the acknowledgement of a write to its arrival at the target.");
-  for (const GroupFigures& group : groups) {
+  for (const GroupMetricsInput& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
       if (!target.is_remote) page.value(labels_of(group, target), target.counts.replication_time);
     }
@@ -236,12 +235,12 @@ void add_histograms(Page& page, const Groups& groups) {
 void add_drills(Page& page, const Groups& groups) {
   page.begin("godwit_last_drill_timestamp_seconds", Kind::gauge,
              "Unix time at which the group's last drill started.");
-  for (const GroupFigures& group : groups) {
+  for (const GroupMetricsInput& group : groups) {
     if (group.last_drill.is_null()) continue;
     page.value(labels_of(group), group.last_drill.value("at_ms", 0.0) / 1000);
   }
   page.begin("godwit_last_drill_success", Kind::gauge, "1 if the last drill verified every store.");
-  for (const GroupFigures& group : groups) {
+  for (const GroupMetricsInput& group : groups) {
     if (group.last_drill.is_null()) continue;
     page.value(labels_of(group), group.last_drill.value("result", "") == "proven" ? 1 : 0);
   }
@@ -251,7 +250,7 @@ void add_drills(Page& page, const Groups& groups) {
 void add_comparisons(Page& page, const Groups& groups) {
   page.begin("godwit_last_comparison_timestamp_seconds", Kind::gauge,
              "Unix time of the target's last comparison with the primary.");
-  for (const GroupFigures& group : groups) {
+  for (const GroupMetricsInput& group : groups) {
     for (const TargetStatus& target : group.status.targets) {
       if (!target.last_comparison) continue;
       const Duration since_1970 = target.last_comparison->when.time_since_epoch();
@@ -304,20 +303,20 @@ const std::vector<ClusterMetric>& cluster_metrics() {
   return metrics;
 }
 
-void add_clusters(Page& page, const std::vector<PostgresFigures>& clusters) {
+void add_clusters(Page& page, const std::vector<PostgresMetricsInput>& clusters) {
   const auto label = [](const std::string& name, const std::string& text) {
     return name + "=\"" + escaped(text) + "\"";
   };
   for (const ClusterMetric& metric : cluster_metrics()) {
     page.begin(metric.name, metric.kind, metric.help);
-    for (const PostgresFigures& cluster : clusters) {
+    for (const PostgresMetricsInput& cluster : clusters) {
       const double value = metric.value(cluster.status);
       if (!std::isnan(value)) page.value(label("cluster", cluster.name), value);
     }
   }
   page.begin("godwit_postgres_lag_seconds", Kind::gauge,
              "Time since the primary was at the standby's WAL position; absent if unknown.");
-  for (const PostgresFigures& cluster : clusters) {
+  for (const PostgresMetricsInput& cluster : clusters) {
     for (const postgres::ServerStatus& server : cluster.status.servers.servers) {
       if (!server.lag) continue;
       page.value(label("cluster", cluster.name) + "," + label("server", server.name),
@@ -328,8 +327,8 @@ void add_clusters(Page& page, const std::vector<PostgresFigures>& clusters) {
 
 }  // namespace
 
-std::string metrics_text(const Groups& groups, const std::vector<PostgresFigures>& clusters,
-                         const ProcessFigures& process, const std::string& alias) {
+std::string metrics_text(const Groups& groups, const std::vector<PostgresMetricsInput>& clusters,
+                         const ProcessMetricsInput& process, const std::string& alias) {
   Page page;
   page.begin("godwit_build_info", Kind::gauge, "Always 1; the version is a label.");
   page.value("version=\"" + escaped(kVersion) + "\"", 1);
@@ -341,14 +340,14 @@ std::string metrics_text(const Groups& groups, const std::vector<PostgresFigures
   page.value("", double(process.jobs_running));
   for (const GroupMetric& metric : group_metrics()) {
     page.begin(metric.name, metric.kind, metric.help);
-    for (const GroupFigures& group : groups) page.value(labels_of(group), metric.value(group));
+    for (const GroupMetricsInput& group : groups) page.value(labels_of(group), metric.value(group));
   }
   page.begin("godwit_primary", Kind::gauge, "Always 1; a label names the primary.");
-  for (const GroupFigures& group : groups) {
+  for (const GroupMetricsInput& group : groups) {
     page.value(labels_of(group) + ",store=\"" + escaped(group.status.primary) + "\"", 1);
   }
   page.begin("godwit_primary_health", Kind::gauge, "1 for the primary's current health.");
-  for (const GroupFigures& group : groups) {
+  for (const GroupMetricsInput& group : groups) {
     const std::string labels =
         labels_of(group) + ",store=\"" + escaped(group.status.primary) + "\"";
     add_states(page, labels, group.status.primary_health);

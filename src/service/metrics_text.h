@@ -10,21 +10,21 @@
 namespace godwit::service {
 
 /// The metric inputs of one group.
-struct GroupFigures {
+struct GroupMetricsInput {
   GroupStatus status;
   ReplicationMetrics metrics;
-  bool scan_in_trouble = false;  ///< see Changes::trouble
-  Json last_drill;  ///< from `DrillRecord::last`
+  bool scan_failing = false;  ///< see Changes::trouble
+  Json last_drill;            ///< from `DrillRecord::last`
 };
 
 /// The metric inputs of one PostgreSQL cluster.
-struct PostgresFigures {
+struct PostgresMetricsInput {
   std::string name;
   patroni::Status status;
 };
 
 /// The metric inputs of the process.
-struct ProcessFigures {
+struct ProcessMetricsInput {
   bool ready = false;
   std::size_t connections = 0;
   std::size_t jobs_running = 0;
@@ -32,8 +32,9 @@ struct ProcessFigures {
 
 /// Renders all metrics in the Prometheus text format (version 0.0.4). A non-empty `alias` adds four
 /// series per target: ALIASlag_seconds, ALIASqueue_size, ALIASsuccess and ALIAStotal.
-[[nodiscard]] std::string metrics_text(const std::vector<GroupFigures>& groups,
-                                       const std::vector<PostgresFigures>& clusters,
-                                       const ProcessFigures& process, const std::string& alias);
+[[nodiscard]] std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
+                                       const std::vector<PostgresMetricsInput>& clusters,
+                                       const ProcessMetricsInput& process,
+                                       const std::string& alias);
 
 }  // namespace godwit::service

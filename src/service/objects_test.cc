@@ -85,7 +85,7 @@ asio::awaitable<void> upload(http::Client& client, Context context, http::Reques
   status = response ? response->status : 0;
 }
 
-TEST_F(ObjectsTest, more_uploads_go_on_at_once_than_there_are_threads) {
+TEST_F(ObjectsTest, concurrent_uploads_can_outnumber_threads) {
   constexpr std::size_t kUploads = Calls::kThreads + 4;
   open();
   client_ = http::make_client(world_);
@@ -135,7 +135,7 @@ class PausedBody final : public Body {
   Bytes left_ = kSize;
 };
 
-TEST_F(ObjectsTest, who_still_sends_a_body_when_the_group_closes_is_told) {
+TEST_F(ObjectsTest, an_upload_in_flight_gets_an_error_when_the_group_closes) {
   open();
   client_ = http::make_client(world_);
   PausedBody body(world_, *service_->groups().find("g").value()->store);
@@ -160,7 +160,7 @@ Task<std::vector<http::Response>> begin_reads(http::Client& client, Context cont
   co_return answers;
 }
 
-TEST_F(ObjectsTest, who_reads_slowly_keeps_nobody_out) {
+TEST_F(ObjectsTest, a_slow_reader_does_not_block_other_clients) {
   open();
   // Larger than the socket buffers of a connection.
   std::string large;

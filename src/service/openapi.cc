@@ -9,7 +9,7 @@ namespace {
 const char* name_of(Type type) {
   switch (type) {
     case Type::text: return "string";
-    case Type::truth: return "boolean";
+    case Type::boolean: return "boolean";
     case Type::count: return "integer";
   }
   return "";
@@ -29,12 +29,12 @@ Json parameters_of(const Route& route) {
     std::string name = route.path.substr(at + 1, route.path.find('}', at) - at - 1);
     const bool rest = name.ends_with("...");
     if (rest) name.resize(name.size() - 3);
-    parameters.push_back({{"name", name},
-                          {"in", "path"},
-                          {"required", true},
-                          {"description", rest ?
-                              "the rest of the path; '/' need not be escaped" : name},
-                          {"schema", {{"type", "string"}}}});
+    parameters.push_back(
+        {{"name", name},
+         {"in", "path"},
+         {"required", true},
+         {"description", rest ? "the rest of the path; '/' need not be escaped" : name},
+         {"schema", {{"type", "string"}}}});
   }
   for (const Argument& argument : route.query) {
     parameters.push_back({{"name", argument.name},
@@ -90,8 +90,9 @@ Json operation_of(const Route& route) {
   }
   Json& responses = operation["responses"];
   responses["2XX"] = answer_of(route, "Done.");
-  if (route.fails_alike != 0) {
-    responses[std::to_string(route.fails_alike)] = answer_of(route, "Currently unavailable.");
+  if (route.error_status_with_body != 0) {
+    responses[std::to_string(route.error_status_with_body)] =
+        answer_of(route, "Currently unavailable.");
   }
   responses["default"] = {{"$ref", "#/components/responses/Error"}};
   return operation;
@@ -100,11 +101,11 @@ Json operation_of(const Route& route) {
 Json components() {
   Json known = Json::object();
   for (const Schema& schema : schemas()) known[std::string(schema.name)] = schema_of(schema);
-  return {{"securitySchemes", {{"token", {{"type", "http"}, {"scheme", "bearer"}}}}},
-          {"schemas", std::move(known)},
-          {"responses",
-           {{"Error", {{"description",
-               "The request failed."}, {"content", content_of("Error")}}}}}};
+  return {
+      {"securitySchemes", {{"token", {{"type", "http"}, {"scheme", "bearer"}}}}},
+      {"schemas", std::move(known)},
+      {"responses",
+       {{"Error", {{"description", "The request failed."}, {"content", content_of("Error")}}}}}};
 }
 
 }  // namespace

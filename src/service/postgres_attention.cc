@@ -20,17 +20,17 @@ std::vector<Attention> attention_of(const std::string& name, const patroni::Stat
   std::vector<Attention> all;
   const bool is_led = !status.leader.empty();
   if (!is_led) {
-    all.push_back({.kind = "no_leader",
-                   .message = "no server accepts writes",
-                   .todo =
-                       "Patroni promotes a standby within its ttl; otherwise run patronictl list"});
+    all.push_back(
+        {.kind = "no_leader",
+         .message = "no server accepts writes",
+         .todo = "Patroni promotes a standby within its ttl; otherwise run patronictl list"});
   }
   if (!status.trouble.empty()) {
-    all.push_back(
-        {.kind = "etcd",
-         .message = status.trouble,
-         .todo = is_led ?
-             "clients are unaffected; a failover takes as long as Patroni's ttl" : ""});
+    all.push_back({.kind = "etcd",
+                   .message = status.trouble,
+                   .todo = is_led
+                               ? "clients are unaffected; a failover takes as long as Patroni's ttl"
+                               : ""});
   }
   for (const std::string& alarm : status.servers.alarms) {
     all.push_back({.kind = "alarm", .message = alarm});

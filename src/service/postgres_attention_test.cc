@@ -22,7 +22,7 @@ std::string kinds(const patroni::Status& status) {
   return text;
 }
 
-TEST(PostgresAttention, is_of_what_hurts_or_may_soon) {
+TEST(PostgresAttention, reports_current_and_imminent_problems) {
   patroni::Status status = healthy();
   EXPECT_EQ(kinds(status), "");
   status.state->is_paused = true;
@@ -34,7 +34,8 @@ TEST(PostgresAttention, is_of_what_hurts_or_may_soon) {
   EXPECT_EQ(kinds(status), "no_leader etcd failover_paused away ");
 }
 
-TEST(PostgresAttention, a_failover_loses_what_the_best_standby_lacks_unless_commits_wait_for_it) {
+TEST(PostgresAttention,
+     possible_loss_is_the_lag_of_the_best_standby_unless_commits_are_synchronous) {
   patroni::Status status = healthy();
   EXPECT_EQ(may_lose(status), 100U);
   status.state->synchronous = patroni::Synchronous::quorum;

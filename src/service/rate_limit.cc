@@ -14,11 +14,11 @@ double RateLimit::filled(const Bucket& bucket, MonoTime now) const {
 RateLimit::Bucket& RateLimit::bucket_of(const std::string& caller, MonoTime now) {
   const auto found = buckets_.find(caller);
   if (found != buckets_.end()) return found->second;
-  if (buckets_.size() >= kMostCallers) {
+  if (buckets_.size() >= kMaxCallers) {
     std::erase_if(buckets_,
                   [&](const auto& each) { return filled(each.second, now) >= rate_.burst; });
   }
-  const std::string& name = buckets_.size() < kMostCallers ? caller : std::string();
+  const std::string& name = buckets_.size() < kMaxCallers ? caller : std::string();
   return buckets_.try_emplace(name, Bucket{.calls = rate_.burst, .at = now}).first->second;
 }
 

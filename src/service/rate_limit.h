@@ -12,7 +12,7 @@ namespace godwit::service {
 /// The request rate allowed for one caller.
 struct Rate {
   double per_second = 0;  ///< 0: unlimited
-  double burst = 1;  ///< token bucket capacity
+  double burst = 1;       ///< token bucket capacity
 };
 
 /// A rate limiter with one token bucket (about 100 bytes) per recent caller.
@@ -20,7 +20,7 @@ struct Rate {
 class RateLimit {
  public:
   /// Maximum number of buckets. Further callers share one bucket.
-  static constexpr std::size_t kMostCallers = 10'000;
+  static constexpr std::size_t kMaxCallers = 10'000;
 
   explicit RateLimit(Rate rate) : rate_(rate) {}
 

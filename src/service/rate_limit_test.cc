@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 
 constexpr MonoTime kFirstCall = MonoTime(1h);
 
-TEST(RateLimit, lets_a_burst_pass_then_as_many_as_the_rate_says) {
+TEST(RateLimit, allows_a_burst_and_then_the_configured_rate) {
   RateLimit limit({.per_second = 10, .burst = 3});
   for (int i = 0; i < 3; ++i) EXPECT_FALSE(limit.take("a", kFirstCall));
   EXPECT_EQ(limit.take("a", kFirstCall), 100ms);
@@ -23,34 +23,34 @@ TEST(RateLimit, lets_a_burst_pass_then_as_many_as_the_rate_says) {
   EXPECT_TRUE(limit.take("a", kFirstCall + 1h));
 }
 
-TEST(RateLimit, callers_do_not_spend_what_is_anothers) {
+TEST(RateLimit, each_caller_has_a_separate_budget) {
   RateLimit limit({.per_second = 1, .burst = 1});
   EXPECT_FALSE(limit.take("a", kFirstCall));
   EXPECT_TRUE(limit.take("a", kFirstCall));
   EXPECT_FALSE(limit.take("b", kFirstCall));
 }
 
-TEST(RateLimit, none_lets_all_pass_and_remembers_nobody) {
+TEST(RateLimit, a_zero_rate_allows_all_calls_and_tracks_no_callers) {
   RateLimit limit({});
   for (int i = 0; i < 1000; ++i) EXPECT_FALSE(limit.take("a", kFirstCall));
   EXPECT_EQ(limit.callers(), 0U);
 }
 
-TEST(RateLimit, ever_new_callers_take_no_more_than_its_memory) {
+TEST(RateLimit, the_number_of_tracked_callers_is_bounded) {
   RateLimit limit({.per_second = 1, .burst = 1});
-  for (std::size_t i = 0; i < RateLimit::kMostCallers; ++i) {
+  for (std::size_t i = 0; i < RateLimit::kMaxCallers; ++i) {
     EXPECT_FALSE(limit.take(std::to_string(i), kFirstCall));
   }
   EXPECT_FALSE(limit.take("one more", kFirstCall)) << "taken from the shared overflow bucket";
   EXPECT_TRUE(limit.take("yet another", kFirstCall));
-  EXPECT_LE(limit.callers(), RateLimit::kMostCallers + 1);
+  EXPECT_LE(limit.callers(), RateLimit::kMaxCallers + 1);
   EXPECT_FALSE(limit.take("yet another", kFirstCall + 1min));
   EXPECT_LE(limit.callers(), 2U) << "idle callers are evicted";
 }
 
 class RateLimitOfService : public ServiceTest {};
 
-TEST_F(RateLimitOfService, too_many_calls_are_refused_until_it_is_time_again) {
+TEST_F(RateLimitOfService, excess_calls_are_refused_until_the_budget_refills) {
   api = "rate_limit = 2\nrate_burst = 4\n";
   open();
   const std::string path = "/api/v1/groups/g";
@@ -69,7 +69,7 @@ TEST_F(RateLimitOfService, too_many_calls_are_refused_until_it_is_time_again) {
   EXPECT_TRUE(test::eventually(world_, [&] { return ask("GET", path).status == 200; }));
 }
 
-TEST_F(RateLimitOfService, each_token_has_its_own_and_a_reload_changes_it) {
+TEST_F(RateLimitOfService, each_token_has_its_own_reloadable_limit) {
   api = "read_token = \"look\"\noperate_token = \"act\"\nrate_limit = 1\nrate_burst = 1\n";
   open();
   const std::string path = "/api/v1/role";

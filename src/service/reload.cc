@@ -83,7 +83,7 @@ void Reload::take_tokens() {
   ApiConfig wanted = parts_.config.api;  // check against the current listen address
   wanted.read_token = fresh_.api.read_token;
   wanted.operate_token = fresh_.api.operate_token;
-  const Result<void> safe = check_reach(wanted);
+  const Result<void> safe = check_listen_security(wanted);
   if (safe) parts_.config.api = std::move(wanted);
   for (const char* token : {"api.read_token", "api.operate_token"}) settle(token, safe);
 }

@@ -40,7 +40,7 @@ Result<void> check_type(const Argument& argument, const Json& value) {
   if (argument.type == Type::text && !value.is_string()) {
     return wrong("'" + argument.name + "' must be a string");
   }
-  if (argument.type == Type::truth && !value.is_boolean()) {
+  if (argument.type == Type::boolean && !value.is_boolean()) {
     return wrong("'" + argument.name + "' must be true or false");
   }
   if (argument.type == Type::count && !value.is_number_unsigned()) {
@@ -116,13 +116,13 @@ Result<void> check_query(const std::map<std::string, std::string>& query,
   for (const auto& [name, value] : query) {
     const auto argument = std::ranges::find(known, name, &Argument::name);
     if (argument == known.end()) {
-      return wrong("'" + name +
-          "' is not a query parameter of this route", suggest(name, names_of(known)));
+      return wrong("'" + name + "' is not a query parameter of this route",
+                   suggest(name, names_of(known)));
     }
     if (argument->type == Type::count && !is_count(value)) {
       return wrong("'" + name + "' must be a non-negative integer");
     }
-    if (argument->type == Type::truth && value != "true" && value != "false") {
+    if (argument->type == Type::boolean && value != "true" && value != "false") {
       return wrong("'" + name + "' must be true or false");
     }
   }
@@ -141,8 +141,8 @@ Result<Json> parse_fields(std::string_view body, const std::vector<Argument>& kn
   for (const auto& [name, value] : json.items()) {
     const auto argument = std::ranges::find(known, name, &Argument::name);
     if (argument == known.end()) {
-      return wrong("'" + name +
-          "' is not a body field of this route", suggest(name, names_of(known)));
+      return wrong("'" + name + "' is not a body field of this route",
+                   suggest(name, names_of(known)));
     }
     GODWIT_CHECK(check_type(*argument, value));
   }
@@ -240,13 +240,13 @@ std::optional<Access> access_of(std::string_view authorization, const std::strin
   constexpr std::string_view kBearer = "Bearer ";
   if (!authorization.starts_with(kBearer)) return std::nullopt;
   const std::string_view given = authorization.substr(kBearer.size());
-  if (http::is_token(given, operate_token)) return Access::operate;
-  if (http::is_token(given, read_token)) return Access::read;
+  if (http::matches_token(given, operate_token)) return Access::operate;
+  if (http::matches_token(given, read_token)) return Access::read;
   return std::nullopt;
 }
 
-std::vector<std::string> shown_secrets(std::string_view authorization,
-                                       const std::map<std::string, std::string>& query) {
+std::vector<std::string> candidate_secrets(std::string_view authorization,
+                                           const std::map<std::string, std::string>& query) {
   std::vector<std::string> shown;
   if (const auto found = query.find("secret"); found != query.end()) shown.push_back(found->second);
   const std::size_t space = authorization.find(' ');
@@ -318,9 +318,9 @@ Result<WallTime> parse_past_time(std::string_view text, WallTime now) {
   }
   // Allow for a client clock that is slightly ahead.
   if (*time > now + std::chrono::minutes(1)) {
-    return fail(Error(Code::invalid_argument, quoted + " is in the future")
-                    .with_hint(
-                        "a time without a zone is UTC; the time is " + timestamp(now) + " now"));
+    return fail(
+        Error(Code::invalid_argument, quoted + " is in the future")
+            .with_hint("a time without a zone is UTC; the time is " + timestamp(now) + " now"));
   }
   const WallTime end = std::chrono::floor<milliseconds>(*time) + milliseconds(1) - Duration(1);
   return std::min(end, now);

@@ -39,7 +39,7 @@ struct Asked {
 
 /// Returns the candidate secrets in a webhook request: a bearer token, a bare Authorization header
 /// (MinIO), a Basic password (SNS), or the `secret` query parameter.
-[[nodiscard]] std::vector<std::string> shown_secrets(
+[[nodiscard]] std::vector<std::string> candidate_secrets(
     std::string_view authorization, const std::map<std::string, std::string>& query);
 /// Masks the `secret` parameter of a request target, for logging.
 [[nodiscard]] std::string without_secret(std::string_view target);

@@ -14,7 +14,7 @@ std::optional<Names> matched(std::string_view pattern, std::string_view path) {
   return found ? *found : std::nullopt;
 }
 
-TEST(Request, a_path_gives_the_names_of_its_pattern) {
+TEST(Request, a_path_yields_the_parameters_of_its_pattern) {
   const std::string_view key = "/g/{group}/objects/{key...}";
   EXPECT_EQ(matched(key, "/g/a/objects/x/y%2Fz%20"), (Names{{"group", "a"}, {"key", "x/y/z "}}));
   EXPECT_EQ(matched("/g/{group}", "/g/a"), (Names{{"group", "a"}}));
@@ -26,7 +26,7 @@ TEST(Request, a_path_gives_the_names_of_its_pattern) {
   EXPECT_FALSE(match("/g/{group}", "/g/%zz"));
 }
 
-TEST(Request, a_query_is_decoded_and_each_name_is_there_once) {
+TEST(Request, a_query_is_decoded_and_duplicate_names_are_refused) {
   const auto asked = parse_target("/p?a=1+2%2B&b=&c&&d=x=y");
   ASSERT_TRUE(asked);
   EXPECT_EQ(asked->path, "/p");
@@ -35,9 +35,9 @@ TEST(Request, a_query_is_decoded_and_each_name_is_there_once) {
   EXPECT_FALSE(parse_target("/p?a=%"));
 }
 
-TEST(Request, arguments_are_known_and_of_their_type) {
+TEST(Request, argument_names_and_types_are_validated) {
   const std::vector<Argument> known = {{.name = "limit", .type = Type::count},
-                                       {.name = "dry_run", .type = Type::truth},
+                                       {.name = "dry_run", .type = Type::boolean},
                                        {.name = "key", .required = true}};
   EXPECT_TRUE(check_query({{"key", "x"}, {"limit", "5"}, {"dry_run", "true"}}, known));
   EXPECT_FALSE(check_query({{"key", "x"}, {"limit", "-5"}}, known));
@@ -55,7 +55,7 @@ TEST(Request, arguments_are_known_and_of_their_type) {
   }
 }
 
-TEST(Request, a_token_gives_its_role_and_no_other_does) {
+TEST(Request, only_a_valid_token_grants_its_role) {
   EXPECT_EQ(access_of("", "", ""), Access::operate);
   EXPECT_EQ(access_of("", "look", "act"), std::nullopt);
   EXPECT_EQ(access_of("Bearer look", "look", "act"), Access::read);
@@ -66,7 +66,7 @@ TEST(Request, a_token_gives_its_role_and_no_other_does) {
   EXPECT_EQ(access_of("Bearer acta", "", "act"), std::nullopt);
 }
 
-TEST(Request, an_address_to_listen_on_has_a_port_and_says_who_can_reach_it) {
+TEST(Request, a_listen_address_needs_a_port_and_loopback_is_recognized) {
   EXPECT_TRUE(parse_listen("127.0.0.1:7070")->is_loopback());
   EXPECT_TRUE(parse_listen("[::1]:7070")->is_loopback());
   EXPECT_EQ(parse_listen("[::1]:7070")->port, 7070);
@@ -78,7 +78,7 @@ TEST(Request, an_address_to_listen_on_has_a_port_and_says_who_can_reach_it) {
   }
 }
 
-TEST(Request, a_name_of_this_machine_is_told_from_one_that_only_begins_so) {
+TEST(Request, loopback_names_are_distinguished_from_lookalikes) {
   for (const char* own : {"localhost", "localhost:7070", "127.0.0.1:7070", "[::1]:7070"}) {
     EXPECT_TRUE(names_loopback(own)) << own;
   }
@@ -88,7 +88,7 @@ TEST(Request, a_name_of_this_machine_is_told_from_one_that_only_begins_so) {
   }
 }
 
-TEST(Request, a_time_is_iso_8601_or_an_age_and_is_not_yet_to_come) {
+TEST(Request, a_time_is_iso_8601_or_an_age_and_not_in_the_future) {
   const WallTime now(std::chrono::seconds(1'700'000'000));
   const auto read = [now](const char* text) {
     const auto time = parse_past_time(text, now);

@@ -22,7 +22,7 @@ class ReviewTest : public ServiceTest {
   Json attention() { return ask("GET", kGroup).json()["attention"]; }
 };
 
-TEST_F(ReviewTest, the_loser_of_a_conflict_is_restored_and_what_it_replaces_is_kept_in_its_turn) {
+TEST_F(ReviewTest, restoring_a_conflict_loser_archives_the_replaced_version) {
   open();
   make_conflict("b", "k");
   const Json theirs = review_items(1).at(0);
@@ -94,7 +94,7 @@ TEST_F(ReviewTest, a_held_removal_is_undone_or_carried_out) {
   EXPECT_TRUE(has_metric("godwit_removals_held{group=\"g\"} 0"));
 }
 
-TEST_F(ReviewTest, the_list_comes_in_pages_and_by_kind_and_store) {
+TEST_F(ReviewTest, the_list_is_paginated_and_filtered_by_kind_and_store) {
   open();
   make_conflict("b", "k");
   make_conflict("b", "l");

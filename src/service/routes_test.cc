@@ -271,7 +271,7 @@ class AnswersTest : public ServiceTest {
   std::set<const Route*> succeeded_;
 };
 
-TEST_F(AnswersTest, every_route_answers_what_the_document_says) {
+TEST_F(AnswersTest, every_response_matches_the_openapi_document) {
   group =
       "detect_changes = \"webhook\"\nconflict_resolution = \"manual\"\nkeep_versions = \"1h\"\n";
   more = "[postgres.p]\nservers = \"127.0.0.1:1\"\netcd = \"http://127.0.0.1:1\"\n";

@@ -11,7 +11,7 @@ namespace godwit::service {
 namespace {
 
 /// Limit on pending calls into the gateway's loop. Reloads make one call at a time.
-constexpr std::size_t kMostCalls = 16;
+constexpr std::size_t kMaxCalls = 16;
 
 std::shared_ptr<EventLoop> loop_of(const gateway::Config& config, const Groups& groups) {
   for (const auto& [name, group] : groups.all()) {
@@ -46,7 +46,7 @@ Task<void> stop(gateway::Gateway& gateway, Duration grace) {
 
 struct S3Endpoint::Impl {
   Impl(const gateway::Config& config, const Groups& groups, LogSink& log)
-      : runner(kMostCalls, loop_of(config, groups)),
+      : runner(kMaxCalls, loop_of(config, groups)),
         gateway(std::in_place, runner.world(), config, open_groups(config, groups), log) {}
 
   api::Runner runner;

@@ -16,7 +16,7 @@ namespace {
 using Json = nlohmann::json;
 using namespace std::string_view_literals;
 
-std::unexpected<Error> strange(const std::string& what) {
+std::unexpected<Error> invalid_notification(const std::string& what) {
   return fail(
       Error(Code::invalid_argument, "invalid S3 event notification: " + what)
           .with_hint("the supported formats are AWS (direct or through SNS), MinIO and Ceph RGW"));
@@ -38,7 +38,7 @@ Result<std::vector<std::string>> spellings(const std::string& key, bool may_be_p
   if (is_encoded) keys.push_back(decoded);
   if (may_be_plain && (!is_encoded || decoded != key)) keys.push_back(key);
   std::erase_if(keys, [](const std::string& each) { return each.empty() || !is_utf8(each); });
-  if (keys.empty()) return strange("the key '" + key + "' cannot be decoded");
+  if (keys.empty()) return invalid_notification("the key '" + key + "' cannot be decoded");
   return keys;
 }
 
@@ -60,32 +60,32 @@ S3Event event_of(std::string name) {
 }
 
 Result<S3Event> read_record(const Json& record) {
-  if (!record.is_object()) return strange("a record is not an object");
+  if (!record.is_object()) return invalid_notification("a record is not an object");
   auto name = text_of(record, "eventName");
-  if (!name) return strange("a record has no 'eventName'");
+  if (!name) return invalid_notification("a record has no 'eventName'");
   S3Event event = event_of(*std::move(name));
   const auto s3 = record.find("s3");
-  if (s3 == record.end() || !s3->is_object()) return strange("a record has no 's3'");
+  if (s3 == record.end() || !s3->is_object()) return invalid_notification("a record has no 's3'");
   const auto bucket = s3->find("bucket");
   const auto object = s3->find("object");
   if (bucket != s3->end() && bucket->is_object()) {
     event.bucket = text_of(*bucket, "name").value_or("");
   }
-  if (event.bucket.empty()) return strange("a record has no 's3.bucket.name'");
+  if (event.bucket.empty()) return invalid_notification("a record has no 's3.bucket.name'");
   std::string key;
   if (object != s3->end() && object->is_object()) {
     key = text_of(*object, "key").value_or("");
     event.etag = text_of(*object, "eTag").value_or("");
   }
-  if (key.empty()) return strange("a record has no 's3.object.key'");
+  if (key.empty()) return invalid_notification("a record has no 's3.object.key'");
   const bool ceph = text_of(record, "eventSource").value_or("").starts_with("ceph:");
   GODWIT_TRY(event.keys, spellings(key, ceph));
   return event;
 }
 
 Result<S3Notification> read_records(const Json& records) {
-  if (!records.is_array()) return strange("'Records' is not an array");
-  if (records.size() > kMostS3Events) return strange("too many records");
+  if (!records.is_array()) return invalid_notification("'Records' is not an array");
+  if (records.size() > kMaxS3Events) return invalid_notification("too many records");
   S3Notification notification;
   for (const Json& record : records) {
     GODWIT_TRY(notification.events.emplace_back(), read_record(record));
@@ -102,7 +102,7 @@ Result<Json> read_json(std::string_view text) {
     return !deep;
   };
   Json json = Json::parse(text, shallow, false);
-  if (deep || !json.is_object()) return strange("the message is not a JSON object");
+  if (deep || !json.is_object()) return invalid_notification("the message is not a JSON object");
   return json;
 }
 
@@ -116,10 +116,10 @@ Result<S3Notification> read_message(const Json& json) {
   }
   auto name = text_of(json, "EventName");
   const auto path = text_of(json, "Key");
-  if (!name || !path) return strange("the message has no 'Records'");
+  if (!name || !path) return invalid_notification("the message has no 'Records'");
   const std::size_t slash = path->find('/');
   if (slash == 0 || slash == std::string::npos || slash + 1 == path->size()) {
-    return strange("'Key' is not BUCKET/KEY");
+    return invalid_notification("'Key' is not BUCKET/KEY");
   }
   S3Notification notification;
   S3Event& event = notification.events.emplace_back(event_of(*std::move(name)));
@@ -141,9 +141,10 @@ Result<S3Notification> parse_s3_notification(std::string_view text) {
                           .link = text_of(json, "SubscribeURL").value_or(""),
                           .topic = topic};
   }
-  if (*type != "Notification") return strange("'" + *type + "' is not an SNS message type");
+  if (*type != "Notification")
+    return invalid_notification("'" + *type + "' is not an SNS message type");
   const auto message = text_of(json, "Message");
-  if (!message) return strange("the SNS message has no 'Message'");
+  if (!message) return invalid_notification("the SNS message has no 'Message'");
   GODWIT_TRY(const Json inner, read_json(*message));
   GODWIT_TRY(S3Notification notification, read_message(inner));
   notification.topic = topic;

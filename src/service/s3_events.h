@@ -11,7 +11,7 @@ namespace godwit::service {
 
 /// One event about an object.
 struct S3Event {
-  std::string name;  ///< as sent, such as "ObjectCreated:Put"
+  std::string name;      ///< as sent, such as "ObjectCreated:Put"
   bool changes = false;  ///< the object was created, deleted, restored or expired
   bool removes = false;  ///< the object was deleted or expired
   std::string bucket;
@@ -22,7 +22,7 @@ struct S3Event {
 
 enum class S3Message : std::uint8_t {
   events,
-  test,  ///< a connectivity test
+  test,         ///< a connectivity test
   subscription  ///< an SNS subscribe or unsubscribe confirmation; see `link`
 };
 
@@ -30,12 +30,12 @@ enum class S3Message : std::uint8_t {
 struct S3Notification {
   S3Message kind = S3Message::events;
   std::vector<S3Event> events;
-  std::string link;  ///< URL that confirms a subscription
+  std::string link;   ///< URL that confirms a subscription
   std::string topic;  ///< SNS topic ARN
 };
 
 /// Maximum number of events per message.
-inline constexpr std::size_t kMostS3Events = 10'000;
+inline constexpr std::size_t kMaxS3Events = 10'000;
 
 /// Parses a message from AWS (direct or wrapped by SNS), MinIO or Ceph RGW.
 /// Errors: invalid_argument for any other format, naming the missing field.

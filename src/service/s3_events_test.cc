@@ -33,7 +33,7 @@ TEST(S3EventsTest, aws_encodes_keys_as_forms_do) {
   EXPECT_EQ(parse_s3_notification(example("aws_test"))->kind, S3Message::test);
 }
 
-TEST(S3EventsTest, sns_wraps_what_aws_says_and_asks_for_a_confirmation) {
+TEST(S3EventsTest, sns_wraps_aws_events_and_requests_confirmation) {
   const auto got = parse_s3_notification(example("sns")).value();
   ASSERT_EQ(got.events.size(), 1U);
   EXPECT_TRUE(got.events[0].changes);
@@ -45,7 +45,7 @@ TEST(S3EventsTest, sns_wraps_what_aws_says_and_asks_for_a_confirmation) {
   EXPECT_EQ(asked.topic, "arn:aws:sns:us-west-2:123456789012:MyTopic");
 }
 
-TEST(S3EventsTest, minio_encodes_slashes_too_and_says_s3_before_the_name) {
+TEST(S3EventsTest, minio_encodes_slashes_and_prefixes_event_names_with_s3) {
   const auto got = parse_s3_notification(example("minio")).value();
   ASSERT_EQ(got.events.size(), 1U);
   EXPECT_TRUE(got.events[0].changes);
@@ -61,7 +61,7 @@ TEST(S3EventsTest, ceph_may_have_encoded_a_key_or_not) {
   EXPECT_EQ(got.events[0].keys, (Keys{"backups/a b.tar", "backups/a+b.tar"}));
 }
 
-TEST(S3EventsTest, anything_else_is_refused_with_what_is_missing) {
+TEST(S3EventsTest, malformed_notifications_are_refused_with_a_hint) {
   for (const char* text :
        {"", "[]", "null", "{}", "{\"Records\":1}", "{\"Records\":[1]}", "{\"Records\":[{}]}",
         "{\"Type\":\"Notification\"}", "{\"Type\":\"x\"}", "{\"EventName\":\"x\",\"Key\":\"b\"}",

@@ -13,12 +13,12 @@ namespace {
 
 /// Time allowed for in-flight requests at shutdown.
 constexpr Duration kGrace = std::chrono::seconds(3);
-constexpr Duration kLook = std::chrono::milliseconds(10);
+constexpr Duration kPollInterval = std::chrono::milliseconds(10);
 
 /// Allows for typos but slows down token guessing.
 constexpr Rate kWrongTokens{.per_second = 10, .burst = 100};
 
-void tell_closing(LineLog& log, const GroupClosing& closing) {
+void log_closing(LineLog& log, const GroupClosing& closing) {
   if (!closing.report) {
     const std::array fields{LogField{"error", closing.report.error().to_string()}};
     log.line(LogLevel::error, "group did not close cleanly", closing.name, fields);
@@ -32,9 +32,8 @@ void tell_closing(LineLog& log, const GroupClosing& closing) {
   for (const TargetBacklog& backlog : report.backlogs) {
     const std::array fields{LogField{"target", backlog.target}, LogField{"tasks", backlog.tasks},
                             LogField{"dead_letters", backlog.dead_letters}};
-    log.line(LogLevel::warning,
-        "undelivered writes remain; replication resumes at the next start", closing.name,
-             fields);
+    log.line(LogLevel::warning, "undelivered writes remain; replication resumes at the next start",
+             closing.name, fields);
   }
   if (report.in_doubt == 0) return;
   const std::array fields{LogField{"writes", report.in_doubt}};
@@ -67,11 +66,10 @@ std::string Service::new_request_id() {
 
 Result<void> Service::listen() {
   const ApiConfig& api = config_.api;
-  GODWIT_CHECK(check_reach(api));
+  GODWIT_CHECK(check_listen_security(api));
   GODWIT_TRY(const ListenAt at, parse_listen(api.listen));
   if (!at.is_loopback() && api.certificate_file.empty()) {
-    log_.line(LogLevel::warning, "tokens are sent unencrypted: no certificate_file is set", {},
-              {});
+    log_.line(LogLevel::warning, "tokens are sent unencrypted: no certificate_file is set", {}, {});
   }
   http::ServerOptions options{.address = at.address,
                               .port = at.port,
@@ -113,7 +111,7 @@ Task<void> Service::open_s3() {
   const S3Config& config = *config_.s3;
   s3_ = std::make_unique<S3Endpoint>(config, groups_, log_);
   auto at = co_await s3_->listen(config);
-  if (!at) co_return fail(std::move(at).error().because_of("[s3]"));
+  if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
   const std::array fields{LogField{"address", at->to_string()}};
   log_.line(LogLevel::info, "listening for S3 clients", {}, fields);
   co_return Result<void>();
@@ -136,7 +134,7 @@ void Service::start_webhooks() {
 asio::awaitable<void> Service::keep_history(Service& service) {
   const Context context = Context(service.world_).with_cancel(service.closing_.token());
   for (bool going = true; going;) {
-    co_await service.groups_.note_history();
+    co_await service.groups_.sample_history();
     const Result<void> slept =
         co_await context.sleep(until_next(service.world_, History::kInterval));
     going = slept.has_value();
@@ -159,21 +157,21 @@ asio::awaitable<void> Service::close() {
   const Context patient = Context(world_).with_timeout(kGrace);
   if (s3_) co_await s3_->close(kGrace);
   while (stopping.running() > 0) {
-    const Result<void> slept = co_await patient.sleep(kLook);
+    const Result<void> slept = co_await patient.sleep(kPollInterval);
     if (!slept) break;
   }
   jobs_.cancel_all();
   // Closing the groups also ends the calls that wait for stores, and thus their requests.
   const std::vector<GroupClosing> closings = co_await groups_.close(config_.node.drain);
   co_await stopping.join();
-  for (const GroupClosing& closing : closings) tell_closing(log_, closing);
+  for (const GroupClosing& closing : closings) log_closing(log_, closing);
   auto join = [this] {
     jobs_.join();
     return Result<void>();
   };
   (void)co_await run_blocking(world_, std::move(join));
   s3_.reset();
-  groups_.let_go();
+  groups_.destroy_groups();
 }
 
 Task<Config> Service::read_config() {

@@ -64,7 +64,7 @@ class Service {
   [[nodiscard]] RateLimit& wrong_tokens() { return wrong_tokens_; }
   [[nodiscard]] MonoTime began() const { return began_; }
   /// Records that /metrics was requested.
-  void note_scrape() { scraped_ = world_.mono_now(); }
+  void record_scrape() { scraped_ = world_.mono_now(); }
   [[nodiscard]] std::optional<MonoTime> scraped() const { return scraped_; }
   [[nodiscard]] std::size_t connections() const { return server_->connections(); }
   /// Returns 16 random hexadecimal digits.
@@ -91,7 +91,7 @@ class Service {
   RateLimit rate_limit_;
   RateLimit wrong_tokens_;
   std::unique_ptr<http::Server> server_;
-  std::unique_ptr<S3Endpoint> s3_;  ///< null without [s3]
+  std::unique_ptr<S3Endpoint> s3_;                ///< null without [s3]
   std::unique_ptr<http::Client> webhook_client_;  ///< null if no group has an event webhook
   CancelSource closing_;
   TaskGroup helpers_;

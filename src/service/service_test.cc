@@ -13,7 +13,7 @@ bool is_refused(const Answered& got, const std::string& why) {
   return got.body.find(why) != std::string::npos;
 }
 
-TEST_F(ServiceTest, it_is_ready_once_its_groups_are_open) {
+TEST_F(ServiceTest, the_service_is_ready_once_its_groups_are_open) {
   open();
   const Answered ready = ask("GET", "/readyz");
   EXPECT_EQ(ready.status, 200U);
@@ -21,7 +21,7 @@ TEST_F(ServiceTest, it_is_ready_once_its_groups_are_open) {
   EXPECT_EQ(ask("GET", "/healthz").status, 200U);
 }
 
-TEST_F(ServiceTest, others_cannot_reach_it_without_a_token) {
+TEST_F(ServiceTest, a_non_loopback_address_requires_a_token) {
   api = "";
   auto config = read_config();
   ASSERT_TRUE(config);
@@ -37,7 +37,7 @@ TEST_F(ServiceTest, others_cannot_reach_it_without_a_token) {
   EXPECT_TRUE(test::run_task(world_, service_->open()));
 }
 
-TEST_F(ServiceTest, a_port_and_a_data_dir_that_are_taken_are_named) {
+TEST_F(ServiceTest, a_port_or_data_dir_in_use_is_reported) {
   open();
   auto config = read_config();
   ASSERT_TRUE(config);
@@ -105,7 +105,7 @@ TEST_F(ServiceTest, a_target_that_cannot_be_reached_at_the_start_is_no_failure) 
   EXPECT_NE(log_.str().find("undelivered writes remain"), std::string::npos) << log_.str();
 }
 
-TEST_F(ServiceTest, a_target_that_was_away_at_the_start_gets_everything_once_it_is_back) {
+TEST_F(ServiceTest, a_target_unreachable_at_startup_catches_up_later) {
   group = "health_check_interval_seconds = 0.05\n";
   targets = R"({ store = "b", retry_delay_seconds = 0.01, longest_retry_delay = "50ms" })";
   write("b", "no directory");
@@ -120,12 +120,13 @@ TEST_F(ServiceTest, a_target_that_was_away_at_the_start_gets_everything_once_it_
   EXPECT_EQ(contents("b/k"), "1");
 }
 
-TEST_F(ServiceTest, what_a_paused_target_missed_is_delivered_after_a_restart_and_a_resume) {
+TEST_F(ServiceTest, a_paused_target_catches_up_after_a_restart_and_a_resume) {
   open();
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause").status, 204U);
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   close();
-  EXPECT_NE(log_.str().find("undelivered writes remain; replication resumes at the next start " "group=g target=b "
+  EXPECT_NE(log_.str().find("undelivered writes remain; replication resumes at the next start "
+                            "group=g target=b "
                             "tasks=1"),
             std::string::npos)
       << log_.str();
@@ -136,7 +137,7 @@ TEST_F(ServiceTest, what_a_paused_target_missed_is_delivered_after_a_restart_and
   EXPECT_EQ(contents("b/k"), "1");
 }
 
-TEST_F(ServiceTest, a_reload_takes_what_it_can_and_says_what_it_cannot) {
+TEST_F(ServiceTest, a_reload_applies_reloadable_keys_and_reports_the_rest) {
   open();
   api = "operate_token = \"act\"\nmax_connections = 7\nmax_body = \"1KiB\"\n";
   group = "mode = \"sync\"\n";
@@ -156,7 +157,7 @@ TEST_F(ServiceTest, a_reload_takes_what_it_can_and_says_what_it_cannot) {
   EXPECT_EQ(ask("POST", "/api/v1/reload").status, 400U);
 }
 
-TEST_F(ServiceTest, nobody_else_can_read_what_the_daemon_keeps_whatever_the_umask) {
+TEST_F(ServiceTest, the_data_dir_is_private_regardless_of_the_umask) {
   namespace fs = std::filesystem;
   // Simulates directories created by an earlier version and by an administrator.
   fs::create_directories(path("data/g/coordinator"));
@@ -239,7 +240,7 @@ TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "a");
 }
 
-TEST_F(ServiceTest, a_target_that_is_added_again_is_as_the_config_says) {
+TEST_F(ServiceTest, a_readded_target_uses_its_configured_settings) {
   targets =
       R"({ store = "b" }, { store = "c", region = "far", is_read_replica = true, workers = 3 })";
   open();
@@ -255,7 +256,7 @@ TEST_F(ServiceTest, a_target_that_is_added_again_is_as_the_config_says) {
   EXPECT_TRUE(target.is_read_replica);
 }
 
-TEST_F(ServiceTest, a_store_that_is_elsewhere_in_the_config_now_is_not_added_where_it_was) {
+TEST_F(ServiceTest, a_store_moved_in_the_config_is_not_added_at_its_old_location) {
   open();
   ASSERT_EQ(ask("DELETE", kGroup + "/targets/c").status, 204U);
   stores = {"a", "b"};
@@ -265,7 +266,7 @@ TEST_F(ServiceTest, a_store_that_is_elsewhere_in_the_config_now_is_not_added_whe
   EXPECT_TRUE(is_refused(refused, "restart the daemon")) << refused.body;
 }
 
-TEST_F(ServiceTest, a_reload_finds_secrets_that_were_renewed_where_they_are) {
+TEST_F(ServiceTest, a_reload_picks_up_rotated_secrets) {
   write("token", "old");
   write("key", "old");
   api = "operate_token_file = \"" + path("token") + "\"\n" +
@@ -284,7 +285,7 @@ TEST_F(ServiceTest, a_reload_finds_secrets_that_were_renewed_where_they_are) {
   EXPECT_EQ(ask("GET", kGroup).status, 200U);
 }
 
-TEST_F(ServiceTest, a_reload_never_lets_others_in_without_a_token) {
+TEST_F(ServiceTest, a_reload_never_allows_remote_access_without_a_token) {
   write("token", "act");
   api = "operate_token_file = \"" + path("token") + "\"\n";
   auto config = read_config();
@@ -361,7 +362,7 @@ TEST_F(ServiceTest, a_store_inside_of_another_groups_is_refused_before_any_group
   EXPECT_TRUE(is_refused(added, "the locations overlap")) << added.body;
 }
 
-TEST_F(ServiceTest, a_reload_finds_done_what_an_operator_did_before) {
+TEST_F(ServiceTest, a_reload_accepts_changes_already_made_by_an_operator) {
   open();
   stores = {"a", "b", "d"};
   targets = R"({ store = "b" })";
@@ -377,7 +378,7 @@ TEST_F(ServiceTest, a_reload_finds_done_what_an_operator_did_before) {
   EXPECT_TRUE(added.json()["refused"].empty());
 }
 
-TEST_F(ServiceTest, a_reload_puts_a_target_in_the_stead_of_one_that_is_needed) {
+TEST_F(ServiceTest, a_reload_replaces_a_required_target) {
   group = "mode = \"semi_sync\"\nmin_sync_replicas = 1\n";
   targets = R"({ store = "b" })";
   open();
@@ -390,7 +391,7 @@ TEST_F(ServiceTest, a_reload_puts_a_target_in_the_stead_of_one_that_is_needed) {
   EXPECT_EQ(status["targets"][0]["name"], "c");
 }
 
-TEST_F(ServiceTest, a_reload_keeps_the_copy_whose_store_has_another_name_now) {
+TEST_F(ServiceTest, a_reload_keeps_a_target_whose_store_was_renamed) {
   open();
   ASSERT_EQ(ask("PUT", kGroup + "/objects/k", "1").status, 200U);
   ASSERT_TRUE(settled());
@@ -431,7 +432,7 @@ TEST_F(ServiceTest, a_reload_keeps_a_target_that_is_primary_or_needed) {
   EXPECT_EQ(ask("GET", kGroup).json()["primary"], "c");
 }
 
-TEST_F(ServiceTest, log_lines_are_text_or_json_of_the_level_that_is_wanted) {
+TEST_F(ServiceTest, log_lines_follow_the_configured_format_and_level) {
   std::ostringstream out;
   LineLog log(world_, out, {.level = LogLevel::info, .format = LogFormat::text});
   log.write(LogLevel::debug, "not wanted", {});
@@ -451,7 +452,7 @@ TEST_F(ServiceTest, log_lines_are_text_or_json_of_the_level_that_is_wanted) {
   EXPECT_EQ(json["level"], "debug");
 }
 
-TEST_F(ServiceTest, each_line_of_a_json_log_has_its_time_at) {
+TEST_F(ServiceTest, each_json_log_line_has_its_time_in_the_at_field) {
   log_format = "json";
   open();
   ASSERT_EQ(ask("POST", kGroup + "/targets/b/pause", "", {{"X-Request-Id", "mine"}}).status, 204U);
@@ -461,8 +462,7 @@ TEST_F(ServiceTest, each_line_of_a_json_log_has_its_time_at) {
     const Json json = Json::parse(line);
     EXPECT_TRUE(json["at"].get<std::string>().starts_with("20")) << line;
     if (json["message"] == "listening") found += json["address"];
-    if (json["message"] == "operator action")
-      found += " " + json["request_id"].get<std::string>();
+    if (json["message"] == "operator action") found += " " + json["request_id"].get<std::string>();
   }
   EXPECT_EQ(found, service_->endpoint().to_string() + " mine");
 }

@@ -22,17 +22,17 @@ Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
 }
 
 Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
-               const std::string& scan_trouble, const Json& last_drill) {
+               const std::string& last_scan_error, const Json& last_drill) {
   const auto in_words = [&](const TargetStatus& each) { return shape_of(each, status); };
-  const std::vector<PrimaryStore> remote = config.remote_stores();
-  const bool is_remote = std::ranges::count(remote, status.primary, &PrimaryStore::name) > 0;
-  return shape_of(status).with(
-      {{"targets", JsonValue::list_of(status.targets, in_words)},
-       {"configured_primary", config.primary.name},
-       {"primary_remote", is_remote, "another node serves the primary"},
-       {"attention", attention_of(status, config, scan_trouble), "problems that need an operator"},
-       {"open", true},
-       {"last_drill", {last_drill, "Drill?"}}});
+  const std::vector<StoreConfig> remote = config.remote_stores();
+  const bool is_remote = std::ranges::count(remote, status.primary, &StoreConfig::name) > 0;
+  return shape_of(status).with({{"targets", JsonValue::list_of(status.targets, in_words)},
+                                {"configured_primary", config.primary.name},
+                                {"primary_remote", is_remote, "another node serves the primary"},
+                                {"attention", attention_of(status, config, last_scan_error),
+                                 "problems that need an operator"},
+                                {"open", true},
+                                {"last_drill", {last_drill, "Drill?"}}});
 }
 
 Shape shape_of(const patroni::Promotion& promotion) {
@@ -74,9 +74,9 @@ Shape shape_of(const std::string& name, const patroni::Status& status) {
            {"history", JsonValue::list_of(state.history, promotion), "oldest first"},
            {"proxy", shape_of(status.proxy)},
            {"sessions_ended", status.sessions_ended,
-               "number of leaders that this node has proven dead"},
+            "number of leaders that this node has proven dead"},
            {"last_failover_ms", or_null(status.last_failover),
-               "time from proving the leader dead to having a new leader"},
+            "time from proving the leader dead to having a new leader"},
            {"attention", attention_of(name, status), "problems that need an operator"}}};
 }
 
@@ -105,14 +105,14 @@ Result<std::optional<Duration>> duration_argument(const std::string& name,
                                                   const std::string& text) {
   if (text.empty()) return std::nullopt;
   auto duration = parse_duration(text);
-  if (!duration) return fail(std::move(duration).error().because_of("'" + name + "'"));
+  if (!duration) return fail(std::move(duration).error().with_context("'" + name + "'"));
   return *duration;
 }
 
 Result<std::optional<Version>> version_argument(const std::string& name, const std::string& text) {
   if (text.empty()) return std::nullopt;
   auto version = Version::parse(text);
-  if (!version) return fail(std::move(version).error().because_of("'" + name + "'"));
+  if (!version) return fail(std::move(version).error().with_context("'" + name + "'"));
   return *std::move(version);
 }
 

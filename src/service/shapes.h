@@ -15,7 +15,7 @@ namespace godwit::service {
 [[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
 /// Returns the shape of an open group. `last_drill` comes from `DrillRecord::last`.
 [[nodiscard]] Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
-                             const std::string& scan_trouble, const Json& last_drill);
+                             const std::string& last_scan_error, const Json& last_drill);
 [[nodiscard]] Shape shape_of(const patroni::Promotion& promotion);
 [[nodiscard]] Shape shape_of(const patroni::ProxyCounts& counts);
 /// Combines godwit's observations of the servers with Patroni's cluster state.

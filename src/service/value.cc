@@ -15,7 +15,7 @@ constexpr Bytes kLargestSecret = 64 * kKiB;
 constexpr Bytes kLargestPem = 4 * kMiB;
 
 /// Maximum duration in the config, to prevent arithmetic overflow.
-constexpr double kMostSeconds = 100.0 * 365 * 24 * 3600;
+constexpr double kMaxSeconds = 100.0 * 365 * 24 * 3600;
 
 std::unexpected<Error> must_be(const std::string& what) {
   return fail(Code::invalid_argument, "must be " + what);
@@ -55,8 +55,8 @@ std::unexpected<Error> is_empty(const std::string& place) {
 Result<std::string> secret_of_variable(World& world, const std::string& name) {
   auto found = world.environment(name);
   if (!found) {
-    return fail(Error(Code::invalid_argument, "$" + name + " is not set").with_hint(
-        "set the variable"));
+    return fail(
+        Error(Code::invalid_argument, "$" + name + " is not set").with_hint("set the variable"));
   }
   if (found->empty()) return is_empty("$" + name);
   return *std::move(found);
@@ -91,7 +91,8 @@ Result<std::string> secret_of_file(World& world, const std::string& name) {
 Result<void> read_value(const Value& value, std::string& into) {
   const auto* text = std::get_if<std::string>(&value.any);
   if (text == nullptr) {
-    return fail(Error(Code::invalid_argument, "must be a string").with_hint("put the value in quotes"));
+    return fail(
+        Error(Code::invalid_argument, "must be a string").with_hint("put the value in quotes"));
   }
   into = *text;
   return {};
@@ -109,8 +110,8 @@ Result<void> read_value(const Value& value, std::vector<std::string>& into) {
 }
 
 Result<void> read_value(const Value& value, bool& into) {
-  if (const auto* truth = std::get_if<bool>(&value.any)) {
-    into = *truth;
+  if (const auto* boolean = std::get_if<bool>(&value.any)) {
+    into = *boolean;
     return {};
   }
   const auto* text = std::get_if<std::string>(&value.any);
@@ -153,8 +154,8 @@ Result<void> read_size(const Value& value, Bytes& into) {
 Result<void> read_units(const Value& value, Duration unit, Duration& into) {
   GODWIT_TRY(const double number, read_fraction(value));
   const double seconds = number * std::chrono::duration<double>(unit).count();
-  if (!(seconds >= 0 && seconds <= kMostSeconds)) return must_be(
-      "a non-negative number within the supported range");
+  if (!(seconds >= 0 && seconds <= kMaxSeconds))
+    return must_be("a non-negative number within the supported range");
   into = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds));
   return {};
 }

@@ -78,7 +78,7 @@ TEST_F(VersionsTest, a_prefix_is_restored_page_by_page) {
   EXPECT_EQ(ask("GET", kGroup + "/objects/d/new").status, 404U);
 }
 
-TEST_F(VersionsTest, what_a_restore_cannot_mean_is_refused) {
+TEST_F(VersionsTest, invalid_restore_requests_are_refused) {
   open();
   put("k", "1");
   EXPECT_EQ(restore({{"at", "1s"}}).status, 400U) << "a key or a prefix is required";
@@ -88,7 +88,7 @@ TEST_F(VersionsTest, what_a_restore_cannot_mean_is_refused) {
   EXPECT_EQ(restore({{"key", "k"}, {"at", "10m"}}).status, 404U);
 }
 
-TEST_F(VersionsTest, a_group_that_keeps_none_says_so) {
+TEST_F(VersionsTest, a_group_without_keep_versions_reports_that_none_are_kept) {
   group.clear();
   open();
   put("k", "1");

@@ -12,25 +12,25 @@ namespace godwit {
 /// The guarantees of a store; false and 0 mean no guarantee. Code must check capabilities, never
 /// the backend type. The conformance suite tests each claim.
 struct Capabilities {
-  bool put_if_absent = false;  ///< atomic: one of several concurrent writers wins
-  bool put_if_match = false;  ///< atomic compare-and-swap on the ETag
+  bool put_if_absent = false;    ///< atomic: one of several concurrent writers wins
+  bool put_if_match = false;     ///< atomic compare-and-swap on the ETag
   bool remove_if_match = false;  ///< atomic delete, conditional on the ETag
-  bool get_if_match = false;  ///< `get` can be conditional on the ETag
-  bool list_has_etag = false;  ///< listings include the ETag
-  bool etag_is_md5 = false;  ///< MD5-style ETags identify the content; see ObjectInfo::etag
+  bool get_if_match = false;     ///< `get` can be conditional on the ETag
+  bool list_has_etag = false;    ///< listings include the ETag
+  bool etag_is_md5 = false;      ///< MD5-style ETags identify the content; see ObjectInfo::etag
   /// `put` and `put_part` return the MD5 of the received data. `put` verifies that MD5 against the
   /// data sent. For a part the caller verifies, since it may know the MD5 without hashing.
-  bool put_tells_md5 = false;
+  bool put_returns_md5 = false;
   bool list_after_write = false;  ///< a listing started after a put returns includes the object
   bool user_metadata = false;
   bool tags = false;
-  bool server_side_copy = false;  ///< between stores with the same `service`
-  bool multipart = false;         ///< Store::multipart() is not null
-  bool s3_uploads = false;  ///< supports PutOptions::s3_etag and PartPlace::kAnyOffset
-  bool part_layout = false;  ///< supports `ObjectInfo::parts` and get by part number
+  bool server_side_copy = false;    ///< between stores with the same `service`
+  bool multipart = false;           ///< Store::multipart() is not null
+  bool s3_uploads = false;          ///< supports PutOptions::s3_etag and PartPlace::kAnyOffset
+  bool part_layout = false;         ///< supports `ObjectInfo::parts` and get by part number
   bool list_from_anywhere = false;  ///< `start_after` costs no more than one page
   /// No write can take effect after the process that issued it has exited.
-  bool ends_with_process = false;
+  bool no_late_writes = false;
   bool keeps_modified = false;  ///< `put` natively preserves the source's modification time
 
   Bytes max_put_size = std::numeric_limits<Bytes>::max();

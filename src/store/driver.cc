@@ -3,7 +3,7 @@
 namespace godwit {
 
 Task<PartInfo> put_copied_part(const Context& context, Multipart& target, const UploadId& upload,
-                               PartPlace place, const CopySource& source) {
+                               PartPosition place, const CopySource& source) {
   const GetOptions options{.range = source.range, .if_match = source.if_match};
   GODWIT_CO_TRY(GetResult got, co_await source.store->get(context, source.key, options));
   GODWIT_CO_TRY(const ByteRange range, resolve_range(options, got.info.size));

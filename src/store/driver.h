@@ -29,7 +29,7 @@ template <class R>
 /// Implements `Multipart::copy_part` without server-side copy, by reading and re-uploading the
 /// data.
 [[nodiscard]] Task<PartInfo> put_copied_part(const Context& context, Multipart& target,
-                                             const UploadId& upload, PartPlace place,
+                                             const UploadId& upload, PartPosition place,
                                              const CopySource& source);
 
 }  // namespace godwit

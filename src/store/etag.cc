@@ -9,7 +9,7 @@ namespace godwit {
 namespace {
 
 constexpr std::size_t kMd5Digits = 32;
-constexpr std::uint32_t kMostParts = 10'000;
+constexpr std::uint32_t kMaxPartCount = 10'000;
 
 bool is_hex(char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); }
 
@@ -28,7 +28,7 @@ std::optional<ContentEtag> ContentEtag::parse(std::string_view etag) {
   std::uint32_t parts = 0;
   const auto [end, error] = std::from_chars(count.data(), count.data() + count.size(), parts);
   const bool whole = error == std::errc() && end == count.data() + count.size();
-  if (!whole || parts == 0 || parts > kMostParts) return std::nullopt;
+  if (!whole || parts == 0 || parts > kMaxPartCount) return std::nullopt;
   return ContentEtag{md5_hex, parts};
 }
 

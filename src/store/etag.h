@@ -14,7 +14,7 @@ namespace godwit {
 /// of part 2, …)-PARTS" for a multipart upload.
 struct ContentEtag {
   std::string_view md5_hex;  ///< lower case
-  std::uint32_t parts = 0;  ///< 0 for a single PUT
+  std::uint32_t parts = 0;   ///< 0 for a single PUT
 
   /// Returns nullopt if `etag` has neither form.
   [[nodiscard]] static std::optional<ContentEtag> parse(std::string_view etag);

@@ -17,7 +17,7 @@ using StoreOpener = std::function<Result<std::unique_ptr<Store>>(World&, const S
 /// Markdown.
 struct SchemeInfo {
   std::string scheme;
-  std::string url;  ///< URL syntax, such as "s3://BUCKET/PREFIX"
+  std::string url;          ///< URL syntax, such as "s3://BUCKET/PREFIX"
   std::string description;  ///< one sentence
   std::vector<OptionInfo> options;
   std::string notes;  ///< further remarks for users, in full sentences

@@ -50,7 +50,7 @@ struct StoreSpec {
 struct OptionInfo {
   std::string name;
   std::string help;
-  std::string fallback;  ///< the default; empty means the first choice
+  std::string fallback;              ///< the default; empty means the first choice
   std::vector<std::string> choices;  ///< allowed values; empty means any text
 };
 

@@ -18,7 +18,7 @@ namespace godwit {
 
 /// Identifies a store, for messages and for detecting overlapping stores.
 struct StoreIdentity {
-  std::string scheme;  ///< for example "s3"
+  std::string scheme;   ///< for example "s3"
   std::string url;      ///< printable, without secrets
   std::string service;  ///< equal for stores that support server-side copy between them
   /// The canonical location. Equal for stores with the same key space, and a prefix of the `place`
@@ -120,7 +120,7 @@ struct PartInfo {
 };
 
 /// The position of a part. Stores without numbered parts write the part at `offset`.
-struct PartPlace {
+struct PartPosition {
   /// The offset follows from the sizes of the parts passed to `complete`. Use for all parts of an
   /// upload or for none.
   static constexpr Bytes kAnyOffset = ~Bytes{0};
@@ -140,7 +140,7 @@ enum class MetadataFrom : std::uint8_t {
 struct CopySource {
   Store* store = nullptr;  ///< may be wrapped in layers; drivers call `driver()`
   std::string key;
-  std::string if_match;  ///< required ETag, or precondition_failed; empty: any
+  std::string if_match;            ///< required ETag, or precondition_failed; empty: any
   std::optional<ByteRange> range;  ///< only for `Multipart::copy_part`
   MetadataFrom metadata = MetadataFrom::source;  ///< only for `Store::copy`
 };
@@ -154,9 +154,9 @@ class Multipart {
   [[nodiscard]] virtual Task<UploadId> create(const Context& context, const std::string& key,
                                               const PutOptions& options) = 0;
   [[nodiscard]] virtual Task<PartInfo> put_part(const Context& context, const UploadId& upload,
-                                                PartPlace place, Upload part) = 0;
+                                                PartPosition place, Upload part) = 0;
   [[nodiscard]] virtual Task<PartInfo> copy_part(const Context& context, const UploadId& upload,
-                                                 PartPlace place, const CopySource& source) = 0;
+                                                 PartPosition place, const CopySource& source) = 0;
   /// Returns the valid uploaded parts, ordered by number. If the store uses notes, parts from
   /// another process are included only if `upload.notes` describes them. Errors: not_found.
   [[nodiscard]] virtual Task<std::vector<PartInfo>> parts(const Context& context,

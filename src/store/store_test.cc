@@ -9,7 +9,7 @@
 namespace godwit {
 namespace {
 
-TEST(StorePlaces, share_objects_where_they_are_one_or_one_lies_inside_the_other) {
+TEST(StorePlaces, overlap_if_equal_or_nested) {
   const auto at = [](const std::string& place) { return StoreIdentity{.place = place}; };
   EXPECT_TRUE(check_apart(at("file:/x/"), at("file:/y/")));
   EXPECT_TRUE(check_apart(at("file:/x/"), at("file:/xy/")));
@@ -36,7 +36,7 @@ TEST(StoreUrl, reads_every_form) {
   EXPECT_EQ(parse_store_url("redis://[::1]:6379/0", "/w")->name, "[::1]:6379/0");
 }
 
-TEST(StoreUrl, of_a_database_names_a_server_and_a_database_but_no_password) {
+TEST(StoreUrl, a_database_url_has_a_server_and_a_database_but_no_password) {
   for (const char* url : {"redis://", "redis:///0", "redis://h", "redis://h/", "postgres://me@/db",
                           "postgres://me:secret@h/db"}) {
     const auto spec = parse_store_url(url, "/w");
@@ -46,7 +46,7 @@ TEST(StoreUrl, of_a_database_names_a_server_and_a_database_but_no_password) {
   }
 }
 
-TEST(StoreUrl, takes_keys_as_they_stand) {
+TEST(StoreUrl, takes_keys_literally) {
   for (const char* key : {"a%20b", "100%.txt", "what?.txt", "page?id=3&x=4", "a+b&c#d", "a//b",
                           "/a", "x?", "a?b?c=d", "./a/../b"}) {
     EXPECT_EQ(parse_store_url(std::string("s3://b/") + key, "/w")->prefix, key);
@@ -59,7 +59,7 @@ TEST(StoreUrl, takes_keys_as_they_stand) {
   EXPECT_EQ(parse_store_url("file:///a%20b/what?.d?fsync=never", "/w")->prefix, "/a%20b/what?.d");
 }
 
-TEST(StoreUrl, is_closed_by_a_question_mark_where_a_key_ends_like_options) {
+TEST(StoreUrl, a_trailing_question_mark_escapes_a_key_that_ends_like_options) {
   EXPECT_EQ(parse_store_url("s3://b/a?region=x", "/w")->prefix, "a");
   for (const std::string key : {"a?region=x", "a?region=x?", "a?x=1&etag=2"}) {
     EXPECT_TRUE(needs_closing(key));
@@ -69,14 +69,14 @@ TEST(StoreUrl, is_closed_by_a_question_mark_where_a_key_ends_like_options) {
   EXPECT_FALSE(needs_closing("what?.txt?"));
 }
 
-TEST(StoreUrl, takes_no_misspelt_option_for_a_key) {
+TEST(StoreUrl, a_misspelt_option_is_not_treated_as_a_key) {
   EXPECT_EQ(parse_store_url("s3://b/p?endpiont=h", "/w")->prefix, "p");
   EXPECT_FALSE(parse_store_url("s3://b/p?oops&secret_key=hunter2", "/w"));
   EXPECT_FALSE(parse_store_url("s3://b/p?encryption_key_file", "/w")) << "a value is missing";
   EXPECT_FALSE(parse_store_url("/backup/p?encryption_key_file=/k", "/w"));
 }
 
-TEST(StoreUrl, prints_what_parses_to_the_same) {
+TEST(StoreUrl, round_trips_through_printing) {
   for (const char* url : {"s3://b/p%20q?endpoint=http://h:1", "file:///a%3Fb", "memory:m",
                           "rocksdb:///a%3Fb", "rocksdb:///a//p%3Fq//r", "rocksdb:///.//p",
                           "s3://b/a?region=x??sse=y", "file:///a?fsync=x?"}) {
@@ -87,7 +87,7 @@ TEST(StoreUrl, prints_what_parses_to_the_same) {
   }
 }
 
-TEST(StoreUrl, refuses_what_cannot_be_meant) {
+TEST(StoreUrl, rejects_invalid_urls) {
   for (const char* url :
        {"", "s3:b", "s3://", "file://rel", "memory:", "rocksdb://rel", "rocksdb:/a", "s3://b?x",
         "s3://b?a=1&a=2", "s3://b?endpoint=%zz", "s3://user:pw@b/"}) {
@@ -97,7 +97,7 @@ TEST(StoreUrl, refuses_what_cannot_be_meant) {
   }
 }
 
-TEST(StoreUrl, prints_no_secret_of_a_url_that_it_refuses) {
+TEST(StoreUrl, errors_do_not_print_secrets) {
   for (const char* url : {"s3://KEY:hunter2@bucket/", "s3://KEY:hun/ter2@bucket/p?x",
                           "s3://b?oops&secret_key=hunter2", "postgres://u:hunter2@h:x/d",
                           "s3://b?password=hunter2&password=hunter2"}) {
@@ -109,7 +109,7 @@ TEST(StoreUrl, prints_no_secret_of_a_url_that_it_refuses) {
   }
 }
 
-TEST(StoreUrl, refuses_secrets_and_says_where_they_belong) {
+TEST(StoreUrl, rejects_secrets_with_a_hint) {
   const auto spec = parse_store_url("s3://b?secret_key=abc", "/w");
   ASSERT_FALSE(spec);
   EXPECT_NE(spec.error().to_string().find("AWS_SECRET_ACCESS_KEY"), std::string::npos);
@@ -128,7 +128,7 @@ TEST(StoreRegistry, names_the_nearest_match) {
   EXPECT_NE(option.error().to_string().find("did you mean 'endpoint'?"), std::string::npos);
 }
 
-TEST(OptionReader, takes_the_first_choice_of_the_table_when_nothing_is_said) {
+TEST(OptionReader, defaults_to_the_first_choice) {
   const std::vector<OptionInfo> table = {{.name = "fsync", .choices = {"always", "never"}}};
   StoreSpec spec;
   EXPECT_EQ(OptionReader(spec, table).choice("fsync"), "always");
@@ -140,7 +140,7 @@ TEST(OptionReader, takes_the_first_choice_of_the_table_when_nothing_is_said) {
   EXPECT_NE(mistyped.error().to_string().find("did you mean 'never'?"), std::string::npos);
 }
 
-TEST(ContentEtag, knows_the_two_forms_and_nothing_else) {
+TEST(ContentEtag, accepts_only_the_two_formats) {
   const std::string md5 = "900150983cd24fb0d6963f7d28e17f72";
   EXPECT_EQ(ContentEtag::parse(md5)->parts, 0);
   EXPECT_EQ(ContentEtag::parse(md5 + "-17")->parts, 17);
@@ -157,7 +157,7 @@ TEST(ContentEtag, composes_as_s3_does) {
   EXPECT_EQ(compose_etag(parts), "96e024ba2074fe77e8e965ba43a704be-2");
 }
 
-TEST(Permissions, of_a_new_version_are_those_that_it_finds_but_no_wider_than_its_source) {
+TEST(Permissions, a_new_version_keeps_the_existing_mode_but_is_no_wider_than_its_source) {
   struct Case {
     std::uint32_t replaced, source, wanted;
   };

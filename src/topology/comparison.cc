@@ -21,20 +21,20 @@ constexpr Duration kBetweenReports = std::chrono::milliseconds(200);
 struct Difference {
   std::string key;
   std::optional<FindingKind> kind = {};  ///< absent if the copies are equal
-  std::optional<Error> error = {};  ///< set for `unreadable`
-  bool is_in_flight = false;  ///< being written, or awaiting replication
-  bool is_hidden = false;  ///< silent corruption: both ETags match the catalogs
-  bool is_stray = false;  ///< an unmanaged object: the group has no such key
-  bool is_mended = false;
+  std::optional<Error> error = {};       ///< set for `unreadable`
+  bool is_in_flight = false;             ///< being written, or awaiting replication
+  bool is_hidden = false;                ///< silent corruption: both ETags match the catalogs
+  bool is_unmanaged = false;             ///< an unmanaged object: the group has no such key
+  bool is_repaired = false;
 };
 
 /// Runs one verify or repair. `transfer::verify` reports the keys that may differ, and this class
 /// checks each of them again against the catalogs.
-class Examiner final : public transfer::Observer {
+class VerifyRun final : public transfer::Observer {
  public:
   /// `repair` is null for a verify. All arguments must outlive this object.
-  Examiner(const Context& context, MultiPrimary& stores, const MultiPrimary::Pair& pair,
-           const VerifyOptions& options, const RepairOptions* repair, const FindingSink& sink)
+  VerifyRun(const Context& context, MultiPrimary& stores, const MultiPrimary::Pair& pair,
+            const VerifyOptions& options, const RepairOptions* repair, const FindingSink& sink)
       : context_(context),
         stores_(stores),
         source_(pair.source),
@@ -61,9 +61,9 @@ class Examiner final : public transfer::Observer {
   [[nodiscard]] asio::awaitable<void> report_progress(Context until);
   [[nodiscard]] WorkProgress progress() const;
   [[nodiscard]] asio::awaitable<void> examine(Difference& one);
-  [[nodiscard]] Task<void> look_again(Difference& one);
-  [[nodiscard]] asio::awaitable<void> compare(Difference& one, const catalog::Offer& ours,
-                                              const catalog::Offer& theirs);
+  [[nodiscard]] Task<void> recheck_key(Difference& one);
+  [[nodiscard]] asio::awaitable<void> compare(Difference& one, const catalog::FeedEntry& ours,
+                                              const catalog::FeedEntry& theirs);
   [[nodiscard]] Task<void> mend(const Difference& one);
   [[nodiscard]] Task<void> replace_damaged(const Difference& one);
   [[nodiscard]] Task<void> count(Difference one);
@@ -79,12 +79,12 @@ class Examiner final : public transfer::Observer {
   const FindingSink& sink_;
   RepairReport report_;
   std::vector<Difference> named_;
-  transfer::KeySpool extras_;  ///< extra objects to delete
+  transfer::KeySpool extras_;                 ///< extra objects to delete
   const transfer::Progress* live_ = nullptr;  ///< set while the stores are being listed
   LastComparison left_;
 };
 
-Task<RepairReport> Examiner::run() {
+Task<RepairReport> VerifyRun::run() {
   const MonoTime begun = context_.world().mono_now();
   VerifyReport& found = report_.found;
   found.target = target_.name();
@@ -106,12 +106,12 @@ Task<RepairReport> Examiner::run() {
   if (options_.progress && !found.error) options_.progress({found.total, found.total});
   found.lag = stores_.follower(target_, source_).lag(context_.world().wall_now());
   found.duration = context_.world().mono_now() - begun;
-  const replica::Reach reach{options_.level, !found.error && found.unproven == 0};
+  const replica::ComparisonCoverage reach{options_.level, !found.error && found.unproven == 0};
   GODWIT_CO_CHECK(co_await target_.replica->verifier().note_comparison(left_, reach));
   co_return std::move(report_);
 }
 
-Task<transfer::VerifySummary> Examiner::compare_stores() {
+Task<transfer::VerifySummary> VerifyRun::compare_stores() {
   transfer::VerifyOptions how{.level = options_.level, .prefix = options_.prefix};
   GODWIT_CO_TRY(transfer::Glob own, transfer::Glob::parse("/" + std::string(kOwnKeys) + "**"));
   how.filter.rules.push_back({.action = transfer::FilterAction::exclude, .glob = std::move(own)});
@@ -126,13 +126,13 @@ Task<transfer::VerifySummary> Examiner::compare_stores() {
   co_return compared;
 }
 
-asio::awaitable<void> Examiner::report_progress(Context until) {
+asio::awaitable<void> VerifyRun::report_progress(Context until) {
   for (Result<void> slept; slept; slept = co_await until.sleep(kBetweenReports)) {
     if (live_ != nullptr) options_.progress(progress());
   }
 }
 
-WorkProgress Examiner::progress() const {
+WorkProgress VerifyRun::progress() const {
   const VerifyReport& found = report_.found;
   WorkProgress now{.done = live_->skipped + found.same + found.findings() + found.in_flight};
   const auto& last = target_.replica->verifier().last_comparison();
@@ -145,7 +145,7 @@ WorkProgress Examiner::progress() const {
   return now;
 }
 
-Task<void> Examiner::room() {
+Task<void> VerifyRun::room() {
   while (!named_.empty()) {
     GODWIT_CO_CHECK(context_.check());
     if (repair_ != nullptr) GODWIT_CO_CHECK(check_takes_copies(target_));
@@ -166,44 +166,44 @@ Task<void> Examiner::room() {
   co_return Result<void>();
 }
 
-asio::awaitable<void> Examiner::examine(Difference& one) {
-  const Result<void> seen = co_await look_again(one);
+asio::awaitable<void> VerifyRun::examine(Difference& one) {
+  const Result<void> seen = co_await recheck_key(one);
   if (!seen) one = {.key = one.key, .kind = FindingKind::unreadable, .error = seen.error()};
   const bool is_to_go =
       one.kind == FindingKind::extra && repair_ != nullptr && repair_->extra == Extra::remove;
-  if (repair_ == nullptr || !one.kind || one.is_stray || is_to_go) co_return;
+  if (repair_ == nullptr || !one.kind || one.is_unmanaged || is_to_go) co_return;
   const Result<void> mended = co_await mend(one);
   Difference after{.key = one.key};
-  const Result<void> seen_again = co_await look_again(after);
-  one.is_mended = mended && seen_again && !after.kind;
+  const Result<void> seen_again = co_await recheck_key(after);
+  one.is_repaired = mended && seen_again && !after.kind;
 }
 
 /// Compares one key again. A difference counts only if both catalogs agree on the key's versions
 /// and the key did not change during the comparison.
-Task<void> Examiner::look_again(Difference& one) {
+Task<void> VerifyRun::recheck_key(Difference& one) {
   replica::Replica& target = *target_.replica;
   const auto writer = stores_.find(source_.name());
   const auto is_written = [&] {
     return target.status().pending.contains(one.key) ||
            (writer && (*writer)->replica->status().pending.contains(one.key));
   };
-  GODWIT_CO_TRY(const catalog::Offer ours, co_await source_.read_key(context_, one.key));
-  GODWIT_CO_TRY(const catalog::Offer theirs, co_await target.read_key(context_, one.key));
+  GODWIT_CO_TRY(const catalog::FeedEntry ours, co_await source_.read_key(context_, one.key));
+  GODWIT_CO_TRY(const catalog::FeedEntry theirs, co_await target.read_key(context_, one.key));
   const auto& versions = ours.record.versions;
   one.is_in_flight = is_written() || versions != theirs.record.versions;
   if (one.is_in_flight) co_return Result<void>();
   co_await compare(one, ours, theirs);
   if (!one.kind) co_return Result<void>();
   one.is_in_flight = is_written();
-  GODWIT_CO_TRY(const catalog::Offer now, co_await source_.read_key(context_, one.key));
+  GODWIT_CO_TRY(const catalog::FeedEntry now, co_await source_.read_key(context_, one.key));
   one.is_in_flight |= now.position != ours.position;
   if (one.is_in_flight) one.kind.reset();
-  one.is_stray = one.kind == FindingKind::extra && versions.empty() && target.is_target();
+  one.is_unmanaged = one.kind == FindingKind::extra && versions.empty() && target.is_target();
   co_return Result<void>();
 }
 
-asio::awaitable<void> Examiner::compare(Difference& one, const catalog::Offer& ours,
-                                        const catalog::Offer& theirs) {
+asio::awaitable<void> VerifyRun::compare(Difference& one, const catalog::FeedEntry& ours,
+                                         const catalog::FeedEntry& theirs) {
   const transfer::StorePair stores{source_.store(), target_.replica->store()};
   const auto here = co_await look(context_, stores.source, one.key);
   const auto there = co_await look(context_, stores.target, one.key);
@@ -240,9 +240,9 @@ asio::awaitable<void> Examiner::compare(Difference& one, const catalog::Offer& o
 }
 
 /// Repairs one key, using the catalogs to decide which store is wrong where possible.
-Task<void> Examiner::mend(const Difference& one) {
+Task<void> VerifyRun::mend(const Difference& one) {
   GODWIT_CO_CHECK(co_await source_.state_of(context_, one.key));
-  GODWIT_CO_TRY(const catalog::Offer known, co_await source_.read_key(context_, one.key));
+  GODWIT_CO_TRY(const catalog::FeedEntry known, co_await source_.read_key(context_, one.key));
   GODWIT_CO_CHECK(co_await stores_.follower(target_, source_).replicate_now(context_, known));
   if (one.is_hidden) co_return co_await replace_damaged(one);
   GODWIT_CO_CHECK(co_await target_.replica->reconcile(context_, one.key));
@@ -251,7 +251,7 @@ Task<void> Examiner::mend(const Difference& one) {
 }
 
 /// Replaces the target's copy, or the source's copy if a third store agrees with the target.
-Task<void> Examiner::replace_damaged(const Difference& one) {
+Task<void> VerifyRun::replace_damaged(const Difference& one) {
   replica::Replica& target = *target_.replica;
   const std::vector<replica::Peer*> peers = stores_.peers();
   for (replica::Peer* const third : peers) {
@@ -261,12 +261,12 @@ Task<void> Examiner::replace_damaged(const Difference& one) {
                                                        report_.found.bytes_read);
     if (!pair || *pair == transfer::PairClass::different) continue;
     GODWIT_CO_TRY(Member* const outvoted, stores_.find(source_.name()));
-    co_return co_await outvoted->replica->replace_shown(context_, one.key, target);
+    co_return co_await outvoted->replica->repair_object(context_, one.key, target);
   }
-  co_return co_await target.replace_shown(context_, one.key, source_);
+  co_return co_await target.repair_object(context_, one.key, source_);
 }
 
-Task<void> Examiner::count(Difference one) {
+Task<void> VerifyRun::count(Difference one) {
   VerifyReport& found = report_.found;
   if (!one.kind) {
     ++(one.is_in_flight ? found.in_flight : found.same);
@@ -278,20 +278,20 @@ Task<void> Examiner::count(Difference one) {
   ++*counts.at(static_cast<std::size_t>(kind));
   const bool is_extra = kind == FindingKind::extra;
   if (repair_ != nullptr) {
-    ++(one.is_mended ? report_.repaired : is_extra ? report_.unchanged : report_.failed);
+    ++(one.is_repaired ? report_.repaired : is_extra ? report_.unchanged : report_.failed);
     if (is_extra && repair_->extra == Extra::remove) extras_.add(one.key);
     GODWIT_CO_CHECK(co_await extras_.spill());
   }
   // An object deleted externally at the primary may be kept at the target by design.
-  const bool is_meant = is_extra && !one.is_stray && stores_.options().detection.others_write;
-  if (!one.is_mended && !is_meant) ++(one.is_stray ? left_.extra : left_.differ);
-  if (!one.is_mended && one.is_hidden) left_.level = options_.level;
+  const bool is_meant = is_extra && !one.is_unmanaged && stores_.options().detection.others_write;
+  if (!one.is_repaired && !is_meant) ++(one.is_unmanaged ? left_.extra : left_.differ);
+  if (!one.is_repaired && one.is_hidden) left_.level = options_.level;
   Finding finding{target_.name(), kind, std::move(one.key), std::move(one.error)};
   co_return co_await sink_(std::move(finding));
 }
 
 /// Deletes extras last, once they are counted, so an emptied primary cannot empty its targets.
-Task<void> Examiner::remove_extras() {
+Task<void> VerifyRun::remove_extras() {
   if (extras_.size() == 0 || report_.found.error) co_return Result<void>();
   const std::uint64_t most = repair_->max_delete.value_or(report_.found.target_count / 2);
   if (extras_.size() > most) {
@@ -311,17 +311,17 @@ Task<void> Examiner::remove_extras() {
   }
 }
 
-Task<void> Examiner::remove_extra(const std::string& key) {
+Task<void> VerifyRun::remove_extra(const std::string& key) {
   Difference now{.key = key};
-  GODWIT_CO_CHECK(co_await look_again(now));
+  GODWIT_CO_CHECK(co_await recheck_key(now));
   if (now.kind != FindingKind::extra) co_return Result<void>();
-  if (now.is_stray) {
-    GODWIT_CO_CHECK(co_await target_.replica->replace_shown(context_, key, source_));
+  if (now.is_unmanaged) {
+    GODWIT_CO_CHECK(co_await target_.replica->repair_object(context_, key, source_));
     left_.extra -= std::min<std::uint64_t>(left_.extra, 1);
   } else {
     GODWIT_CO_TRY(Member* const primary, stores_.find(source_.name()));
     GODWIT_CO_CHECK(co_await primary->replica->accept_removal(context_, key));
-    GODWIT_CO_TRY(const catalog::Offer known, co_await source_.read_key(context_, key));
+    GODWIT_CO_TRY(const catalog::FeedEntry known, co_await source_.read_key(context_, key));
     GODWIT_CO_CHECK(co_await stores_.follower(target_, source_).replicate_now(context_, known));
     if (!stores_.options().detection.others_write) {
       left_.differ -= std::min<std::uint64_t>(left_.differ, 1);
@@ -338,7 +338,7 @@ Task<MultiPrimary::Pair> pair_to_compare(const Context& context, MultiPrimary& s
   GODWIT_CO_TRY(const MultiPrimary::Pair pair, stores.pair_of(target));
   const auto source = stores.find(pair.source.name());
   if (!source) co_return pair;
-  replica::Verifier& verifier = (*source)->replica->verifier();
+  replica::StoreTrust& verifier = (*source)->replica->verifier();
   const Context patient = context.with_timeout(stores.options().health_check_timeout);
   GODWIT_CO_CHECK(co_await verifier.until_known(patient));
   GODWIT_CO_TRY(const bool is_whole, co_await verifier.is_whole(patient));
@@ -355,8 +355,8 @@ Result<void> check_takes_copies(const Member& target) {
   const std::string name = "'" + target.name() + "'";
   if (target.is_removed) return fail(Code::not_found, name + " is no longer a target");
   if (target.is_paused()) {
-    return fail(Error(Code::precondition_failed, name + " is paused").with_hint(
-        "resume the target first"));
+    return fail(
+        Error(Code::precondition_failed, name + " is paused").with_hint("resume the target first"));
   }
   if (target.health.health() != Health::unhealthy) return {};
   return fail(Code::unavailable, name + " is unreachable: " + target.health.last_error());
@@ -365,7 +365,7 @@ Result<void> check_takes_copies(const Member& target) {
 Task<RepairReport> verify(const Context& context, MultiPrimary& stores, std::string target,
                           VerifyOptions options, const FindingSink& sink) {
   GODWIT_CO_TRY(const auto pair, co_await pair_to_compare(context, stores, target));
-  Examiner examiner(context, stores, pair, options, nullptr, sink);
+  VerifyRun examiner(context, stores, pair, options, nullptr, sink);
   co_return co_await examiner.run();
 }
 
@@ -380,7 +380,7 @@ Task<RepairReport> repair(const Context& context, MultiPrimary& stores, std::str
   }
   const VerifyOptions how{
       .level = options.level, .prefix = options.prefix, .progress = options.progress};
-  Examiner examiner(context, stores, pair, how, &options, sink);
+  VerifyRun examiner(context, stores, pair, how, &options, sink);
   co_return co_await examiner.run();
 }
 

@@ -110,7 +110,7 @@ class Conditions : public testing::TestWithParam<Topology> {
   std::unique_ptr<MultiPrimary> group_;
 };
 
-TEST_P(Conditions, of_several_writes_that_have_seen_the_same_one_wins) {
+TEST_P(Conditions, only_one_conditional_write_of_a_version_wins) {
   ASSERT_TRUE(test::run_task(world_, put("0:0", {})));
   TaskGroup tasks(world_.executor());
   for (const std::string& region : regions_) tasks.spawn(add(region));
@@ -125,7 +125,7 @@ TEST_P(Conditions, of_several_writes_that_have_seen_the_same_one_wins) {
   EXPECT_EQ(added_, 1) << "the same holds for deletes";
 }
 
-TEST_P(Conditions, no_write_without_a_condition_is_overlooked_by_one_that_has_one) {
+TEST_P(Conditions, conditional_writes_never_miss_an_unconditional_write) {
   ASSERT_TRUE(test::run_task(world_, put("0:0", {})));
   TaskGroup tasks(world_.executor());
   for (const std::string& region : regions_) tasks.spawn(add(region));

@@ -19,7 +19,7 @@ void Events::emit(Event event) {
   event.number = last_;
   std::deque<Event>& kept = kept_.at(static_cast<std::size_t>(rank_of(event)));
   kept.push_back(std::move(event));
-  if (kept.size() > kMost) kept.pop_front();
+  if (kept.size() > kMaxEvents) kept.pop_front();
   if (handlers_.empty()) return;
   // Work on copies, because a handler may emit, subscribe and unsubscribe.
   const Event told = kept.back();

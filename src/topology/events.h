@@ -15,8 +15,8 @@ namespace godwit {
 /// Event classes by frequency. Each class has its own history.
 enum class EventRank : std::uint8_t {
   arrival,  ///< `write_replicated`: one event per write
-  key,  ///< concerns a single key, such as a conflict or a failed write
-  group  ///< all other events, such as changes of health or of the primary
+  key,      ///< concerns a single key, such as a conflict or a failed write
+  group     ///< all other events, such as changes of health or of the primary
 };
 [[nodiscard]] EventRank rank_of(const Event& event);
 
@@ -25,7 +25,7 @@ enum class EventRank : std::uint8_t {
 class Events {
  public:
   /// Events kept per rank, so that frequent per-write events cannot evict events about the group.
-  static constexpr std::size_t kMost = 1000;
+  static constexpr std::size_t kMaxEvents = 1000;
 
   explicit Events(World& world) : world_(world) {}
 

@@ -25,7 +25,7 @@ class ExternalChanges : public PrimaryReplicaTest {
   }
 };
 
-TEST_F(ExternalChanges, what_others_put_to_the_primary_gets_to_every_target_and_is_no_news_after) {
+TEST_F(ExternalChanges, an_external_write_to_the_primary_reaches_every_target_once) {
   open();
   scribble("sgp1", "k", "theirs");
   EXPECT_EQ(import("k"), "written");
@@ -39,7 +39,7 @@ TEST_F(ExternalChanges, what_others_put_to_the_primary_gets_to_every_target_and_
   EXPECT_THAT(review(), IsEmpty());
 }
 
-TEST_F(ExternalChanges, what_others_edit_again_and_again_or_move_away_and_back_stays) {
+TEST_F(ExternalChanges, an_object_edited_repeatedly_or_moved_away_and_back_is_kept) {
   detection_.propagate_removals = true;
   open();
   ASSERT_TRUE(put("k", "0"));
@@ -59,7 +59,7 @@ TEST_F(ExternalChanges, what_others_edit_again_and_again_or_move_away_and_back_s
   EXPECT_THAT(review(), IsEmpty());
 }
 
-TEST_F(ExternalChanges, an_old_object_of_a_primary_that_was_set_back_is_no_edit) {
+TEST_F(ExternalChanges, an_old_object_of_a_rolled_back_primary_is_not_an_edit) {
   check_interval_ = 1h;
   open();
   ASSERT_TRUE(put("k", "old"));
@@ -78,7 +78,7 @@ TEST_F(ExternalChanges, the_review_list_does_not_wait_for_a_store_that_has_begun
   EXPECT_LT(world_.mono_now() - begun, 5s);
 }
 
-TEST_F(ExternalChanges, word_of_our_own_write_costs_no_request) {
+TEST_F(ExternalChanges, a_notification_of_our_own_write_costs_no_request) {
   open();
   const Receipt receipt = put("k", "1").value();
   requests_["sgp1"] = {};
@@ -86,7 +86,7 @@ TEST_F(ExternalChanges, word_of_our_own_write_costs_no_request) {
   EXPECT_EQ(requests_["sgp1"].heads, 0U);
 }
 
-TEST_F(ExternalChanges, what_is_being_written_lags_and_is_imported_after_a_limit) {
+TEST_F(ExternalChanges, an_object_still_being_written_counts_as_lag_until_a_timeout_imports_it) {
   detection_.settle = 2s;
   detection_.longest_settle = 10s;
   open();
@@ -103,7 +103,7 @@ TEST_F(ExternalChanges, what_is_being_written_lags_and_is_imported_after_a_limit
   EXPECT_EQ(status("nyc3").lag, 0s);
 }
 
-TEST_F(ExternalChanges, without_detection_what_the_primary_has_lost_is_put_back) {
+TEST_F(ExternalChanges, without_detection_objects_lost_from_the_primary_are_restored) {
   detection_ = {};
   open();
   fill(1);
@@ -111,7 +111,7 @@ TEST_F(ExternalChanges, without_detection_what_the_primary_has_lost_is_put_back)
   EXPECT_EQ(get("k0"), "1");
 }
 
-TEST_F(ExternalChanges, by_default_what_others_remove_stays_away_there_and_stays_at_the_targets) {
+TEST_F(ExternalChanges, by_default_an_external_delete_is_neither_reverted_nor_propagated) {
   open();
   fill(1);
   erase("sgp1", "k0");
@@ -129,7 +129,7 @@ TEST_F(ExternalChanges, by_default_what_others_remove_stays_away_there_and_stays
   EXPECT_EQ(held("k0"), "2|2|2");
 }
 
-TEST_F(ExternalChanges, what_is_removed_before_any_target_has_it_holds_up_nobody) {
+TEST_F(ExternalChanges, an_object_deleted_before_replication_blocks_no_target) {
   open();
   for (const char* target : {"nyc3", "fra1"}) set_paused(target, true);
   ASSERT_TRUE(put("k", "1"));
@@ -140,7 +140,7 @@ TEST_F(ExternalChanges, what_is_removed_before_any_target_has_it_holds_up_nobody
   EXPECT_EQ(held("k"), "-|-|-");
 }
 
-TEST_F(ExternalChanges, removals_are_propagated_up_to_the_limit_and_the_rest_waits_for_a_person) {
+TEST_F(ExternalChanges, deletes_propagate_up_to_the_limit_and_the_rest_await_review) {
   detection_.propagate_removals = true;
   detection_.most_removals = 2;
   open();
@@ -169,7 +169,7 @@ TEST_F(ExternalChanges, removals_are_propagated_up_to_the_limit_and_the_rest_wai
   EXPECT_EQ(group_->status().removals_held, 0U);
 }
 
-TEST_F(ExternalChanges, as_many_removals_again_are_believed_within_an_hour) {
+TEST_F(ExternalChanges, the_delete_allowance_refills_within_an_hour) {
   replica::ExternalChanges changes({.most_removals = 2});
   const MonoTime now{};
   EXPECT_TRUE(changes.take_removal(now) && changes.take_removal(now));
@@ -205,7 +205,7 @@ TEST_F(ExternalChanges, an_emptied_primary_removes_nothing) {
   EXPECT_EQ(held("k1"), "1|1|1");
 }
 
-TEST_F(ExternalChanges, what_nobody_had_found_is_imported_when_the_primary_has_moved) {
+TEST_F(ExternalChanges, undetected_external_writes_are_imported_after_the_primary_moves) {
   open();
   scribble("sgp1", "k", "theirs");
   ASSERT_TRUE(move({.to = "nyc3"}));
@@ -217,7 +217,7 @@ TEST_F(ExternalChanges, what_nobody_had_found_is_imported_when_the_primary_has_m
   EXPECT_EQ(held("later"), "stray|-|-");
 }
 
-TEST_F(ExternalChanges, a_stray_at_a_target_goes_nowhere_until_that_is_the_primary) {
+TEST_F(ExternalChanges, an_unmanaged_object_replicates_only_once_its_store_is_primary) {
   scribble("nyc3", "stray", "x");
   open();
   wait(5s);
@@ -244,7 +244,7 @@ TEST_F(ExternalChanges, stores_that_are_equal_from_the_start_copy_nothing) {
   EXPECT_EQ(held("k"), "-|-|-");
 }
 
-TEST_F(ExternalChanges, a_full_primary_takes_calls_while_it_is_imported) {
+TEST_F(ExternalChanges, a_populated_primary_serves_calls_during_its_import) {
   // More than one page of a listing.
   for (int i = 0; i < 1100; ++i) scribble("sgp1", "k" + std::to_string(i), "old");
   outages_["sgp1"] = Outage::is_slow;
@@ -259,7 +259,7 @@ TEST_F(ExternalChanges, a_full_primary_takes_calls_while_it_is_imported) {
   EXPECT_LT(requests_["sgp1"].heads, 1200U) << "one HEAD per object";
 }
 
-TEST_F(ExternalChanges, a_repair_removes_what_only_a_target_has_only_when_asked_and_not_too_much) {
+TEST_F(ExternalChanges, repair_deletes_extra_objects_only_on_request_and_within_the_limit) {
   open();
   fill(4);
   erase("sgp1", "k0");
@@ -275,7 +275,7 @@ TEST_F(ExternalChanges, a_repair_removes_what_only_a_target_has_only_when_asked_
   EXPECT_TRUE(status("nyc3").last_comparison->found_nothing());
 }
 
-TEST(LastComparison, is_ended_only_by_one_that_would_have_seen_it) {
+TEST(LastComparison, is_cleared_only_by_a_comparison_with_enough_coverage) {
   using replica::after_comparison;
   const LastComparison hidden{.differ = 2, .prefix = "a/", .level = VerifyLevel::content};
   const LastComparison nothing;

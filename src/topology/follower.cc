@@ -10,11 +10,11 @@ namespace {
 /// Maximum number of keys per feed page.
 constexpr std::size_t kFeedPageSize = 1000;
 /// Maximum number of concurrent `replicate_now` calls.
-constexpr std::size_t kMostUrgent = 1000;
+constexpr std::size_t kMaxUrgent = 1000;
 /// Delay after a failure.
 constexpr Duration kPause = std::chrono::seconds(1);
-/// Timeout per key, plus the transfer time at the rate kMinBytesPerSecond. A large object that times out
-/// resumes in the next attempt. The transport aborts stalled transfers much sooner.
+/// Timeout per key, plus the transfer time at the rate kMinBytesPerSecond. A large object that
+/// times out resumes in the next attempt. The transport aborts stalled transfers much sooner.
 constexpr Duration kKeyTimeout = std::chrono::minutes(10);
 constexpr Bytes kMinBytesPerSecond = 16 * kKiB;  // bytes per second
 /// Interval for saving the feed position while the window never drains.
@@ -97,7 +97,7 @@ asio::awaitable<void> Follower::remind(Context context) {
 asio::awaitable<void> Follower::work(Context context) {
   moving_.begin(world_.mono_now());
   while (context.check() && !is_paused()) {
-    const std::optional<Window::Turn> turn = window_.begin(world_.mono_now());
+    const std::optional<ReplicationQueue::Turn> turn = window_.begin(world_.mono_now());
     if (!turn) break;
     const Result<void> applied = co_await apply(context, *turn);
     if (applied) {
@@ -112,17 +112,18 @@ asio::awaitable<void> Follower::work(Context context) {
   moving_.end(world_.mono_now());
 }
 
-Task<void> Follower::apply(const Context& context, const Window::Turn& turn) {
+Task<void> Follower::apply(const Context& context, const ReplicationQueue::Turn& turn) {
   if (!turn.has_failed) {
     const Result<void> applied = co_await apply(context, turn.offer);
     if (!is_gone(applied)) co_return applied;
     // The key was overwritten in the meantime, so fetch its current state.
   }
-  GODWIT_CO_TRY(const catalog::Offer known, co_await peer_.read_key(context, turn.offer.key));
+  GODWIT_CO_TRY(const catalog::FeedEntry known, co_await peer_.read_key(context, turn.offer.key));
   co_return co_await apply(context, known);
 }
 
-asio::awaitable<Fault> Follower::fault_of(const Context& context, const Window::Turn& turn,
+asio::awaitable<Fault> Follower::fault_of(const Context& context,
+                                          const ReplicationQueue::Turn& turn,
                                           const Error& error) const {
   // not_found means that the key keeps being overwritten. That can stop at any time.
   constexpr std::array kOfStore{Code::not_found, Code::cancelled, Code::throttled, Code::no_space};
@@ -143,18 +144,18 @@ asio::awaitable<Fault> Follower::fault_of(const Context& context, const Window::
   co_return may_pass ? Fault::of_key : Fault::lasting;
 }
 
-void Follower::note_failure(const Window::Turn& turn, const Error& error, Fault fault) {
+void Follower::note_failure(const ReplicationQueue::Turn& turn, const Error& error, Fault fault) {
   window_.fail(turn, error, fault, world_.mono_now());
   if (error.code() != Code::not_found || turn.has_failed) trouble_ = error;
-  const Window::Failure* const failure = window_.failure_of(turn.offer.key);
+  const ReplicationQueue::Failure* const failure = window_.failure_of(turn.offer.key);
   const bool is_dead = failure != nullptr && failure->dead_since;
   if (!is_dead || !member_.dead_letters.insert(turn.offer.key).second) return;
   ++member_.counts.failed;
-  events_.emit({.type = EventType::write_failed,
-                .target = member_.name(),
-                .key = turn.offer.key,
-                .message =
-                    "the write is now a dead letter and will be retried: " + error.to_string()});
+  events_.emit(
+      {.type = EventType::write_failed,
+       .target = member_.name(),
+       .key = turn.offer.key,
+       .message = "the write is now a dead letter and will be retried: " + error.to_string()});
 }
 
 bool Follower::has_all() const {
@@ -176,7 +177,7 @@ bool Follower::has_tried_up_to(catalog::FeedPosition end) const {
 }
 
 Task<void> Follower::retry(const Context& context, const std::string& key) {
-  GODWIT_CO_TRY(const catalog::Offer known, co_await peer_.read_key(context, key));
+  GODWIT_CO_TRY(const catalog::FeedEntry known, co_await peer_.read_key(context, key));
   GODWIT_CO_CHECK(co_await replicate_now(context, known));
   window_.retry(key);
   wake();
@@ -192,7 +193,7 @@ void Follower::set_retired(bool is_retired) {
 }
 
 void Follower::clear() {
-  for (const Window::DeadLetter& each : window_.dead_letters()) {
+  for (const ReplicationQueue::DeadLetter& each : window_.dead_letters()) {
     member_.dead_letters.erase(each.offer.key);
   }
   window_.clear();
@@ -260,11 +261,11 @@ Task<void> Follower::read_on(const Context& context) {
   const MonoTime begun = world_.mono_now();
   GODWIT_CO_TRY(catalog::Page page, co_await peer_.read_feed(context, read_, kFeedPageSize));
   if (page.is_last) next_page_ = begun + kBetweenPages;
-  for (catalog::Offer& each : page.offers) each.record.context = seen(each.record, page.clock);
+  for (catalog::FeedEntry& each : page.offers) each.record.context = seen(each.record, page.clock);
   GODWIT_CO_TRY(page.offers,
                 co_await member_.replica->apply_metadata_only(context, std::move(page.offers)));
   if (peer != peer_.self().id || peer != of_) co_return Result<void>();
-  for (catalog::Offer& each : page.offers) window_.add(std::move(each));
+  for (catalog::FeedEntry& each : page.offers) window_.add(std::move(each));
   read_ = page.end;
   if (page.is_last) last_end_ = page.end;
   // Keep an earlier end: under constant writes, the latest end would never be reached.
@@ -291,10 +292,10 @@ Task<void> Follower::save(const Context& context) {
   co_return Result<void>();
 }
 
-Task<void> Follower::replicate_now(const Context& context, const catalog::Offer& known) {
-  if (urgent_ >= kMostUrgent) {
-    co_return fail(Code::limit_exceeded, member_.name() +
-        " already has too many urgent writes queued");
+Task<void> Follower::replicate_now(const Context& context, const catalog::FeedEntry& known) {
+  if (urgent_ >= kMaxUrgent) {
+    co_return fail(Code::limit_exceeded,
+                   member_.name() + " already has too many urgent writes queued");
   }
   ++urgent_;
   auto taken = co_await apply(context, known);
@@ -312,10 +313,10 @@ Task<void> Follower::replicate_now(const Context& context, const catalog::Offer&
   if (!is_gone(taken)) co_return taken;
   // A reader would take not_found to mean that the object does not exist.
   co_return fail(Code::unavailable,
-      "the object was replaced while it was copied: " + taken.error().to_string());
+                 "the object was replaced while it was copied: " + taken.error().to_string());
 }
 
-Task<void> Follower::apply(const Context& context, const catalog::Offer& offer) {
+Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& offer) {
   if (member_.is_stopping || is_retired_) {
     co_return fail(Code::unavailable, member_.name() + " is stopping");
   }
@@ -332,7 +333,7 @@ Task<void> Follower::apply(const Context& context, const catalog::Offer& offer) 
   co_return Result<void>();
 }
 
-void Follower::note_applied(const catalog::Offer& offer, const replica::Applied& applied) {
+void Follower::note_applied(const catalog::FeedEntry& offer, const replica::Applied& applied) {
   if (applied.has_lost) {
     ++member_.counts.conflicts;
     events_.emit({.type = EventType::conflict_detected,

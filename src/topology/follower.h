@@ -26,7 +26,7 @@ struct Member {
   Bytes part_size = 0;  ///< see replica::ReplicaOptions
   CopyLimits limits = {};
   bool is_stopping = false;  ///< no new copies to this replica may start
-  bool is_removed = false;  ///< removed from the group; in-flight calls may still use it
+  bool is_removed = false;   ///< removed from the group; in-flight calls may still use it
   HealthTracker health = {};
   TargetCounts counts = {};  ///< writes replicated to this replica
   WallTime counted_since{};
@@ -64,7 +64,7 @@ class Follower {
   /// Applies `known`, a result of Peer::read_key, immediately and ahead of the feed.
   /// Errors: as for Replica::apply; limit_exceeded if 1000 such calls are in flight, in which case
   /// the feed delivers the write later.
-  [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::Offer& known);
+  [[nodiscard]] Task<void> replicate_now(const Context& context, const catalog::FeedEntry& known);
   [[nodiscard]] const Member& member() const { return member_; }
   [[nodiscard]] replica::Peer& peer() const { return peer_; }
   /// Returns true if the member has every write that the peer has.
@@ -78,7 +78,7 @@ class Follower {
   /// Returns an upper bound on the number of the peer's writes that the member is missing.
   [[nodiscard]] std::uint64_t waiting() const;
   /// Returns the keys that were read from the feed but are not yet applied.
-  [[nodiscard]] const Window& window() const { return window_; }
+  [[nodiscard]] const ReplicationQueue& window() const { return window_; }
   /// Returns true if the feed has been read, though not necessarily applied, up to `position`.
   [[nodiscard]] bool has_read(catalog::FeedPosition position) const;
   /// Like `has_all_up_to`, but ignores dead letters.
@@ -105,12 +105,13 @@ class Follower {
   [[nodiscard]] asio::awaitable<void> listen(Context context);
   [[nodiscard]] asio::awaitable<void> remind(Context context);
   [[nodiscard]] asio::awaitable<void> work(Context context);
-  [[nodiscard]] Task<void> apply(const Context& context, const Window::Turn& turn);
-  [[nodiscard]] Task<void> apply(const Context& context, const catalog::Offer& offer);
-  [[nodiscard]] asio::awaitable<Fault> fault_of(const Context& context, const Window::Turn& turn,
+  [[nodiscard]] Task<void> apply(const Context& context, const ReplicationQueue::Turn& turn);
+  [[nodiscard]] Task<void> apply(const Context& context, const catalog::FeedEntry& offer);
+  [[nodiscard]] asio::awaitable<Fault> fault_of(const Context& context,
+                                                const ReplicationQueue::Turn& turn,
                                                 const Error& error) const;
-  void note_failure(const Window::Turn& turn, const Error& error, Fault fault);
-  void note_applied(const catalog::Offer& offer, const replica::Applied& applied);
+  void note_failure(const ReplicationQueue::Turn& turn, const Error& error, Fault fault);
+  void note_applied(const catalog::FeedEntry& offer, const replica::Applied& applied);
   void begin_feed();
   void clear();
   [[nodiscard]] Task<void> read_on(const Context& context);
@@ -130,13 +131,13 @@ class Follower {
   replica::Peer& peer_;
   Events& events_;
   BusyTime& moving_;
-  Window window_;
-  catalog::ReplicaId of_ = 0;  ///< the peer's replica ID when its feed was read
-  catalog::FeedPosition read_ = 0;  ///< the position read so far
-  std::optional<FeedEnd> end_;  ///< join its clock once everything up to it is applied
-  catalog::FeedPosition last_end_ = 0;  ///< the latest end of the feed that was read
+  ReplicationQueue window_;
+  catalog::ReplicaId of_ = 0;              ///< the peer's replica ID when its feed was read
+  catalog::FeedPosition read_ = 0;         ///< the position read so far
+  std::optional<FeedEnd> end_;             ///< join its clock once everything up to it is applied
+  catalog::FeedPosition last_end_ = 0;     ///< the latest end of the feed that was read
   catalog::FeedPosition applied_end_ = 0;  ///< the latest end up to which everything is applied
-  Reader acknowledged_position_;  ///< the position last reported to the peer
+  Reader acknowledged_position_;           ///< the position last reported to the peer
   MonoTime next_save_{};
   MonoTime next_page_{};
   std::optional<Error> trouble_;

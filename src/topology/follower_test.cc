@@ -85,7 +85,7 @@ class FollowerTest : public testing::Test {
   std::unique_ptr<MultiPrimary> group_;
 };
 
-TEST_F(FollowerTest, a_large_object_on_a_slow_way_arrives_and_holds_up_no_small_one) {
+TEST_F(FollowerTest, a_large_object_on_a_slow_link_does_not_block_small_objects) {
   way_.pause = 42s;
   constexpr std::size_t kParts = 80;  // four are copied concurrently
   constexpr std::size_t kObjects = 20;
@@ -105,7 +105,7 @@ TEST_F(FollowerTest, a_large_object_on_a_slow_way_arrives_and_holds_up_no_small_
   EXPECT_LE(way_.gets, kObjects * (kParts + 16));
 }
 
-TEST_F(FollowerTest, a_copy_that_is_cut_off_goes_on_where_it_was) {
+TEST_F(FollowerTest, an_interrupted_copy_resumes_at_its_offset) {
   way_.most = 7;
   const std::string body =
       "a body that goes in ten parts of eight bytes each, whatever happens on its way.";
@@ -121,7 +121,7 @@ TEST_F(FollowerTest, a_copy_that_is_cut_off_goes_on_where_it_was) {
   EXPECT_TRUE(there().caught_up);
 }
 
-TEST_F(FollowerTest, lag_is_the_age_of_what_is_missing_and_not_of_what_came_last) {
+TEST_F(FollowerTest, lag_is_the_age_of_the_oldest_missing_write) {
   put("a", "1");
   wait(100s);
   way_.pause = 10s;

@@ -21,7 +21,7 @@ class HealthTracker {
 
  private:
   Health health_ = Health::unknown;
-  std::uint32_t failures_ = 0;  ///< consecutive
+  std::uint32_t failures_ = 0;   ///< consecutive
   std::uint32_t successes_ = 0;  ///< consecutive
   std::string last_error_;
 };

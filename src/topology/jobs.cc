@@ -7,8 +7,8 @@ namespace godwit::topology {
 namespace {
 
 /// Initial interval for polling a job. Doubles up to kLongestLook.
-constexpr Duration kFirstLook = std::chrono::milliseconds(2);
-constexpr Duration kLongestLook = std::chrono::milliseconds(250);
+constexpr Duration kFirstPollInterval = std::chrono::milliseconds(2);
+constexpr Duration kMaxPollInterval = std::chrono::milliseconds(250);
 
 bool has_ended(JobState state) { return state == JobState::completed || state == JobState::failed; }
 
@@ -36,7 +36,7 @@ Task<std::uint64_t> Jobs::begin(const Context& context, const std::string& key, 
   }
   const Context patient = context.with_timeout(stores_.options().health_check_timeout);
   GODWIT_CO_TRY(const Head head, co_await source.head(patient, key));
-  GODWIT_CO_TRY(const catalog::Offer known, co_await source.read_resolved_key(patient, key));
+  GODWIT_CO_TRY(const catalog::FeedEntry known, co_await source.read_resolved_key(patient, key));
   GODWIT_CO_CHECK(make_room());
   JobStatus& job = jobs_[++last_];
   job = {.key = key, .size = head.info.size, .asked = world_.wall_now()};
@@ -51,12 +51,12 @@ Task<std::uint64_t> Jobs::begin(const Context& context, const std::string& key, 
 }
 
 Result<void> Jobs::make_room() {
-  if (jobs_.size() < kMost) return {};
+  if (jobs_.size() < kMaxJobs) return {};
   const auto ended =
       std::ranges::find_if(jobs_, [](const auto& each) { return has_ended(each.second.state); });
   if (ended == jobs_.end()) {
-    return fail(Error(Code::limit_exceeded, std::to_string(kMost) +
-        " jobs are unfinished, which is the limit")
+    return fail(Error(Code::limit_exceeded,
+                      std::to_string(kMaxJobs) + " jobs are unfinished, which is the limit")
                     .with(Retry::later));
   }
   jobs_.erase(ended);
@@ -66,7 +66,8 @@ Result<void> Jobs::make_room() {
 asio::awaitable<void> Jobs::watch(Part part) {
   const Context context = Context(world_).with_cancel(stopped_.token()).with_request_id("job");
   std::uint32_t failures = 0;
-  for (Duration pause = kFirstLook; context.check(); pause = std::min(2 * pause, kLongestLook)) {
+  for (Duration pause = kFirstPollInterval; context.check();
+       pause = std::min(2 * pause, kMaxPollInterval)) {
     const Result<bool> arrived = co_await has_arrived(context, part, failures);
     if (!arrived) part.state = {part.state.target, JobState::failed, arrived.error()};
     if (arrived.value_or(false)) part.state.state = JobState::completed;
@@ -89,7 +90,7 @@ Task<bool> Jobs::has_arrived(const Context& context, Part& part, std::uint32_t& 
   sum_up(part.job, world_.wall_now());
   if (const auto member = stores_.find(part.target.name())) {
     Follower& follower = stores_.follower(**member, part.source);
-    if (const Window::Failure* const failure = follower.window().failure_of(key)) {
+    if (const ReplicationQueue::Failure* const failure = follower.window().failure_of(key)) {
       const std::uint32_t counted = std::exchange(failures, failure->tries);
       part.job.retry_count += failure->tries - std::min(counted, failure->tries);
       if (failure->dead_since && part.job.retry_count > 0) --part.job.retry_count;
@@ -115,14 +116,14 @@ Result<JobStatus> Jobs::status(std::uint64_t number) const {
 }
 
 Task<JobStatus> Jobs::wait(const Context& context, std::uint64_t number) const {
-  constexpr Duration kLook = std::chrono::milliseconds(5);
+  constexpr Duration kPollInterval = std::chrono::milliseconds(5);
   while (true) {
     GODWIT_CO_TRY(JobStatus job, status(number));
     if (job.state == JobState::completed) co_return job;
     for (const TargetJob& each : job.targets) {
       if (each.error && job.state == JobState::failed) co_return fail(Error(*each.error));
     }
-    const auto waited = co_await context.sleep(kLook);
+    const auto waited = co_await context.sleep(kPollInterval);
     if (waited) continue;
     std::string why = "'" + job.key + "' has not reached all targets yet";
     const GroupStatus group = stores_.status();
@@ -130,8 +131,8 @@ Task<JobStatus> Jobs::wait(const Context& context, std::uint64_t number) const {
       if (each.state == State::paused) why += "; " + each.name + " is paused";
       if (!each.last_error.empty()) why += "; " + each.name + ": " + each.last_error;
     }
-    co_return fail(Error(waited.error().code(), why).with_hint(
-        "replication continues in the background"));
+    co_return fail(
+        Error(waited.error().code(), why).with_hint("replication continues in the background"));
   }
 }
 

@@ -15,7 +15,7 @@ namespace godwit::topology {
 class Jobs {
  public:
   /// Maximum number of jobs kept. The oldest finished job is evicted first.
-  static constexpr std::size_t kMost = 10'000;
+  static constexpr std::size_t kMaxJobs = 10'000;
 
   /// `stores` must outlive this object.
   Jobs(World& world, MultiPrimary& stores)
@@ -40,7 +40,7 @@ class Jobs {
     TargetJob& state;
     replica::Peer& source;
     replica::Peer& target;
-    catalog::Offer known;
+    catalog::FeedEntry known;
     Priority priority = {};
   };
   [[nodiscard]] Result<void> make_room();

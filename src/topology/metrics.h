@@ -11,17 +11,17 @@ namespace godwit {
 class BusyTime {
  public:
   void begin(MonoTime now) {
-    if (under_way_++ == 0) since_ = now;
+    if (in_flight_++ == 0) since_ = now;
   }
   void end(MonoTime now) {
-    if (--under_way_ == 0) before_ += now - since_;
+    if (--in_flight_ == 0) before_ += now - since_;
   }
   [[nodiscard]] Duration total(MonoTime now) const {
-    return under_way_ > 0 ? before_ + (now - since_) : before_;
+    return in_flight_ > 0 ? before_ + (now - since_) : before_;
   }
 
  private:
-  std::size_t under_way_ = 0;
+  std::size_t in_flight_ = 0;
   MonoTime since_{};
   Duration before_{};
 };

@@ -12,10 +12,11 @@ namespace godwit::topology {
 namespace {
 
 /// Checks that two stores do not have equal or nested locations.
-Result<void> check_beside(const ReplicaStore& one, const std::string& name, const Store& other) {
+Result<void> check_no_overlap(const ReplicaStore& one, const std::string& name,
+                              const Store& other) {
   auto apart = check_apart(one.store->identity(), other.identity());
   if (apart) return {};
-  return fail(std::move(apart).error().because_of("'" + name + "' and '" + one.name + "'"));
+  return fail(std::move(apart).error().with_context("'" + name + "' and '" + one.name + "'"));
 }
 
 Result<void> check_metadata(const ReplicaStore& one) {
@@ -27,7 +28,7 @@ Result<void> check_stores(const std::vector<ReplicaStore>& stores) {
   for (std::size_t i = 0; i < stores.size(); ++i) {
     GODWIT_CHECK(check_metadata(stores[i]));
     for (std::size_t j = 0; j < i; ++j) {
-      GODWIT_CHECK(check_beside(stores[i], stores[j].name, *stores[j].store));
+      GODWIT_CHECK(check_no_overlap(stores[i], stores[j].name, *stores[j].store));
     }
   }
   return {};
@@ -98,7 +99,7 @@ Task<Member*> MultiPrimary::open_member(ReplicaStore store) {
   const replica::Shared shared{engine_, *markers_, clock_, roles_};
   auto replica =
       co_await replica::Replica::open(world_, shared, std::move(store.store), std::move(options));
-  if (!replica) co_return fail(std::move(replica).error().because_of(store.name));
+  if (!replica) co_return fail(std::move(replica).error().with_context(store.name));
   all_members_.push_back({.replica = *std::move(replica),
                           .part_size = options_.part_size,
                           .limits = role_of(store.name).limits,
@@ -116,21 +117,21 @@ Task<void> MultiPrimary::add(const Context& context, ReplicaStore store, TargetR
   if (find(name)) co_return fail(Code::invalid_argument, "'" + name + "' is already in the group");
   GODWIT_CO_CHECK(check_metadata(store));
   for (Member* const each : members_) {
-    GODWIT_CO_CHECK(check_beside(store, each->name(), each->replica->store()));
+    GODWIT_CO_CHECK(check_no_overlap(store, each->name(), each->replica->store()));
   }
   const auto former = std::ranges::find(all_members_, name, &Member::name);
   Member* member = former == all_members_.end() ? nullptr : &*former;
   if (member == nullptr) {
     GODWIT_CO_TRY(member, co_await open_member(std::move(store)));
-    tasks_.spawn(look_after(background(), *member));
+    tasks_.spawn(maintenance_loop(background(), *member));
   } else {
     const bool is_same = member->replica->store().identity().url == store.store->identity().url;
     (void)co_await store.store->close();
     if (!is_same) {
-      co_return fail(Error(Code::precondition_failed, "'" + name +
-          "' was previously used with a different URL")
-                         .with_hint(
-                             "choose another name, or add the target to the config and restart"));
+      co_return fail(
+          Error(Code::precondition_failed,
+                "'" + name + "' was previously used with a different URL")
+              .with_hint("choose another name, or add the target to the config and restart"));
     }
   }
   // An unreachable store is checked later.
@@ -177,14 +178,15 @@ Task<void> MultiPrimary::forget_others() {
   has_forgotten_ = true;
   const std::vector<Member*> members = members_;
   for (Member* const member : members) {
-    if (was_away(*member)) GODWIT_CO_CHECK(co_await member->replica->verifier().stop_voting());
+    if (was_unreachable(*member))
+      GODWIT_CO_CHECK(co_await member->replica->verifier().stop_voting());
     GODWIT_CO_CHECK(co_await member->replica->forget_former_peers());
   }
   co_return Result<void>();
 }
 
 /// Returns true if another member has forgotten `member`, which may then have missed deletes.
-bool MultiPrimary::was_away(const Member& member) const {
+bool MultiPrimary::was_unreachable(const Member& member) const {
   const catalog::ReplicaId id = member.replica->self().id;
   return std::ranges::any_of(members_, [&](const auto& each) {
     const catalog::ReplicaState& self = each->replica->self();
@@ -221,7 +223,7 @@ void MultiPrimary::connect_members() {
 
 Task<void> MultiPrimary::start(const Context& opening) {
   std::optional<std::vector<Member*>> marked;
-  if (options_.other_process_patience > Duration::zero()) {
+  if (options_.other_process_timeout > Duration::zero()) {
     marked = co_await marked_by_others(opening);
     if (!marked->empty()) GODWIT_CO_CHECK(co_await take_over(opening, *marked));
   }
@@ -249,7 +251,7 @@ asio::awaitable<std::vector<Member*>> MultiPrimary::marked_by_others(const Conte
 /// Takes over `stores` from the process that marked them. Fails if that process is still running.
 Task<void> MultiPrimary::take_over(const Context& context,
                                    const std::vector<Member*>& stores) const {
-  const Duration patience = options_.other_process_patience;
+  const Duration patience = options_.other_process_timeout;
   if (options_.on_wait) options_.on_wait(patience);
   std::vector<Store*> asked;
   for (const Member* const each : stores) asked.push_back(&each->replica->store());
@@ -285,7 +287,7 @@ asio::awaitable<void> MultiPrimary::verify_catalogs(Context context,
   // Keep voting, or after a full restart the first node would have to wait for all other nodes.
   const bool is_unsure = !is_outdated && !was_restored;
   if (is_unsure) co_await renew_all(nullptr, replica::Outdated::maybe);
-  for (Member* const member : members) tasks_.spawn(look_after(context, *member));
+  for (Member* const member : members) tasks_.spawn(maintenance_loop(context, *member));
 }
 
 /// Gives every member a new replica ID, except `renewed`, which already has one.
@@ -377,7 +379,7 @@ Result<void> MultiPrimary::check_membership() const {
     if (!refusal) continue;
     const bool is_duplicate = refusal->code() == Code::precondition_failed;
     differ += is_duplicate ? members_.size() + options_.remote.size() : 1;
-    if (!why || is_duplicate) why = Error(*refusal).because_of(each->name());
+    if (!why || is_duplicate) why = Error(*refusal).with_context(each->name());
   }
   if (2 * differ < members_.size() + options_.remote.size() || !why) return {};
   return fail(Error(Code::unavailable, why->message()).with(Retry::never).with_hint(why->hint()));

@@ -26,24 +26,24 @@ struct ReplicaStore {
 
 /// The settings that apply to a store while it is a target in a primary-replica group.
 struct TargetRole {
-  int priority = 1;  ///< failover order: the lowest value is preferred
+  int priority = 1;              ///< failover order: the lowest value is preferred
   bool is_read_replica = false;  ///< never promoted; does not count for Mode::semi_sync
-  Duration sync_timeout{};  ///< maximum wait for its ack; 0: the call's timeout
+  Duration sync_timeout{};       ///< maximum wait for its ack; 0: the call's timeout
   CopyLimits limits = {};
 };
 
 struct MultiPrimaryOptions {
   std::string group;
-  std::string region;  ///< this node's region; empty: the first store's
+  std::string region;    ///< this node's region; empty: the first store's
   std::string data_dir;  ///< the directory of the catalogs
   Topology topology = Topology::multi_primary;
   std::string primary = {};  ///< primary_replica: the initial primary; empty if unknown
-  Mode mode = Mode::async;  ///< default for writes that specify no mode
+  Mode mode = Mode::async;   ///< default for writes that specify no mode
   OnInsufficientAcks on_insufficient_acks = OnInsufficientAcks::fail;
   std::size_t min_sync_replicas = 1;  ///< acks that semi_sync needs in addition to the first store
-  std::size_t read_quorum = 1;  ///< stores that must respond to a read
+  std::size_t read_quorum = 1;        ///< stores that must respond to a read
   ConflictPolicy policy = ConflictPolicy::last_write_wins;
-  Joiner joiner = {};  ///< the merger for ConflictPolicy::merge
+  AnnotatedMerger joiner = {};  ///< the merger for ConflictPolicy::merge
   Duration late_write_window = std::chrono::minutes(1);
   Duration max_clock_drift = std::chrono::minutes(1);
   Duration health_check_interval = std::chrono::seconds(30);
@@ -51,14 +51,14 @@ struct MultiPrimaryOptions {
   Bytes part_size = 16 * kMiB;  ///< see replica::ReplicaOptions
   AlertLimits alerts = {};
   Duration max_replication_lag = std::chrono::seconds(5);  ///< default for `alerts.lag`
-  Duration archive_retention = std::chrono::days(30);  ///< for conflict losers; 0: forever
-  Duration keep_versions{};  ///< 0: keep no older versions
+  Duration archive_retention = std::chrono::days(30);      ///< for conflict losers; 0: forever
+  Duration keep_versions{};                                ///< 0: keep no older versions
   Detection detection = {};
   std::vector<replica::RemoteReplica*> remote = {};  ///< must outlive the group
-  std::map<std::string, TargetRole> roles = {};  ///< by store name
+  std::map<std::string, TargetRole> roles = {};      ///< by store name
   /// For a group whose stores are all served and pinged by one process (store_check.h): if another
   /// process has marked the stores, how long `open` waits for its response. 0: do not wait.
-  Duration other_process_patience{};
+  Duration other_process_timeout{};
   std::function<void(Duration)> on_wait = {};  ///< called when `open` starts that wait
 };
 
@@ -174,7 +174,7 @@ class MultiPrimary final : public ReplicaGroup {
   /// Makes the local `store` apply `known`, an offer from the remote store `from`, ahead of the
   /// feed. Additional errors: not_found for an unknown store.
   [[nodiscard]] Task<void> take(const Context& context, const std::string& store,
-                                const std::string& from, const catalog::Offer& known);
+                                const std::string& from, const catalog::FeedEntry& known);
 
   /// See ReplicatedStore::review and `resolve`.
   [[nodiscard]] Task<ReviewPage> review(const Context& context, const ReviewQuery& query);
@@ -197,7 +197,7 @@ class MultiPrimary final : public ReplicaGroup {
   void connect_members();
   [[nodiscard]] Context background() const;
   [[nodiscard]] Task<void> forget_others();
-  [[nodiscard]] bool was_away(const Member& member) const;
+  [[nodiscard]] bool was_unreachable(const Member& member) const;
   [[nodiscard]] Task<void> start(const Context& opening);
   [[nodiscard]] asio::awaitable<std::vector<Member*>> marked_by_others(const Context& context);
   [[nodiscard]] Task<void> take_over(const Context& context,
@@ -216,7 +216,7 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Result<std::vector<Member*>> writers(const WriteOptions& options) const;
   [[nodiscard]] Result<std::vector<Member*>> readers(const ReadOptions& options) const;
   [[nodiscard]] Receipt receipt_of(const Member& member, replica::Written written) const;
-  [[nodiscard]] Task<WriteTurns::Turn> take_turn(const Context& context, const std::string& key,
+  [[nodiscard]] Task<KeyRwLocks::Turn> take_turn(const Context& context, const std::string& key,
                                                  const std::optional<Expected>& expected);
   [[nodiscard]] Task<replica::Written> write_at(const Context& context, const Member& to,
                                                 const ClientWrite& write);
@@ -225,8 +225,8 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] Task<void> replicate_from(const Context& context, const Member& from,
                                           const Member& to, const std::string& key);
   [[nodiscard]] Task<catalog::Clock> known_of(const Context& context, const std::string& key) const;
-  [[nodiscard]] std::size_t stores_of(Mode mode) const;
-  [[nodiscard]] bool reads_see_all() const;
+  [[nodiscard]] std::size_t write_quorum_for(Mode mode) const;
+  [[nodiscard]] bool quorums_overlap() const;
   [[nodiscard]] Task<Receipt> acknowledge(const Context& context, const Member& writer,
                                           const std::string& key, replica::Written written,
                                           const WriteOptions& options);
@@ -238,7 +238,7 @@ class MultiPrimary final : public ReplicaGroup {
                                             const quorum::Newest& newest, const Member& to) const;
   [[nodiscard]] Task<std::vector<Member*>> holders(const Context& context, const std::string& key,
                                                    const ReadOptions& options) const;
-  [[nodiscard]] asio::awaitable<void> look_after(Context context, Member& member);
+  [[nodiscard]] asio::awaitable<void> maintenance_loop(Context context, Member& member);
   [[nodiscard]] asio::awaitable<void> check_store(const Context& context, Member& member);
   [[nodiscard]] static asio::awaitable<void> scan(const Context& context, Member& member,
                                                   ScanReport& report);
@@ -246,7 +246,7 @@ class MultiPrimary final : public ReplicaGroup {
   [[nodiscard]] asio::awaitable<void> watch_conflicts(Context context);
   [[nodiscard]] asio::awaitable<void> expire_versions(Context context);
   [[nodiscard]] asio::awaitable<void> watch(Context context);
-  void tell_changes();
+  void report_changes();
   [[nodiscard]] TargetStatus status_of(const Member& member, WallTime now) const;
   [[nodiscard]] TargetStatus status_of(const replica::RemoteReplica& remote, WallTime now) const;
 
@@ -262,7 +262,7 @@ class MultiPrimary final : public ReplicaGroup {
   std::vector<Member*> members_;
   std::deque<Follower> all_followers_;  ///< includes retired followers
   std::vector<Follower*> followers_;
-  WriteTurns turns_;
+  KeyRwLocks turns_;
   GroupCounts counts_;
   bool has_forgotten_ = false;  ///< the catalogs have forgotten the peers that left the group
   CancelSource stopped_;

@@ -54,7 +54,7 @@ Task<std::vector<Member*>> MultiPrimary::holders(const Context& context, const s
   GODWIT_CO_TRY(std::vector<Member*> order, readers(options));
   const auto may_vote = [](const Member* each) { return each->replica->self().may_vote; };
   const bool is_one_enough =
-      options_.read_quorum == 1 && (!reads_see_all() || std::ranges::all_of(order, may_vote));
+      options_.read_quorum == 1 && (!quorums_overlap() || std::ranges::all_of(order, may_vote));
   if (is_one_enough || !options.from.empty()) co_return order;
   std::ranges::stable_partition(order, may_vote);
   quorum::Question question{.key = key,
@@ -71,8 +71,8 @@ Task<std::vector<Member*>> MultiPrimary::holders(const Context& context, const s
   if (!own.empty()) co_return own;
   order = among(std::move(order), newest.answered);
   if (order.empty()) {
-    co_return fail(Error(Code::unavailable,
-        "no store of this node is reachable").with(Retry::later));
+    co_return fail(
+        Error(Code::unavailable, "no store of this node is reachable").with(Retry::later));
   }
   order.resize(1);
   GODWIT_CO_CHECK(co_await replicate_newest(context, key, newest, *order.front()));
@@ -88,7 +88,8 @@ Task<void> MultiPrimary::replicate_newest(const Context& context, const std::str
     for (Follower* const follower : followers) {
       const bool is_source = std::ranges::find(sources, &follower->peer()) != sources.end();
       if (&follower->member() != &to || !is_source) continue;
-      GODWIT_CO_TRY(const catalog::Offer known, co_await follower->peer().read_key(context, key));
+      GODWIT_CO_TRY(const catalog::FeedEntry known,
+                    co_await follower->peer().read_key(context, key));
       GODWIT_CO_CHECK(co_await follower->replicate_now(context, known));
     }
     // A source's store may hold the version before the source's catalog has recorded it.

@@ -23,7 +23,7 @@ std::optional<std::string> start_below(const ReviewQuery& query, ReviewKind kind
   return query.start_after < prefix ? std::optional<std::string>("") : std::nullopt;
 }
 
-ReviewItem item_of(ReviewKind kind, const Member& member, const catalog::Offer& offer) {
+ReviewItem item_of(ReviewKind kind, const Member& member, const catalog::FeedEntry& offer) {
   const auto* const last = chosen(ConflictPolicy::last_write_wins, offer.record.versions);
   return {.id = id_of(kind, member.name() + "/" + offer.key),
           .kind = kind,
@@ -71,17 +71,17 @@ Task<bool> is_dead_letter(const Context& context, const Member& member, const st
   const auto& pending = member.replica->status().pending;
   if (pending.contains(key) && is_of(*pending.at(key).shows)) co_return true;
   if (member.replica->self().refused == 0) co_return false;
-  GODWIT_CO_TRY(const catalog::Offer now, co_await member.replica->read_key(context, key));
+  GODWIT_CO_TRY(const catalog::FeedEntry now, co_await member.replica->read_key(context, key));
   if (now.stored.gap != catalog::Gap::refused) co_return false;
   co_return now.record.versions.size() == 1 && is_of(now.record.versions.front().dot);
 }
 
 /// Pings a store before a long operation, because it may have hung since its last health check.
 Task<void> check_answers(const Context& context, Member& member) {
-  constexpr Duration kPatience = std::chrono::seconds(2);
-  if (member.health.health() == Health::unhealthy) co_return fail(Code::unavailable,
-      "the store is unreachable");
-  co_return co_await ping(context, member, kPatience);
+  constexpr Duration kTimeout = std::chrono::seconds(2);
+  if (member.health.health() == Health::unhealthy)
+    co_return fail(Code::unavailable, "the store is unreachable");
+  co_return co_await ping(context, member, kTimeout);
 }
 
 Task<std::vector<replica::Archived>> conflicts_of(const Context& context, Member& member,
@@ -137,7 +137,7 @@ std::vector<ReviewItem> MultiPrimary::dead_letters(const Member& member) const {
   std::vector<ReviewItem> items;
   for (const Follower* const follower : followers_) {
     if (&follower->member() != &member) continue;
-    for (const Window::DeadLetter& dead : follower->window().dead_letters()) {
+    for (const ReplicationQueue::DeadLetter& dead : follower->window().dead_letters()) {
       if (!member.dead_letters.contains(dead.offer.key)) continue;
       ReviewItem item = item_of(ReviewKind::dead_letter, member, dead.offer);
       item.reason = dead.failure.error.to_string();
@@ -197,7 +197,7 @@ Task<void> MultiPrimary::resolve(const Context& context, const std::string& id,
   if (action == ReviewAction::restore) {
     co_return co_await replica.fill_gap(context, key, catalog::Gap::held);
   }
-  GODWIT_CO_TRY(const catalog::Offer known, co_await replica.read_key(context, key));
+  GODWIT_CO_TRY(const catalog::FeedEntry known, co_await replica.read_key(context, key));
   if (known.stored.gap != catalog::Gap::held) co_return not_listed(id);
   co_return co_await replica.accept_removal(context, key);
 }
@@ -244,12 +244,11 @@ Task<void> MultiPrimary::restore_conflict(const Context& context, Member& keeper
   GODWIT_CO_TRY(const std::string key, co_await replica::archived_key(context, kept_in, name));
   const auto writer = roles_.has_primary ? find(roles_.primary) : &keeper;
   if (!writer) {
-    co_return fail(
-        Error(Code::unsupported, "only the primary's daemon can restore a conflict")
-            .with_hint("send the request to the daemon of " + roles_.primary +
-                ", whose store also keeps the losing versions"));
+    co_return fail(Error(Code::unsupported, "only the primary's daemon can restore a conflict")
+                       .with_hint("send the request to the daemon of " + roles_.primary +
+                                  ", whose store also keeps the losing versions"));
   }
-  GODWIT_CO_TRY(WriteTurns::Turn turn, co_await turns_.beside_others(context, key));
+  GODWIT_CO_TRY(KeyRwLocks::Turn turn, co_await turns_.beside_others(context, key));
   GODWIT_CO_TRY(const catalog::Clock known, co_await known_of(context, key));
   replica::Replica& taker = *(*writer)->replica;
   GODWIT_CO_TRY(replica::Written written,

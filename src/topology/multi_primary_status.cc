@@ -26,7 +26,7 @@ bool MultiPrimary::is_away(const replica::Peer& peer) const {
 }
 
 TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
-  replica::Verifier& verifier = member.replica->verifier();
+  replica::StoreTrust& verifier = member.replica->verifier();
   TargetStatus status{.name = member.name(),
                       .region = member.replica->region(),
                       .health = member.health.health(),
@@ -42,7 +42,8 @@ TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
                       .workers = member.limits.workers};
   if (status.last_error.empty()) status.last_error = verifier.incomplete();
   if (status.dead_letters > 0) status.caught_up = false;
-  if (status.last_comparison && !member.replica->knows_strays()) status.last_comparison->extra = 0;
+  if (status.last_comparison && !member.replica->knows_unmanaged())
+    status.last_comparison->extra = 0;
   if (member.replica->is_target() && !member.is_paused()) {
     if (!verifier.incomplete().empty()) status.state = State::syncing;
     if (verifier.refusal()) status.state = State::failed;
@@ -57,7 +58,7 @@ TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
     const bool is_of_target =
         member.replica->is_target() && follower->peer().name() != roles_.primary;
     if (is_of_target && is_away(follower->peer())) continue;
-    const bool is_recorded = follower->peer().unrecorded() == 0;
+    const bool is_recorded = follower->peer().uncommitted_writes() == 0;
     status.caught_up = status.caught_up && is_recorded && follower->has_all();
     // Take the maximum, because a store's followers mostly work on the same keys.
     status.active = std::max(status.active, follower->window().active());
@@ -73,7 +74,7 @@ TargetStatus MultiPrimary::status_of(const Member& member, WallTime now) const {
     const Duration waited = other->replica->status().external.longest_wait(world_.mono_now());
     if (other != &member) status.lag = std::max(status.lag, waited);
   }
-  const std::string missing = reads_see_all() ? verifier.missing_for_vote() : "";
+  const std::string missing = quorums_overlap() ? verifier.missing_for_vote() : "";
   if (!missing.empty()) {
     status.caught_up = false;
     status.last_error = kBeingFilled + ": " + missing;
@@ -127,7 +128,7 @@ TargetStatus MultiPrimary::status_of(const replica::RemoteReplica& remote, WallT
                       .caught_up = is_known && report.caught_up};
   if (refusal) status.last_error = refusal->to_string();
   if (remote.has_duplicate()) status.last_error = "this node" + kDuplicate;
-  if (is_known && reads_see_all() && !remote.self().may_vote) {
+  if (is_known && quorums_overlap() && !remote.self().may_vote) {
     status.caught_up = false;
     if (status.last_error.empty()) status.last_error = kBeingFilled;
   }
@@ -151,7 +152,7 @@ GroupStatus MultiPrimary::status() const {
   GroupStatus status{.name = options_.group,
                      .topology = options_.topology,
                      .at = world_.wall_now(),
-                     .write_quorum = stores_of(options_.mode),
+                     .write_quorum = write_quorum_for(options_.mode),
                      .read_quorum = options_.read_quorum};
   std::set<std::string_view> conflicts;
   for (const Member* const member : members_) {

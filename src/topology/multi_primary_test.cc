@@ -111,7 +111,7 @@ class MultiPrimaryTest : public testing::Test {
   std::unique_ptr<MultiPrimary> group_;
 };
 
-TEST_F(MultiPrimaryTest, each_region_takes_writes_and_all_get_them) {
+TEST_F(MultiPrimaryTest, writes_in_each_region_reach_all_regions) {
   open();
   (void)put("sgp1", "a", "1");
   (void)put("nyc3", "b", "2");
@@ -123,7 +123,7 @@ TEST_F(MultiPrimaryTest, each_region_takes_writes_and_all_get_them) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_store_is_not_said_to_have_everything_before_it_was_looked_at) {
+TEST_F(MultiPrimaryTest, a_store_is_not_caught_up_before_its_first_check) {
   open();
   EXPECT_FALSE(group_->status().targets.back().caught_up);
   wait(std::chrono::seconds(1));
@@ -131,7 +131,7 @@ TEST_F(MultiPrimaryTest, a_store_is_not_said_to_have_everything_before_it_was_lo
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_key_that_a_store_refuses_is_set_aside_and_holds_up_no_other) {
+TEST_F(MultiPrimaryTest, a_rejected_key_becomes_a_dead_letter_and_blocks_no_other_key) {
   open();
   locked_ = true;
   (void)put("sgp1", "locked", "1");
@@ -160,7 +160,7 @@ TEST_F(MultiPrimaryTest, a_key_that_is_written_while_it_is_copied_is_up_to_date_
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_key_that_is_set_aside_is_not_lost_when_its_peer_gets_another_id) {
+TEST_F(MultiPrimaryTest, a_dead_letter_survives_a_change_of_its_peers_id) {
   open();
   locked_ = true;
   (void)put("sgp1", "locked", "1");
@@ -176,7 +176,7 @@ TEST_F(MultiPrimaryTest, a_key_that_is_set_aside_is_not_lost_when_its_peer_gets_
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_feed_is_not_taken_for_read_while_a_key_is_missing_that_has_moved_on) {
+TEST_F(MultiPrimaryTest, a_feed_is_not_complete_while_a_rewritten_key_is_missing) {
   open();
   locked_ = true;
   ASSERT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
@@ -197,7 +197,7 @@ TEST_F(MultiPrimaryTest, a_feed_is_not_taken_for_read_while_a_key_is_missing_tha
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, what_a_store_has_lost_is_not_absent_for_a_conditional_write) {
+TEST_F(MultiPrimaryTest, a_lost_object_is_not_absent_for_a_conditional_write) {
   open();
   (void)put("sgp1", "a", "1");
   wait(std::chrono::seconds(1));
@@ -213,7 +213,7 @@ TEST_F(MultiPrimaryTest, what_a_store_has_lost_is_not_absent_for_a_conditional_w
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_write_that_waited_in_vain_for_its_store_to_be_put_right_has_no_effect) {
+TEST_F(MultiPrimaryTest, a_write_that_times_out_waiting_for_a_store_repair_has_no_effect) {
   open();
   EXPECT_TRUE(
       test::run_task(world_, group_->set_paused("nyc3", true)));  // only fra1 gets the write
@@ -227,7 +227,7 @@ TEST_F(MultiPrimaryTest, a_write_that_waited_in_vain_for_its_store_to_be_put_rig
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, what_a_store_has_lost_and_others_have_replaced_is_not_taken_for_removed) {
+TEST_F(MultiPrimaryTest, a_lost_object_replaced_elsewhere_is_not_treated_as_deleted) {
   open();
   (void)put("sgp1", "a", "1");
   wait(std::chrono::seconds(1));
@@ -240,7 +240,7 @@ TEST_F(MultiPrimaryTest, what_a_store_has_lost_and_others_have_replaced_is_not_t
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_store_that_was_set_back_gets_what_has_replaced_all_that_it_knew) {
+TEST_F(MultiPrimaryTest, a_rolled_back_store_gets_the_versions_that_replaced_its_own) {
   open();
   Store& store = group_->members().back()->replica->store();
   (void)put("sgp1", "a", "1");
@@ -276,7 +276,7 @@ TEST_F(MultiPrimaryTest, a_pause_lasts_until_it_is_ended) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, events_tell_of_a_store_that_lags_and_of_one_that_many_writes_wait_for) {
+TEST_F(MultiPrimaryTest, events_report_excessive_lag_and_a_long_queue) {
   open();
   locked_ = true;
   (void)put("sgp1", "locked", "1");
@@ -289,7 +289,7 @@ TEST_F(MultiPrimaryTest, events_tell_of_a_store_that_lags_and_of_one_that_many_w
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, what_has_lost_a_conflict_is_kept_for_a_while) {
+TEST_F(MultiPrimaryTest, a_losing_version_is_kept_for_the_retention_period) {
   open();
   EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
   (void)put("sgp1", "a", "1");
@@ -306,7 +306,7 @@ TEST_F(MultiPrimaryTest, what_has_lost_a_conflict_is_kept_for_a_while) {
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_loser_that_is_restored_before_its_winner_has_arrived_keeps_that) {
+TEST_F(MultiPrimaryTest, restoring_a_loser_before_the_winner_arrives_keeps_the_winner) {
   open({"fra1", "sgp1", "nyc3"});
   EXPECT_TRUE(test::run_task(world_, group_->set_paused("fra1", true)));
   (void)put("fra1", "late", "loser");
@@ -323,7 +323,7 @@ TEST_F(MultiPrimaryTest, a_loser_that_is_restored_before_its_winner_has_arrived_
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, an_event_tells_that_what_an_expiry_rule_removes_is_put_back) {
+TEST_F(MultiPrimaryTest, an_event_reports_that_expiry_deletes_were_reverted) {
   open();
   (void)put("sgp1", "a", "1");
   wait(std::chrono::seconds(1));
@@ -336,7 +336,7 @@ TEST_F(MultiPrimaryTest, an_event_tells_that_what_an_expiry_rule_removes_is_put_
   EXPECT_TRUE(test::run_task(world_, group_->close()));
 }
 
-TEST_F(MultiPrimaryTest, a_store_that_returns_to_the_group_brings_back_nothing_that_was_removed) {
+TEST_F(MultiPrimaryTest, a_rejoining_store_resurrects_no_deleted_object) {
   open();
   (void)put("sgp1", "a", "1");
   (void)put("sgp1", "b", "1");

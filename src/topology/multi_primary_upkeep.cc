@@ -83,11 +83,11 @@ asio::awaitable<void> MultiPrimary::scan(const Context& context, Member& member,
   }
 }
 
-asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) {
+asio::awaitable<void> MultiPrimary::maintenance_loop(Context context, Member& member) {
   MonoTime next_probe = world_.mono_now();
   MonoTime next_scan = next_probe + kScan;
   replica::Replica& replica = *member.replica;
-  const replica::Verifier& verifier = replica.verifier();
+  const replica::StoreTrust& verifier = replica.verifier();
   while (context.check()) {
     if (member.is_removed) {
       (void)co_await context.sleep(kWatch / 4);
@@ -99,7 +99,7 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
     const Duration rest = is_well ? options_.health_check_interval : Duration();
     if (is_due) next_probe = world_.mono_now() + rest;
     (void)co_await forget_others();
-    (void)co_await replica.tidy(context);
+    (void)co_await replica.run_maintenance(context);
     if (world_.mono_now() >= next_scan || (is_well && replica.needs_scan())) {
       (void)co_await replica.scan(context);
       next_scan = world_.mono_now() + kScan;
@@ -115,13 +115,13 @@ asio::awaitable<void> MultiPrimary::look_after(Context context, Member& member) 
 }
 
 asio::awaitable<void> MultiPrimary::check_store(const Context& context, Member& member) {
-  replica::Verifier& verifier = member.replica->verifier();
+  replica::StoreTrust& verifier = member.replica->verifier();
   const catalog::ReplicaId id = member.replica->self().id;
   const bool was_ours = verifier.is_known() && !verifier.refusal();
   const Result<void> met = co_await verifier.verify(context);
   const Health before = member.health.health();
   member.health.note(met);
-  if (member.health.health() != before) tell_changes();
+  if (member.health.health() != before) report_changes();
   if (was_ours && verifier.refusal()) {
     events_.emit({.type = EventType::taken_over,
                   .target = member.name(),
@@ -139,16 +139,16 @@ asio::awaitable<void> MultiPrimary::watch(Context context) {
     for (Member* const member : members_) {
       if (was_frozen) member->replica->note_failure();
     }
-    tell_changes();
+    report_changes();
   }
 }
 
-void MultiPrimary::tell_changes() {
+void MultiPrimary::report_changes() {
   const StatusLimits limits{.lag = options_.alerts.lag.value_or(options_.max_replication_lag),
                             .queue = options_.alerts.queue};
   watch_.look(status(), limits);
   for (const Member* const member : members_) {
-    watch_.look_at_held(member->name(), member->replica->self().held);
+    watch_.check_held_removals(member->name(), member->replica->self().held);
   }
 }
 

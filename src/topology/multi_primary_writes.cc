@@ -18,7 +18,7 @@ bool goes_elsewhere(const Context& context, const Error& error, const WriteOptio
 }
 
 /// Returns the timeout for one store when another store can accept the write instead.
-Duration patience_for(Duration probe, const ClientWrite& write) {
+Duration timeout_for(Duration probe, const ClientWrite& write) {
   constexpr Bytes kSlowest = kMiB;  // bytes per second
   const Bytes size = write.body == nullptr ? 0 : write.body->rest.size.value_or(0);
   return 2 * probe + std::chrono::seconds(size / kSlowest);
@@ -33,7 +33,7 @@ Result<void> check_time(const std::optional<WallTime>& time, WallTime latest) {
 
 /// Replicates a write in the background. If that fails, the feed delivers the write.
 asio::awaitable<void> push(Context context, quorum::Acks::Ask store) {
-  if (!store.seems_away) (void)co_await store.replicate_now(context);
+  if (!store.seems_unreachable) (void)co_await store.replicate_now(context);
 }
 
 }  // namespace
@@ -112,14 +112,14 @@ Task<Receipt> MultiPrimary::write_to(const Context& context, const std::vector<M
   const std::string& key = write.key;
   const WriteOptions& options = write.options;
   const bool is_put = write.body != nullptr;
-  GODWIT_CO_TRY(WriteTurns::Turn turn, co_await take_turn(context, key, options.expected));
+  GODWIT_CO_TRY(KeyRwLocks::Turn turn, co_await take_turn(context, key, options.expected));
   // Deletes and leaderless puts replace every known version. A merging put leaves other versions to
   // be merged on read, and a put at a primary keeps versions that only a former primary has.
   if (!is_put || (!options.merge && options_.topology == Topology::leaderless)) {
     GODWIT_CO_TRY(const catalog::Clock known, co_await known_of(context, key));
     write.replaced.join(known);
   }
-  const Duration patience = patience_for(options_.health_check_timeout, write);
+  const Duration patience = timeout_for(options_.health_check_timeout, write);
   for (std::size_t i = 0;; ++i) {
     const bool is_last = i + 1 == order.size() || write.is_large();
     const Context patient = is_last ? context : context.with_timeout(patience);
@@ -144,7 +144,7 @@ Task<Receipt> MultiPrimary::write_to(const Context& context, const std::vector<M
   }
 }
 
-Task<WriteTurns::Turn> MultiPrimary::take_turn(const Context& context, const std::string& key,
+Task<KeyRwLocks::Turn> MultiPrimary::take_turn(const Context& context, const std::string& key,
                                                const std::optional<Expected>& expected) {
   if (!expected) co_return co_await turns_.beside_others(context, key);
   const bool is_only_writer =
@@ -205,7 +205,8 @@ Task<void> MultiPrimary::replicate_from(const Context& context, const Member& fr
     co_return fail(Error(Code::unavailable, paused + " is paused, and the stores differ")
                        .with_hint("resume the store before a conditional write"));
   }
-  GODWIT_CO_TRY(const catalog::Offer known, co_await from.replica->read_resolved_key(context, key));
+  GODWIT_CO_TRY(const catalog::FeedEntry known,
+                co_await from.replica->read_resolved_key(context, key));
   co_return co_await follower(to, *from.replica).replicate_now(context, known);
 }
 
@@ -234,7 +235,7 @@ Task<catalog::Clock> MultiPrimary::known_of(const Context& context, const std::s
   std::ranges::copy(remote_peers(), std::back_inserter(others));
   // At most N-W replicas lack an acknowledged write, so query N-W+1. If W is 1, query none: the
   // write must not wait for other stores, and the later timestamp wins.
-  const std::size_t enough = stores_of(options_.mode);
+  const std::size_t enough = write_quorum_for(options_.mode);
   const std::size_t without = members_.size() + options_.remote.size() - enough;
   if (enough == 1 || asked > without) co_return all;
   const quorum::Question question{.key = key,
@@ -247,14 +248,14 @@ Task<catalog::Clock> MultiPrimary::known_of(const Context& context, const std::s
 }
 
 /// Returns true if the quorums overlap, so that a read sees all previously acknowledged writes.
-bool MultiPrimary::reads_see_all() const {
+bool MultiPrimary::quorums_overlap() const {
   const std::size_t stores = members_.size() + options_.remote.size();
   return options_.topology == Topology::leaderless &&
-         stores_of(options_.mode) + options_.read_quorum > stores;
+         write_quorum_for(options_.mode) + options_.read_quorum > stores;
 }
 
 /// Returns the number of stores that must hold a write in `mode`.
-std::size_t MultiPrimary::stores_of(Mode mode) const {
+std::size_t MultiPrimary::write_quorum_for(Mode mode) const {
   if (mode == Mode::async) return 1;
   if (mode == Mode::semi_sync) return 1 + options_.min_sync_replicas;
   const auto is_there = [](const auto& member) { return !member->is_paused(); };
@@ -272,8 +273,8 @@ Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& wr
   const Mode mode = options.mode.value_or(options_.mode);
   // A leaderless write always needs the group's write quorum, or a read could miss it.
   const std::size_t least =
-      options_.topology == Topology::leaderless ? stores_of(options_.mode) : 1;
-  std::size_t enough = std::max(stores_of(mode), least);
+      options_.topology == Topology::leaderless ? write_quorum_for(options_.mode) : 1;
+  std::size_t enough = std::max(write_quorum_for(mode), least);
   std::vector<quorum::Acks::Ask> others;
   if (enough > 1 && !writer.is_paused()) {
     GODWIT_CO_TRY(others, co_await others_of(context, writer, key, mode));
@@ -285,7 +286,7 @@ Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& wr
     for (quorum::Acks::Ask& each : all) tasks_.spawn(push(background(), std::move(each)));
   }
   const bool may_degrade = options_.on_insufficient_acks == OnInsufficientAcks::degrade;
-  if (may_degrade) std::erase_if(others, [](const auto& each) { return each.seems_away; });
+  if (may_degrade) std::erase_if(others, [](const auto& each) { return each.seems_unreachable; });
   Receipt receipt = receipt_of(writer, std::move(written));
   const auto acks = std::make_shared<quorum::Acks>(enough - 1, std::move(others));
   quorum::Acks::ask(acks, tasks_, context.with_cancel(stopped_.token()));
@@ -307,19 +308,19 @@ Task<Receipt> MultiPrimary::acknowledge(const Context& context, const Member& wr
   const Code of_failures = roles_.has_primary ? Code::timed_out : Code::unavailable;
   const Code code = waited ? of_failures : waited.error().code();
   const std::string reason = acks->trouble().empty() ? "" : "; " + acks->trouble();
-  co_return fail(Error(code, "insufficient_acks: " + have + reason)
-                     .with(Retry::never)
-                     .with(Outcome::applied)
-                     .with_hint(
-                         "the write is kept and will be replicated when the other stores are "
-                        "reachable"));
+  co_return fail(
+      Error(code, "insufficient_acks: " + have + reason)
+          .with(Retry::never)
+          .with(Outcome::applied)
+          .with_hint("the write is kept and will be replicated when the other stores are "
+                     "reachable"));
 }
 
 /// Returns the stores that can acknowledge a write of `writer` and that count for `mode`.
 Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& context,
                                                              const Member& writer,
                                                              const std::string& key, Mode mode) {
-  GODWIT_CO_TRY(const catalog::Offer known, co_await writer.replica->read_key(context, key));
+  GODWIT_CO_TRY(const catalog::FeedEntry known, co_await writer.replica->read_key(context, key));
   std::vector<quorum::Acks::Ask> others;
   for (Follower* const follower : followers_) {
     const Member& to = follower->member();
@@ -327,16 +328,16 @@ Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& cont
     auto replicate_now = [&by = *follower, known](const Context& patient) {
       return by.replicate_now(patient, known);
     };
-    const bool seems_away = to.health.health() == Health::unhealthy;
-    others.push_back({to.name(), seems_away, std::move(replicate_now)});
+    const bool seems_unreachable = to.health.health() == Health::unhealthy;
+    others.push_back({to.name(), seems_unreachable, std::move(replicate_now)});
   }
   for (replica::RemoteReplica* const remote : options_.remote) {
     if (remote->self().is_paused) continue;
     auto replicate_now = [remote, from = writer.name(), known](const Context& patient) {
       return remote->take(patient, from, known);
     };
-    const bool seems_away = !remote->trouble().empty();
-    others.push_back({remote->name(), seems_away, std::move(replicate_now)});
+    const bool seems_unreachable = !remote->trouble().empty();
+    others.push_back({remote->name(), seems_unreachable, std::move(replicate_now)});
   }
   std::erase_if(others, [&](const quorum::Acks::Ask& each) {
     return mode == Mode::semi_sync && role_of(each.store).is_read_replica;
@@ -346,7 +347,7 @@ Task<std::vector<quorum::Acks::Ask>> MultiPrimary::others_of(const Context& cont
 }
 
 Task<void> MultiPrimary::take(const Context& context, const std::string& store,
-                              const std::string& from, const catalog::Offer& known) {
+                              const std::string& from, const catalog::FeedEntry& known) {
   GODWIT_CO_TRY(const Member* const member, find(store));
   if (member->is_paused()) co_return fail(Code::unavailable, store + " is paused");
   for (Follower* const follower : followers_) {

@@ -12,9 +12,9 @@ namespace godwit::topology {
 /// The message that the nodes of a primary-replica group exchange several times per second.
 struct Heartbeat {
   std::string store;  ///< the store that the sender serves
-  GroupState state;  ///< the newest state that the sender knows
-  bool store_answers = false;
-  bool coordinator_answers = false;
+  GroupState state;   ///< the newest state that the sender knows
+  bool store_is_reachable = false;
+  bool coordinator_is_reachable = false;
   bool is_serving = false;  ///< the sender is the primary and may accept writes
   /// In a response to the primary: a promise not to start a failover for one lease period.
   bool follows = false;

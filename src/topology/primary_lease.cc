@@ -93,8 +93,8 @@ asio::awaitable<void> PrimaryLease::exchange(Context context, Neighbour& other) 
 Heartbeat PrimaryLease::own_heartbeat() const {
   return {.store = own_,
           .state = role_.state(),
-          .store_answers = store_answers_,
-          .coordinator_answers = !trouble_,
+          .store_is_reachable = store_is_reachable_,
+          .coordinator_is_reachable = !trouble_,
           .is_serving = may_serve(),
           .finds_primary_dead = finds_primary_dead(),
           .is_stopping = is_stopping_};
@@ -193,15 +193,15 @@ Task<void> PrimaryLease::replace_primary(const Context& context, const std::stri
     if (held && !is_certain) {
       co_return fail(
           Error(Code::precondition_failed,
-              "the primary still holds its lease: this node is partitioned from the primary")
+                "the primary still holds its lease: this node is partitioned from the primary")
               .with(silence() < 2 * ttl_ ? Retry::later : Retry::never));
     }
     world_.mark(is_certain ? "the lease of a primary is revoked"
                            : "the lease of a primary runs out");
   }
   if (options.automatic && !is_primary_lost()) {
-    co_return fail(Error(Code::precondition_failed,
-        "the primary is reachable again").with(Retry::later));
+    co_return fail(
+        Error(Code::precondition_failed, "the primary is reachable again").with(Retry::later));
   }
   replaced_ = from;
   co_return co_await role_.move(patient, from, to, MoveKind::failover);

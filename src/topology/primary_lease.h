@@ -51,7 +51,7 @@ class PrimaryLease {
   /// Exchange heartbeats now, with the node of `store` or with all nodes that are not fenced.
   [[nodiscard]] asio::awaitable<void> exchange(const Context& context, const std::string& store);
   [[nodiscard]] asio::awaitable<void> exchange_all(const Context& context);
-  void set_store_answers(bool answers) { store_answers_ = answers; }
+  void set_store_reachable(bool answers) { store_is_reachable_ = answers; }
   void set_stopping() { is_stopping_ = true; }
 
   /// This node's view of another node.
@@ -62,7 +62,7 @@ class PrimaryLease {
     std::optional<Error> failure = Error(Code::unavailable, "the node has not responded yet");
     MonoTime answers_until{};  ///< the node counts as reachable until this time
     MonoTime follows_until{};  ///< end of its promise not to fail over, in the epoch of `heard`
-    int refusals = 0;  ///< consecutive refused connections
+    int refusals = 0;          ///< consecutive refused connections
   };
   /// Returns the node that serves `store`, or null for this node's store.
   [[nodiscard]] const Neighbour* find(const std::string& store) const;
@@ -73,7 +73,7 @@ class PrimaryLease {
   [[nodiscard]] bool may_serve() const;
   /// Stops serving until a new lease is acquired. Call before handing over the primary role,
   /// because the change may take effect even if its response is lost.
-  void let_go() { replaced_ = role_.state(); }
+  void step_down() { replaced_ = role_.state(); }
 
   /// Returns true if the remote primary is evidently dead or has been silent for one lease period.
   [[nodiscard]] bool is_primary_lost() const;
@@ -116,7 +116,7 @@ class PrimaryLease {
   /// The state whose primary this node has tried to replace or has given up.
   std::optional<GroupState> replaced_;
   std::optional<Error> trouble_;
-  bool store_answers_ = false;
+  bool store_is_reachable_ = false;
   bool is_stopping_ = false;
 };
 

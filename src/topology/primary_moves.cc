@@ -9,29 +9,29 @@
 namespace godwit::topology {
 namespace {
 
-constexpr Duration kLook = std::chrono::milliseconds(5);
+constexpr Duration kPollInterval = std::chrono::milliseconds(5);
 /// Maximum number of keys per feed page.
 constexpr std::size_t kPage = 1000;
 /// During a failover, the timeout for abandoned writes to end and for other nodes to report keys.
-constexpr Duration kPatienceWithOthers = std::chrono::milliseconds(500);
+constexpr Duration kOtherNodesTimeout = std::chrono::milliseconds(500);
 
 /// Describes a role change for operators, including the writes that may be lost.
 std::string story_of(const MoveReport& report) {
-  constexpr std::size_t kMostNames = 20;
+  constexpr std::size_t kMaxNamedKeys = 20;
   std::string story = "from " + report.from;
   if (report.at_risk.empty()) {
     return report.exact ? story
                         : story +
-                            "; writes that no target acknowledged are at risk until the old "
-                            "primary returns";
+                              "; writes that no target acknowledged are at risk until the old "
+                              "primary returns";
   }
   const std::size_t count = report.at_risk.size();
   story += "; at risk until the old primary returns: " +
            (count == 1 ? "a write to " : std::to_string(count) + " writes, to ");
-  for (std::size_t i = 0; i < std::min(count, kMostNames); ++i) {
+  for (std::size_t i = 0; i < std::min(count, kMaxNamedKeys); ++i) {
     story += (i == 0 ? "'" : ", '") + report.at_risk[i].key + "'";
   }
-  return count > kMostNames ? story + " and others" : story;
+  return count > kMaxNamedKeys ? story + " and others" : story;
 }
 
 /// Waits until `target` has applied everything that the primary has now.
@@ -43,7 +43,7 @@ Task<void> until_caught_up(const Context& context, replica::Peer& primary,
     const catalog::ReplicaState& own = primary.self();
     if (catalog::position_of(own.read_by, target.self().id) >= feed.end) co_return Result<void>();
     const std::uint64_t waiting = target.self().clock.lacks_of(own.clock);
-    const auto waited = co_await context.sleep(kLook);
+    const auto waited = co_await context.sleep(kPollInterval);
     if (waited) continue;
     co_return fail(Error(waited.error().code(), "'" + target.name() + "' has not caught up (" +
                                                     std::to_string(waiting) +
@@ -61,7 +61,7 @@ Task<std::map<std::string, HybridTime>> unread_by(const Context& context, replic
   catalog::Page page{.end = catalog::position_of(primary.self().read_by, target.self().id)};
   while (!page.is_last) {
     GODWIT_CO_TRY(page, co_await primary.read_feed(context, page.end, kPage));
-    for (const catalog::Offer& each : page.offers) keys[each.key] = HybridTime{each.position};
+    for (const catalog::FeedEntry& each : page.offers) keys[each.key] = HybridTime{each.position};
   }
   co_return keys;
 }
@@ -77,12 +77,12 @@ asio::awaitable<bool> is_known_at(const Context& context, replica::Peer& store,
 asio::awaitable<void> until_checked(const Context& context, const Member& store) {
   const Context patient = context.with_timeout(std::chrono::seconds(5));
   for (Result<void> slept; slept && store.health.health() == Health::unhealthy;) {
-    slept = co_await patient.sleep(kLook);
+    slept = co_await patient.sleep(kPollInterval);
   }
 }
 
-asio::awaitable<void> note_if_silent(Context context, Member& member, Duration timeout,
-                                     std::set<std::string>& silent) {
+asio::awaitable<void> record_if_unreachable(Context context, Member& member, Duration timeout,
+                                            std::set<std::string>& silent) {
   const auto answer = co_await ping(context, member, timeout);
   if (!answer) silent.insert(member.name());
 }
@@ -92,17 +92,17 @@ asio::awaitable<void> note_if_silent(Context context, Member& member, Duration t
 // Choosing the new primary.
 
 /// Returns the targets whose store or node does not respond.
-asio::awaitable<std::set<std::string>> PrimaryReplica::silent_targets(const Context& context) {
+asio::awaitable<std::set<std::string>> PrimaryReplica::unreachable_targets(const Context& context) {
   std::set<std::string> silent;
   TaskGroup pings(world_.executor());
   for (Member* const member : stores_->members()) {
     if (member->name() == role_.primary()) continue;
-    pings.spawn(note_if_silent(context, *member, options_.failover.check_timeout, silent));
+    pings.spawn(record_if_unreachable(context, *member, options_.failover.check_timeout, silent));
   }
   co_await pings.join();
   for (OtherNode* const node : options_.nodes) {
     const auto* const other = lease_->find(node->replica().name());
-    if (other->failure || !other->heard.store_answers) silent.insert(node->replica().name());
+    if (other->failure || !other->heard.store_is_reachable) silent.insert(node->replica().name());
   }
   silent.erase(role_.primary());
   co_return silent;
@@ -119,7 +119,7 @@ std::string PrimaryReplica::why_not(const replica::Peer& target,
     return (*member)->health.health() == Health::unhealthy ? "is not healthy" : "";
   }
   const Heartbeat& heard = lease_->find(target.name())->heard;
-  if (!heard.coordinator_answers) return "cannot use etcd";
+  if (!heard.coordinator_is_reachable) return "cannot use etcd";
   return heard.is_stopping ? "is stopping" : "";
 }
 
@@ -153,16 +153,15 @@ Result<replica::Peer*> PrimaryReplica::candidate(const std::string& wanted,
 
 /// Checks that enough targets respond for an automatic failover. An unreachable node cannot tell
 /// the new primary which writes it has acknowledged.
-Result<void> PrimaryReplica::check_enough_answer(const std::set<std::string>& silent) const {
+Result<void> PrimaryReplica::check_enough_reachable(const std::set<std::string>& silent) const {
   const std::size_t targets = stores_->peers().size() - 1;
   if (silent.size() == targets) return fail(Code::unavailable, "no target is reachable either");
   if (!lease_) return {};
   const MultiPrimaryOptions& group = stores_->options();
   const bool may_hide = group.mode == Mode::semi_sync && silent.size() >= group.min_sync_replicas;
   if (2 * silent.size() < targets && !may_hide) return {};
-  return fail(
-      Code::unavailable,
-      *silent.begin() + " is also unreachable and may hold writes that no other store has");
+  return fail(Code::unavailable,
+              *silent.begin() + " is also unreachable and may hold writes that no other store has");
 }
 
 // Changing the primary.
@@ -185,7 +184,7 @@ Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& t
   });
   const HybridTime now = stores_->clock().last();
   GODWIT_CO_TRY(const auto unread, co_await unread_by(context, primary, to, now));
-  const Context patient = lease_ ? context.with_timeout(kPatienceWithOthers) : context;
+  const Context patient = lease_ ? context.with_timeout(kOtherNodesTimeout) : context;
   for (const auto& [key, changed] : unread) {
     if (key.starts_with(kOwnKeys)) continue;
     GODWIT_CO_TRY(const auto record, co_await primary.record_of(key, replica::Pending::included));
@@ -212,20 +211,20 @@ Task<void> PrimaryReplica::find_at_risk(const Context& context, replica::Peer& t
 Task<void> PrimaryReplica::drain_to(const Context& context, const MoveOptions& options,
                                     const replica::Peer& to) {
   replica::Peer& primary = primary_peer();
-  const auto under_way = [](const Error& error) {
+  const auto in_flight = [](const Error& error) {
     return fail(Error(error.code(), "a write is still in flight: nothing was changed")
                     .with_hint("try again, or allow more time"));
   };
   // Large uploads and the backlog can take a long time, so do not block other calls yet.
   Context patient = context.with_timeout(options.patience);
   Result<void> waited;
-  while (waited && uploads_ > 0) waited = co_await patient.sleep(kLook);
-  if (!waited) co_return under_way(waited.error());
+  while (waited && uploads_ > 0) waited = co_await patient.sleep(kPollInterval);
+  if (!waited) co_return in_flight(waited.error());
   GODWIT_CO_CHECK(co_await until_caught_up(patient, primary, to));
   patient = context.with_timeout(options.patience);
-  waited = co_await role_.hold_writes(patient);
-  while (waited && primary.unrecorded() > 0) waited = co_await patient.sleep(kLook);
-  if (!waited) co_return under_way(waited.error());
+  waited = co_await role_.block_writes(patient);
+  while (waited && primary.uncommitted_writes() > 0) waited = co_await patient.sleep(kPollInterval);
+  if (!waited) co_return in_flight(waited.error());
   co_return co_await until_caught_up(patient, primary, to);
 }
 
@@ -241,18 +240,18 @@ Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
                     .automatic = options.automatic};
   const auto check_unmoved = [&]() -> Result<void> {
     if (role_.epoch() + 1 == report.epoch) return {};
-    return fail(Code::precondition_failed, "'" + role_.primary() +
-        "' has become primary in the meantime");
+    return fail(Code::precondition_failed,
+                "'" + role_.primary() + "' has become primary in the meantime");
   };
   std::set<std::string> silent;
   if (is_failover || options.to.empty() || lease_) {
-    silent = co_await silent_targets(context);
+    silent = co_await unreachable_targets(context);
   } else if (const auto named = stores_->find(options.to)) {
-    co_await note_if_silent(context, **named, options_.failover.check_timeout, silent);
+    co_await record_if_unreachable(context, **named, options_.failover.check_timeout, silent);
     if (silent.empty()) co_await until_checked(context, **named);
   }
   GODWIT_CO_CHECK(check_unmoved());
-  if (options.automatic) GODWIT_CO_CHECK(check_enough_answer(silent));
+  if (options.automatic) GODWIT_CO_CHECK(check_enough_reachable(silent));
   GODWIT_CO_TRY(replica::Peer* const to, candidate(options.to, silent));
   report.to = to->name();
   if (options.dry_run) {
@@ -264,13 +263,13 @@ Task<MoveReport> PrimaryReplica::move_from_here(const Context& context,
   if (is_failover && is_here) {
     role_.give_up();
     // A write that is blocked on its client may not end in time. Its key is reported as at risk.
-    (void)co_await role_.hold_writes(context.with_timeout(kPatienceWithOthers));
+    (void)co_await role_.block_writes(context.with_timeout(kOtherNodesTimeout));
   }
   if (is_failover) GODWIT_CO_CHECK(co_await find_at_risk(context, *to, silent, report));
   if (!is_failover) GODWIT_CO_CHECK(co_await drain_to(context, options, *to));
   GODWIT_CO_CHECK(check_unmoved());
   if (is_here) {
-    if (lease_) lease_->let_go();
+    if (lease_) lease_->step_down();
     GODWIT_CO_CHECK(co_await role_.move(context, role_.state(), report.to, options.kind));
   } else {
     GODWIT_CO_CHECK(co_await lease_->replace_primary(context, report.to, options));
@@ -286,7 +285,7 @@ Task<MoveReport> PrimaryReplica::move_primary(const Context& context, const Move
   }
   if (OtherNode* const node = locate().there; node != nullptr && !options.automatic) {
     auto answers = check_serving();
-    if (answers && !lease_->find(role_.primary())->heard.coordinator_answers) {
+    if (answers && !lease_->find(role_.primary())->heard.coordinator_is_reachable) {
       answers = fail(Code::unavailable, "the primary " + role_.primary() + " cannot use etcd");
     }
     if (answers) {
@@ -295,9 +294,8 @@ Task<MoveReport> PrimaryReplica::move_primary(const Context& context, const Move
       co_return moved;
     }
     if (options.kind == MoveKind::switchover) {
-      co_return fail(
-          std::move(answers).error().with_hint(
-              "`godwit failover` does not need the current primary"));
+      co_return fail(std::move(answers).error().with_hint(
+          "`godwit failover` does not need the current primary"));
     }
   }
   if (options.dry_run) co_return co_await move_from_here(context, options);
@@ -325,9 +323,8 @@ asio::awaitable<void> PrimaryReplica::hand_over(const Context& context) {
     if (!moved) {
       events().emit({.type = EventType::failover_failed,
                      .target = role_.primary(),
-                     .message =
-                         "the primary is stopping, and the switchover failed: " +
-                        moved.error().message()});
+                     .message = "the primary is stopping, and the switchover failed: " +
+                                moved.error().message()});
     }
     co_await lease_->exchange_all(context);
     // Requests that other nodes forwarded before they learned of the change are still in flight.
@@ -380,7 +377,7 @@ Task<void> PrimaryReplica::pause_failover(const Context& context, bool is_paused
   };
   auto changed = co_await role_.change(context, pause);
   if (changed || !options_.has_etcd) co_return changed;
-  co_return fail(std::move(changed).error().because_of("etcd"));
+  co_return fail(std::move(changed).error().with_context("etcd"));
 }
 
 }  // namespace godwit::topology

@@ -12,7 +12,7 @@ std::unexpected<Error> no_target() {
 }
 
 /// Returns how long to wait for one store before also querying the next.
-Duration patience_of(ReadPreference preference, const std::vector<Member*>& order) {
+Duration timeout_of(ReadPreference preference, const std::vector<Member*>& order) {
   constexpr Duration kSilence = std::chrono::seconds(1);
   constexpr Duration kUnmeasured = std::chrono::milliseconds(100);
   constexpr Duration kLeast = std::chrono::milliseconds(2);
@@ -75,7 +75,8 @@ Task<T> PrimaryReplica::at_leaseholder(const Context& context, const Here& here,
     const CancelScope until_given_up(context, role_.given_up());
     Result<T> got = co_await there(until_given_up.context(), *primary.there);
     if (is_final(got)) co_return got;
-    if (!co_await is_worth_retrying(context, got.error(), epoch)) co_return fail(std::move(got).error().with(Outcome::not_applied));
+    if (!co_await is_worth_retrying(context, got.error(), epoch))
+      co_return fail(std::move(got).error().with(Outcome::not_applied));
   }
 }
 
@@ -105,9 +106,8 @@ Result<std::vector<Member*>> PrimaryReplica::named(const std::string& store) con
         Error(Code::invalid_argument, from.error().message()).with_hint(from.error().hint()));
   }
   if (!(*from)->is_paused()) return std::vector{*from};
-  return fail(
-      Error(Code::precondition_failed, "'" + store + "' is paused").with_hint(
-          "resume the store first"));
+  return fail(Error(Code::precondition_failed, "'" + store + "' is paused")
+                  .with_hint("resume the store first"));
 }
 
 /// Returns the local stores that the read preference allows, in order of preference. Returns an
@@ -156,7 +156,7 @@ Task<T> PrimaryReplica::read(const Context& context, const std::string& key,
     const bool lacks_primary = primary != nullptr && std::ranges::count(order, primary) == 0;
     if (lacks_primary && !spares_primary) order.push_back(primary);
     HedgedRead<T, From> hedged(context, order, from);
-    Result<T> got = co_await hedged.run(patience_of(preference, order), hedges_);
+    Result<T> got = co_await hedged.run(timeout_of(preference, order), hedges_);
     // A target with no record of the key may just have received a version that was since deleted.
     const bool is_removed = got && wanted->versions.empty();
     if (!is_removed && (is_final(got) || spares_primary)) co_return got;
@@ -228,7 +228,7 @@ class PrimaryReplica::Pages final : public Listing {
     std::vector<Member*> order = group_.in_order(options_);
     std::erase_if(order, [&](const Member* each) {
       if (each == &primary) return false;
-      return primary.replica->unrecorded() > 0 || !primary.replica->verifier().is_known() ||
+      return primary.replica->uncommitted_writes() > 0 || !primary.replica->verifier().is_known() ||
              !group_.stores_->follower(*each, *primary.replica).has_all();
     });
     const auto preference = options_.preference.value_or(group_.options_.read_preference);

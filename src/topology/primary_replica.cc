@@ -8,9 +8,9 @@ namespace {
 
 Result<void> check_options(const WriteOptions& options) {
   if (!options.region.empty()) {
-    return fail(Error(Code::unsupported,
-        "the primary accepts all writes, so a write cannot name a region")
-                    .with_hint("omit the region, or use the multi_primary topology"));
+    return fail(
+        Error(Code::unsupported, "the primary accepts all writes, so a write cannot name a region")
+            .with_hint("omit the region, or use the multi_primary topology"));
   }
   if (options.time) {
     return fail(Error(Code::unsupported, "the primary assigns the time of each write")
@@ -45,7 +45,7 @@ PrimaryLease::Options lease_options(const PrimaryReplicaOptions& options) {
 }
 
 /// Poll interval of a call that waits for a primary.
-constexpr Duration kLookForPrimary = std::chrono::milliseconds(20);
+constexpr Duration kPrimaryPollInterval = std::chrono::milliseconds(20);
 
 }  // namespace
 
@@ -135,7 +135,7 @@ Task<PrimaryReplica::Primary> PrimaryReplica::until_serving(const Context& conte
       const bool is_stuck = hold_ && watched_.epoch == role_.epoch();
       if (is_stuck || world_.mono_now() >= until) co_return std::unexpected(serving.error());
     }
-    const auto waited = co_await role_.until_changed(context, kLookForPrimary);
+    const auto waited = co_await role_.until_changed(context, kPrimaryPollInterval);
     if (!waited) co_return std::unexpected(serving ? waited.error() : serving.error());
   }
 }
@@ -161,7 +161,7 @@ asio::awaitable<bool> PrimaryReplica::is_worth_retrying(const Context& context, 
   const MonoTime failed = world_.mono_now();
   while (!is_moving() && check_.answered() < failed) {
     if (hold_ || !options_.failover.automatic) co_return false;
-    const auto waited = co_await role_.until_changed(context, kLookForPrimary);
+    const auto waited = co_await role_.until_changed(context, kPrimaryPollInterval);
     if (!waited) co_return false;
   }
   co_return true;
@@ -197,7 +197,7 @@ Task<Receipt> PrimaryReplica::write(const Context& context, ClientWrite& write) 
   while (true) {
     // A switchover waits for large uploads to finish, so do not start new ones during it.
     while (is_moving_ && write.is_large())
-      GODWIT_CO_CHECK(co_await role_.until_changed(context, kLookForPrimary));
+      GODWIT_CO_CHECK(co_await role_.until_changed(context, kPrimaryPollInterval));
     auto primary = co_await until_serving(context);
     if (!primary) co_return fail(std::move(primary).error().with(so_far));
     const std::uint32_t epoch = role_.epoch();
@@ -234,7 +234,7 @@ Task<Receipt> PrimaryReplica::write_at(const Context& context, Primary primary,
 
 Task<Receipt> PrimaryReplica::write_here(const Context& context, Member& primary,
                                          ClientWrite& write) {
-  const PrimaryRole::Write under_way(role_);
+  const PrimaryRole::Write in_flight(role_);
   check_.note_use();
   if (!takeover_.is_done() && write.options.expected) {
     GODWIT_CO_CHECK(co_await takeover_.fetch(context, primary, write.key));

@@ -122,12 +122,12 @@ class PrimaryReplica final : public ReplicaGroup {
 
   // primary_moves.cc
   [[nodiscard]] Result<void> check_may_change() const;
-  [[nodiscard]] asio::awaitable<std::set<std::string>> silent_targets(const Context& context);
+  [[nodiscard]] asio::awaitable<std::set<std::string>> unreachable_targets(const Context& context);
   [[nodiscard]] std::string why_not(const replica::Peer& target,
                                     const std::set<std::string>& silent) const;
   [[nodiscard]] Result<replica::Peer*> candidate(const std::string& wanted,
                                                  const std::set<std::string>& silent) const;
-  [[nodiscard]] Result<void> check_enough_answer(const std::set<std::string>& silent) const;
+  [[nodiscard]] Result<void> check_enough_reachable(const std::set<std::string>& silent) const;
   [[nodiscard]] Task<MoveReport> move_from_here(const Context& context, const MoveOptions& options);
   [[nodiscard]] Task<void> drain_to(const Context& context, const MoveOptions& options,
                                     const replica::Peer& to);
@@ -150,15 +150,15 @@ class PrimaryReplica final : public ReplicaGroup {
   PrimaryRole role_;
   std::unique_ptr<PrimaryLease> lease_;  ///< null if this node serves all stores
   Takeover takeover_;
-  StoreCheck check_;  ///< checks the primary; with several nodes, this node's store
-  GroupState watched_;  ///< `health_`, `is_lost_`, `hold_` and `refusal_` describe its primary
+  FailureDetector check_;  ///< checks the primary; with several nodes, this node's store
+  GroupState watched_;     ///< `health_`, `is_lost_`, `hold_` and `refusal_` describe its primary
   HealthTracker health_;
   bool is_lost_ = false;
   std::optional<FailoverHold> hold_;  ///< why a failed primary is not being replaced
-  std::optional<Refusal> refusal_;  ///< set if the last put was rejected
+  std::optional<Refusal> refusal_;    ///< set if the last put was rejected
   std::uint64_t failovers_ = 0;
   Hedges hedges_;
-  std::size_t turn_ = 0;  ///< round-robin counter for reads
+  std::size_t turn_ = 0;     ///< round-robin counter for reads
   std::size_t uploads_ = 0;  ///< local writes whose bodies are still streaming in
   bool is_moving_ = false;
   HealthTracker etcd_health_;

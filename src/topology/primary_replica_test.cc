@@ -3,7 +3,7 @@
 namespace godwit::topology {
 namespace {
 
-TEST_F(PrimaryReplicaTest, the_primary_takes_the_writes_and_the_others_get_them) {
+TEST_F(PrimaryReplicaTest, the_primary_accepts_writes_and_replicates_to_the_targets) {
   open();
   const auto receipt = put("k", "1");
   ASSERT_TRUE(receipt);
@@ -70,14 +70,14 @@ TEST_F(PrimaryReplicaTest, a_lost_primary_is_replaced_and_writes_wait_for_the_ne
     EXPECT_EQ(get("k"), "2");
     EXPECT_EQ(group_->metrics().failovers, 1U);
     outages_[primary] = Outage::none;
-    wait(kUntilGivenUp + 10s);
+    wait(kStalledRequestTimeout + 10s);
     EXPECT_EQ(get("k", {.from = primary}), "2") << "the old primary replicates like any target";
     ASSERT_TRUE(run(group_->close()));
     group_.reset();
   }
 }
 
-TEST_F(PrimaryReplicaTest, a_failover_names_what_only_the_lost_primary_has_and_it_comes_back) {
+TEST_F(PrimaryReplicaTest, a_failover_lists_writes_at_risk_and_later_recovers_them) {
   options_.failover.automatic = false;
   open();
   ASSERT_TRUE(put("everywhere", "1"));
@@ -107,7 +107,7 @@ TEST_F(PrimaryReplicaTest, a_failover_names_what_only_the_lost_primary_has_and_i
   EXPECT_TRUE(has_happened(EventType::conflict_detected)) << "the loser is kept";
 }
 
-TEST_F(PrimaryReplicaTest, the_next_primary_gets_what_another_one_has) {
+TEST_F(PrimaryReplicaTest, the_new_primary_backfills_from_another_target) {
   options_.failover.automatic = false;
   open();
   outages_["nyc3"] = Outage::refuses;
@@ -120,7 +120,7 @@ TEST_F(PrimaryReplicaTest, the_next_primary_gets_what_another_one_has) {
   EXPECT_EQ(get("k"), "1");
 }
 
-TEST_F(PrimaryReplicaTest, whoever_lacks_least_becomes_primary_and_no_read_replica) {
+TEST_F(PrimaryReplicaTest, the_most_current_target_becomes_primary_unless_it_is_a_read_replica) {
   roles_ = {{"nyc3", {.priority = 2}}, {"fra1", {.priority = 1}}};
   open();
   EXPECT_EQ(move({.dry_run = true})->to, "fra1");
@@ -135,7 +135,7 @@ TEST_F(PrimaryReplicaTest, whoever_lacks_least_becomes_primary_and_no_read_repli
   EXPECT_EQ(move({.to = "nyc3"}).error().message(), "'nyc3' is a read replica");
 }
 
-TEST_F(PrimaryReplicaTest, when_nobody_answers_it_is_we_who_are_cut_off) {
+TEST_F(PrimaryReplicaTest, no_failover_happens_when_all_stores_are_unreachable) {
   open();
   for (const std::string& store : kStores) outages_[store] = Outage::refuses;
   wait(10s);
@@ -169,7 +169,7 @@ TEST_F(PrimaryReplicaTest, a_second_failover_waits_for_the_cooldown_or_an_operat
   EXPECT_NE(group_->primary(), second);
 }
 
-TEST_F(PrimaryReplicaTest, a_stall_below_the_detection_window_is_none) {
+TEST_F(PrimaryReplicaTest, a_stall_shorter_than_the_detection_window_causes_no_failover) {
   open();
   only_fails("sgp1");
   wait(1s);
@@ -194,13 +194,13 @@ TEST_F(PrimaryReplicaTest, failovers_have_a_daily_limit_and_can_be_turned_off) {
   EXPECT_THAT(group_->status().failover_hold->why, HasSubstr("1 failovers today"));
 }
 
-TEST_F(PrimaryReplicaTest, a_store_that_is_gone_takes_no_switchover) {
+TEST_F(PrimaryReplicaTest, a_switchover_to_an_unreachable_store_is_rejected) {
   open();
   only_fails("nyc3");
   EXPECT_EQ(move({.to = "nyc3"}).error().message(), "'nyc3' is unreachable");
 }
 
-TEST_F(PrimaryReplicaTest, a_primary_that_is_set_back_to_an_old_copy_rolls_no_target_back) {
+TEST_F(PrimaryReplicaTest, a_rolled_back_primary_rolls_no_target_back) {
   detection_ = {.others_write = true, .propagate_removals = true};
   open();
   ASSERT_TRUE(put("k", "old"));
@@ -232,8 +232,7 @@ TEST_F(PrimaryReplicaTest, a_second_process_is_refused_while_the_first_one_lives
   EXPECT_EQ(get("k"), "2");
 }
 
-TEST_F(PrimaryReplicaTest,
-       an_object_that_was_damaged_at_a_target_is_put_right_and_spreads_nowhere) {
+TEST_F(PrimaryReplicaTest, an_object_corrupted_at_a_target_is_repaired_and_not_replicated) {
   open();
   ASSERT_TRUE(put("k", "good"));
   wait(3s);
@@ -270,7 +269,7 @@ TEST_F(PrimaryReplicaTest, no_read_is_stale_when_the_data_dir_that_knew_of_a_fai
   EXPECT_EQ(list(), "ab");
 }
 
-TEST_F(PrimaryReplicaTest, no_list_is_short_while_an_emptied_primary_is_filled) {
+TEST_F(PrimaryReplicaTest, listings_are_never_incomplete_while_an_emptied_primary_is_refilled) {
   options_.failover.automatic = false;
   open();
   for (const char* key : {"a", "b"}) ASSERT_TRUE(put(key, "1"));
@@ -287,7 +286,7 @@ TEST_F(PrimaryReplicaTest, no_list_is_short_while_an_emptied_primary_is_filled) 
   EXPECT_EQ(list(), "ab");
 }
 
-TEST_F(PrimaryReplicaTest, writes_that_must_wait_for_targets_do) {
+TEST_F(PrimaryReplicaTest, synchronous_writes_wait_for_their_targets) {
   mode_ = Mode::sync;
   open();
   const auto receipt = put("k", "1");

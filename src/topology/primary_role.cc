@@ -32,9 +32,9 @@ PrimaryRole::PrimaryRole(World& world, Coordinator& coordinator, Options options
 Result<void> PrimaryRole::learn(const GroupState& heard) {
   if (heard.epoch == 0 || rank_of(heard) <= rank_of(state_)) return {};
   if (!options_.stores.contains(heard.primary)) {
-    return fail(Error(Code::not_found, "the primary '" + heard.primary + "' is not in the config")
-                    .with_hint(
-                        "add the store to the config; switch over before you remove a primary"));
+    return fail(
+        Error(Code::not_found, "the primary '" + heard.primary + "' is not in the config")
+            .with_hint("add the store to the config; switch over before you remove a primary"));
   }
   const GroupState before = std::exchange(state_, heard);
   // Two nodes without etcd promoted different stores. Start a new epoch for the winner.
@@ -55,7 +55,7 @@ Task<void> PrimaryRole::sync(const Context& context) {
 }
 
 Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
-  constexpr int kMostTries = 5;
+  constexpr int kMaxAttempts = 5;
   for (int tries = 1;; ++tries) {
     GODWIT_CO_TRY(const GroupSnapshot there, co_await coordinator_.read(context, options_.group));
     GODWIT_CO_CHECK(learn(there.state));
@@ -69,7 +69,7 @@ Task<void> PrimaryRole::change(const Context& context, const Edit& edit) {
     const Error& error = swapped.error();
     const bool is_open =
         error.code() == Code::precondition_failed || error.outcome() == Outcome::unknown;
-    if (!is_open || tries == kMostTries) co_return std::unexpected(error);
+    if (!is_open || tries == kMaxAttempts) co_return std::unexpected(error);
   }
 }
 
@@ -78,8 +78,8 @@ Task<void> PrimaryRole::move(const Context& context, GroupState from, const std:
   const Edit move = [&](GroupState& state) -> Result<void> {
     if (state.epoch == from.epoch + 1 && state.primary == to) return {};
     if (state.epoch != from.epoch || state.lease != from.lease) {
-      return fail(Code::precondition_failed, "'" + state.primary +
-          "' has become primary in the meantime");
+      return fail(Code::precondition_failed,
+                  "'" + state.primary + "' has become primary in the meantime");
     }
     if (kind == MoveKind::failover) {
       count(state.failovers, world_.wall_now());
@@ -101,7 +101,7 @@ Task<void> PrimaryRole::until_changed(const Context& context, Duration longest) 
   co_return context.check();
 }
 
-Task<void> PrimaryRole::hold_writes(const Context& context) {
+Task<void> PrimaryRole::block_writes(const Context& context) {
   is_held_ = true;
   while (writes_ > 0) GODWIT_CO_CHECK(co_await until_changed(context, std::chrono::seconds(1)));
   co_return Result<void>();

@@ -71,7 +71,7 @@ class PrimaryRole {
   };
   /// Blocks new writes until `release_writes`, and waits for the writes in flight.
   /// Errors: cancelled, timed_out.
-  [[nodiscard]] Task<void> hold_writes(const Context& context);
+  [[nodiscard]] Task<void> block_writes(const Context& context);
   void release_writes();
   [[nodiscard]] bool has_writes() const { return writes_ > 0; }
   [[nodiscard]] bool is_held() const { return is_held_; }

@@ -51,7 +51,7 @@ asio::awaitable<void> PrimaryReplica::watch(Context context) {
 asio::awaitable<void> PrimaryReplica::ping_targets(Context context) {
   while (context.check()) {
     const MonoTime next = world_.mono_now() + 2 * options_.failover.check_interval;
-    (void)co_await silent_targets(context);
+    (void)co_await unreachable_targets(context);
     (void)co_await world_.sleep_until(next, context.cancel());
   }
 }
@@ -79,8 +79,8 @@ void PrimaryReplica::note_health() {
   const std::optional<Result<void>>& own = check_.answer();
   if (lease_) {
     const Health health = stores_->members().front()->health.health();
-    lease_->set_store_answers(own && *own &&
-                              (health == Health::healthy || health == Health::degraded));
+    lease_->set_store_reachable(own && *own &&
+                                (health == Health::healthy || health == Health::degraded));
   }
   const auto* const other = lease_ ? lease_->find(role_.primary()) : nullptr;
   Result<void> well = stores_->check_membership();
@@ -92,7 +92,7 @@ void PrimaryReplica::note_health() {
     const HealthTracker& store = locate().here->health;
     if (well && store.health() == Health::unhealthy)
       well = fail(Code::unavailable, store.last_error());
-  } else if (well && !(other->heard.store_answers && other->heard.is_serving)) {
+  } else if (well && !(other->heard.store_is_reachable && other->heard.is_serving)) {
     const std::string why =
         other->heard.is_serving ? "the primary's store is not healthy" : "the primary has no lease";
     well = fail(Code::unavailable, why);
@@ -104,14 +104,13 @@ void PrimaryReplica::note_health() {
 }
 
 void PrimaryReplica::note_etcd() {
-  const bool was_away = etcd_health_.health() == Health::unhealthy;
+  const bool was_unreachable = etcd_health_.health() == Health::unhealthy;
   etcd_health_.note(lease_->trouble() ? std::unexpected(*lease_->trouble()) : Result<void>());
-  if (was_away || etcd_health_.health() != Health::unhealthy) return;
-  events().emit({.type = EventType::failover_failed,
-                 .target = role_.primary(),
-                 .message =
-                     "no failover is possible while etcd is failing: " +
-                     etcd_health_.last_error()});
+  if (was_unreachable || etcd_health_.health() != Health::unhealthy) return;
+  events().emit(
+      {.type = EventType::failover_failed,
+       .target = role_.primary(),
+       .message = "no failover is possible while etcd is failing: " + etcd_health_.last_error()});
 }
 
 /// Checks that automatic failover is enabled and within its rate limits.

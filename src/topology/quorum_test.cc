@@ -119,7 +119,7 @@ std::size_t count_of(const Receipt& receipt) {
       std::ranges::count(receipt.targets, Ack::acknowledged, &TargetAck::ack));
 }
 
-TEST_F(QuorumTest, each_read_sees_the_write_before_it_wherever_both_were_made) {
+TEST_F(QuorumTest, each_read_sees_the_previous_write_from_any_region) {
   const std::vector<std::string> regions = {"sgp1", "nyc3", "fra1"};
   for (std::size_t i = 0; i < 60; ++i) {
     const std::string body = std::to_string(i);
@@ -130,7 +130,7 @@ TEST_F(QuorumTest, each_read_sees_the_write_before_it_wherever_both_were_made) {
   }
 }
 
-TEST_F(QuorumTest, one_store_that_is_away_is_noticed_by_nobody) {
+TEST_F(QuorumTest, one_unreachable_store_does_not_affect_clients) {
   for (const Mood mood : {Mood::refuses, Mood::hangs}) {
     moods_["sgp1"] = mood;
     ASSERT_TRUE(put("1"));
@@ -145,7 +145,7 @@ TEST_F(QuorumTest, one_store_that_is_away_is_noticed_by_nobody) {
   }
 }
 
-TEST_F(QuorumTest, two_stores_that_are_away_are_told_and_the_write_stays) {
+TEST_F(QuorumTest, two_unreachable_stores_cause_an_error_but_the_write_is_kept) {
   ASSERT_TRUE(put("1"));
   moods_["sgp1"] = moods_["nyc3"] = Mood::refuses;
   Receipt receipt;

@@ -79,7 +79,7 @@ class RefusalsTest : public testing::Test {
   std::unique_ptr<MultiPrimary> group_;
 };
 
-TEST_F(RefusalsTest, of_a_file_and_a_folder_with_one_name_the_folder_stays_and_the_file_is_kept) {
+TEST_F(RefusalsTest, a_folder_wins_over_a_file_of_the_same_name_and_the_file_is_archived) {
   open({{"a", "file"}, {"b", "file"}});
   EXPECT_TRUE(run(group_->set_paused("b", true)));
   put("a", "report");
@@ -100,7 +100,7 @@ TEST_F(RefusalsTest, of_a_file_and_a_folder_with_one_name_the_folder_stays_and_t
   }
 }
 
-TEST_F(RefusalsTest, an_older_version_that_no_file_can_be_holds_up_nothing) {
+TEST_F(RefusalsTest, an_older_version_with_an_invalid_file_name_blocks_nothing) {
   keep_versions_ = 1h;
   open({{"bucket", "memory"}, {"files", "file"}});
   for (const std::string& key : {std::string("docs/"), std::string(300, 'x') + "/y"}) {
@@ -114,7 +114,7 @@ TEST_F(RefusalsTest, an_older_version_that_no_file_can_be_holds_up_nothing) {
   EXPECT_EQ(files.tasks, 0U);
 }
 
-TEST_F(RefusalsTest, what_two_directories_cannot_hold_holds_up_neither) {
+TEST_F(RefusalsTest, a_key_that_two_directories_reject_blocks_neither) {
   keep_versions_ = 1h;
   open({{"a", "memory"}, {"b", "file"}, {"c", "file"}});
   put("a", "folder/");
@@ -133,7 +133,7 @@ TEST_F(RefusalsTest, without_a_primary_a_repair_removes_nothing) {
   EXPECT_EQ(run(repair(context_, *group_, "b", options, nobody)).error().code(), Code::unsupported);
 }
 
-TEST_F(RefusalsTest, a_directory_lacks_what_no_file_can_be_until_that_is_gone) {
+TEST_F(RefusalsTest, a_key_with_an_invalid_file_name_is_a_dead_letter_until_deleted) {
   open({{"bucket", "memory"}, {"files", "file"}});
   const Keys all = {"a", "a/b", "docs/", std::string(300, 'x')};
   for (const std::string& key : all) put("bucket", key);

@@ -78,7 +78,7 @@ class ReplicaGroup {
 /// Returns the error for an upload that was started at `store`, which no longer accepts it.
 [[nodiscard]] inline std::unexpected<Error> upload_elsewhere(const std::string& store) {
   return fail(Error(Code::not_found, "the upload is at " + store +
-      ", which does not accept writes through this node")
+                                         ", which does not accept writes through this node")
                   .with_hint("restart the upload"));
 }
 

@@ -21,8 +21,8 @@ constexpr Duration kBetweenRemovals = std::chrono::minutes(10);
 void StatusWatch::look(const GroupStatus& status, const StatusLimits& limits) {
   for (const TargetStatus& store : status.targets) {
     Seen& seen = seen_[store.name];
-    look_at_health(store, status.at, seen);
-    look_at_removals(store, status.at, seen);
+    check_health(store, status.at, seen);
+    check_undone_removals(store, status.at, seen);
     if (!store.is_known) continue;
     const auto lag = static_cast<std::uint64_t>(store.lag.count());
     if (seen.lag.rings(lag, static_cast<std::uint64_t>(limits.lag.count()))) {
@@ -38,23 +38,24 @@ void StatusWatch::look(const GroupStatus& status, const StatusLimits& limits) {
   }
 }
 
-void StatusWatch::look_at_health(const TargetStatus& store, WallTime now, Seen& seen) {
+void StatusWatch::check_health(const TargetStatus& store, WallTime now, Seen& seen) {
   if (store.health == std::exchange(seen.health, store.health)) return;
   if (store.health == Health::unknown) return;
   std::string message = store.last_error;
   if (store.health == Health::healthy) {
-    const Duration away = std::max<Duration>(now - seen.away_since, Duration::zero());
-    message = seen.away_since == WallTime() ? "" :
-        "the store was unreachable for " + format_duration(away);
-    seen.away_since = {};
-  } else if (store.health == Health::unhealthy && seen.away_since == WallTime()) {
-    seen.away_since = now;
+    const Duration away = std::max<Duration>(now - seen.unreachable_since, Duration::zero());
+    message = seen.unreachable_since == WallTime()
+                  ? ""
+                  : "the store was unreachable for " + format_duration(away);
+    seen.unreachable_since = {};
+  } else if (store.health == Health::unhealthy && seen.unreachable_since == WallTime()) {
+    seen.unreachable_since = now;
   }
   events_.emit(
       {.type = event_of(store.health), .target = store.name, .message = std::move(message)});
 }
 
-void StatusWatch::look_at_held(const std::string& store, std::uint64_t held) {
+void StatusWatch::check_held_removals(const std::string& store, std::uint64_t held) {
   if (std::exchange(seen_[store].has_held, held > 0) || held == 0) return;
   events_.emit({.type = EventType::removals_held,
                 .target = store,
@@ -64,7 +65,7 @@ void StatusWatch::look_at_held(const std::string& store, std::uint64_t held) {
 }
 
 /// Reports restored objects once their count stops growing, because there may be thousands.
-void StatusWatch::look_at_removals(const TargetStatus& store, WallTime now, Seen& seen) {
+void StatusWatch::check_undone_removals(const TargetStatus& store, WallTime now, Seen& seen) {
   const std::uint64_t put_back = store.counts.put_back;
   const bool grows = put_back != std::exchange(seen.put_back, put_back);
   if (grows || put_back == seen.reported_back || now - seen.reported_at < kBetweenRemovals) return;
@@ -75,7 +76,7 @@ void StatusWatch::look_at_removals(const TargetStatus& store, WallTime now, Seen
                 .message = "another program or an expiry rule removed " + std::to_string(count) +
                            (count == 1 ? " object" : " objects") +
                            ", now restored from another region. To delete an object everywhere, "
-                        "delete it through godwit"});
+                           "delete it through godwit"});
 }
 
 }  // namespace godwit::topology

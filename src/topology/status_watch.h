@@ -40,12 +40,12 @@ class StatusWatch {
   /// Emits events for the changes since the last call. Call about once per second.
   void look(const GroupStatus& status, const StatusLimits& limits);
   /// Like `look`, for the number of external deletes at `store` that await review.
-  void look_at_held(const std::string& store, std::uint64_t held);
+  void check_held_removals(const std::string& store, std::uint64_t held);
 
  private:
   struct Seen {
     Health health = Health::unknown;
-    WallTime away_since{};  ///< when the store became unhealthy; 1970 if it is not
+    WallTime unreachable_since{};  ///< when the store became unhealthy; 1970 if it is not
     Alarm lag;
     Alarm queue;
     std::uint64_t put_back = 0;  ///< the value at the last `look`
@@ -53,8 +53,8 @@ class StatusWatch {
     WallTime reported_at{};
     bool has_held = false;
   };
-  void look_at_health(const TargetStatus& store, WallTime now, Seen& seen);
-  void look_at_removals(const TargetStatus& store, WallTime now, Seen& seen);
+  void check_health(const TargetStatus& store, WallTime now, Seen& seen);
+  void check_undone_removals(const TargetStatus& store, WallTime now, Seen& seen);
 
   Events& events_;
   std::map<std::string, Seen> seen_;

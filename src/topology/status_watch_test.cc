@@ -24,7 +24,7 @@ class StatusWatchTest : public testing::Test {
     }
     return told;
   }
-  using Told = std::vector<std::string>;
+  using EventLines = std::vector<std::string>;
 
   SimWorld world_{1};
   Events events_{world_};
@@ -33,39 +33,40 @@ class StatusWatchTest : public testing::Test {
   TargetStatus& store_ = status_.targets.front();
 };
 
-TEST_F(StatusWatchTest, tells_once_when_a_region_goes_and_when_it_comes_back) {
-  EXPECT_EQ(look(), Told{}) << "the store has not been checked yet";
+TEST_F(StatusWatchTest, reports_an_outage_and_a_recovery_once_each) {
+  EXPECT_EQ(look(), EventLines{}) << "the store has not been checked yet";
   store_.health = Health::healthy;
-  EXPECT_EQ(look(), Told{"target_healthy b "});
+  EXPECT_EQ(look(), EventLines{"target_healthy b "});
   store_.health = Health::unhealthy;
   store_.last_error = "connection refused";
-  EXPECT_EQ(look(), Told{"target_unhealthy b connection refused"});
-  EXPECT_EQ(look(), Told{});
+  EXPECT_EQ(look(), EventLines{"target_unhealthy b connection refused"});
+  EXPECT_EQ(look(), EventLines{});
   store_.health = Health::healthy;
-  EXPECT_EQ(look(), Told{"target_healthy b the store was unreachable for 2.0s"});
+  EXPECT_EQ(look(), EventLines{"target_healthy b the store was unreachable for 2.0s"});
 }
 
-TEST_F(StatusWatchTest, tells_when_a_store_is_behind_but_not_when_nobody_knows) {
+TEST_F(StatusWatchTest, reports_lag_only_when_the_lag_is_known) {
   store_.is_known = false;
   store_.lag = 1h;
   store_.tasks = 1000;
-  EXPECT_EQ(look(), Told{});
+  EXPECT_EQ(look(), EventLines{});
   store_.is_known = true;
-  EXPECT_EQ(look(), (Told{"lag_exceeded b 1h 00m", "queue_exceeded b 1000 writes are queued"}));
-  EXPECT_EQ(look(), Told{});
+  EXPECT_EQ(look(),
+            (EventLines{"lag_exceeded b 1h 00m", "queue_exceeded b 1000 writes are queued"}));
+  EXPECT_EQ(look(), EventLines{});
 }
 
-TEST_F(StatusWatchTest, tells_of_removals_that_were_undone_once_they_rest_and_seldom) {
+TEST_F(StatusWatchTest, reports_reverted_deletes_after_they_stop_and_rate_limited) {
   store_.counts.put_back = 3;
-  EXPECT_EQ(look(), Told{}) << "more removals may follow";
-  const Told told = look();
+  EXPECT_EQ(look(), EventLines{}) << "more removals may follow";
+  const EventLines told = look();
   ASSERT_EQ(told.size(), 1U);
-  EXPECT_TRUE(told[0].starts_with(
-      "removals_undone b another program or an expiry rule removed 3 objects"))
+  EXPECT_TRUE(
+      told[0].starts_with("removals_undone b another program or an expiry rule removed 3 objects"))
       << told[0];
   store_.counts.put_back = 4;
-  EXPECT_EQ(look(), Told{});
-  EXPECT_EQ(look(), Told{}) << "the event is rate-limited";
+  EXPECT_EQ(look(), EventLines{});
+  EXPECT_EQ(look(), EventLines{}) << "the event is rate-limited";
   status_.at += 10min;
   EXPECT_EQ(look().size(), 1U);
 }

@@ -7,24 +7,24 @@
 namespace godwit::topology {
 namespace {
 
-const std::string kCandidateKey = std::string(kOwnKeys) + "candidate";
+const std::string kChallengeKey = std::string(kOwnKeys) + "candidate";
 
 /// Writes the challenge object and waits for another process to delete it. Always cleans up.
 asio::awaitable<void> ask_if_served(const Context& context, Store& store, Duration patience,
                                     CancelSource& answered) {
-  constexpr Duration kBetweenLooks = std::chrono::milliseconds(100);
+  constexpr Duration kCheckSpacing = std::chrono::milliseconds(100);
   const CancelScope until_answered(context.with_timeout(patience), answered.token());
   const Context& patient = until_answered.context();
   MemoryBody nothing("");
   const Upload upload{.body = &nothing, .size = 0};
   const PutOptions plainly;
-  const auto put = co_await store.put(patient, kCandidateKey, upload, plainly);
-  for (Result<void> slept; put && slept; slept = co_await patient.sleep(kBetweenLooks)) {
-    const auto there = co_await look(patient, store, kCandidateKey);
+  const auto put = co_await store.put(patient, kChallengeKey, upload, plainly);
+  for (Result<void> slept; put && slept; slept = co_await patient.sleep(kCheckSpacing)) {
+    const auto there = co_await look(patient, store, kChallengeKey);
     if (there && !*there) answered.cancel();
   }
   const Context tidying = context.with_timeout(patience);
-  (void)co_await remove_one(tidying, store, kCandidateKey);
+  (void)co_await remove_one(tidying, store, kChallengeKey);
 }
 
 }  // namespace
@@ -33,13 +33,13 @@ Task<void> ping(const Context& context, Member& member, Duration timeout) {
   Store& store = member.replica->store();
   const Context patient = context.with_timeout(timeout);
   const MonoTime begun = context.world().mono_now();
-  const auto candidate = co_await look(patient, store, kCandidateKey);
+  const auto candidate = co_await look(patient, store, kChallengeKey);
   if (!candidate) {
     member.replica->note_failure();
     co_return std::unexpected(candidate.error());
   }
   member.round_trip.add(context.world().mono_now() - begun);
-  if (*candidate) (void)co_await remove_one(patient, store, kCandidateKey);
+  if (*candidate) (void)co_await remove_one(patient, store, kChallengeKey);
   co_return Result<void>();
 }
 
@@ -53,21 +53,21 @@ Task<bool> is_served(const Context& context, const std::vector<Store*>& stores, 
   co_return answered.token().cancelled();
 }
 
-void StoreCheck::tick(const Context& context, Member& store) {
+void FailureDetector::tick(const Context& context, Member& store) {
   // On a hung disk, each check blocks a thread regardless of its timeout.
-  constexpr std::size_t kMostAtOnce = 4;
+  constexpr std::size_t kMaxConcurrentChecks = 4;
   if (std::exchange(store_, &store) != &store) {
     answer_.reset();
     failures_ = 0;
   }
   const bool is_due =
       !answer_ || failures_ > 0 || world_.mono_now() >= answered_ + config_.check_interval;
-  if ((std::exchange(is_used_, false) || is_due) && checks_.running() < kMostAtOnce) {
+  if ((std::exchange(is_used_, false) || is_due) && checks_.running() < kMaxConcurrentChecks) {
     checks_.spawn(check(context, store));
   }
 }
 
-asio::awaitable<void> StoreCheck::check(Context context, Member& store) {
+asio::awaitable<void> FailureDetector::check(Context context, Member& store) {
   const MonoTime begun = world_.mono_now();
   Result<void> answer = co_await ping(context, store, config_.check_timeout);
   if (&store != store_ || begun < answered_) co_return;
@@ -81,9 +81,9 @@ asio::awaitable<void> StoreCheck::check(Context context, Member& store) {
   answer_ = std::move(answer);
 }
 
-bool StoreCheck::is_lost() const {
-  constexpr int kLeastFailures = 3;
-  return failures_ >= kLeastFailures &&
+bool FailureDetector::is_lost() const {
+  constexpr int kMinFailures = 3;
+  return failures_ >= kMinFailures &&
          world_.mono_now() - first_failure_ >= config_.detection_window;
 }
 

@@ -25,9 +25,9 @@ namespace godwit::topology {
 /// detected as quickly as one that refuses connections. A check that fails long after its timeout
 /// is ignored, because it indicates that this process stalled.
 /// Thread safety: engine executor only. Await `join` before destruction.
-class StoreCheck {
+class FailureDetector {
  public:
-  StoreCheck(World& world, const FailoverConfig& config)
+  FailureDetector(World& world, const FailoverConfig& config)
       : world_(world), config_(config), checks_(world.executor()) {}
 
   /// Call several times per `check_interval`. Starts a check on every call while the store is in

@@ -7,7 +7,7 @@
 namespace godwit::topology {
 namespace {
 
-constexpr Duration kLookAtFeed = std::chrono::milliseconds(10);
+constexpr Duration kFeedPollInterval = std::chrono::milliseconds(10);
 
 /// The state of one target's sync.
 struct SyncPart {
@@ -102,7 +102,7 @@ class Sync {
     const Follower& follower = stores_.follower(target, *part.source);
     while (!follower.has_tried_up_to(feed.end)) {
       GODWIT_CO_CHECK(watch(0));
-      GODWIT_CO_CHECK(co_await context_.sleep(kLookAtFeed));
+      GODWIT_CO_CHECK(co_await context_.sleep(kFeedPollInterval));
     }
     GODWIT_CO_TRY(const ScanReport scanned,
                   co_await target.replica->scan(context_, ComparedBy::sync, &watch));

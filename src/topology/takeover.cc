@@ -59,7 +59,7 @@ Task<void> Takeover::until_compared(const Context& context, const Member& primar
   if (!counts(source) || member == nullptr) co_return Result<void>();
   // All local catalogs are renewed before any store opens, so wait for the primary to open.
   GODWIT_CO_CHECK(co_await primary.replica->verifier().until_open(context));
-  replica::Verifier& verifier = member->replica->verifier();
+  replica::StoreTrust& verifier = member->replica->verifier();
   if (!verifier.is_renewed() || member->health.health() != Health::unknown)
     co_return Result<void>();
   auto known = co_await member->replica->reconcile(context, key);
@@ -70,9 +70,9 @@ Task<void> Takeover::until_compared(const Context& context, const Member& primar
 
 /// Returns the source's state of `key`. Returns nullopt if the source is not needed, or if it is
 /// unreachable and its feed has delivered no unapplied change of the key.
-Task<std::optional<catalog::Offer>> Takeover::ask(const Context& context, const Member& primary,
-                                                  const Source& source,
-                                                  const std::string& key) const {
+Task<std::optional<catalog::FeedEntry>> Takeover::ask(const Context& context, const Member& primary,
+                                                      const Source& source,
+                                                      const std::string& key) const {
   GODWIT_CO_CHECK(co_await until_compared(context, primary, source, key));
   while (is_asked(source)) {
     const MonoTime begun = world_.mono_now();
@@ -83,7 +83,7 @@ Task<std::optional<catalog::Offer>> Takeover::ask(const Context& context, const 
     if (known.error().retry() == Retry::later && context.check()) continue;
     co_return fail(std::move(known).error().with(Outcome::not_applied));
   }
-  const catalog::Offer* const offer =
+  const catalog::FeedEntry* const offer =
       counts(source) ? stores_.follower(primary, *source.peer).window().find(key) : nullptr;
   if (offer == nullptr) co_return std::nullopt;
   co_return *offer;

@@ -45,7 +45,7 @@ class Takeover {
   struct Source {
     replica::Peer* peer = nullptr;
     const Member* member = nullptr;  ///< null for a store on another node
-    catalog::ReplicaId feed = 0;  ///< the ID of the feed that `end` refers to; 0: not known yet
+    catalog::ReplicaId feed = 0;     ///< the ID of the feed that `end` refers to; 0: not known yet
     catalog::FeedPosition end = 0;
     bool is_read = false;
   };
@@ -54,9 +54,10 @@ class Takeover {
                                           const Source& source, const std::string& key) const;
   [[nodiscard]] bool counts(const Source& source) const;
   [[nodiscard]] bool is_asked(const Source& source) const;
-  [[nodiscard]] Task<std::optional<catalog::Offer>> ask(const Context& context,
-                                                        const Member& primary, const Source& source,
-                                                        const std::string& key) const;
+  [[nodiscard]] Task<std::optional<catalog::FeedEntry>> ask(const Context& context,
+                                                            const Member& primary,
+                                                            const Source& source,
+                                                            const std::string& key) const;
   [[nodiscard]] Task<void> advance(const Context& context, Source& source);
 
   World& world_;
@@ -64,8 +65,7 @@ class Takeover {
   PrimaryRole& role_;
   const PrimaryLease* lease_;
   std::optional<std::uint32_t> epoch_;  ///< the epoch that `sources_` describes
-  std::deque<Source>
-      sources_;  ///< one per store ever seen; addresses are stable
+  std::deque<Source> sources_;          ///< one per store ever seen; addresses are stable
 };
 
 }  // namespace godwit::topology

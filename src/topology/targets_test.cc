@@ -27,7 +27,7 @@ class Targets : public PrimaryReplicaTest {
   }
 };
 
-TEST_F(Targets, a_sync_write_says_who_has_it_and_one_without_all_acks_stays) {
+TEST_F(Targets, a_sync_write_reports_its_acks_and_is_kept_if_acks_are_missing) {
   mode_ = Mode::sync;
   open();
   set_paused("fra1", true);
@@ -53,7 +53,7 @@ TEST_F(Targets, a_write_without_enough_acks_succeeds_where_the_group_may_degrade
   EXPECT_EQ(group_->metrics().writes_degraded, 1U);
 }
 
-TEST_F(Targets, where_it_may_degrade_a_write_does_not_wait_for_targets_that_are_known_to_be_down) {
+TEST_F(Targets, a_degradable_write_does_not_wait_for_targets_known_to_be_down) {
   mode_ = Mode::sync;
   on_insufficient_acks_ = OnInsufficientAcks::degrade;
   open();
@@ -65,7 +65,7 @@ TEST_F(Targets, where_it_may_degrade_a_write_does_not_wait_for_targets_that_are_
   EXPECT_EQ(held("k"), "1|-|1");
 }
 
-TEST_F(Targets, semi_sync_goes_on_while_one_is_away_and_that_one_gets_it_later) {
+TEST_F(Targets, semi_sync_continues_during_a_target_outage_and_the_target_catches_up) {
   mode_ = Mode::semi_sync;
   open();
   only_fails("nyc3");
@@ -77,7 +77,7 @@ TEST_F(Targets, semi_sync_goes_on_while_one_is_away_and_that_one_gets_it_later) 
   EXPECT_EQ(held("k"), "1|1|1");
 }
 
-TEST_F(Targets, a_sync_write_tries_targets_of_unknown_health_and_needs_none_where_there_is_none) {
+TEST_F(Targets, a_sync_write_tries_targets_of_unknown_health_and_succeeds_without_targets) {
   mode_ = Mode::sync;
   settling_ = 0s;
   open();
@@ -98,7 +98,7 @@ TEST_F(Targets, the_lag_of_a_backlog_is_the_same_after_a_restart) {
   EXPECT_EQ(status("nyc3").tasks, 2U);
 }
 
-TEST_F(Targets, one_that_lags_more_than_it_may_is_read_again_when_it_has_caught_up) {
+TEST_F(Targets, a_lagging_target_serves_reads_again_after_catching_up) {
   open();
   ASSERT_TRUE(put("k", "1"));
   outages_["nyc3"] = Outage::denies_bad;
@@ -126,7 +126,7 @@ TEST_F(Targets, a_write_counts_once_however_often_it_was_tried) {
   EXPECT_GE(nyc3.replication_time.mean(), 1500ms);
 }
 
-TEST_F(Targets, one_that_another_group_takes_is_left_alone) {
+TEST_F(Targets, a_target_claimed_by_another_group_is_left_alone) {
   open();
   scribble("nyc3", ".godwit/group", R"({"group": "other", "target": "nyc3"})");
   wait(3s);
@@ -149,11 +149,11 @@ TEST_F(Targets, the_loser_under_the_longest_key_is_kept_too) {
   EXPECT_EQ(get(key), "theirs");
 }
 
-TEST_F(Targets, writes_push_out_no_news_and_what_is_kept_is_bounded) {
+TEST_F(Targets, write_events_do_not_evict_other_events_and_history_is_bounded) {
   Events events(world_);
   events.emit({.type = EventType::primary_moved});
   for (int i = 0; i < 5000; ++i) events.emit({.type = EventType::write_replicated, .key = "k"});
-  EXPECT_EQ(events.recent().size(), Events::kMost + 1);
+  EXPECT_EQ(events.recent().size(), Events::kMaxEvents + 1);
   EXPECT_EQ(events.recent().front().type, EventType::primary_moved);
 }
 
@@ -167,7 +167,7 @@ TEST(Health, changes_with_hysteresis_both_ways) {
   EXPECT_EQ(steps, "hdduuuuh");
 }
 
-TEST(Alarm, rings_again_only_after_it_has_come_down_to_half) {
+TEST(Alarm, fires_again_only_after_the_value_has_dropped_to_half) {
   Alarm alarm;
   std::string rings;
   for (const std::uint64_t value : {10U, 11U, 12U, 6U, 11U, 5U, 11U}) {
@@ -185,7 +185,7 @@ TEST_F(Targets, a_read_replica_does_not_count_for_semi_sync) {
   EXPECT_EQ(run(group_->remove_target("nyc3")).error().code(), Code::invalid_argument);
 }
 
-TEST_F(Targets, a_sync_write_waits_for_each_target_as_long_as_that_may_take) {
+TEST_F(Targets, a_sync_write_uses_each_targets_own_timeout) {
   roles_["nyc3"].sync_timeout = 2s;
   open();
   outages_["nyc3"] = Outage::hangs;
@@ -194,7 +194,7 @@ TEST_F(Targets, a_sync_write_waits_for_each_target_as_long_as_that_may_take) {
   EXPECT_EQ((world_.mono_now() - begun) / 1s, 2);
 }
 
-TEST_F(Targets, an_urgent_write_overtakes_what_waits) {
+TEST_F(Targets, an_urgent_write_overtakes_the_queue) {
   roles_["nyc3"].limits.workers = 1;
   open();
   outages_["nyc3"] = Outage::is_slow;
@@ -220,7 +220,7 @@ TEST_F(Targets, secondaries_take_turns_and_secondary_only_never_asks_the_primary
   EXPECT_EQ(get("k", {.preference = ReadPreference::secondary_only}), "unavailable");
 }
 
-TEST_F(Targets, the_nearest_is_in_the_readers_region_and_beyond_that_who_answers_soonest) {
+TEST_F(Targets, nearest_prefers_the_local_region_then_the_lowest_latency) {
   open();
   ASSERT_TRUE(put("k", "1"));
   outages_["sgp1"] = outages_["nyc3"] = Outage::is_slow;
@@ -231,7 +231,7 @@ TEST_F(Targets, the_nearest_is_in_the_readers_region_and_beyond_that_who_answers
   }
 }
 
-TEST_F(Targets, a_store_that_hangs_holds_up_no_read_by_any_and_others_for_a_second) {
+TEST_F(Targets, a_hung_store_does_not_delay_hedged_reads_and_delays_other_reads_a_second) {
   open();
   ASSERT_TRUE(put("k", "1"));
   wait(1s);
@@ -246,7 +246,7 @@ TEST_F(Targets, a_store_that_hangs_holds_up_no_read_by_any_and_others_for_a_seco
   EXPECT_LE(world_.mono_now() - begun, 1100ms);
 }
 
-TEST_F(Targets, what_a_target_forbids_is_a_dead_letter_at_once_and_holds_up_nothing) {
+TEST_F(Targets, a_forbidden_write_is_a_dead_letter_immediately_and_blocks_nothing) {
   open();
   outages_["nyc3"] = Outage::denies_bad;
   for (const char* key : {"bad", "good"}) ASSERT_TRUE(put(key, "1"));
@@ -267,7 +267,7 @@ TEST_F(Targets, what_a_target_forbids_is_a_dead_letter_at_once_and_holds_up_noth
   EXPECT_EQ(held("bad"), "1|1|1");
 }
 
-TEST_F(Targets, a_key_that_fails_again_and_again_is_a_dead_letter_but_an_outage_makes_none) {
+TEST_F(Targets, repeated_failures_make_a_dead_letter_but_an_outage_does_not) {
   roles_["nyc3"].limits = roles_["fra1"].limits = {.attempts = 3, .longest_retry_delay = 10s};
   open();
   outages_["nyc3"] = Outage::fails_bad;
@@ -302,7 +302,7 @@ TEST_F(Targets, an_outage_of_a_target_is_reported_step_by_step) {
   EXPECT_THAT(steps, ElementsAre(target_degraded, target_unhealthy, lag_exceeded, target_healthy));
 }
 
-TEST_F(Targets, one_that_is_added_gets_all_and_one_that_is_removed_may_come_back) {
+TEST_F(Targets, an_added_target_gets_all_objects_and_a_removed_target_may_rejoin) {
   open();
   for (const char* key : {"stays", "goes"}) ASSERT_TRUE(put(key, "1"));
   ASSERT_TRUE(run(group_->add_target(context_, store_of("lon1"), {})));
@@ -322,7 +322,7 @@ TEST_F(Targets, one_that_is_added_gets_all_and_one_that_is_removed_may_come_back
   EXPECT_EQ(get("k"), "2");
 }
 
-TEST_F(Targets, what_only_a_lost_primary_has_is_not_held_against_the_others) {
+TEST_F(Targets, writes_only_on_a_lost_primary_do_not_count_as_target_lag) {
   options_.failover.automatic = false;
   open();
   outages_["nyc3"] = outages_["fra1"] = Outage::refuses;
@@ -346,7 +346,7 @@ TEST_F(Targets, a_failback_waits_for_the_checks_of_a_store_that_has_just_come_ba
   EXPECT_TRUE(moved) << moved.error().to_string();
 }
 
-TEST_F(Targets, a_lost_primary_that_is_removed_holds_up_nothing) {
+TEST_F(Targets, removing_a_lost_primary_blocks_nothing) {
   open();
   only_fails("sgp1");
   ASSERT_TRUE(put("k", "1"));
@@ -389,7 +389,7 @@ TEST_F(Targets, the_later_primary_wins_whatever_the_clocks_say) {
   EXPECT_EQ(review().size(), 1U);
 }
 
-TEST_F(Targets, under_manual_the_loser_waits_for_a_person_however_long) {
+TEST_F(Targets, the_manual_policy_keeps_the_loser_until_it_is_reviewed) {
   policy_ = ConflictPolicy::manual;
   write_at_two_primaries();
   reopen();

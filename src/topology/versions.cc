@@ -34,12 +34,12 @@ std::optional<ObjectVersion> older_version(const catalog::Row& row) {
 Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTime now) {
   const auto wrong = [](const std::string& what) { return fail(Code::invalid_argument, what); };
   if (keep == Duration::zero()) {
-    return fail(Error(Code::unsupported, "the group keeps no older versions")
-                    .with_hint(
-                        "set keep_versions = \"30d\"; only versions replaced after that are kept"));
+    return fail(
+        Error(Code::unsupported, "the group keeps no older versions")
+            .with_hint("set keep_versions = \"30d\"; only versions replaced after that are kept"));
   }
-  if (options.at.has_value() == !options.version.empty()) return wrong(
-      "specify either a time or a version");
+  if (options.at.has_value() == !options.version.empty())
+    return wrong("specify either a time or a version");
   if (options.is_prefix && !options.at) return wrong("restoring a prefix requires a time");
   if (!options.is_prefix) GODWIT_CHECK(check_user_key(options.key));
   if (options.start_after.find_first_of("skv") > 0 && !options.start_after.empty()) {
@@ -56,15 +56,15 @@ Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTim
 /// Waits until `peer` and the home store have read each other's feeds. If a version was overwritten
 /// externally in the home store, only a peer can have retained it.
 Task<void> until_exchanged(const Context& context, MultiPrimary& stores, replica::Peer& peer) {
-  constexpr Duration kLook = std::chrono::milliseconds(5);
+  constexpr Duration kPollInterval = std::chrono::milliseconds(5);
   const Member& home = stores.home();
   const catalog::FeedPosition own_end = home.replica->self().last;
   while (catalog::position_of(home.replica->self().read_by, peer.self().id) < own_end) {
-    GODWIT_CO_CHECK(co_await context.sleep(kLook));
+    GODWIT_CO_CHECK(co_await context.sleep(kPollInterval));
   }
   GODWIT_CO_TRY(const auto feed, co_await peer.read_feed(context, catalog::kEndOfFeed, 1));
   while (!stores.follower(home, peer).has_tried_up_to(feed.end)) {
-    GODWIT_CO_CHECK(co_await context.sleep(kLook));
+    GODWIT_CO_CHECK(co_await context.sleep(kPollInterval));
   }
   co_return Result<void>();
 }
@@ -97,8 +97,8 @@ class Restore {
   /// The phases of a prefix restore, in order. The letter is the first character of `next`. Deletes
   /// come first, because a file system may now have a directory where a file has to be restored.
   enum Phase : char {
-    kStore = 's',  ///< import external changes from the store
-    kKeys = 'k',  ///< examine the current keys
+    kStore = 's',    ///< import external changes from the store
+    kKeys = 'k',     ///< examine the current keys
     kVersions = 'v'  ///< examine the retained versions
   };
 
@@ -281,7 +281,7 @@ class Restore {
   replica::Replica& home_;
   const RestoreOptions& options_;
   RestoreReport report_;
-  std::size_t rows_ = 0;  ///< catalog rows read by this call
+  std::size_t rows_ = 0;   ///< catalog rows read by this call
   std::size_t begun_ = 0;  ///< steps started
 };
 

@@ -44,7 +44,7 @@ class OlderVersions : public PrimaryReplicaTest {
   }
 };
 
-TEST_F(OlderVersions, what_is_overwritten_or_removed_is_kept_in_every_store_and_no_byte_travels) {
+TEST_F(OlderVersions, replaced_versions_are_kept_in_every_store_without_a_transfer) {
   open();
   ASSERT_TRUE(put("k", "1"));
   wait(1s);
@@ -61,7 +61,7 @@ TEST_F(OlderVersions, what_is_overwritten_or_removed_is_kept_in_every_store_and_
   EXPECT_EQ(status("nyc3").counts.replicated, 3U);
 }
 
-TEST_F(OlderVersions, a_target_gets_also_those_that_it_never_showed) {
+TEST_F(OlderVersions, a_target_also_gets_versions_that_it_never_held) {
   open();
   set_paused("nyc3", true);
   for (const char* body : {"1", "2", "3"}) ASSERT_TRUE(put("k", body));
@@ -70,7 +70,7 @@ TEST_F(OlderVersions, a_target_gets_also_those_that_it_never_showed) {
   EXPECT_THAT(kept("k"), ElementsAre("2|2|2", "1|1|1"));
 }
 
-TEST_F(OlderVersions, what_others_have_overwritten_at_the_primary_is_kept_by_the_targets) {
+TEST_F(OlderVersions, targets_keep_versions_overwritten_externally_at_the_primary) {
   detection_ = {.others_write = true, .propagate_removals = true};
   open();
   ASSERT_TRUE(put("k", "ours"));
@@ -87,7 +87,7 @@ TEST_F(OlderVersions, what_others_have_overwritten_at_the_primary_is_kept_by_the
   EXPECT_EQ(get("k"), "ours");
 }
 
-TEST_F(OlderVersions, an_object_that_nobody_had_found_is_kept_when_it_is_overwritten) {
+TEST_F(OlderVersions, an_undetected_external_object_is_kept_when_overwritten) {
   open();
   scribble("sgp1", "k", "theirs");
   ASSERT_TRUE(put("k", "ours"));
@@ -95,7 +95,7 @@ TEST_F(OlderVersions, an_object_that_nobody_had_found_is_kept_when_it_is_overwri
   EXPECT_THAT(kept("k"), ElementsAre("theirs|theirs|theirs"));
 }
 
-TEST_F(OlderVersions, each_goes_when_its_time_is_over_counted_from_when_it_was_replaced) {
+TEST_F(OlderVersions, retention_counts_from_when_a_version_was_replaced) {
   keep_versions_ = 100s;
   open();
   ASSERT_TRUE(put("k", "1"));
@@ -110,7 +110,7 @@ TEST_F(OlderVersions, each_goes_when_its_time_is_over_counted_from_when_it_was_r
   EXPECT_EQ(held("k"), "2|2|2");
 }
 
-TEST_F(OlderVersions, they_outlive_the_primary_an_emptied_store_and_the_catalogs) {
+TEST_F(OlderVersions, versions_survive_the_loss_of_the_primary_a_store_and_the_catalogs) {
   open();
   for (const char* body : {"1", "2"}) ASSERT_TRUE(put("k", body));
   wait(2s);
@@ -128,7 +128,7 @@ TEST_F(OlderVersions, they_outlive_the_primary_an_emptied_store_and_the_catalogs
   EXPECT_EQ(get("k"), "1");
 }
 
-TEST_F(OlderVersions, a_folder_is_made_what_it_was_page_by_page_and_that_can_be_undone) {
+TEST_F(OlderVersions, a_folder_restore_is_paginated_and_can_be_undone) {
   open();
   for (const char* key : {"d/changed", "d/changed/below", "d/removed", "d/same", "other"}) {
     ASSERT_TRUE(put(key, "old", {.metadata = {.content_type = "text/old"}}));
@@ -159,7 +159,7 @@ TEST_F(OlderVersions, a_folder_is_made_what_it_was_page_by_page_and_that_can_be_
   EXPECT_EQ(get("d/changed") + get("d/new") + get("d/removed"), "worseworsenot_found");
 }
 
-TEST_F(OlderVersions, a_restore_finds_what_others_have_overwritten_or_removed_by_itself) {
+TEST_F(OlderVersions, a_restore_detects_external_overwrites_and_deletes) {
   detection_ = {.others_write = true};
   open();
   for (const char* key : {"d/changed", "d/removed", "changed", "removed"}) {
@@ -177,7 +177,7 @@ TEST_F(OlderVersions, a_restore_finds_what_others_have_overwritten_or_removed_by
   }
 }
 
-TEST_F(OlderVersions, a_key_whose_object_of_then_was_not_kept_is_named_and_stays) {
+TEST_F(OlderVersions, a_key_without_a_retained_version_is_reported_and_unchanged) {
   keep_versions_ = {};
   open();
   ASSERT_TRUE(put("k", "good"));
@@ -191,7 +191,7 @@ TEST_F(OlderVersions, a_key_whose_object_of_then_was_not_kept_is_named_and_stays
   EXPECT_EQ(get("k"), "bad");
 }
 
-TEST_F(OlderVersions, one_that_is_damaged_is_taken_from_another_store) {
+TEST_F(OlderVersions, a_corrupt_version_is_read_from_another_store) {
   open();
   ASSERT_TRUE(put("k", "good"));
   const WallTime good = moment();
@@ -211,7 +211,7 @@ TEST_F(OlderVersions, other_bytes_of_the_same_size_are_restored) {
   EXPECT_EQ(get("k"), "good");
 }
 
-TEST_F(OlderVersions, a_restore_that_cannot_be_right_is_refused) {
+TEST_F(OlderVersions, invalid_restore_options_are_rejected) {
   open();
   const WallTime before = moment();
   ASSERT_TRUE(put("k", "1"));
@@ -226,7 +226,7 @@ TEST_F(OlderVersions, a_restore_that_cannot_be_right_is_refused) {
   EXPECT_EQ(bring_back_all({.key = "k", .at = moment()}), "") << "the key has not changed";
 }
 
-TEST_F(OlderVersions, a_write_fails_where_what_it_replaces_cannot_be_kept) {
+TEST_F(OlderVersions, a_write_fails_if_the_replaced_version_cannot_be_kept) {
   open();
   const std::string longest(kLongestKey, 'x');
   ASSERT_TRUE(put(longest, "1"));
@@ -236,7 +236,7 @@ TEST_F(OlderVersions, a_write_fails_where_what_it_replaces_cannot_be_kept) {
   EXPECT_EQ(get(longest), "1");
 }
 
-TEST(VersionKey, tells_its_key_also_where_that_looks_like_one) {
+TEST(VersionKey, parses_a_key_that_itself_resembles_a_version_key) {
   const catalog::Version version{.dot = {.replica = 0xab, .counter = 1}, .time = {0x1234}};
   const std::string id = replica::version_id(version);
   EXPECT_EQ(id, "0000000000001234-0000000000ab");

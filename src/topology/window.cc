@@ -8,17 +8,17 @@ namespace {
 /// Retry delay while a store is unreachable.
 constexpr Duration kPause = std::chrono::seconds(1);
 /// Number of consecutive failures after which the store is assumed to be unreachable.
-constexpr std::size_t kMostMisses = 64;
+constexpr std::size_t kMaxMisses = 64;
 
 }  // namespace
 
-void Window::add(catalog::Offer offer) {
+void ReplicationQueue::add(catalog::FeedEntry offer) {
   const catalog::FeedPosition since = offer.position;
   add(since, std::move(offer));
 }
 
 /// `since` is the position of the key's oldest unapplied change.
-void Window::add(catalog::FeedPosition since, catalog::Offer offer) {
+void ReplicationQueue::add(catalog::FeedPosition since, catalog::FeedEntry offer) {
   const auto [known, is_new] = positions_.try_emplace(offer.key, since);
   const auto item = items_.try_emplace(known->second).first;
   if (!is_new) stop_waiting(item);
@@ -27,14 +27,14 @@ void Window::add(catalog::FeedPosition since, catalog::Offer offer) {
   if (!item->second.is_active) wait(item, {});
 }
 
-const Window::Lane* Window::next_lane(MonoTime now) const {
+const ReplicationQueue::Lane* ReplicationQueue::next_lane(MonoTime now) const {
   const bool is_full = active() >= limits_.workers;
   if (is_full || now < pause_until_) return nullptr;
   if (small_.is_due(now)) return &small_;
-  return large_.is_due(now) && large_.active < kMostLarge ? &large_ : nullptr;
+  return large_.is_due(now) && large_.active < kMaxLargeCopies ? &large_ : nullptr;
 }
 
-std::optional<Window::Turn> Window::begin(MonoTime now) {
+std::optional<ReplicationQueue::Turn> ReplicationQueue::begin(MonoTime now) {
   const Lane* const lane = next_lane(now);
   if (lane == nullptr) return std::nullopt;
   const auto item = items_.find(lane->waiting.begin()->second);
@@ -45,7 +45,7 @@ std::optional<Window::Turn> Window::begin(MonoTime now) {
   return Turn{.offer = item->second.offer, .has_failed = item->second.failure != nullptr};
 }
 
-void Window::end(const Turn& turn) {
+void ReplicationQueue::end(const Turn& turn) {
   --lane_of(turn.offer).active;
   misses_ = 0;
   const auto known = positions_.find(turn.offer.key);
@@ -57,17 +57,17 @@ void Window::end(const Turn& turn) {
     dead_ -= failure->dead_since ? 1 : 0;
   }
   const catalog::FeedPosition next = item->second.next;
-  catalog::Offer offer = std::move(item->second.offer);
+  catalog::FeedEntry offer = std::move(item->second.offer);
   items_.erase(item);
   positions_.erase(known);
   // The key changed again during the attempt. Queue it at the position of the first such change.
   if (next != 0) add(next, std::move(offer));
 }
 
-void Window::fail(const Turn& turn, const Error& error, Fault fault, MonoTime now) {
+void ReplicationQueue::fail(const Turn& turn, const Error& error, Fault fault, MonoTime now) {
   --lane_of(turn.offer).active;
   // If every key fails, the store is unreachable, so pause the whole window.
-  if (fault != Fault::of_key && ++misses_ >= kMostMisses) pause_until_ = now + kPause;
+  if (fault != Fault::of_key && ++misses_ >= kMaxMisses) pause_until_ = now + kPause;
   const auto known = positions_.find(turn.offer.key);
   if (known == positions_.end()) return;
   const auto item = items_.find(known->second);
@@ -89,19 +89,19 @@ void Window::fail(const Turn& turn, const Error& error, Fault fault, MonoTime no
   wait(item, now + pause_after(item->second, fault));
 }
 
-Duration Window::pause_after(const Item& item, Fault fault) const {
+Duration ReplicationQueue::pause_after(const Item& item, Fault fault) const {
   if (fault == Fault::of_store) return kPause;
-  constexpr std::uint32_t kMostDoublings = 20;
+  constexpr std::uint32_t kMaxDoublings = 20;
   const std::uint32_t counted = item.failure->counted;
   if (counted >= limits_.attempts) return limits_.longest_retry_delay;
   const Duration pause =
-      std::min(limits_.retry_delay * (1U << std::min(counted - 1, kMostDoublings)),
+      std::min(limits_.retry_delay * (1U << std::min(counted - 1, kMaxDoublings)),
                limits_.longest_retry_delay);
   // Subtract up to 25% as jitter, so that keys that failed together do not retry together.
   return pause - pause / 64 * static_cast<int>(std::hash<std::string>()(item.offer.key) % 16);
 }
 
-void Window::retry(const std::string& key) {
+void ReplicationQueue::retry(const std::string& key) {
   const auto known = positions_.find(key);
   if (known == positions_.end()) return;
   const auto item = items_.find(known->second);
@@ -114,7 +114,7 @@ void Window::retry(const std::string& key) {
   wait(item, {});
 }
 
-std::vector<Window::DeadLetter> Window::dead_letters() const {
+std::vector<ReplicationQueue::DeadLetter> ReplicationQueue::dead_letters() const {
   std::vector<DeadLetter> all;
   for (const auto& [position, item] : items_) {
     const bool is_dead = item.failure && item.failure->dead_since;
@@ -123,18 +123,18 @@ std::vector<Window::DeadLetter> Window::dead_letters() const {
   return all;
 }
 
-const Window::Failure* Window::failure_of(const std::string& key) const {
+const ReplicationQueue::Failure* ReplicationQueue::failure_of(const std::string& key) const {
   const auto found = positions_.find(key);
   return found == positions_.end() ? nullptr : items_.at(found->second).failure.get();
 }
 
-bool Window::has_tried_up_to(catalog::FeedPosition end) const {
+bool ReplicationQueue::has_tried_up_to(catalog::FeedPosition end) const {
   return std::all_of(items_.begin(), items_.upper_bound(end), [](const auto& each) {
     return each.second.failure && each.second.failure->dead_since;
   });
 }
 
-void Window::clear() {
+void ReplicationQueue::clear() {
   items_.clear();
   positions_.clear();
   small_.waiting.clear();
@@ -142,16 +142,16 @@ void Window::clear() {
   failing_ = dead_ = 0;
 }
 
-std::optional<catalog::FeedPosition> Window::oldest() const {
+std::optional<catalog::FeedPosition> ReplicationQueue::oldest() const {
   return items_.empty() ? std::nullopt : std::optional(items_.begin()->first);
 }
 
-void Window::wait(Items::iterator item, MonoTime due) {
+void ReplicationQueue::wait(Items::iterator item, MonoTime due) {
   item->second.due = due;
   lane_of(item->second.offer).waiting.emplace(due, item->first);
 }
 
-void Window::stop_waiting(Items::iterator item) {
+void ReplicationQueue::stop_waiting(Items::iterator item) {
   lane_of(item->second.offer).waiting.erase({item->second.due, item->first});
 }
 

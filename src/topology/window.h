@@ -25,8 +25,8 @@ struct CopyLimits {
 /// Why applying a key failed, which determines how it is retried.
 enum class Fault : std::uint8_t {
   of_store,  ///< a store is unreachable, throttling or full: retry after one second
-  of_key,  ///< the stores respond: retry with backoff, and eventually make a dead letter
-  lasting  ///< a permanent error: make a dead letter immediately
+  of_key,    ///< the stores respond: retry with backoff, and eventually make a dead letter
+  lasting    ///< a permanent error: make a dead letter immediately
 };
 
 /// The work queue of a Follower: the keys that were read from a peer's feed and are queued, in
@@ -35,25 +35,25 @@ enum class Fault : std::uint8_t {
 /// The follower keeps reading the feed, so one slow key does not block others. Only a few large
 /// objects are copied concurrently, and small objects overtake them.
 /// Thread safety: use from a single executor. No call blocks.
-class Window {
+class ReplicationQueue {
  public:
   /// Maximum number of keys. The follower stops reading the feed when the window is full.
-  static constexpr std::size_t kMost = 10'000;
+  static constexpr std::size_t kMaxEntries = 10'000;
   /// Maximum number of large objects in flight.
-  static constexpr std::size_t kMostLarge = 16;
+  static constexpr std::size_t kMaxLargeCopies = 16;
 
   /// Objects of more than `large` bytes count as large. `limits` must outlive this, and may change.
-  Window(Bytes large, const CopyLimits& limits) : large_from_(large), limits_(limits) {}
+  ReplicationQueue(Bytes large, const CopyLimits& limits) : large_from_(large), limits_(limits) {}
 
   /// Returns true if the window has room and no small object is ready to start.
   [[nodiscard]] bool wants_more(MonoTime now) const {
-    return items_.size() < kMost && !small_.is_due(now);
+    return items_.size() < kMaxEntries && !small_.is_due(now);
   }
   /// Adds a feed row. If the key is already in the window, the new row replaces the old one.
-  void add(catalog::Offer offer);
+  void add(catalog::FeedEntry offer);
   /// One attempt to apply a key.
   struct Turn {
-    catalog::Offer offer;
+    catalog::FeedEntry offer;
     bool has_failed = false;  ///< this is a retry, so the peer may have a newer version by now
   };
   [[nodiscard]] bool may_begin(MonoTime now) const { return next_lane(now) != nullptr; }
@@ -75,7 +75,7 @@ class Window {
     std::optional<MonoTime> dead_since = {};
   };
   struct DeadLetter {
-    const catalog::Offer& offer;
+    const catalog::FeedEntry& offer;
     const Failure& failure;
     MonoTime next_try;
   };
@@ -89,7 +89,7 @@ class Window {
   [[nodiscard]] std::size_t active() const { return small_.active + large_.active; }
 
   /// Returns the newest feed row of `key`, or null if the key is not in the window.
-  [[nodiscard]] const catalog::Offer* find(const std::string& key) const {
+  [[nodiscard]] const catalog::FeedEntry* find(const std::string& key) const {
     const auto found = positions_.find(key);
     return found == positions_.end() ? nullptr : &items_.at(found->second).offer;
   }
@@ -101,7 +101,7 @@ class Window {
 
  private:
   struct Item {
-    catalog::Offer offer;
+    catalog::FeedEntry offer;
     std::unique_ptr<Failure> failure;
     bool is_active = false;
     /// The position of the first change that arrived during the current attempt; 0 if none did.
@@ -116,9 +116,9 @@ class Window {
       return !waiting.empty() && waiting.begin()->first <= now;
     }
   };
-  void add(catalog::FeedPosition since, catalog::Offer offer);
+  void add(catalog::FeedPosition since, catalog::FeedEntry offer);
   [[nodiscard]] const Lane* next_lane(MonoTime now) const;
-  [[nodiscard]] Lane& lane_of(const catalog::Offer& offer) {
+  [[nodiscard]] Lane& lane_of(const catalog::FeedEntry& offer) {
     return offer.stored.size > large_from_ ? large_ : small_;
   }
   void wait(Items::iterator item, MonoTime due);
@@ -133,8 +133,8 @@ class Window {
   Lane small_;
   Lane large_;
   std::size_t failing_ = 0;  ///< keys whose last attempt failed
-  std::size_t dead_ = 0;  ///< how many of those keys are dead letters
-  std::size_t misses_ = 0;  ///< failures since the last success
+  std::size_t dead_ = 0;     ///< how many of those keys are dead letters
+  std::size_t misses_ = 0;   ///< failures since the last success
   MonoTime pause_until_{};
 };
 

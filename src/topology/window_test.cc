@@ -35,14 +35,14 @@ class WindowTest : public testing::Test {
   }
 
   CopyLimits limits_;
-  Window window_{kLarge, limits_};
+  ReplicationQueue window_{kLarge, limits_};
   MonoTime now_{};
-  std::map<std::string, Window::Turn> turns_;
+  std::map<std::string, ReplicationQueue::Turn> turns_;
 };
 
 using Keys = std::vector<std::string>;
 
-TEST_F(WindowTest, its_oldest_change_stays_until_that_is_applied) {
+TEST_F(WindowTest, the_oldest_change_stays_until_it_is_applied) {
   add("a", 1);
   add("b", 2);
   EXPECT_EQ(begin(), (Keys{"a", "b"}));
@@ -55,7 +55,7 @@ TEST_F(WindowTest, its_oldest_change_stays_until_that_is_applied) {
 
 TEST_F(WindowTest, small_objects_overtake_large_ones_however_many_there_are) {
   for (catalog::FeedPosition i = 1; i <= 100; ++i) add("large" + std::to_string(i), i, kLarge + 1);
-  EXPECT_EQ(begin().size(), Window::kMostLarge);
+  EXPECT_EQ(begin().size(), ReplicationQueue::kMaxLargeCopies);
   add("small", 101);
   EXPECT_EQ(begin(), Keys{"small"});
   EXPECT_TRUE(window_.wants_more(now_));
@@ -63,7 +63,7 @@ TEST_F(WindowTest, small_objects_overtake_large_ones_however_many_there_are) {
   EXPECT_EQ(begin(), Keys{"large17"});
 }
 
-TEST_F(WindowTest, a_key_that_is_written_again_is_applied_once_more_and_never_twice_at_once) {
+TEST_F(WindowTest, a_rewritten_key_is_applied_again_but_never_concurrently) {
   add("a", 1);
   EXPECT_EQ(begin(), Keys{"a"});
   add("a", 5);
@@ -71,15 +71,15 @@ TEST_F(WindowTest, a_key_that_is_written_again_is_applied_once_more_and_never_tw
   EXPECT_EQ(begin(), Keys{});
   EXPECT_EQ(window_.oldest(), 1);
   end("a");
-  EXPECT_EQ(window_.oldest(), 5) <<
-      "otherwise the replica would adopt a clock that covers the unapplied change";
+  EXPECT_EQ(window_.oldest(), 5)
+      << "otherwise the replica would adopt a clock that covers the unapplied change";
   EXPECT_EQ(begin(), Keys{"a"});
   EXPECT_EQ(turns_["a"].offer.position, 7);
   end("a");
   EXPECT_TRUE(window_.empty());
 }
 
-TEST_F(WindowTest, a_key_that_fails_is_tried_less_and_less_often_and_is_a_dead_letter_in_the_end) {
+TEST_F(WindowTest, a_failing_key_backs_off_and_becomes_a_dead_letter) {
   add("a", 1);
   for (const Duration pause : {0s, 1s, 2s, 4s, 8s, 16s, 32s, 60s}) {
     EXPECT_EQ(window_.dead(), 0U);
@@ -98,7 +98,7 @@ TEST_F(WindowTest, a_key_that_fails_is_tried_less_and_less_often_and_is_a_dead_l
   EXPECT_FALSE(window_.has_failures());
 }
 
-TEST_F(WindowTest, a_store_that_is_out_of_reach_gets_no_more_than_some_tries_a_second) {
+TEST_F(WindowTest, retries_of_an_unreachable_store_are_rate_limited) {
   for (catalog::FeedPosition i = 1; i <= 1000; ++i) add("k" + std::to_string(i), i);
   EXPECT_FALSE(window_.wants_more(now_));
   std::size_t tries = 0;
@@ -112,10 +112,10 @@ TEST_F(WindowTest, a_store_that_is_out_of_reach_gets_no_more_than_some_tries_a_s
   EXPECT_EQ(begin().size(), limits_.workers);
 }
 
-TEST_F(WindowTest, what_is_under_way_when_the_feed_begins_anew_does_no_harm) {
+TEST_F(WindowTest, attempts_in_flight_are_harmless_when_the_feed_restarts) {
   add("a", 1, kLarge + 1);
   (void)begin();
-  const Window::Turn before = turns_["a"];
+  const ReplicationQueue::Turn before = turns_["a"];
   window_.clear();
   add("a", 1, kLarge + 1);
   EXPECT_EQ(begin(), Keys{"a"});

@@ -4,11 +4,11 @@ namespace godwit::topology {
 namespace {
 
 /// Interval at which an exclusive writer polls for the shared holders to finish.
-constexpr Duration kLook = std::chrono::milliseconds(1);
+constexpr Duration kPollInterval = std::chrono::milliseconds(1);
 
 }  // namespace
 
-Task<WriteTurns::Turn> WriteTurns::beside_others(const Context& context, const std::string& key) {
+Task<KeyRwLocks::Turn> KeyRwLocks::beside_others(const Context& context, const std::string& key) {
   std::optional<KeyLocks::Held> after;
   if (alone_.held(key)) {
     GODWIT_CO_TRY(KeyLocks::Held held, co_await alone_.acquire(context, key));
@@ -18,13 +18,13 @@ Task<WriteTurns::Turn> WriteTurns::beside_others(const Context& context, const s
   co_return Turn(*this, key);
 }
 
-Task<WriteTurns::Turn> WriteTurns::alone(const Context& context, const std::string& key) {
+Task<KeyRwLocks::Turn> KeyRwLocks::alone(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(KeyLocks::Held held, co_await alone_.acquire(context, key));
-  while (others_.contains(key)) GODWIT_CO_CHECK(co_await context.sleep(kLook));
+  while (others_.contains(key)) GODWIT_CO_CHECK(co_await context.sleep(kPollInterval));
   co_return Turn(std::move(held));
 }
 
-void WriteTurns::Turn::end() {
+void KeyRwLocks::Turn::end() {
   alone_.reset();
   if (turns_ == nullptr) return;
   auto& others = std::exchange(turns_, nullptr)->others_;

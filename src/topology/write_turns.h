@@ -12,14 +12,14 @@ namespace godwit::topology {
 /// A per-key shared/exclusive lock across all stores of this node. A conditional write holds it
 /// exclusively from its check to its end. Other writes share it.
 /// Thread safety: engine executor only.
-class WriteTurns {
+class KeyRwLocks {
  public:
-  explicit WriteTurns(World& world) : alone_(world) {}
+  explicit KeyRwLocks(World& world) : alone_(world) {}
 
   /// A held lock, released on destruction. Must not outlive the WriteTurns.
   class Turn {
    public:
-    Turn(WriteTurns& turns, std::string key) : turns_(&turns), key_(std::move(key)) {}
+    Turn(KeyRwLocks& turns, std::string key) : turns_(&turns), key_(std::move(key)) {}
     explicit Turn(KeyLocks::Held alone) : alone_(std::move(alone)) {}
     Turn(Turn&& other) noexcept
         : turns_(std::exchange(other.turns_, nullptr)),
@@ -30,7 +30,7 @@ class WriteTurns {
     void end();
 
    private:
-    WriteTurns* turns_ = nullptr;
+    KeyRwLocks* turns_ = nullptr;
     std::string key_;
     std::optional<KeyLocks::Held> alone_;
   };

@@ -12,7 +12,7 @@ namespace {
 using namespace std::chrono_literals;
 
 /// How often a waiting stream checks whether the timetable has lifted the limit.
-constexpr Duration kLongestNap = 1s;
+constexpr Duration kMaxSleep = 1s;
 /// Maximum credit that accumulates while idle.
 constexpr Duration kBurst = 100ms;
 
@@ -85,7 +85,7 @@ Task<void> BandwidthLimiter::take(const Context& context, Bytes bytes) {
   free_at_ = std::max(free_at_, world_.mono_now() - kBurst) + cost;
   const MonoTime mine = free_at_;
   while (world_.mono_now() < mine) {
-    GODWIT_CO_CHECK(co_await context.sleep(std::min(mine - world_.mono_now(), kLongestNap)));
+    GODWIT_CO_CHECK(co_await context.sleep(std::min(mine - world_.mono_now(), kMaxSleep)));
     if (!timetable_.at(world_.wall_now())) break;
   }
   co_return Result<void>();

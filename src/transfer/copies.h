@@ -11,7 +11,7 @@ namespace godwit::transfer {
 class Copies {
  public:
   Copies(World& world, TransferOptions options)
-      : world_(world), slots_(world, Slots::kMost), options_(std::move(options)) {}
+      : world_(world), slots_(world, Slots::kMaxSlots), options_(std::move(options)) {}
   Copies(Copies&&) = delete;
 
   /// Returns a copier, which must not outlive this object, the stores or `annotate`.

@@ -31,15 +31,15 @@ Error not_wanted(const Store& source, const std::string& key) {
 }
 
 /// How to verify the data read from the source during a streamed copy. A target with
-/// `put_tells_md5` verifies the data that it receives.
+/// `put_returns_md5` verifies the data that it receives.
 struct Proof {
   bool hash = false;
   std::optional<Bytes> part_size;  // part size of the source's ETag
-  std::string expected;  // the ETag that the hash must produce
+  std::string expected;            // the ETag that the hash must produce
 };
 
 Proof proof_for(const StorePair& stores, const ObjectInfo& info) {
-  const bool target_tells = stores.target.capabilities().put_tells_md5;
+  const bool target_tells = stores.target.capabilities().put_returns_md5;
   const auto token = token_of(stores.source, info.etag);
   if (!token) return {};
   if (token->parts == 0) {
@@ -150,7 +150,7 @@ struct Copier::Impl {
     const auto token =
         keeps_etag ? ContentEtag::parse(entry.etag) : token_of(stores.source, entry.etag);
     const bool cut = token && token->parts > 0;
-    if (cut && target.capabilities().put_tells_md5) return true;
+    if (cut && target.capabilities().put_returns_md5) return true;
     if (cut && keeps_etag && !same_service(stores)) return true;
     if (same_service(stores) || (token && !cut)) return false;
     return entry.size > options.multipart_threshold;
@@ -185,7 +185,7 @@ Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
     if (impl_->resources.annotate == nullptr) {
       co_return co_await impl_->in_service(context, entry, target_key, nullptr);
     }
-    const Fits any;
+    const SourcePredicate any;
     co_return co_await copy_in_service(context, entry, target_key, any);
   }
   const CopyGuard guard{.target = replaced, .fits = {}};
@@ -194,7 +194,7 @@ Task<Bytes> Copier::copy(const Context& context, const ListEntry& entry,
 }
 
 Task<Bytes> Copier::copy_in_service(const Context& context, const ListEntry& entry,
-                                    const std::string& target_key, const Fits& fits) {
+                                    const std::string& target_key, const SourcePredicate& fits) {
   Store& source = impl_->stores.source;
   GODWIT_CO_TRY(const ObjectInfo info, co_await source.head(context, entry.key));
   if (fits && !fits(info)) co_return fail(not_wanted(source, entry.key));

@@ -32,12 +32,12 @@ struct Precondition {
 };
 
 /// Returns true if this source version should be copied. An empty function accepts any version.
-using Fits = std::function<bool(const ObjectInfo&)>;
+using SourcePredicate = std::function<bool(const ObjectInfo&)>;
 
 /// The conditions on the target and the source of a conditional copy.
 struct CopyGuard {
   Precondition target;
-  Fits fits;
+  SourcePredicate fits;
 };
 
 /// The result of a conditional copy: the source version and the target's new ETag.
@@ -82,12 +82,12 @@ class Copier {
   /// - corrupted if verification failed. A target that verifies before committing stays unchanged.
   /// - precondition_failed if the source changed during a multipart copy or `replaced` is not met.
   [[nodiscard]] Task<Bytes> copy(const Context& context, const ListEntry& entry,
-                                 const std::string& target_key,
-                                 const Precondition& replaced = {});
+                                 const std::string& target_key, const Precondition& replaced = {});
   /// Copies server-side exactly the version that a HEAD finds, provided that `fits` accepts it.
   /// Errors: as for `copy`; precondition_failed from the source if `fits` rejects the version.
   [[nodiscard]] Task<Bytes> copy_in_service(const Context& context, const ListEntry& entry,
-                                            const std::string& target_key, const Fits& fits);
+                                            const std::string& target_key,
+                                            const SourcePredicate& fits);
   /// Returns true if `entry` would be copied with one GET and one PUT.
   [[nodiscard]] bool goes_in_one_put(const ListEntry& entry) const;
   /// Copies an object if `guard` allows. A small object takes one GET and one PUT; a multipart copy

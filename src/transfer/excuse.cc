@@ -2,8 +2,8 @@
 
 namespace godwit::transfer {
 
-asio::awaitable<std::string> excuse_for(const Context& context, Store& source,
-                                        const std::string& key, const Error& error) {
+asio::awaitable<std::string> skip_reason(const Context& context, Store& source,
+                                         const std::string& key, const Error& error) {
   if (error.code() == Code::not_found) {
     const Result<ObjectInfo> there = co_await source.head(context, key);
     const bool has_gone = !there && there.error().code() == Code::not_found;

@@ -19,8 +19,8 @@ bool says_absent(const Error& error) {
 
 }  // namespace
 
-Shortfall shortfall_of(const Context& context, const Result<void>& listed, const Jobs& jobs) {
-  Shortfall run;
+RunErrors run_errors_of(const Context& context, const Result<void>& listed, const Jobs& jobs) {
+  RunErrors run;
   if (const Result<void> wanted = context.check(); !wanted) {
     run.interrupted = wanted.error();
   } else if (jobs.dropped()) {
@@ -46,7 +46,7 @@ void Extras::add(std::string key) {
 }
 
 void Extras::leave_out(const std::string& key, std::string_view what, const Filter& filter) {
-  if (left_out_.size() > kMostLeftOut || !left_out_.insert(key).second) return;
+  if (left_out_.size() > kMaxSkippedPaths || !left_out_.insert(key).second) return;
   if (filter.excludes(key)) return;
   tell(EventKind::note, key, nullptr,
        std::string(what) + " is left out; the target's objects at this path are kept");
@@ -62,14 +62,14 @@ bool Extras::is_left_out(std::string_view key) const {
   return left_out_.contains(key);
 }
 
-bool Extras::lets_wait(const ListEntry& source, const Error& error) {
+bool Extras::defer_copy(const ListEntry& source, const Error& error) {
   const bool refused = error.code() == Code::invalid_argument;
-  if (!refused || removed_ || waiting_.size() >= kMostWaiting) return false;
+  if (!refused || removed_ || waiting_.size() >= kMaxDeferredCopies) return false;
   waiting_.push_back(source);
   return true;
 }
 
-Task<void> Extras::copy_waiting(Shortfall& run, Jobs& jobs) {
+Task<void> Extras::copy_waiting(RunErrors& run, Jobs& jobs) {
   if (waiting_.empty()) co_return Result<void>();
   for (ListEntry& entry : std::exchange(waiting_, {})) {
     Job job;
@@ -77,12 +77,12 @@ Task<void> Extras::copy_waiting(Shortfall& run, Jobs& jobs) {
     jobs.push(std::move(job));
   }
   co_await jobs.join();
-  if (!run.interrupted) run.interrupted = shortfall_of(context_, {}, jobs).interrupted;
+  if (!run.interrupted) run.interrupted = run_errors_of(context_, {}, jobs).interrupted;
   const Context last(resources_.world);
   co_return co_await stores_.target.flush(last);
 }
 
-Task<void> Extras::remove(Shortfall& run, Jobs& jobs) {
+Task<void> Extras::remove(RunErrors& run, Jobs& jobs) {
   removed_ = true;
   const bool saw_all = !run.listing_error && !run.interrupted;
   if (saw_all && keys_.size() > 0) {
@@ -107,7 +107,7 @@ Result<void> Extras::may_go() const {
     return fail(Error(Code::precondition_failed, "nothing was deleted, because copies failed")
                     .with_hint("fix the failures and run again"));
   }
-  if (left_out_.size() > kMostLeftOut) {
+  if (left_out_.size() > kMaxSkippedPaths) {
     return fail(Error(Code::limit_exceeded,
                       "nothing was deleted: the source has over 100,000 links and special files")
                     .with_hint("follow them with symlinks=follow in the source's URL"));

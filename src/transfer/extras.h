@@ -13,15 +13,15 @@
 namespace godwit::transfer {
 
 /// The reasons why a run is incomplete.
-struct Shortfall {
-  std::optional<Error> listing_error;  ///< a listing failed
-  std::optional<Error> interrupted;  ///< cancelled or timed out
+struct RunErrors {
+  std::optional<Error> listing_error;   ///< a listing failed
+  std::optional<Error> interrupted;     ///< cancelled or timed out
   std::optional<Error> delete_refused;  ///< the extras were not deleted
 };
 
 /// Determines why a run is incomplete. Call after joining `jobs`.
-[[nodiscard]] Shortfall shortfall_of(const Context& context, const Result<void>& listed,
-                                     const Jobs& jobs);
+[[nodiscard]] RunErrors run_errors_of(const Context& context, const Result<void>& listed,
+                                      const Jobs& jobs);
 
 struct ExtrasOptions {
   std::uint64_t max_delete = 0;
@@ -48,8 +48,8 @@ class Extras {
 
   /// Maximum number of deferred copies, after which copies fail, and maximum number of skipped
   /// links and special files, after which nothing is deleted.
-  static constexpr std::size_t kMostWaiting = 10'000;
-  static constexpr std::size_t kMostLeftOut = 100'000;
+  static constexpr std::size_t kMaxDeferredCopies = 10'000;
+  static constexpr std::size_t kMaxSkippedPaths = 100'000;
 
   void add(std::string key);
   /// Records a non-object entry (see DiffSink::left_out). Reports it once, unless `filter` excludes
@@ -57,7 +57,7 @@ class Extras {
   void leave_out(const std::string& key, std::string_view what, const Filter& filter);
   /// Returns true if the failed copy was deferred until after the deletes, and so has not failed
   /// yet.
-  [[nodiscard]] bool lets_wait(const ListEntry& source, const Error& error);
+  [[nodiscard]] bool defer_copy(const ListEntry& source, const Error& error);
   /// Records that the source is not empty. Filtered objects count too.
   void source_has_some() { source_has_some_ = true; }
   /// Call between listing pages. Errors: see `KeySpool::spill`.
@@ -65,11 +65,11 @@ class Extras {
 
   /// Deletes the extras, or records in `run` why not. Then retries the deferred copies on `jobs`,
   /// which must be idle. Errors: from flushing the target afterwards.
-  [[nodiscard]] Task<void> remove(Shortfall& run, Jobs& jobs);
+  [[nodiscard]] Task<void> remove(RunErrors& run, Jobs& jobs);
 
  private:
   [[nodiscard]] bool is_left_out(std::string_view key) const;
-  [[nodiscard]] Task<void> copy_waiting(Shortfall& run, Jobs& jobs);
+  [[nodiscard]] Task<void> copy_waiting(RunErrors& run, Jobs& jobs);
   [[nodiscard]] Result<void> may_go() const;
   [[nodiscard]] Task<void> remove_all();
   [[nodiscard]] asio::awaitable<void> keep_what_source_has(std::vector<std::string>& keys);

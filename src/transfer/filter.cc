@@ -6,7 +6,7 @@
 namespace godwit::transfer {
 namespace {
 
-constexpr std::size_t kMostAlternatives = 1024;
+constexpr std::size_t kMaxAlternatives = 1024;
 constexpr auto kNone = std::string_view::npos;
 
 std::unexpected<Error> bad_pattern(std::string_view pattern, std::string_view why) {
@@ -78,7 +78,7 @@ Result<void> expand_braces(std::string_view pattern, std::vector<std::string>& i
         pending.push_back(next.substr(0, open) + std::string(*piece) + next.substr(close + 1));
       }
     }
-    if (into.size() + pending.size() > kMostAlternatives) {
+    if (into.size() + pending.size() > kMaxAlternatives) {
       return bad_pattern(pattern, "more than 1024 alternatives");
     }
   }
@@ -271,11 +271,12 @@ Result<std::vector<FilterRule>> parse_rules(std::string_view text) {
     const bool known = line.size() > 2 && (line[0] == '+' || line[0] == '-') && line[1] == ' ';
     const std::string place = "line " + std::to_string(number);
     if (!known) {
-      return fail(Error(Code::invalid_argument, place + ": '" + std::string(line) + "' is not a rule")
-                      .with_hint("write '+ GLOB' or '- GLOB'"));
+      return fail(
+          Error(Code::invalid_argument, place + ": '" + std::string(line) + "' is not a rule")
+              .with_hint("write '+ GLOB' or '- GLOB'"));
     }
     Result<Glob> glob = Glob::parse(line.substr(2));
-    if (!glob) return fail(std::move(glob).error().because_of(place));
+    if (!glob) return fail(std::move(glob).error().with_context(place));
     const auto action = line[0] == '+' ? FilterAction::include : FilterAction::exclude;
     rules.push_back({action, *std::move(glob)});
   }

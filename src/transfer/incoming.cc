@@ -13,12 +13,11 @@ namespace godwit::transfer {
 namespace {
 
 /// Timeout for one attempt to upload a part of `kUsualPart` bytes.
-constexpr Duration kPatience = std::chrono::minutes(2);
+constexpr Duration kPartAttemptTimeout = std::chrono::minutes(2);
 
 std::unexpected<Error> wrong_size(const Incoming& incoming) {
   return fail(Error(Code::invalid_argument, "the body's length is not the declared " +
-                                                std::to_string(*incoming.size) +
-                                                " bytes")
+                                                std::to_string(*incoming.size) + " bytes")
                   .with(Outcome::not_applied));
 }
 
@@ -26,7 +25,7 @@ std::unexpected<Error> wrong_size(const Incoming& incoming) {
 /// An unknown size starts with `kUsualPart`, because most bodies are small.
 Result<Bytes> first_part(const Incoming& incoming, const Capabilities& store) {
   if (!incoming.size) return std::clamp(kUsualPart, store.min_part_size, store.max_part_size);
-  const auto layout = choose_layout(*incoming.size, kHeldBody, store);
+  const auto layout = choose_layout(*incoming.size, kMaxBufferedBody, store);
   if (layout) return layout->part_size;
   return fail(Error(Code::limit_exceeded,
                     "a body of " + format_bytes(*incoming.size) + " exceeds the store's size limit")
@@ -44,23 +43,23 @@ Task<void> give_parts(const Context& context, PartUpload& upload, BegunBody& bod
     body.begun.clear();
     const bool is_last = bytes.size() < part_size;
     if (bytes.empty()) break;
-    const PartPlace place{.number = number, .offset = size};
+    const PartPosition place{.number = number, .offset = size};
     size += bytes.size();
     upload.add({.place = place, .bytes = std::make_shared<const std::string>(std::move(bytes))});
     // Once the parts have grown, buffer only one at a time.
     const std::size_t held = part_size > first ? 0 : PartUpload::kStreams;
-    GODWIT_CO_CHECK(co_await upload.until_behind(context, held));
+    GODWIT_CO_CHECK(co_await upload.wait_until_outstanding_at_most(context, held));
     if (is_last) break;
   }
   if (body.rest.size && size != *body.rest.size) co_return wrong_size(body.rest);
-  upload.seal();
+  upload.finish_input();
   co_return co_await upload.until_sent(context);
 }
 
 Task<PutResult> put_parts(const Context& context, Store& store, const std::string& key,
                           BegunBody& body, const PutOptions& options) {
   GODWIT_CO_TRY(const Bytes first, first_part(body.rest, store.capabilities()));
-  PartUpload upload(context, store, key, options, kPatience);
+  PartUpload upload(context, store, key, options, kPartAttemptTimeout);
   TaskGroup sending(context.world().executor());
   sending.spawn(upload.run());
   auto given = co_await give_parts(context, upload, body, first, store.capabilities());
@@ -81,7 +80,7 @@ Bytes Uploaded::size() const {
   return size;
 }
 
-std::vector<Bytes> cuts_of(const BegunBody& body) {
+std::vector<Bytes> part_sizes_of(const BegunBody& body) {
   const Incoming& incoming = body.rest;
   if (incoming.uploaded == nullptr) {
     // A buffered body is copied in one put anyway.
@@ -90,18 +89,18 @@ std::vector<Bytes> cuts_of(const BegunBody& body) {
   }
   std::vector<Bytes> sizes;
   for (const PartInfo& part : incoming.uploaded->parts) sizes.push_back(part.size);
-  return cuts_of(std::move(sizes));
+  return part_sizes_of(std::move(sizes));
 }
 
 Task<BegunBody> begin_body(const Incoming& incoming) {
   BegunBody body{.rest = incoming};
-  const bool streams =
-      incoming.s3_etag && incoming.size && (*incoming.size >= kHeldBody || !incoming.may_be_held);
+  const bool streams = incoming.s3_etag && incoming.size &&
+                       (*incoming.size >= kMaxBufferedBody || !incoming.may_be_held);
   if (streams || incoming.uploaded != nullptr) co_return body;
   // Read one extra byte to detect a body that is longer than declared.
-  const Bytes most = std::min(incoming.size.value_or(kHeldBody) + 1, kHeldBody);
+  const Bytes most = std::min(incoming.size.value_or(kMaxBufferedBody) + 1, kMaxBufferedBody);
   GODWIT_CO_TRY(body.begun, co_await read_up_to(*incoming.body, {}, most));
-  body.is_whole = body.begun.size() < kHeldBody;
+  body.is_whole = body.begun.size() < kMaxBufferedBody;
   if (body.is_whole && incoming.size && body.begun.size() != *incoming.size) {
     co_return wrong_size(incoming);
   }
@@ -132,9 +131,10 @@ Task<PutResult> put_body(const Context& context, Store& store, const std::string
     co_return co_await put_parts(context, store, key, body, options);
   }
   if (!body.rest.size) {
-    co_return fail(Error(Code::limit_exceeded, "the store needs the size of a large body in advance")
-                       .with(Outcome::not_applied)
-                       .with_hint("pass the size with the put"));
+    co_return fail(
+        Error(Code::limit_exceeded, "the store needs the size of a large body in advance")
+            .with(Outcome::not_applied)
+            .with_hint("pass the size with the put"));
   }
   ChainedBody bytes(body);
   const Upload upload{.body = &bytes, .size = *body.rest.size};

@@ -54,10 +54,11 @@ class ChainedBody final : public Body {
 };
 
 /// Bodies smaller than this are buffered in memory.
-inline constexpr Bytes kHeldBody = 8 * kMiB;
+inline constexpr Bytes kMaxBufferedBody = 8 * kMiB;
 
-/// Buffers up to `kHeldBody` bytes of the body, or nothing if the body will be streamed in one put.
-/// Errors: the body's error; invalid_argument if a whole body differs from its declared size.
+/// Buffers up to `kMaxBufferedBody` bytes of the body, or nothing if the body will be streamed in
+/// one put. Errors: the body's error; invalid_argument if a whole body differs from its declared
+/// size.
 [[nodiscard]] Task<BegunBody> begin_body(const Incoming& incoming);
 
 /// Writes a body to `store`: in one put if it is buffered or needs an MD5 ETag, otherwise in parts
@@ -69,6 +70,6 @@ inline constexpr Bytes kHeldBody = 8 * kMiB;
 
 /// Returns the part sizes with which copies of the body reproduce its ETag, or nothing if the ETag
 /// need not be preserved.
-[[nodiscard]] std::vector<Bytes> cuts_of(const BegunBody& body);
+[[nodiscard]] std::vector<Bytes> part_sizes_of(const BegunBody& body);
 
 }  // namespace godwit::transfer

@@ -9,8 +9,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kFirstPause = 250ms;
-constexpr Duration kLongestPause = 30s;
-constexpr std::size_t kMostDoublings = 7;
+constexpr Duration kMaxRetryDelay = 30s;
+constexpr std::size_t kMaxDoublings = 7;
 
 Ended how_ended(const Error& error) {
   return error.code() == Code::throttled ? Ended::throttled : Ended::badly;
@@ -113,7 +113,7 @@ asio::awaitable<void> Jobs::come_back(Job job, Duration pause) {
 // Exponential backoff with full jitter (Brooker, "Exponential Backoff And Jitter", AWS 2015).
 Duration Jobs::pause_before_retry(std::size_t tries, const Error& error) const {
   const Duration ceiling =
-      std::min(kLongestPause, kFirstPause * (1U << std::min(tries, kMostDoublings)));
+      std::min(kMaxRetryDelay, kFirstPause * (1U << std::min(tries, kMaxDoublings)));
   const auto jittered =
       Duration(context_.world().random() % static_cast<std::uint64_t>(ceiling.count()));
   const Duration asked = error.retry_after().value_or(0ms);

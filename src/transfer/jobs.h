@@ -16,7 +16,7 @@ struct Job {
   ListEntry source;
   /// The target's listing entry, set if the objects must be compared first.
   std::unique_ptr<ListEntry> target;
-  bool replaces = false;  ///< the target already has this key
+  bool replaces = false;     ///< the target already has this key
   std::uint64_t number = 0;  ///< arrival order
   std::size_t tries = 0;
 };

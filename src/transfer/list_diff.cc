@@ -24,7 +24,7 @@ constexpr std::size_t kProbesPerSplit = 12;
 struct Range {
   std::string after;
   std::string before;
-  std::string handed;  // the last key passed to the sink
+  std::string handed;      // the last key passed to the sink
   std::string empty_from;  // the source has no keys after this; empty if unknown
   std::size_t pages = 0;
   std::size_t pages_at_probe = 0;
@@ -104,7 +104,7 @@ class Diff {
     auto all = std::make_unique<Range>();
     // Narrow the range to the prefix, so that splits do not land in empty key space.
     all->handed = options_.prefix;
-    all->before = after_all_of(options_.prefix);
+    all->before = prefix_upper_bound(options_.prefix);
     start(std::move(all));
     const bool anywhere =
         source_.capabilities().list_from_anywhere && target_.capabilities().list_from_anywhere;

@@ -9,11 +9,11 @@ namespace godwit::transfer {
 
 std::optional<WallTime> parse_modified(std::string_view text) {
   // beyond the year 2486, where file system times end
-  constexpr std::int64_t kMostSeconds = 17'000'000'000;
+  constexpr std::int64_t kMaxEpochSeconds = 17'000'000'000;
   std::int64_t seconds = 0;
   const char* end = text.data() + text.size();
   const auto [rest, error] = std::from_chars(text.data(), end, seconds);
-  const bool fits = -kMostSeconds <= seconds && seconds <= kMostSeconds;
+  const bool fits = -kMaxEpochSeconds <= seconds && seconds <= kMaxEpochSeconds;
   if (error != std::errc() || !fits) return std::nullopt;
   std::int64_t nanoseconds = 0;
   if (rest != end && *rest == '.') {

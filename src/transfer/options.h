@@ -19,8 +19,8 @@ namespace godwit::transfer {
 enum class Compare : std::uint8_t {
   automatic,  ///< size, then content ETags if comparable, otherwise time
   size_only,  ///< size only
-  time,  ///< size, then modification time
-  checksum  ///< size, then content ETags if comparable, otherwise the content
+  time,       ///< size, then modification time
+  checksum    ///< size, then content ETags if comparable, otherwise the content
 };
 
 /// The order in which objects are copied. Applies only within the queue (`Jobs::kQueueLength`

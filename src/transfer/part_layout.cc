@@ -29,7 +29,7 @@ Bytes PartLayout::part(std::uint32_t number) const {
   return std::min(offset(number + 1), size) - offset(number);
 }
 
-std::vector<Bytes> cuts_of(std::vector<Bytes> sizes) {
+std::vector<Bytes> part_sizes_of(std::vector<Bytes> sizes) {
   const auto before_last = [&sizes] { return sizes[sizes.size() - 2]; };
   if (!sizes.empty() && sizes.back() == 0) return sizes;
   if (sizes.size() > 1 && sizes.back() <= before_last()) sizes.pop_back();
@@ -37,7 +37,7 @@ std::vector<Bytes> cuts_of(std::vector<Bytes> sizes) {
   return sizes;
 }
 
-std::optional<PartLayout> layout_of_cuts(Bytes size, const std::vector<Bytes>& cuts) {
+std::optional<PartLayout> layout_from_part_sizes(Bytes size, const std::vector<Bytes>& cuts) {
   if (cuts.empty()) return std::nullopt;
   PartLayout layout{size, std::max<Bytes>(cuts.back(), 1)};
   Bytes end = 0;
@@ -63,10 +63,10 @@ std::vector<Bytes> guess_part_sizes(Bytes size, std::uint32_t parts) {
   }
   const Bytes smallest = divide_up(divide_up(size, parts), kMiB) * kMiB;
   for (Bytes part_size = smallest; fits_count(part_size); part_size += kMiB) {
-    if (guesses.size() >= kMostGuesses) break;
+    if (guesses.size() >= kMaxGuesses) break;
     if (std::ranges::find(guesses, part_size) == guesses.end()) guesses.push_back(part_size);
   }
-  if (guesses.size() > kMostGuesses) guesses.resize(kMostGuesses);
+  if (guesses.size() > kMaxGuesses) guesses.resize(kMaxGuesses);
   return guesses;
 }
 

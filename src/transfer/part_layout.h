@@ -12,7 +12,7 @@ namespace godwit::transfer {
 /// The division of an object into parts: optionally some parts of arbitrary sizes, then parts of
 /// `part_size`, of which the last may be shorter.
 struct PartLayout {
-  Bytes size = 0;  ///< object size
+  Bytes size = 0;                       ///< object size
   Bytes part_size = 0;                  ///< > 0
   std::vector<Bytes> uneven_ends = {};  ///< end offsets of the leading arbitrary parts
 
@@ -23,13 +23,14 @@ struct PartLayout {
 };
 
 /// Compresses a list of part sizes into "cuts", where the last size repeats until the object ends.
-[[nodiscard]] std::vector<Bytes> cuts_of(std::vector<Bytes> sizes);
+[[nodiscard]] std::vector<Bytes> part_sizes_of(std::vector<Bytes> sizes);
 /// Expands `cuts` for an object of `size` bytes. Returns nullopt if they do not fit that size.
-[[nodiscard]] std::optional<PartLayout> layout_of_cuts(Bytes size, const std::vector<Bytes>& cuts);
+[[nodiscard]] std::optional<PartLayout> layout_from_part_sizes(Bytes size,
+                                                               const std::vector<Bytes>& cuts);
 
-/// `guess_part_sizes` returns up to `kMostGuesses` part sizes, in whole MiB, that divide `size`
+/// `guess_part_sizes` returns up to `kMaxGuesses` part sizes, in whole MiB, that divide `size`
 /// bytes into `parts` parts. The defaults of common uploaders come first. The result may be empty.
-inline constexpr std::size_t kMostGuesses = 6;
+inline constexpr std::size_t kMaxGuesses = 6;
 [[nodiscard]] std::vector<Bytes> guess_part_sizes(Bytes size, std::uint32_t parts);
 
 /// Returns the layout with the smallest parts of at least `wanted` bytes that `target` accepts, or

@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration kPatienceToFree = 5s;
+constexpr Duration kAbortTimeout = 5s;
 
 }  // namespace
 
@@ -20,7 +20,7 @@ PartUpload::PartUpload(const Context& context, Store& store, std::string key, Pu
                        Duration patience)
     : context_(context),
       multipart_(*store.multipart()),
-      tells_md5_(store.capabilities().put_tells_md5),
+      returns_md5_(store.capabilities().put_returns_md5),
       options_(std::move(options)),
       patience_(patience),
       stopped_(context.cancel()),
@@ -40,7 +40,8 @@ asio::awaitable<void> PartUpload::run() {
   } else {
     error_ = std::move(created).error();
   }
-  if (!error_ && stopped_.token().cancelled()) error_ = Error(Code::cancelled, "the upload was stopped");
+  if (!error_ && stopped_.token().cancelled())
+    error_ = Error(Code::cancelled, "the upload was stopped");
   pending_.clear();
   ended_ = true;
   changed();
@@ -48,7 +49,7 @@ asio::awaitable<void> PartUpload::run() {
 
 asio::awaitable<void> PartUpload::stream() {
   while (!error_ && !stopped_.token().cancelled()) {
-    if (pending_.empty() && sealed_) break;
+    if (pending_.empty() && input_finished_) break;
     if (pending_.empty()) {
       co_await more_.wait();
       continue;
@@ -81,7 +82,7 @@ Task<PartInfo> PartUpload::send_once(const BodyPart& part) {
   const Context patient =
       context_.with_timeout(patience_ * static_cast<Duration::rep>(usual_parts));
   GODWIT_CO_TRY(PartInfo sent, co_await multipart_.put_part(patient, upload_, part.place, upload));
-  const bool proven = !tells_md5_ || part.md5.empty() || sent.etag == part.md5;
+  const bool proven = !returns_md5_ || part.md5.empty() || sent.etag == part.md5;
   if (!proven) co_return fail(other_part(sent, part.md5));
   co_return sent;
 }
@@ -92,12 +93,12 @@ void PartUpload::add(BodyPart part) {
   more_.notify_one();
 }
 
-void PartUpload::seal() {
-  sealed_ = true;
+void PartUpload::finish_input() {
+  input_finished_ = true;
   more_.notify_all();
 }
 
-Task<void> PartUpload::until_behind(const Context& context, std::size_t most) {
+Task<void> PartUpload::wait_until_outstanding_at_most(const Context& context, std::size_t most) {
   while (!error_ && behind() > most) GODWIT_CO_CHECK(co_await wait(context));
   if (error_) co_return fail(Error(*error_));
   co_return Result<void>();
@@ -127,7 +128,7 @@ asio::awaitable<void> PartUpload::stop() {
 asio::awaitable<void> PartUpload::abandon() {
   co_await stop();
   if (upload_.id.empty()) co_return;
-  const Context last = Context(context_.world()).with_timeout(kPatienceToFree);
+  const Context last = Context(context_.world()).with_timeout(kAbortTimeout);
   (void)co_await multipart_.abort(last, upload_);
 }
 

@@ -15,7 +15,7 @@ namespace godwit::transfer {
 
 /// One buffered part of a body, shared by the uploads to all stores.
 struct BodyPart {
-  PartPlace place;
+  PartPosition place;
   std::shared_ptr<const std::string> bytes;
   /// The hex MD5 of `bytes`, checked against the store's response if possible. Empty skips the
   /// check.
@@ -37,21 +37,21 @@ class PartUpload {
              Duration patience);
   PartUpload(PartUpload&&) = delete;
 
-  /// Sends the queued parts. Returns when all are uploaded after `seal`, or at the first failure.
+  /// Sends the queued parts. Returns when all are uploaded after `finish_input`, or at the first
+  /// failure.
   [[nodiscard]] asio::awaitable<void> run();
   /// Queues a part without waiting. After a failure, drops the part.
   void add(BodyPart part);
   /// Signals that no more parts will be added.
-  void seal();
+  void finish_input();
   /// Returns the number of parts that are queued or in flight.
   [[nodiscard]] std::size_t behind() const { return pending_.size() + sending_; }
   /// Waits until `behind()` is at most `most`. Fails if the upload or `context` does.
-  [[nodiscard]] Task<void> until_behind(const Context& context, std::size_t most);
+  [[nodiscard]] Task<void> wait_until_outstanding_at_most(const Context& context, std::size_t most);
   /// Waits until `run` has succeeded. Fails if the upload or `context` does.
   [[nodiscard]] Task<void> until_sent(const Context& context);
   /// Completes the upload with all parts. Call after `until_sent`.
-  [[nodiscard]] Task<PutResult> complete(const Context& context,
-                                         const Precondition& replaced = {});
+  [[nodiscard]] Task<PutResult> complete(const Context& context, const Precondition& replaced = {});
   /// Stops sending and waits for `run` to return.
   [[nodiscard]] asio::awaitable<void> stop();
   /// Calls `stop` and tries to abort the upload. `godwit gc` removes any leftovers.
@@ -68,7 +68,7 @@ class PartUpload {
 
   Context context_;
   Multipart& multipart_;
-  bool tells_md5_;
+  bool returns_md5_;
   PutOptions options_;
   Duration patience_;
   CancelSource stopped_;
@@ -77,9 +77,9 @@ class PartUpload {
   std::size_t sending_ = 0;
   std::map<std::uint32_t, PartInfo> arrived_;
   std::optional<Error> error_;
-  bool sealed_ = false;
+  bool input_finished_ = false;
   bool ended_ = false;
-  Signal more_;  // wakes the streams that wait for parts
+  Signal more_;         // wakes the streams that wait for parts
   CancelSource heard_;  // cancelled to wake `wait` on any state change
 };
 

@@ -72,8 +72,8 @@ class PartsCopy {
     std::vector<PartInfo> parts;
     std::vector<std::string> md5s;
     for (auto& [number, part] : parts_) {
-      md5s.push_back(plan_.hash_parts && !target_tells_md5() ? state_.part_md5s[number]
-                                                             : part.etag);
+      md5s.push_back(plan_.hash_parts && !target_returns_md5() ? state_.part_md5s[number]
+                                                               : part.etag);
       parts.push_back(std::move(part));
     }
     if (plan_.must_match_source && compose_etag(md5s) != source_.etag) co_return false;
@@ -193,7 +193,7 @@ class PartsCopy {
     if (needs_.begun != nullptr) return true;
     const auto md5 = state_.part_md5s.find(part.number);
     if (md5 == state_.part_md5s.end()) return false;
-    return !target_tells_md5() || md5->second == part.etag;
+    return !target_returns_md5() || md5->second == part.etag;
   }
 
   Task<void> send_missing() {
@@ -253,7 +253,7 @@ class PartsCopy {
   Task<PartInfo> send_empty(std::uint32_t number) {
     ViewBody nothing({});
     const Upload part{&nothing, 0};
-    const PartPlace place{number, plan_.layout.offset(number)};
+    const PartPosition place{number, plan_.layout.offset(number)};
     state_.part_md5s[number] = to_hex(md5({}));
     co_return co_await multipart_.put_part(context_, upload_, place, part);
   }
@@ -264,7 +264,7 @@ class PartsCopy {
     from.key = source_.key;
     from.if_match = source_.etag;
     from.range = ByteRange{plan_.layout.offset(number), plan_.layout.part(number)};
-    const PartPlace place{number, plan_.layout.offset(number)};
+    const PartPosition place{number, plan_.layout.offset(number)};
     co_return co_await multipart_.copy_part(context_, upload_, place, from);
   }
 
@@ -282,7 +282,7 @@ class PartsCopy {
     MeteredBody metered(*got.body, context_, needs_.bandwidth, sent);
     HashingBody hashing(metered, std::nullopt, {});
     const Upload part{plan_.hash_parts ? static_cast<Body*>(&hashing) : &metered, size};
-    const PartPlace place{number, plan_.layout.offset(number)};
+    const PartPosition place{number, plan_.layout.offset(number)};
     Result<PartInfo> put = co_await multipart_.put_part(context_, upload_, place, part);
     moved_ += sent;
     needs_.resources.progress.bytes += sent;
@@ -294,7 +294,7 @@ class PartsCopy {
   }
 
   Task<void> prove_part(const PartInfo& part, const std::string& md5) {
-    if (target_tells_md5() && part.etag != md5) co_return fail(other_part(part, md5));
+    if (target_returns_md5() && part.etag != md5) co_return fail(other_part(part, md5));
     state_.part_md5s[part.number] = md5;
     co_return co_await checkpoint_.add_part(part.number, md5);
   }
@@ -317,8 +317,8 @@ class PartsCopy {
     (void)co_await checkpoint_.remove();
   }
 
-  [[nodiscard]] bool target_tells_md5() const {
-    return needs_.stores.target.capabilities().put_tells_md5;
+  [[nodiscard]] bool target_returns_md5() const {
+    return needs_.stores.target.capabilities().put_returns_md5;
   }
 
   const Context& context_;
@@ -332,7 +332,7 @@ class PartsCopy {
   PutOptions put_options_;
   UploadId upload_;
   UploadState state_;
-  std::string beginning_;  // the first bytes of a source file
+  std::string beginning_;                    // the first bytes of a source file
   std::map<std::uint32_t, PartInfo> parts_;  // uploaded parts
   std::uint32_t next_ = 1;
   bool widened_ = false;
@@ -350,12 +350,12 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
   const auto token = from.etag_is_md5 ? ContentEtag::parse(info.etag) : std::nullopt;
   if (needs.begun != nullptr) {
     const PartLayout layout{info.size, needs.begun->part_size};
-    const bool comparable = token && token->parts == layout.count() && to.put_tells_md5;
+    const bool comparable = token && token->parts == layout.count() && to.put_returns_md5;
     plans.push_back({.layout = layout, .must_match_source = comparable});
   }
-  const auto told = token ? layout_of_cuts(info.size, needs.cuts) : std::nullopt;
+  const auto told = token ? layout_from_part_sizes(info.size, needs.cuts) : std::nullopt;
   if (told && told->count() == token->parts && fits(*told, to)) {
-    return std::vector<Plan>{{*told, !to.put_tells_md5, true}};
+    return std::vector<Plan>{{*told, !to.put_returns_md5, true}};
   }
   const bool cut_evenly = info.part_size != Bytes{0};
   if (token && token->parts > 0 && cut_evenly) {
@@ -363,7 +363,7 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
                                                     : guess_part_sizes(info.size, token->parts);
     for (const Bytes part_size : sizes) {
       const PartLayout layout{info.size, part_size};
-      if (fits(layout, to)) plans.push_back({layout, !to.put_tells_md5, true});
+      if (fits(layout, to)) plans.push_back({layout, !to.put_returns_md5, true});
     }
     // The part size is known, so a mismatch means corruption and needs no fallback plan.
     if (info.part_size && !plans.empty()) return plans;
@@ -373,7 +373,7 @@ Result<std::vector<Plan>> plans_for(const PartsCopyNeeds& needs, const ObjectInf
     return fail(Code::invalid_argument,
                 "an object of " + format_bytes(info.size) + " exceeds the target's size limit");
   }
-  if (own) plans.push_back({*own, to.put_tells_md5, false});
+  if (own) plans.push_back({*own, to.put_returns_md5, false});
   return plans;
 }
 

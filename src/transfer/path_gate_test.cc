@@ -83,7 +83,7 @@ class PathGateTest : public testing::Test, public Observer {
   Keys left_out;
 };
 
-TEST_F(PathGateTest, what_no_file_can_be_called_is_named_once_and_holds_up_nobody) {
+TEST_F(PathGateTest, an_invalid_file_name_is_reported_once_and_blocks_nothing) {
   put(*source, {"docs/", "docs/a", "b"});
   put(*target, {"extra"});
   sync_now();
@@ -91,7 +91,7 @@ TEST_F(PathGateTest, what_no_file_can_be_called_is_named_once_and_holds_up_nobod
   EXPECT_EQ(left_out, Keys{"docs/"});
 }
 
-TEST_F(PathGateTest, an_object_gives_way_to_those_below_its_name) {
+TEST_F(PathGateTest, an_object_yields_to_keys_below_its_name) {
   put(*source, {"a", "a-b", "a-b/c", "a.c", "a/b", "a/b/c", "a0", "\xc3\xa4", "z"});
   sync_now();
   EXPECT_EQ(keys(), "a-b/c a.c a/b/c a0 z \xc3\xa4 ");
@@ -100,7 +100,7 @@ TEST_F(PathGateTest, an_object_gives_way_to_those_below_its_name) {
   EXPECT_EQ(keys(), "a-b/c a.c a/b/c a0 z \xc3\xa4 ") << "a second run changes nothing";
 }
 
-TEST_F(PathGateTest, an_object_that_the_target_has_stays) {
+TEST_F(PathGateTest, an_existing_target_object_is_kept) {
   put(*source, {"a", "a-b", "a/b", "a/c/d", "b"});
   put(*target, {"a", "extra"});
   sync_now();
@@ -108,13 +108,13 @@ TEST_F(PathGateTest, an_object_that_the_target_has_stays) {
   EXPECT_EQ(left_out, (Keys{"a/b", "a/c/d"}));
 }
 
-TEST_F(PathGateTest, who_cannot_be_held_stands_in_nobodys_way) {
+TEST_F(PathGateTest, a_skipped_key_blocks_no_other_key) {
   put(*source, {"docs", "docs/"});
   sync_now();
   EXPECT_EQ(keys(), "docs ");
 }
 
-TEST_F(PathGateTest, a_repair_leaves_out_the_same) {
+TEST_F(PathGateTest, a_repair_skips_the_same_keys) {
   put(*source, {"a", "a/b", "docs/"});
   put(*target, {"extra"});
   RepairOptions options;

@@ -14,13 +14,13 @@ namespace godwit::transfer {
 /// Live counters of a run, readable at any time on the engine executor.
 /// At the end of a run, replicated + skipped + failed == total.
 struct Progress {
-  std::uint64_t total = 0;  ///< source objects seen, after filters
+  std::uint64_t total = 0;       ///< source objects seen, after filters
   std::uint64_t replicated = 0;  ///< copied, or would be copied in a dry run
-  std::uint64_t skipped = 0;  ///< already identical, or skipped with a reported reason
+  std::uint64_t skipped = 0;     ///< already identical, or skipped with a reported reason
   std::uint64_t failed = 0;
   std::uint64_t deleted = 0;  ///< deleted from the target, or would be in a dry run
   std::uint64_t delete_failed = 0;
-  Bytes bytes = 0;  ///< transferred to the target, including repeated parts
+  Bytes bytes = 0;         ///< transferred to the target, including repeated parts
   Bytes bytes_queued = 0;  ///< total size of the objects queued so far
   std::uint64_t retries = 0;
   bool listing_done = false;  ///< once true, `total` is final
@@ -31,11 +31,11 @@ enum class EventKind : std::uint8_t {
   would_copy,
   deleted,
   would_delete,
-  failed,  ///< `error` is set; the run continues
+  failed,   ///< `error` is set; the run continues
   retried,  ///< `error` is set
   resumed,  ///< a copy resumed from its checkpoint, with `bytes` already uploaded
   missing,  ///< verify: only the source has the object
-  extra,  ///< verify: only the target has the object
+  extra,    ///< verify: only the target has the object
   different,
   doubtful,  ///< verify: a power loss may have corrupted the object
   metadata_only,

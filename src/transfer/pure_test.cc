@@ -43,7 +43,7 @@ TEST(Glob, classes_braces_escapes_and_unicode) {
                       "c"));
 }
 
-TEST(Glob, refuses_what_cannot_be_meant) {
+TEST(Glob, rejects_invalid_patterns) {
   for (const char* pattern : {"", "/", "{a", "a}", "[a", "{a,{b}", "[[:alpha:]]", "{{.*\\.txt}}"}) {
     EXPECT_FALSE(Glob::parse(pattern)) << pattern;
   }
@@ -79,7 +79,7 @@ TEST(Filter, to_include_a_folder_takes_all_below_it_and_a_name_only_files) {
   EXPECT_EQ(taken("+ */\n+ *.c\n- *", keys), "docs/a.c a.c ") << "the rsync idiom";
 }
 
-TEST(Filter, a_file_of_rules_may_come_from_anywhere) {
+TEST(Filter, a_rules_file_may_come_from_any_platform) {
   const std::vector<std::string> keys = {"cache/x", "a.tmp", "b"};
   EXPECT_EQ(taken("\xef\xbb\xbf# mine\r\n- cache/ \r\n\r\n; and\r\n  - *.tmp", keys), "b ");
   const auto bad = parse_rules("- a\ncache/\n");
@@ -116,7 +116,7 @@ TEST(Filter, ages_count_from_the_start_of_the_run) {
   EXPECT_TRUE(filter.takes(entry, now));
 }
 
-TEST(Bandwidth, a_timetable_reaches_over_midnight) {
+TEST(Bandwidth, a_timetable_wraps_around_midnight) {
   const auto table = BandwidthTimetable::parse("08:00,1MiB 23:00,off").value();
   EXPECT_EQ(table.at(WallTime(7h)), std::nullopt);
   EXPECT_EQ(table.at(WallTime(8h)), kMiB);
@@ -125,7 +125,7 @@ TEST(Bandwidth, a_timetable_reaches_over_midnight) {
   EXPECT_TRUE(BandwidthTimetable::parse("off")->unlimited());
 }
 
-TEST(Bandwidth, refuses_what_is_no_limit) {
+TEST(Bandwidth, rejects_invalid_limits) {
   for (const char* text : {"", "0", "8:00,1M", "25:00,1M", "08:00,1M 08:00,2M", "x", "08:00,"}) {
     EXPECT_FALSE(BandwidthTimetable::parse(text)) << text;
   }
@@ -167,7 +167,7 @@ TEST(KeyBetween, bisection_finds_the_end_of_numbered_keys) {
   EXPECT_LT(probes, 120);
 }
 
-TEST(PartLayout, cuts_all_but_the_last_part_alike) {
+TEST(PartLayout, all_parts_but_the_last_have_equal_size) {
   const PartLayout layout{.size = 10 * kMiB + 1, .part_size = 5 * kMiB};
   EXPECT_EQ(layout.count(), 3);
   EXPECT_EQ(layout.part(1), 5 * kMiB);
@@ -176,14 +176,14 @@ TEST(PartLayout, cuts_all_but_the_last_part_alike) {
   EXPECT_EQ((PartLayout{.size = 0, .part_size = 5}).count(), 1);
 }
 
-TEST(PartLayout, of_cuts_has_the_very_parts_that_those_were_made_of) {
+TEST(PartLayout, a_layout_from_part_sizes_reproduces_the_parts) {
   using Sizes = std::vector<Bytes>;
-  EXPECT_EQ(cuts_of({5, 5, 5, 2}), Sizes{5});
+  EXPECT_EQ(part_sizes_of({5, 5, 5, 2}), Sizes{5});
   for (const Sizes& sizes : {Sizes{7}, Sizes{0}, Sizes{5, 5, 0}, Sizes{5, 5}, Sizes{5, 9},
                              Sizes{6, 5, 5, 5, 1}, Sizes{5, 5, 7, 7, 6}, Sizes{9, 7, 5}}) {
     Bytes size = 0;
     for (const Bytes each : sizes) size += each;
-    const PartLayout layout = layout_of_cuts(size, cuts_of(sizes)).value();
+    const PartLayout layout = layout_from_part_sizes(size, part_sizes_of(sizes)).value();
     ASSERT_EQ(layout.count(), sizes.size());
     Bytes offset = 0;
     for (std::uint32_t number = 1; number <= layout.count(); ++number) {
@@ -192,8 +192,8 @@ TEST(PartLayout, of_cuts_has_the_very_parts_that_those_were_made_of) {
       offset += sizes[number - 1];
     }
   }
-  EXPECT_FALSE(layout_of_cuts(5, {5, 1}));
-  EXPECT_FALSE(layout_of_cuts(5, {0}));
+  EXPECT_FALSE(layout_from_part_sizes(5, {5, 1}));
+  EXPECT_FALSE(layout_from_part_sizes(5, {0}));
 }
 
 TEST(PartLayout, guesses_the_sizes_that_clients_use) {
@@ -204,7 +204,7 @@ TEST(PartLayout, guesses_the_sizes_that_clients_use) {
   EXPECT_TRUE(guess_part_sizes(10, 3).empty());
 }
 
-TEST(PartLayout, grows_parts_to_fit_and_says_when_nothing_fits) {
+TEST(PartLayout, grows_parts_to_fit_or_reports_that_nothing_fits) {
   Capabilities target;
   target.max_parts = 10'000;
   target.min_part_size = 5 * kMiB;
@@ -234,10 +234,11 @@ TEST(PartLayout, parts_of_a_body_of_unknown_length_grow_late_and_reach_the_large
     }
   }
   EXPECT_GE(sum, 5 * kTiB);
-  EXPECT_EQ(part_of_unknown_body(kMiB, 1'000'000, Capabilities{}), kMiB) << "the part count is unlimited";
+  EXPECT_EQ(part_of_unknown_body(kMiB, 1'000'000, Capabilities{}), kMiB)
+      << "the part count is unlimited";
 }
 
-TEST(ContentType, is_that_of_the_extension) {
+TEST(ContentType, follows_the_file_extension) {
   EXPECT_EQ(content_type_of("site.d/Index.HTML"), "text/html");
   EXPECT_EQ(content_type_of("a.tar.gz"), "application/gzip");
   for (const char* name : {"", "html", "a.html/b", "a.", "a.unknown"}) {
@@ -245,7 +246,7 @@ TEST(ContentType, is_that_of_the_extension) {
   }
 }
 
-TEST(Comparison, tokens_prove_what_they_can) {
+TEST(Comparison, etags_decide_where_they_are_comparable) {
   EXPECT_EQ(compare_tokens(kMd5A, kMd5A, 9), Verdict::same);
   EXPECT_EQ(compare_tokens(kMd5A, kMd5B, 9), Verdict::different);
   EXPECT_EQ(compare_tokens(kMd5A + "-2", kMd5A, 9), Verdict::unproven);
@@ -254,7 +255,7 @@ TEST(Comparison, tokens_prove_what_they_can) {
   EXPECT_EQ(compare_tokens("opaque", kMd5B, 9), Verdict::unproven);
 }
 
-TEST(Comparison, unproven_pairs_are_decided_by_time) {
+TEST(Comparison, unverified_pairs_are_decided_by_time) {
   const Capabilities opaque;
   const Comparison comparison(opaque, opaque);
   ListEntry source;
@@ -269,7 +270,7 @@ TEST(Comparison, unproven_pairs_are_decided_by_time) {
   EXPECT_EQ(comparison.decide(source, target, Compare::automatic), Decision::leave);
 }
 
-TEST(Comparison, what_is_in_doubt_is_copied_again_whatever_else_is_equal) {
+TEST(Comparison, an_in_doubt_object_is_always_copied_again) {
   Capabilities tokens;
   tokens.list_has_etag = tokens.etag_is_md5 = true;
   const Comparison comparison(tokens, tokens);
@@ -320,7 +321,7 @@ TEST(Comparison, contents_decide_where_a_disk_may_have_rounded_the_time) {
   }
 }
 
-TEST(Comparison, a_file_and_an_object_of_one_size_are_asked_unless_the_clock_knows) {
+TEST(Comparison, a_file_and_an_object_of_equal_size_are_checked_unless_times_decide) {
   Capabilities file;
   file.keeps_modified = true;
   const Capabilities bucket;

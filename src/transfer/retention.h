@@ -12,13 +12,13 @@ namespace godwit::transfer {
 /// rule selects it. Periods are calendar periods in UTC. Periods without a backup do not count, so
 /// no more backups expire once new backups stop.
 struct Retention {
-  std::uint64_t last = 0;  ///< keep this many of the newest backups
-  std::uint64_t hourly = 0;  ///< keep the newest backup of this many hours
-  std::uint64_t daily = 0;  ///< likewise for days
-  std::uint64_t weekly = 0;  ///< likewise for weeks, starting on Monday
+  std::uint64_t last = 0;     ///< keep this many of the newest backups
+  std::uint64_t hourly = 0;   ///< keep the newest backup of this many hours
+  std::uint64_t daily = 0;    ///< likewise for days
+  std::uint64_t weekly = 0;   ///< likewise for weeks, starting on Monday
   std::uint64_t monthly = 0;  ///< likewise for months
-  std::uint64_t yearly = 0;  ///< likewise for years
-  Duration within{};  ///< keep all backups within this time of the newest
+  std::uint64_t yearly = 0;   ///< likewise for years
+  Duration within{};          ///< keep all backups within this time of the newest
 
   /// Returns true if no rule is set, so that only the newest backup would be kept.
   [[nodiscard]] bool keeps_nothing() const { return *this == Retention(); }

@@ -45,7 +45,7 @@ TEST(Retention, keeps_the_newest_of_each_hour_day_week_month_and_year) {
   EXPECT_EQ(kept({.yearly = 2}, series(800, 24h)), (Keys{"0", "325"}));
 }
 
-TEST(Retention, rules_add_up_and_each_says_why) {
+TEST(Retention, rules_combine_and_each_gives_a_reason) {
   const auto judged = apply({.last = 2, .daily = 2, .within = 24h}, series(10, 12h));
   const std::vector<Keys> reasons = {
       {"newest", "last", "within", "daily"}, {"last", "within"}, {"within", "daily"}};
@@ -54,7 +54,7 @@ TEST(Retention, rules_add_up_and_each_says_why) {
   }
 }
 
-TEST(Retention, the_newest_stays_and_where_no_more_come_no_more_go) {
+TEST(Retention, the_newest_backup_stays_and_nothing_expires_without_new_backups) {
   EXPECT_EQ(kept({}, series(5, 24h)), Keys{"0"});
   EXPECT_TRUE(kept({.daily = 7}, {}).empty());
   const Retention policy{.daily = 3, .monthly = 2, .within = 48h};
@@ -65,7 +65,7 @@ TEST(Retention, the_newest_stays_and_where_no_more_come_no_more_go) {
   EXPECT_EQ(kept(policy, left).size(), left.size()) << "retention is idempotent";
 }
 
-TEST(Modified, is_read_with_its_fraction_and_what_no_clock_can_tell_is_none) {
+TEST(Modified, parses_fractions_and_rejects_out_of_range_times) {
   EXPECT_EQ(parse_modified("1.5"), WallTime(1500ms));
   EXPECT_EQ(parse_modified("-1"), WallTime(-1s));
   for (const char* none : {"", "x", "99999999999999", "-99999999999999"}) {
@@ -73,7 +73,7 @@ TEST(Modified, is_read_with_its_fraction_and_what_no_clock_can_tell_is_none) {
   }
 }
 
-TEST(Modified, of_another_age_is_the_last_second_that_there_is) {
+TEST(Modified, a_far_future_time_is_clamped) {
   const WallTime year_2400 = parse_modified("13569465600.5").value();
   EXPECT_EQ(year_2400, parse_modified("16000000000").value());
   EXPECT_GT(year_2400, parse_modified("9000000000").value());

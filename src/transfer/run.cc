@@ -20,7 +20,7 @@ Result<std::shared_ptr<void>> lock_file(Disk& disk, const std::string& directory
 
 Result<void> check_pair(const StorePair& stores) {
   auto apart = check_apart(stores.source.identity(), stores.target.identity());
-  if (!apart) return fail(std::move(apart).error().because_of("source and target"));
+  if (!apart) return fail(std::move(apart).error().with_context("source and target"));
   return {};
 }
 

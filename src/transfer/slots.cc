@@ -15,7 +15,7 @@ constexpr std::size_t kRestWindows = 12;
 constexpr std::size_t kRestAfterThrottle = 24;
 
 SlotBounds bounds_of(std::optional<std::size_t> fixed) {
-  if (!fixed) return {.least = 1, .most = Slots::kMost};
+  if (!fixed) return {.least = 1, .most = Slots::kMaxSlots};
   const std::size_t limit = std::max<std::size_t>(1, *fixed);
   return {.least = limit, .most = limit};
 }

@@ -26,7 +26,7 @@ class Slots {
  public:
   static constexpr std::size_t kFirst = 8;
   /// Each transfer may buffer 0.5 MiB, so all transfers together stay within 64 MiB.
-  static constexpr std::size_t kMost = 128;
+  static constexpr std::size_t kMaxSlots = 128;
 
   Slots(World& world, std::optional<std::size_t> fixed);
   /// The limit starts at `bounds.least`.

@@ -59,7 +59,7 @@ void KeySpool::add(std::string key) {
 Task<void> KeySpool::spill() {
   if (keys_.size() <= kInMemory) co_return Result<void>();
   if (path_.empty()) {
-    if (added_ <= kMostWithoutFile) co_return Result<void>();
+    if (added_ <= kMaxKeysInMemory) co_return Result<void>();
     co_return fail(Error(Code::limit_exceeded, "too many keys to hold in memory")
                        .with_hint("set a directory for temporary files with --state-dir"));
   }

@@ -17,7 +17,7 @@ class KeySpool {
   /// Number of keys kept in memory before spilling.
   static constexpr std::size_t kInMemory = 20'000;
   /// Maximum number of keys if there is no directory to spill to.
-  static constexpr std::uint64_t kMostWithoutFile = 1'000'000;
+  static constexpr std::uint64_t kMaxKeysInMemory = 1'000'000;
 
   /// Spills to the file `name` in `directory`, replacing any leftover. An empty `directory`
   /// disables spilling.

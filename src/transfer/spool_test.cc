@@ -61,7 +61,7 @@ TEST_F(SpoolTest, a_few_keys_need_no_file) {
   EXPECT_TRUE(run(spool.remove()));
 }
 
-TEST_F(SpoolTest, what_memory_does_not_take_comes_back_from_the_file_each_key_once) {
+TEST_F(SpoolTest, spilled_keys_are_read_back_exactly_once) {
   const std::size_t count = 5 * KeySpool::kInMemory + 77;
   KeySpool spool(world, kDirectory, "keys");
   ASSERT_TRUE(fill(spool, count));
@@ -99,7 +99,7 @@ TEST_F(SpoolTest, a_damaged_file_is_an_error_and_not_a_shorter_list) {
 TEST_F(SpoolTest, without_a_directory_memory_is_bounded) {
   KeySpool spool(world, "", "keys");
   ASSERT_TRUE(fill(spool, 2 * KeySpool::kInMemory));
-  for (std::uint64_t i = spool.size(); i <= KeySpool::kMostWithoutFile; ++i) spool.add("k");
+  for (std::uint64_t i = spool.size(); i <= KeySpool::kMaxKeysInMemory; ++i) spool.add("k");
   const auto refused = run(spool.spill());
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code(), Code::limit_exceeded);

@@ -24,8 +24,8 @@ namespace godwit::transfer {
 namespace {
 
 constexpr std::string_view kStaged = ".godwit/staged/";
-constexpr std::size_t kReadsAtOnce = 32;
-constexpr Bytes kLargestNote = 64 * kKiB;
+constexpr std::size_t kConcurrentReads = 32;
+constexpr Bytes kMaxRecordSize = 64 * kKiB;
 
 /// Returns a new ID of the form "SECONDS-RANDOM".
 std::string new_id(World& world) {
@@ -59,7 +59,7 @@ Task<void> put_note(const Context& context, Store& store, std::string key, std::
 Task<std::string> read_note(const Context& context, Store& store, std::string key) {
   const GetOptions whole;
   GODWIT_CO_TRY(const GetResult got, co_await store.get(context, key, whole));
-  co_return co_await read_all(*got.body, kLargestNote);
+  co_return co_await read_all(*got.body, kMaxRecordSize);
 }
 
 Task<std::vector<std::string>> names_below(const Context& context, Store& store, std::string prefix,
@@ -187,7 +187,7 @@ Task<UploadId> StagedUploads::create(const Context& context, const std::string& 
 }
 
 Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& upload,
-                                       PartPlace place, Upload part) {
+                                       PartPosition place, Upload part) {
   GODWIT_CO_TRY(const Staged staged, co_await open_upload(context, store_, upload));
   const std::string bytes = staged.folder + "bytes/" + new_id(context.world());
   Md5Body hashed(*part.body);
@@ -210,7 +210,7 @@ Task<PartInfo> StagedUploads::put_part(const Context& context, const UploadId& u
 }
 
 Task<PartInfo> StagedUploads::copy_part(const Context& /*context*/, const UploadId& /*upload*/,
-                                        PartPlace /*place*/, const CopySource& /*source*/) {
+                                        PartPosition /*place*/, const CopySource& /*source*/) {
   co_return fail(Code::unsupported, "the store cannot copy parts");
 }
 
@@ -220,7 +220,7 @@ Task<std::vector<PartInfo>> StagedUploads::parts(const Context& context, const U
                 co_await names_below(context, store_, staged.folder + "parts/", Depth::all));
   Result<std::vector<PartInfo>> parts;
   TaskGroup readers(context.world().executor());
-  for (std::size_t i = 0; i < kReadsAtOnce; ++i) {
+  for (std::size_t i = 0; i < kConcurrentReads; ++i) {
     readers.spawn(read_parts(context, store_, keys, parts));
   }
   co_await readers.join();

@@ -44,7 +44,7 @@ class Sync final : public DiffSink, public Work {
     summary_.progress.listing_done = listed.has_value();
     gate_.finish(listed);
     co_await jobs_.join();
-    Shortfall shortfall = shortfall_of(context_, listed, jobs_);
+    RunErrors shortfall = run_errors_of(context_, listed, jobs_);
     GODWIT_CO_CHECK(co_await flush());
     GODWIT_CO_CHECK(co_await extras_.remove(shortfall, jobs_));
     summary_.listing_error = std::move(shortfall.listing_error);
@@ -53,7 +53,6 @@ class Sync final : public DiffSink, public Work {
     summary_.elapsed = context_.world().mono_now() - start;
     co_return std::move(summary_);
   }
-
 
   void pair(ListEntry* source, ListEntry* target) override {
     if (source == nullptr) {
@@ -90,7 +89,6 @@ class Sync final : public DiffSink, public Work {
     co_return co_await extras_.spill();
   }
 
-
   Task<Bytes> run(const Job& job) override {
     if (job.target) {
       GODWIT_CO_TRY(const bool same, co_await is_same(job.source, *job.target));
@@ -110,7 +108,7 @@ class Sync final : public DiffSink, public Work {
     types_.forget(key);
     if (!moved) {
       const std::string excuse =
-          co_await excuse_for(context_, stores_.source, job.source.key, moved.error());
+          co_await skip_reason(context_, stores_.source, job.source.key, moved.error());
       if (excuse.empty()) co_return fail(std::move(moved).error());
       ++summary_.progress.skipped;
       tell(EventKind::note, job, &moved.error(), excuse);
@@ -127,7 +125,7 @@ class Sync final : public DiffSink, public Work {
   }
 
   void gave_up(const Job& job, const Error& error) override {
-    const bool waits = options_.extra == Extra::remove && extras_.lets_wait(job.source, error);
+    const bool waits = options_.extra == Extra::remove && extras_.defer_copy(job.source, error);
     if (waits) return;
     ++summary_.progress.failed;
     tell(EventKind::failed, job, &error);

@@ -122,7 +122,7 @@ class ListsTooLittle final : public ForwardingStore {
   };
 };
 
-TEST_F(SyncTest, an_extra_that_the_source_has_by_now_is_none) {
+TEST_F(SyncTest, an_extra_that_now_exists_at_the_source_is_kept) {
   for (const char* key : {"a", "late"}) {
     put(*source, key, "1");
     put(*target, key, "1");
@@ -151,7 +151,7 @@ class GoneTarget final : public ForwardingStore {
   }
 };
 
-TEST_F(SyncTest, a_target_that_has_gone_is_not_a_source_that_was_deleted) {
+TEST_F(SyncTest, a_missing_target_is_not_treated_as_a_deleted_source) {
   put(*source, "a", "1");
   target = std::make_unique<GoneTarget>(std::move(target));
   const SyncSummary summary = sync_now();
@@ -194,7 +194,7 @@ TEST_F(SyncTest, deletes_extras_only_when_asked_and_only_within_the_limit) {
   EXPECT_EQ(get(*target, "x"), "(not_found)");
 }
 
-TEST_F(SyncTest, an_empty_source_deletes_nothing_unless_told) {
+TEST_F(SyncTest, an_empty_source_deletes_nothing_unless_allowed) {
   put(*target, "x", "1");
   options.extra = Extra::remove;
   EXPECT_EQ(sync_now().delete_refused->code(), Code::precondition_failed);
@@ -203,7 +203,7 @@ TEST_F(SyncTest, an_empty_source_deletes_nothing_unless_told) {
   EXPECT_EQ(sync_now().progress.deleted, 1);
 }
 
-TEST_F(SyncTest, what_is_filtered_out_is_neither_copied_nor_deleted) {
+TEST_F(SyncTest, filtered_keys_are_neither_copied_nor_deleted) {
   put(*source, "a.tmp", "1");
   put(*source, "a", "1");
   put(*target, "b.tmp", "1");
@@ -217,7 +217,7 @@ TEST_F(SyncTest, what_is_filtered_out_is_neither_copied_nor_deleted) {
   EXPECT_EQ(get(*target, "b"), "(not_found)");
 }
 
-TEST_F(SyncTest, a_dry_run_changes_nothing_and_tells_all) {
+TEST_F(SyncTest, a_dry_run_changes_nothing_and_reports_everything) {
   put(*source, "a", "1");
   put(*target, "x", "1");
   options.run = Run::dry;
@@ -231,7 +231,7 @@ TEST_F(SyncTest, a_dry_run_changes_nothing_and_tells_all) {
   EXPECT_EQ(get(*target, "x"), "1");
 }
 
-TEST_F(SyncTest, metadata_travel_with_the_object) {
+TEST_F(SyncTest, metadata_is_copied_with_the_object) {
   Metadata metadata;
   metadata.content_type = "text/plain";
   metadata.user["colour"] = "gr\xc3\xbcn";
@@ -242,12 +242,12 @@ TEST_F(SyncTest, metadata_travel_with_the_object) {
   EXPECT_EQ(run(target->head(context, key))->metadata, metadata);
 }
 
-TEST_F(SyncTest, one_place_twice_is_refused) {
+TEST_F(SyncTest, identical_source_and_target_are_rejected) {
   const auto same = run(sync(context, *source, *source, options, notes));
   EXPECT_EQ(same.error().code(), Code::invalid_argument);
 }
 
-TEST_F(SyncTest, a_second_run_of_the_pair_is_refused_while_one_is_under_way) {
+TEST_F(SyncTest, a_concurrent_run_of_the_same_pair_is_rejected) {
   const std::string dir = state + "/locks";
   const auto held = run(sync(context, *source, *target, options, notes));
   ASSERT_TRUE(held);
@@ -287,7 +287,7 @@ TEST_F(SyncTest, below_a_prefix_all_keys_are_seen_once_and_no_others) {
   }
 }
 
-TEST_F(SyncTest, many_keys_are_each_seen_once_when_ranges_are_walked_side_by_side) {
+TEST_F(SyncTest, parallel_range_listings_report_each_key_once) {
   std::mt19937 random(1);
   for (int i = 0; i < 30'000; ++i) {
     const std::string key = "k/" + std::to_string(random() % 100'000'000);
@@ -302,7 +302,7 @@ TEST_F(SyncTest, many_keys_are_each_seen_once_when_ranges_are_walked_side_by_sid
   for (const auto& [key, count] : seen) ASSERT_EQ(count, 1) << key;
 }
 
-TEST_F(SyncTest, verify_tells_every_class_apart_and_repair_mends_just_those) {
+TEST_F(SyncTest, verify_classifies_differences_and_repair_fixes_only_those) {
   put(*source, "same", "1");
   put(*target, "same", "1");
   put(*source, "missing", "1");
@@ -337,7 +337,7 @@ class Tokenless final : public ForwardingStore {
  public:
   explicit Tokenless(std::unique_ptr<Store> inner)
       : ForwardingStore(std::move(inner)), capabilities_(ForwardingStore::capabilities()) {
-    capabilities_.etag_is_md5 = capabilities_.put_tells_md5 = false;
+    capabilities_.etag_is_md5 = capabilities_.put_returns_md5 = false;
     capabilities_.server_side_copy = false;
   }
   [[nodiscard]] const Capabilities& capabilities() const override { return capabilities_; }
@@ -346,7 +346,7 @@ class Tokenless final : public ForwardingStore {
   Capabilities capabilities_;
 };
 
-TEST_F(SyncTest, checksums_are_made_of_what_one_side_holds_when_only_the_other_tells_them) {
+TEST_F(SyncTest, checksums_are_computed_for_the_side_that_reports_none) {
   put(*source, "same", "12345");
   put(*target, "same", "12345");
   put(*source, "rotten", "12345");
@@ -366,7 +366,7 @@ TEST_F(SyncTest, checksums_are_made_of_what_one_side_holds_when_only_the_other_t
   EXPECT_EQ(neither.bytes_read, 20);
 }
 
-TEST_F(SyncTest, a_sync_by_checksum_finds_what_size_and_time_hide) {
+TEST_F(SyncTest, a_sync_by_checksum_finds_changes_with_equal_size_and_time) {
   put(*source, "rotten", "12345");
   put(*source, "same", "12345");
   put(*target, "rotten", "12x45");
@@ -411,7 +411,7 @@ class Doubting final : public ForwardingStore {
   };
 };
 
-TEST_F(SyncTest, what_is_in_doubt_is_named_by_a_listing_and_read_beyond_it) {
+TEST_F(SyncTest, in_doubt_objects_are_reported_by_a_listing_and_read_by_deeper_checks) {
   for (const char* key : {"doubtful", "sound"}) {
     put(*source, key, "12345");
     put(*target, key, "12345");
@@ -516,7 +516,7 @@ class Busy final : public ForwardingStore {
   }
 };
 
-TEST_F(SyncTest, a_copy_for_which_no_time_was_left_keeps_extras_where_they_are) {
+TEST_F(SyncTest, a_copy_that_runs_out_of_time_prevents_deletes) {
   put(*source, "a", "1");
   put(*target, "extra", "1");
   target = std::make_unique<Busy>(std::move(target));
@@ -543,7 +543,7 @@ TEST_F(SyncTest, a_multipart_object_keeps_its_layout_and_its_etag) {
   EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
 }
 
-TEST_F(SyncTest, parts_that_are_not_the_sources_are_refused_where_it_tells_how_it_was_cut) {
+TEST_F(SyncTest, parts_that_differ_from_the_known_source_layout_are_rejected) {
   const std::string key = "big";
   put_in_parts(*source, key);
   class Damaging final : public ForwardingStore {
@@ -568,7 +568,7 @@ TEST_F(SyncTest, parts_that_are_not_the_sources_are_refused_where_it_tells_how_i
   EXPECT_EQ(get(*target, key), "(not_found)");
 }
 
-TEST_F(SyncTest, a_copy_whose_upload_was_freed_meanwhile_begins_a_new_one_in_the_same_run) {
+TEST_F(SyncTest, a_copy_restarts_an_aborted_upload_in_the_same_run) {
   const std::string key = "big";
   put_in_parts(*source, key);
   auto owned = std::make_unique<test::CutUploads>(std::move(target));
@@ -588,7 +588,7 @@ TEST_F(SyncTest, a_copy_whose_upload_was_freed_meanwhile_begins_a_new_one_in_the
   EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
 }
 
-TEST_F(SyncTest, a_source_that_goes_while_its_parts_are_sent_begins_no_new_upload) {
+TEST_F(SyncTest, a_source_deleted_during_the_upload_starts_no_new_upload) {
   const std::string key = "big";
   put_in_parts(*source, key);
   class Vanishing final : public ForwardingStore {
@@ -612,7 +612,7 @@ TEST_F(SyncTest, a_source_that_goes_while_its_parts_are_sent_begins_no_new_uploa
   EXPECT_TRUE(run(target->multipart()->list(context, ""))->empty());
 }
 
-TEST_F(SyncTest, a_stream_of_unknown_length_has_no_more_parts_than_the_store_takes) {
+TEST_F(SyncTest, a_stream_of_unknown_length_respects_the_part_limit) {
   class FewParts final : public ForwardingStore {
    public:
     explicit FewParts(std::unique_ptr<Store> inner)
@@ -620,7 +620,7 @@ TEST_F(SyncTest, a_stream_of_unknown_length_has_no_more_parts_than_the_store_tak
       few_.max_parts = 2;
     }
     const Capabilities& capabilities() const override { return few_; }
-    Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+    Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                             Upload part) override {
       if (place.number > few_.max_parts) co_return fail(Code::invalid_argument, "too many parts");
       co_return co_await ForwardingStore::put_part(context, upload, place, part);

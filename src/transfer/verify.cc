@@ -49,7 +49,7 @@ class Verification final : public DiffSink, public Work {
     repair_.progress.listing_done = listed.has_value();
     gate_.finish(listed);
     co_await jobs_.join();
-    Shortfall shortfall = shortfall_of(context_, listed, jobs_);
+    RunErrors shortfall = run_errors_of(context_, listed, jobs_);
     GODWIT_CO_CHECK(co_await flush());
     GODWIT_CO_CHECK(co_await extras_.remove(shortfall, jobs_));
     repair_.found.listing_error = std::move(shortfall.listing_error);
@@ -58,7 +58,6 @@ class Verification final : public DiffSink, public Work {
     repair_.found.elapsed = context_.world().mono_now() - start;
     co_return std::move(repair_);
   }
-
 
   void pair(ListEntry* source, ListEntry* target) override {
     const ListEntry& known = source != nullptr ? *source : *target;
@@ -87,7 +86,6 @@ class Verification final : public DiffSink, public Work {
     co_return co_await extras_.spill();
   }
 
-
   Task<Bytes> run(const Job& job) override {
     if (job.target) {
       Bytes read = 0;
@@ -98,7 +96,7 @@ class Verification final : public DiffSink, public Work {
         co_return fail(Error(found.error()));
       }
       bool excused = false;
-      if (!found) excused = co_await is_excused(job, found.error());
+      if (!found) excused = co_await skip_if_unavailable(job, found.error());
       if (excused) {
         ++repair_.found.unproven;
         co_return read;
@@ -122,7 +120,7 @@ class Verification final : public DiffSink, public Work {
       if (mends_) push_copy(job.source);
       return;
     }
-    const bool waits = options_.extra == Extra::remove && extras_.lets_wait(job.source, error);
+    const bool waits = options_.extra == Extra::remove && extras_.defer_copy(job.source, error);
     if (waits) return;
     ++repair_.progress.failed;
     tell(EventKind::failed, job.source, &error);
@@ -210,7 +208,7 @@ class Verification final : public DiffSink, public Work {
       Result<Bytes> copied = co_await copier_.copy(context_, job.source, key);
       types_.forget(key);
       if (!copied) {
-        if (co_await is_excused(job, copied.error())) co_return Bytes{0};
+        if (co_await skip_if_unavailable(job, copied.error())) co_return Bytes{0};
         co_return copied;
       }
       moved = *copied;
@@ -220,9 +218,10 @@ class Verification final : public DiffSink, public Work {
     co_return moved;
   }
 
-  /// Returns true, after reporting and counting a skip, if `excuse_for` explains the error.
-  asio::awaitable<bool> is_excused(const Job& job, const Error& error) {
-    const std::string excuse = co_await excuse_for(context_, stores_.source, job.source.key, error);
+  /// Returns true, after reporting and counting a skip, if `skip_reason` explains the error.
+  asio::awaitable<bool> skip_if_unavailable(const Job& job, const Error& error) {
+    const std::string excuse =
+        co_await skip_reason(context_, stores_.source, job.source.key, error);
     if (excuse.empty()) co_return false;
     ++repair_.progress.skipped;
     tell(EventKind::note, job.source, &error, excuse);

@@ -11,14 +11,14 @@ namespace godwit::transfer {
 /// The result of comparing two stores. Each key is counted in exactly one class.
 struct VerifySummary {
   std::uint64_t total = 0;          ///< keys seen on either side, after filters
-  std::uint64_t same = 0;  ///< verified as equal at the requested level
-  std::uint64_t unproven = 0;  ///< same size, but not verifiable at this level
-  std::uint64_t missing = 0;  ///< only in the source
-  std::uint64_t extra = 0;  ///< only in the target
-  std::uint64_t different = 0;  ///< size or content differs
-  std::uint64_t doubtful = 0;  ///< possibly corrupted by a power loss (listing level only)
+  std::uint64_t same = 0;           ///< verified as equal at the requested level
+  std::uint64_t unproven = 0;       ///< same size, but not verifiable at this level
+  std::uint64_t missing = 0;        ///< only in the source
+  std::uint64_t extra = 0;          ///< only in the target
+  std::uint64_t different = 0;      ///< size or content differs
+  std::uint64_t doubtful = 0;       ///< possibly corrupted by a power loss (listing level only)
   std::uint64_t metadata_only = 0;  ///< only the metadata differs (checksum level and up)
-  std::uint64_t unreadable = 0;  ///< one side could not be read; the event has the error
+  std::uint64_t unreadable = 0;     ///< one side could not be read; the event has the error
   Bytes bytes_read = 0;
   std::optional<Error> listing_error;
   std::optional<Error> interrupted;
@@ -38,7 +38,7 @@ struct VerifySummary {
 
 struct RepairSummary {
   VerifySummary found;
-  Progress progress;  ///< the copies and deletes made
+  Progress progress;                    ///< the copies and deletes made
   std::optional<Error> delete_refused;  ///< as in SyncSummary
 };
 

@@ -26,9 +26,8 @@ Result<void> check_counts(const std::string& name, const Json& counts) {
     if (count.is_number_unsigned()) continue;
     return fail(Error(Code::invalid_argument,
                       "not a count: " + count.dump() + " of the node '" + node + "'")
-                    .with_hint(
-                        "counts are non-negative 64-bit integers; decrements are counted in "
-                        "\"n\""));
+                    .with_hint("counts are non-negative 64-bit integers; decrements are counted in "
+                               "\"n\""));
   }
   return {};
 }
@@ -153,9 +152,9 @@ Result<Decimal> read_decimal(std::string_view body) {
   const bool has_fraction = !fraction.empty();
   if (has_fraction) fraction.remove_prefix(1);
   if (!all_digits(whole) || (has_fraction && !all_digits(fraction))) {
-    return fail(Error(Code::invalid_argument, "not a decimal number")
-                    .with_hint(
-                        "use digits and a decimal point without an exponent, such as -12.50"));
+    return fail(
+        Error(Code::invalid_argument, "not a decimal number")
+            .with_hint("use digits and a decimal point without an exponent, such as -12.50"));
   }
   whole.remove_prefix(std::min(whole.find_first_not_of('0'), whole.size()));
   decimal.whole = whole;

@@ -27,7 +27,7 @@ namespace godwit {
 /// in the object's metadata. The note grows with the number of runs.
 [[nodiscard]] Result<MergeSide> merge_json(const MergeInput& input);
 /// Maximum size of a merge note. S3 limits an object's user metadata to 2 KiB.
-inline constexpr std::size_t kLongestNote = 1536;
+inline constexpr std::size_t kMaxNoteSize = 1536;
 
 /// The `counter` merger, for {"p": {NODE: COUNT}, "n": {NODE: COUNT}}. Each node increments only
 /// its own counts, and the merge keeps the greater count per node. The counter's value is the sum

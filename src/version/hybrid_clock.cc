@@ -24,12 +24,12 @@ Result<void> HybridClock::observe(HybridTime remote, WallTime now) {
   // Skip the drift check: this may be a local timestamp from before the wall clock was corrected.
   if (remote <= last_) return {};
   if (remote.wall() > now + max_drift_) {
-    return fail(Error(Code::precondition_failed, "a remote timestamp is " +
-                                                     format_duration(remote.wall() - now) +
-                                                     " ahead of the local clock; at most " +
-                                                     format_duration(max_drift_) + " is accepted")
-                    .with_hint(
-                        "synchronize the clocks of both machines, or raise max_clock_drift"));
+    return fail(
+        Error(Code::precondition_failed, "a remote timestamp is " +
+                                             format_duration(remote.wall() - now) +
+                                             " ahead of the local clock; at most " +
+                                             format_duration(max_drift_) + " is accepted")
+            .with_hint("synchronize the clocks of both machines, or raise max_clock_drift"));
   }
   last_ = remote;
   return {};

@@ -151,7 +151,7 @@ Result<MergeSide> merge_json(const MergeInput& input) {
   GODWIT_TRY(const Document ours, Document::read(input.ours));
   GODWIT_TRY(const Document theirs, Document::read(input.theirs));
   MergeSide merged = Join(ours, theirs).run();
-  if (merged.note.size() <= kLongestNote) return merged;
+  if (merged.note.size() <= kMaxNoteSize) return merged;
   return fail(Code::limit_exceeded, "too many values occur in only one of the documents");
 }
 

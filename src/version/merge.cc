@@ -33,7 +33,7 @@ struct Made {
 /// Checks the merge laws on sample inputs.
 class Trial {
  public:
-  Trial(const Joiner& merger, const std::string& content_type)
+  Trial(const AnnotatedMerger& merger, const std::string& content_type)
       : merger_(merger), content_type_(content_type) {}
 
   [[nodiscard]] std::optional<BrokenLaw> pair(const MergeSide& a, const MergeSide& b) const {
@@ -69,13 +69,13 @@ class Trial {
     return {*both, both->body};
   }
 
-  const Joiner& merger_;
+  const AnnotatedMerger& merger_;
   const std::string& content_type_;
 };
 
 }  // namespace
 
-Joiner joiner_of(Merger merger) {
+AnnotatedMerger joiner_of(Merger merger) {
   return [merger = std::move(merger)](const MergeInput& input) -> Result<MergeSide> {
     GODWIT_TRY(std::string body, merger(input));
     return MergeSide{.body = std::move(body),
@@ -83,7 +83,7 @@ Joiner joiner_of(Merger merger) {
   };
 }
 
-Result<MergeSide> call_merger(const Joiner& merger, const MergeInput& input) {
+Result<MergeSide> call_merger(const AnnotatedMerger& merger, const MergeInput& input) {
   GODWIT_CHECK(check_size(input.ours.body, "our body"));
   GODWIT_CHECK(check_size(input.theirs.body, "their body"));
   // The merger may be user code, so convert its exceptions to errors.
@@ -114,7 +114,7 @@ Result<void> Mergers::add(const std::string& name, Merger merger) {
   return fail(Code::precondition_failed, "the merger '" + name + "' is already registered");
 }
 
-Result<Joiner> Mergers::find(std::string_view name) const {
+Result<AnnotatedMerger> Mergers::find(std::string_view name) const {
   const auto found = mergers_.find(name);
   if (found == mergers_.end()) {
     return fail(Error(Code::invalid_argument, "'" + std::string(name) + "' is not a known merger")
@@ -144,10 +144,11 @@ std::optional<BrokenLaw> check_merger(const Merger& merger, const std::vector<Me
   return check_joiner(joiner_of(merger), samples, content_type);
 }
 
-std::optional<BrokenLaw> check_joiner(const Joiner& merger, const std::vector<MergeSide>& samples,
+std::optional<BrokenLaw> check_joiner(const AnnotatedMerger& merger,
+                                      const std::vector<MergeSide>& samples,
                                       const std::string& content_type) {
   const Trial trial(merger, content_type);
-  const std::size_t count = std::min(samples.size(), kMostMergeSamples);
+  const std::size_t count = std::min(samples.size(), kMaxMergeSamples);
   for (std::size_t i = 0; i < count; ++i) {
     for (std::size_t j = 0; j < count; ++j) {
       if (auto broken = trial.pair(samples[i], samples[j])) return broken;

@@ -18,13 +18,13 @@ namespace godwit {
 inline constexpr Bytes kLargestMergeBody = 4 * kMiB;
 
 /// A merger that also returns the newer version and a note, so its result can be merged again.
-using Joiner = std::function<Result<MergeSide>(const MergeInput&)>;
-[[nodiscard]] Joiner joiner_of(Merger merger);
+using AnnotatedMerger = std::function<Result<MergeSide>(const MergeInput&)>;
+[[nodiscard]] AnnotatedMerger joiner_of(Merger merger);
 
 /// Invokes `merger` with size limits and exception handling. Every merge goes through here.
 /// Errors: the merger's error; invalid_argument if the merger throws; limit_exceeded if an input or
 /// the result exceeds kLargestMergeBody. An error loses no data, because both inputs remain.
-[[nodiscard]] Result<MergeSide> call_merger(const Joiner& merger, const MergeInput& input);
+[[nodiscard]] Result<MergeSide> call_merger(const AnnotatedMerger& merger, const MergeInput& input);
 
 /// A registry of mergers by name. Initially holds `json`, `join`, `counter`, `set`, `max` and `min`
 /// (see version/builtin_mergers.h). Thread safety: concurrent const access is safe.
@@ -36,15 +36,15 @@ class Mergers {
   [[nodiscard]] Result<void> add(const std::string& name, Merger merger);
   /// Returns the named merger, wrapped in `call_merger`.
   /// Errors: invalid_argument, with the closest valid name.
-  [[nodiscard]] Result<Joiner> find(std::string_view name) const;
+  [[nodiscard]] Result<AnnotatedMerger> find(std::string_view name) const;
   [[nodiscard]] std::vector<std::string> names() const;
 
  private:
-  std::map<std::string, Joiner, std::less<>> mergers_;
+  std::map<std::string, AnnotatedMerger, std::less<>> mergers_;
 };
 
 /// Like `check_merger`, for a Joiner. Also compares the notes of the results.
-[[nodiscard]] std::optional<BrokenLaw> check_joiner(const Joiner& merger,
+[[nodiscard]] std::optional<BrokenLaw> check_joiner(const AnnotatedMerger& merger,
                                                     const std::vector<MergeSide>& samples,
                                                     const std::string& content_type);
 

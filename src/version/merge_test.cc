@@ -85,7 +85,7 @@ class Bodies {
   }
 
   /// Returns bodies with a few distinct versions, and the results of merging some of these bodies.
-  std::vector<MergeSide> samples(const Joiner& merger, Draw draw) {
+  std::vector<MergeSide> samples(const AnnotatedMerger& merger, Draw draw) {
     std::vector<MergeSide> all;
     while (all.size() < 4) {
       all.push_back({(this->*draw)(), {1, HybridTime{below(4)}, std::string(1, "ab"[below(2)])}});
@@ -116,7 +116,7 @@ class Bodies {
 };
 
 void expect_lawful(const std::string& name, Bodies::Draw draw) {
-  const Joiner merger = Mergers().find(name).value();
+  const AnnotatedMerger merger = Mergers().find(name).value();
   for (std::uint64_t seed = 1; seed <= 8; ++seed) {
     const auto broken = check_joiner(merger, Bodies(seed).samples(merger, draw), "");
     if (!broken) continue;
@@ -129,7 +129,7 @@ void expect_lawful(const std::string& name, Bodies::Draw draw) {
   }
 }
 
-TEST(Mergers, that_are_built_in_are_commutative_associative_and_idempotent) {
+TEST(Mergers, built_in_mergers_are_commutative_associative_and_idempotent) {
   expect_lawful("json", &Bodies::json);
   expect_lawful("counter", &Bodies::counter);
   expect_lawful("join", &Bodies::state);
@@ -138,20 +138,20 @@ TEST(Mergers, that_are_built_in_are_commutative_associative_and_idempotent) {
   expect_lawful("min", &Bodies::number);
 }
 
-TEST(JsonMerger, takes_what_one_side_has_and_the_newer_of_what_differs) {
+TEST(JsonMerger, keeps_one_sided_members_and_the_newer_of_conflicting_values) {
   EXPECT_EQ(merged("json", R"({"x": 1, "deep": {"a": 1}})", R"({"x": 2, "deep": {"a": 2}})"),
             R"({"deep":{"a":2},"x":2})");
   EXPECT_EQ(merged("json", R"({"x": 1, "y": {"a": [1]}})", R"({"y": {"b": [2]}})"),
             R"({"x":1,"y":{"a":[1],"b":[2]}})");
 }
 
-TEST(JsonMerger, takes_arrays_as_a_whole_and_objects_before_what_is_none) {
+TEST(JsonMerger, treats_arrays_as_atomic_and_prefers_objects_to_other_values) {
   EXPECT_EQ(merged("json", R"({"x":[1,2]})", R"({"x":[3]})"), R"({"x":[3]})");
   EXPECT_EQ(merged("json", R"({"x":1})", R"({"x":{"a":1}})"), R"({"x":{"a":1}})");
   EXPECT_EQ(merged("json", R"({"x":{}})", R"({"x":1})"), R"({"x":{}})");
 }
 
-TEST(JsonMerger, knows_the_age_of_values_that_a_merged_body_took_from_its_older_part) {
+TEST(JsonMerger, tracks_the_age_of_values_inherited_from_an_older_body) {
   const MergeSide both =
       merge("json", {R"({"x":1})", version(1)}, {R"({"y":1})", version(3)}).value();
   EXPECT_EQ(both.note, R"({")" + version(1).to_text() + R"(":[0,1]})");
@@ -164,7 +164,7 @@ TEST(JsonMerger, knows_the_age_of_values_that_a_merged_body_took_from_its_older_
       << "version 4 rewrote the whole document";
 }
 
-TEST(JsonMerger, refuses_documents_whose_note_no_object_could_carry) {
+TEST(JsonMerger, rejects_documents_whose_annotation_exceeds_the_metadata_limit) {
   std::string older = "{";
   std::string newer = "{";
   for (int i = 1000; i < 2000; ++i) {
@@ -173,7 +173,7 @@ TEST(JsonMerger, refuses_documents_whose_note_no_object_could_carry) {
   EXPECT_EQ(refusal("json", older + "}", newer + "}"), Code::limit_exceeded);
 }
 
-TEST(JsonMerger, refuses_what_is_no_object_or_has_no_end_of_depth) {
+TEST(JsonMerger, rejects_non_objects_and_excessive_nesting) {
   std::string deep;
   for (int i = 0; i < 100'000; ++i) deep += "[";
   for (const std::string& body : {std::string(), std::string("{"), std::string("[]"),
@@ -198,7 +198,7 @@ TEST(CounterMerger, keeps_the_greater_count_of_each_node) {
             R"({"n":{"a":2},"p":{"a":3}})");
 }
 
-TEST(CounterMerger, refuses_counts_that_are_negative_or_none) {
+TEST(CounterMerger, rejects_negative_and_non_integer_counts) {
   for (const char* body :
        {R"({"p":{"a":-1}})", R"({"p":{"a":1.5}})", R"({"p":{"a":"1"}})",
         R"({"p":{"a":18446744073709551616}})", R"({"p":1})", R"({"q":{}})", "[]", "1"}) {
@@ -206,7 +206,7 @@ TEST(CounterMerger, refuses_counts_that_are_negative_or_none) {
   }
 }
 
-TEST(StateMerger, keeps_what_any_side_has_and_the_greater_of_what_both_count) {
+TEST(StateMerger, keeps_all_members_and_the_greater_of_shared_counts) {
   EXPECT_EQ(merged("join", R"({"p":{"a":3,"b":1}})", R"({"p":{"b":2},"n":{"a":1}})"),
             R"({"n":{"a":1},"p":{"a":3,"b":2}})");
   EXPECT_EQ(merged("join", R"({"added":{"x":["t2","t1"]}})", R"({"added":{"x":["t3","t1"]}})"),
@@ -253,7 +253,7 @@ Result<MergeSide> called(Merger merger, const MergeInput& input) {
   return call_merger(joiner_of(std::move(merger)), input);
 }
 
-TEST(Mergers, that_throw_or_meet_too_much_refuse) {
+TEST(Mergers, exceptions_and_oversized_bodies_become_errors) {
   const MergeInput small{{"1", {}}, {"2", {}}, ""};
   const auto thrown =
       called([](auto&) -> Result<std::string> { throw std::runtime_error("no"); }, small);
@@ -275,7 +275,7 @@ std::optional<MergeLaw> law_broken_by(const Merger& merger) {
   return broken ? std::optional(broken->law) : std::nullopt;
 }
 
-TEST(CheckMerger, tells_the_law_that_a_callback_breaks) {
+TEST(CheckMerger, reports_the_law_that_a_callback_breaks) {
   EXPECT_EQ(law_broken_by([](const MergeInput& in) { return in.ours.body; }),
             MergeLaw::commutative);
   const Merger sum = [](const MergeInput& in) {
@@ -292,7 +292,7 @@ TEST(CheckMerger, tells_the_law_that_a_callback_breaks) {
   EXPECT_EQ(law_broken_by(newest), std::nullopt);
 }
 
-TEST(CheckMerger, finds_what_only_three_bodies_show) {
+TEST(CheckMerger, finds_violations_that_need_three_bodies) {
   // Rock, paper, scissors is commutative: each pair has the same winner in either order.
   const Merger game = [](const MergeInput& in) {
     const std::string pair = in.ours.body + in.theirs.body;
@@ -307,7 +307,7 @@ TEST(CheckMerger, finds_what_only_three_bodies_show) {
   EXPECT_NE(broken->one, broken->other);
 }
 
-TEST(CheckMerger, holds_refusals_to_the_laws) {
+TEST(CheckMerger, checks_the_laws_for_errors_too) {
   const Merger picky = [](const MergeInput& in) -> Result<std::string> {
     if (in.ours.body == "20") return fail(Code::invalid_argument, "not 20");
     return std::max(in.ours.body, in.theirs.body);

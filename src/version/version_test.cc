@@ -33,14 +33,14 @@ TEST(HybridClock, counts_within_a_millisecond_and_carries_into_the_next) {
   EXPECT_EQ(clock.last().wall(), at(1h + 1ms));
 }
 
-TEST(HybridClock, comes_after_what_it_observed_and_after_its_life_before) {
+TEST(HybridClock, advances_past_observed_times_and_its_previous_run) {
   HybridClock clock(1min, HybridTime::at(at(2h)));
   EXPECT_GT(clock.tick(at(1h)), HybridTime::at(at(2h)));
   ASSERT_TRUE(clock.observe(HybridTime::at(at(3h)), at(3h - 30s)));
   EXPECT_GT(clock.tick(at(3h - 30s)), HybridTime::at(at(3h)));
 }
 
-TEST(HybridClock, believes_no_clock_that_is_far_ahead) {
+TEST(HybridClock, rejects_a_remote_time_far_in_the_future) {
   HybridClock clock(1min, {});
   const HybridTime before = clock.tick(at(1h));
   const auto observed = clock.observe(HybridTime::at(at(1h + 61s)), at(1h));
@@ -50,7 +50,7 @@ TEST(HybridClock, believes_no_clock_that_is_far_ahead) {
   EXPECT_TRUE(clock.observe(HybridTime::at(at(1h + 60s)), at(1h)));
 }
 
-TEST(HybridClock, believes_what_it_has_said_itself_though_the_wall_clock_was_set_back) {
+TEST(HybridClock, accepts_its_own_times_after_the_wall_clock_steps_back) {
   HybridClock clock(1min, {});
   const HybridTime fast = clock.tick(at(2h));
   EXPECT_TRUE(clock.observe(fast, at(1h)));
@@ -68,7 +68,7 @@ TEST(Version, is_ordered_by_epoch_then_time_then_region) {
   EXPECT_LT(derived_version(at(24h * 365 * 100)), base);
 }
 
-TEST(Version, comes_back_from_its_text_and_sorts_as_it) {
+TEST(Version, round_trips_through_text_that_sorts_in_the_same_order) {
   std::mt19937_64 random(2);
   const auto draw = [&random] {
     return Version{static_cast<std::uint32_t>(random()), HybridTime{random()}, "sgp1-a"};
@@ -83,7 +83,7 @@ TEST(Version, comes_back_from_its_text_and_sorts_as_it) {
   EXPECT_EQ(Version::parse(derived.to_text()).value(), derived);
 }
 
-TEST(Version, refuses_what_it_did_not_write) {
+TEST(Version, rejects_malformed_version_text) {
   const std::string good = Version{1, HybridTime{2}, "r"}.to_text();
   EXPECT_TRUE(Version::parse(good));
   for (const std::string& text :

@@ -43,7 +43,7 @@ void crowd(BlockingPool& pool, std::ptrdiff_t count) {
   until_all_rest(pool);
 }
 
-TEST(BlockingPool, what_comes_one_at_a_time_is_done_by_one_thread_also_after_a_crowd) {
+TEST(BlockingPool, sequential_tasks_use_one_thread_even_after_a_burst) {
   BlockingPool pool(4);
   until_all_rest(pool);
   std::set<std::thread::id> before;
@@ -57,7 +57,7 @@ TEST(BlockingPool, what_comes_one_at_a_time_is_done_by_one_thread_also_after_a_c
   EXPECT_EQ(after.size(), 1U);
 }
 
-TEST(BlockingPool, works_wait_in_order_once_all_threads_are_busy) {
+TEST(BlockingPool, tasks_queue_in_order_when_all_threads_are_busy) {
   std::vector<int> order;
   std::latch go(1);
   {
@@ -72,7 +72,7 @@ TEST(BlockingPool, works_wait_in_order_once_all_threads_are_busy) {
   EXPECT_TRUE(std::ranges::is_sorted(order));
 }
 
-TEST(BlockingPool, a_work_may_post_another_also_while_the_pool_ends) {
+TEST(BlockingPool, a_task_may_post_another_during_shutdown) {
   int done = 0;
   {
     BlockingPool pool(2);

@@ -59,10 +59,10 @@ Task<std::string> read_all(Body& body, Bytes most) {
 
 Task<std::string> read_up_to(Body& body, std::string begun, Bytes most) {
   constexpr Bytes kFirst = 8 * kKiB;
-  constexpr Bytes kMost = 256 * kKiB;
+  constexpr Bytes kMaxGrowthStep = 256 * kKiB;
   while (begun.size() < most) {
     const std::size_t there = begun.size();
-    begun.resize(there + std::min(std::clamp<Bytes>(there, kFirst, kMost), most - there));
+    begun.resize(there + std::min(std::clamp<Bytes>(there, kFirst, kMaxGrowthStep), most - there));
     const MutableByteSpan room = std::as_writable_bytes(std::span(begun)).subspan(there);
     GODWIT_CO_TRY(const std::size_t got, co_await read_full(body, room));
     begun.resize(there + got);

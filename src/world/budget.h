@@ -10,8 +10,8 @@
 namespace godwit {
 
 /// Maximum wait for a shared resource, and the polling interval during the wait.
-inline constexpr Duration kLongestTurn = std::chrono::seconds(10);
-inline constexpr Duration kLookForTurn = std::chrono::milliseconds(10);
+inline constexpr Duration kMaxAdmissionWait = std::chrono::seconds(10);
+inline constexpr Duration kAdmissionPollInterval = std::chrono::milliseconds(10);
 
 /// Returns the retryable `throttled` error for a call that waited too long for a resource.
 [[nodiscard]] inline std::unexpected<Error> too_busy(std::string why) {
@@ -44,12 +44,12 @@ class Budget {
     return std::make_unique<Share>(*this, size);
   }
   /// Like `take_now`, but waits for capacity. Not FIFO: smaller requests may overtake larger ones.
-  /// Errors: throttled after `kLongestTurn`.
+  /// Errors: throttled after `kMaxAdmissionWait`.
   [[nodiscard]] Task<std::unique_ptr<Share>> take(World& world, Bytes size, Bytes most) {
-    const Context patient = Context(world).with_timeout(kLongestTurn);
+    const Context patient = Context(world).with_timeout(kMaxAdmissionWait);
     while (true) {
       if (auto share = take_now(size, most)) co_return share;
-      const Result<void> slept = co_await patient.sleep(kLookForTurn);
+      const Result<void> slept = co_await patient.sleep(kAdmissionPollInterval);
       if (!slept) co_return too_busy("too many bodies are in flight");
     }
   }

@@ -48,7 +48,7 @@ class DirectoryWatchTest : public testing::Test {
 
 using Paths = std::vector<std::string>;
 
-TEST_F(DirectoryWatchTest, a_file_is_told_of_when_it_is_closed_moved_linked_and_removed) {
+TEST_F(DirectoryWatchTest, reports_files_that_are_closed_moved_linked_and_removed) {
   {
     std::ofstream file(root() + "/a");
     file << "half";
@@ -64,7 +64,7 @@ TEST_F(DirectoryWatchTest, a_file_is_told_of_when_it_is_closed_moved_linked_and_
   EXPECT_EQ(seen().paths, Paths{"b"});
 }
 
-TEST_F(DirectoryWatchTest, what_was_put_into_a_new_directory_before_it_was_seen_is_told_of) {
+TEST_F(DirectoryWatchTest, reports_files_created_before_a_new_directory_was_watched) {
   make("d/e/f");
   write("d/e/f/x");
   write("d/y");
@@ -73,7 +73,7 @@ TEST_F(DirectoryWatchTest, what_was_put_into_a_new_directory_before_it_was_seen_
   EXPECT_EQ(seen().paths, Paths{"d/e/z"});
 }
 
-TEST_F(DirectoryWatchTest, a_directory_that_is_moved_within_is_told_of_where_it_is_now) {
+TEST_F(DirectoryWatchTest, reports_a_moved_directory_at_its_new_path) {
   make("d/e");
   make("d-b");
   write("d/e/x");
@@ -87,7 +87,7 @@ TEST_F(DirectoryWatchTest, a_directory_that_is_moved_within_is_told_of_where_it_
   EXPECT_EQ(seen().paths, (Paths{"d-b/z", "n/e/y"}));
 }
 
-TEST_F(DirectoryWatchTest, our_own_and_links_are_passed_over) {
+TEST_F(DirectoryWatchTest, ignores_internal_files_and_links) {
   make(".godwit/tmp");
   write(".godwit/tmp/x");
   make("out");
@@ -98,7 +98,7 @@ TEST_F(DirectoryWatchTest, our_own_and_links_are_passed_over) {
   EXPECT_EQ(seen().paths, Paths{"deep/.godwit/x"});
 }
 
-TEST_F(DirectoryWatchTest, a_root_that_is_removed_is_gone) {
+TEST_F(DirectoryWatchTest, reports_a_removed_root) {
   std::filesystem::remove_all(root());
   EXPECT_TRUE(seen().gone);
   EXPECT_EQ(DirectoryWatch::open(root(), ".godwit").error().code(), Code::not_found);

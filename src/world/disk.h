@@ -46,8 +46,8 @@ struct DirectoryEntry {
 
 enum class OpenMode : std::uint8_t {
   read,
-  write_new,  ///< creates the file; precondition_failed if the file exists
-  write_private,  ///< like `write_new`, but owner-only regardless of the umask
+  write_new,       ///< creates the file; precondition_failed if the file exists
+  write_private,   ///< like `write_new`, but owner-only regardless of the umask
   write_existing,  ///< opens for writing at offsets; not_found if the file is missing
 };
 
@@ -96,7 +96,7 @@ struct DiskSpace {
 
 /// Access rights of a new file or directory.
 enum class Access : std::uint8_t {
-  shared,  ///< determined by the umask
+  shared,      ///< determined by the umask
   owner_only,  ///< regardless of the umask
 };
 

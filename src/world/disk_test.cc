@@ -85,7 +85,7 @@ class DiskContract : public testing::TestWithParam<Kind> {
   Disk& disk_ = ground_->disk();
 };
 
-TEST_P(DiskContract, a_file_is_made_once_and_keeps_what_is_written_at_any_offset) {
+TEST_P(DiskContract, a_file_is_created_once_and_keeps_writes_at_any_offset) {
   const auto file = write("a", "hello");
   EXPECT_EQ(code(disk_.open(path("a"), OpenMode::write_new)), Code::precondition_failed);
   ASSERT_TRUE(file->write_at(7, as_bytes("world")));
@@ -98,7 +98,7 @@ TEST_P(DiskContract, a_file_is_made_once_and_keeps_what_is_written_at_any_offset
   EXPECT_EQ(file->read_at(100, beyond), 0);
 }
 
-TEST_P(DiskContract, what_is_missing_and_what_is_no_directory_is_not_found) {
+TEST_P(DiskContract, a_missing_path_or_a_non_directory_is_not_found) {
   write("a", "1");
   EXPECT_EQ(code(disk_.open(path("none"), OpenMode::read)), Code::not_found);
   EXPECT_EQ(code(disk_.open(path("none"), OpenMode::write_existing)), Code::not_found);
@@ -116,7 +116,7 @@ TEST_P(DiskContract, what_is_missing_and_what_is_no_directory_is_not_found) {
   EXPECT_EQ(code(disk_.open(path(std::string(300, 'x')), OpenMode::read)), Code::invalid_argument);
 }
 
-TEST_P(DiskContract, directories_come_with_their_parents_and_go_when_they_are_empty) {
+TEST_P(DiskContract, directories_are_created_with_parents_and_removed_when_empty) {
   ASSERT_TRUE(disk_.make_directory(path("d/e/f"), Access::shared));
   ASSERT_TRUE(disk_.make_directory(path("d/e/f"), Access::shared));
   write("d/e/a", "1");
@@ -190,7 +190,7 @@ TEST_P(DiskContract, attributes_and_times_are_kept_with_the_file) {
   EXPECT_EQ(disk_.stat(path("b"))->modified, when);
 }
 
-TEST_P(DiskContract, copies_from_another_file_or_says_that_it_ended) {
+TEST_P(DiskContract, copies_from_another_file_or_reports_truncation) {
   const auto from = write("a", std::string(70'000, 'y'));
   const auto to = write("b", "");
   ASSERT_TRUE(to->copy_from(*from, 0, 70'000));
@@ -198,7 +198,7 @@ TEST_P(DiskContract, copies_from_another_file_or_says_that_it_ended) {
   EXPECT_EQ(code(to->copy_from(*from, 0, 80'000)), Code::precondition_failed);
 }
 
-TEST_P(DiskContract, holes_are_copied_as_what_they_read_as) {
+TEST_P(DiskContract, holes_are_copied_as_zeros) {
   const auto from = write("a", "begin");
   ASSERT_TRUE(from->write_at(40'000, as_bytes("middle")));
   ASSERT_TRUE(from->truncate(90'001));
@@ -208,7 +208,7 @@ TEST_P(DiskContract, holes_are_copied_as_what_they_read_as) {
   EXPECT_EQ(read("b"), read("a"));
 }
 
-TEST_P(DiskContract, links_lead_where_they_should_unless_they_are_looked_at) {
+TEST_P(DiskContract, links_are_followed_unless_inspected) {
   ASSERT_TRUE(disk_.make_directory(path("d"), Access::shared));
   write("d/a", "1");
   ground_->make_link(path("to_file"), "d/a");
@@ -226,7 +226,7 @@ TEST_P(DiskContract, links_lead_where_they_should_unless_they_are_looked_at) {
   EXPECT_EQ(read("d/a"), "1");
 }
 
-TEST_P(DiskContract, a_file_without_a_name_is_seen_once_it_gets_one) {
+TEST_P(DiskContract, an_unnamed_file_becomes_visible_when_linked) {
   ASSERT_TRUE(disk_.make_directory(path("d"), Access::shared));
   write("d/there", "1");
   EXPECT_EQ(code(disk_.open_unnamed(path("none"))), Code::not_found);
@@ -249,7 +249,7 @@ TEST_P(DiskContract, a_whole_file_is_read_or_none_of_it) {
   EXPECT_EQ(code(read_file(disk_, path("none"), 4)), Code::not_found);
 }
 
-TEST_P(DiskContract, without_links_no_call_leaves_by_one) {
+TEST_P(DiskContract, no_call_escapes_through_a_link_when_links_are_disabled) {
   ASSERT_TRUE(disk_.make_directory(path("real"), Access::shared));
   write("real/a", "1");
   ground_->make_link(path("link"), "real");
@@ -276,7 +276,7 @@ TEST_P(DiskContract, without_links_no_call_leaves_by_one) {
   EXPECT_TRUE(strict.stat(path("real/a")));
 }
 
-TEST_P(DiskContract, a_directory_keeps_its_name_when_it_moves_and_another_one_has_another) {
+TEST_P(DiskContract, a_directory_id_survives_a_move_and_is_unique) {
   ASSERT_TRUE(disk_.make_directory(path("root"), Access::shared));
   const auto root = disk_.root(path("root"), Links::refuse);
   const std::string name = root->name().value();
@@ -289,7 +289,7 @@ TEST_P(DiskContract, a_directory_keeps_its_name_when_it_moves_and_another_one_ha
   EXPECT_EQ(root->name().value(), name);
 }
 
-TEST_P(DiskContract, a_file_is_replaced_as_a_whole_also_after_a_try_that_was_cut_short) {
+TEST_P(DiskContract, a_file_is_replaced_atomically_even_after_an_interrupted_attempt) {
   const std::string file = path("replaced");
   EXPECT_TRUE(replace_file(disk_, file, as_bytes("a long first text")));
   ASSERT_TRUE(disk_.open(file + ".new", OpenMode::write_new));
@@ -323,7 +323,7 @@ INSTANTIATE_TEST_SUITE_P(Disks, DiskContract,
                                          Kind{"simulated", make<SimGround>}),
                          [](const auto& kind) { return std::string(kind.param.name); });
 
-TEST(FileModeTest, a_file_that_began_without_a_name_may_be_read_by_whoever_may_read_others) {
+TEST(FileModeTest, a_linked_unnamed_file_has_the_default_permissions) {
   const mode_t before = ::umask(0027);
   RealDisk disk;
   const std::string directory = testing::TempDir() + "/modes" + std::to_string(::getpid());
@@ -339,7 +339,7 @@ TEST(FileModeTest, a_file_that_began_without_a_name_may_be_read_by_whoever_may_r
   ::umask(before);
 }
 
-TEST(DiskSpaceTest, tells_how_much_room_there_is) {
+TEST(DiskSpaceTest, reports_free_space) {
   RealDisk disk;
   const auto space = disk.space(testing::TempDir());
   ASSERT_TRUE(space);

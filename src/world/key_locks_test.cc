@@ -32,7 +32,7 @@ Task<std::string> take_in_turn(Context context) {
   co_return order;
 }
 
-TEST(KeyLocks, who_comes_later_overtakes_nobody) {
+TEST(KeyLocks, waiters_are_served_in_order) {
   RealWorld world;
   const Context context(world);
   EXPECT_EQ(test::run_task(world, take_in_turn(context)).value(), "abc");
@@ -51,7 +51,7 @@ Task<std::string> give_up(Context context) {
   co_return order;
 }
 
-TEST(KeyLocks, nobody_waits_longer_than_the_context_allows) {
+TEST(KeyLocks, a_wait_ends_at_the_context_deadline) {
   RealWorld world;
   const Context context(world);
   EXPECT_EQ(test::run_task(world, give_up(context)).value(), "-b");

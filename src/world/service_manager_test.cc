@@ -19,7 +19,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST(ServiceManager, hears_what_it_is_told_and_nobody_else_is_asked_for) {
+TEST(ServiceManager, receives_notifications_only_if_configured) {
   test::FakeWorld world;
   notify_service_manager(world, "READY=1");  // There is no listener.
   const int socket = ::socket(AF_UNIX, SOCK_DGRAM, 0);
@@ -37,7 +37,7 @@ TEST(ServiceManager, hears_what_it_is_told_and_nobody_else_is_asked_for) {
   EXPECT_EQ(std::string(buffer, static_cast<std::size_t>(count)), "READY=1");
 }
 
-TEST(ServiceManager, says_how_often_it_wants_to_hear) {
+TEST(ServiceManager, reports_the_watchdog_interval) {
   test::FakeWorld world;
   EXPECT_FALSE(watchdog_interval(world));
   world.variables["WATCHDOG_USEC"] = "30000000";
@@ -53,7 +53,7 @@ asio::awaitable<void> raise_and_wait(World& world, int& hangups) {
   }
 }
 
-TEST(RealWorldSignals, each_hangup_is_told) {
+TEST(RealWorldSignals, each_hangup_is_reported) {
   RealWorld world;
   int hangups = 0;
   world.on_hangup([&hangups] { ++hangups; });

@@ -42,7 +42,7 @@ class World {
   [[nodiscard]] virtual std::uint64_t random() = 0;
   /// Fills `into` with cryptographically secure random bytes, for example for key salts. Derived
   /// from the seed in a simulation.
-  virtual void fill_unguessable(std::span<std::byte> into) = 0;
+  virtual void fill_secure_random(std::span<std::byte> into) = 0;
   [[nodiscard]] virtual asio::any_io_executor executor() = 0;
   /// Sleeps until `deadline`. Fails early with Code::cancelled.
   [[nodiscard]] virtual Task<void> sleep_until(MonoTime deadline, CancelToken cancel) = 0;

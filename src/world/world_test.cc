@@ -36,7 +36,7 @@ asio::awaitable<void> cancel_one_of_two(World& world, std::vector<std::string>& 
   co_await group.join();
 }
 
-TEST(RealWorld, a_cancelled_sleep_ends_at_once_and_a_group_joins_it) {
+TEST(RealWorld, a_cancelled_sleep_ends_immediately_and_a_group_joins_it) {
   RealWorld world;
   std::vector<std::string> notes;
   world.run(cancel_one_of_two(world, notes));
@@ -48,7 +48,7 @@ asio::awaitable<void> read_whole(Body& body, Bytes most,
   result = co_await read_all(body, most);
 }
 
-TEST(Body, read_whole_keeps_no_more_memory_than_its_bytes_and_knows_its_limit) {
+TEST(Body, read_whole_allocates_no_excess_memory_and_enforces_its_limit) {
   RealWorld world;
   for (const std::size_t size : {0U, 1U, 100U, 4096U, 100'000U, 1'000'000U}) {
     MemoryBody body(std::string(size, 'x'));
@@ -73,11 +73,11 @@ asio::awaitable<void> sleep_until_next(World& world, Duration interval) {
   (void)co_await Context(world).sleep(until_next(world, interval));
 }
 
-TEST(RealWorld, what_nobody_can_guess_is_another_in_each_world) {
+TEST(RealWorld, secure_random_bytes_differ_between_worlds) {
   std::array<std::byte, 300> one{};
   std::array<std::byte, 300> two{};
-  RealWorld().fill_unguessable(one);
-  RealWorld().fill_unguessable(two);
+  RealWorld().fill_secure_random(one);
+  RealWorld().fill_secure_random(two);
   EXPECT_NE(one, two);
   const std::span<const std::byte> end = std::span(one).last(8);
   EXPECT_FALSE(std::ranges::all_of(end, [](std::byte b) { return b == std::byte{}; }));
@@ -100,7 +100,7 @@ TEST(CancelToken, a_child_is_cancelled_with_its_parent_and_not_the_other_way_rou
   EXPECT_TRUE(child.token().cancelled());
 }
 
-TEST(CancelToken, a_listener_that_has_gone_is_not_called) {
+TEST(CancelToken, a_destroyed_listener_is_not_called) {
   CancelSource source;
   int calls = 0;
   {
@@ -118,7 +118,7 @@ TEST(Context, a_child_never_outlives_its_parents_deadline) {
   EXPECT_LE(parent.with_timeout(1h).deadline(), parent.deadline());
 }
 
-TEST(Context, the_next_moment_is_a_multiple_of_the_interval_and_yet_to_come) {
+TEST(Context, the_next_tick_is_a_future_multiple_of_the_interval) {
   SimWorld world(1);
   EXPECT_EQ(until_next(world, 500ms), 500ms - world.mono_now().time_since_epoch() % 500ms);
   ASSERT_TRUE(world.run(sleep_until_next(world, 500ms)));
@@ -147,7 +147,7 @@ TEST_F(RealDiskTest, a_directory_that_is_removed_while_a_file_is_opened_in_it_is
   ::close(held);
 }
 
-TEST_F(RealDiskTest, a_fifo_is_told_apart_and_opening_it_does_not_wait) {
+TEST_F(RealDiskTest, a_fifo_is_detected_and_opening_it_does_not_block) {
   ASSERT_EQ(::mkfifo(path("fifo").c_str(), 0600), 0);
   EXPECT_EQ(disk_.stat(path("fifo"))->type, FileType::other);
   EXPECT_TRUE(disk_.open(path("fifo"), OpenMode::read));
@@ -175,7 +175,7 @@ class BoundRoot : public RealDiskTest, public testing::WithParamInterface<Links>
   std::unique_ptr<Root> root_;
 };
 
-TEST_P(BoundRoot, is_reached_only_where_it_is) {
+TEST_P(BoundRoot, is_accessible_only_while_mounted) {
   Disk& disk = root_->disk();
   const auto file = disk.open(place_ + "/d/a", OpenMode::write_new);
   ASSERT_TRUE(file);
@@ -197,7 +197,7 @@ TEST_P(BoundRoot, is_reached_only_where_it_is) {
   EXPECT_TRUE(disk.open(place_ + "/b", OpenMode::write_new));
 }
 
-TEST_P(BoundRoot, is_any_again_when_it_is_bound_to_none) {
+TEST_P(BoundRoot, accepts_any_directory_after_unbinding) {
   unmount();
   root_->bind("");
   EXPECT_TRUE(root_->disk().open(place_ + "/b", OpenMode::write_new));
@@ -209,7 +209,7 @@ std::uint32_t mode_of(Disk& disk, const std::string& path) {
   return disk.stat(path).value().permissions.mode;
 }
 
-TEST_F(RealDiskTest, what_is_private_is_so_whatever_the_umask) {
+TEST_F(RealDiskTest, private_files_ignore_the_umask) {
   const mode_t before = ::umask(0);
   ASSERT_TRUE(disk_.open(path("private"), OpenMode::write_private));
   ASSERT_TRUE(replace_file(disk_, path("replaced"), {}, Access::owner_only));
@@ -222,7 +222,7 @@ TEST_F(RealDiskTest, what_is_private_is_so_whatever_the_umask) {
   EXPECT_EQ(mode_of(disk_, path("shared")), 0666U);
 }
 
-TEST_F(RealDiskTest, a_directory_of_ours_is_closed_to_others_and_another_one_is_left_alone) {
+TEST_F(RealDiskTest, only_our_own_directory_is_made_private) {
   const std::array known{path("d/ours")};
   ASSERT_TRUE(make_private_directory(disk_, path("d"), known));
   EXPECT_EQ(mode_of(disk_, path("d")), 0700U);
@@ -230,7 +230,8 @@ TEST_F(RealDiskTest, a_directory_of_ours_is_closed_to_others_and_another_one_is_
   ASSERT_TRUE(make_private_directory(disk_, path("d"), known)) << "the directory is empty";
   EXPECT_EQ(mode_of(disk_, path("d")), 0700U);
   ASSERT_TRUE(disk_.open(path("d/else"), OpenMode::write_new));
-  ASSERT_TRUE(make_private_directory(disk_, path("d"), known)) << "the directory is already private";
+  ASSERT_TRUE(make_private_directory(disk_, path("d"), known))
+      << "the directory is already private";
   ASSERT_EQ(::chmod(path("d").c_str(), 0755), 0);
   const auto refused = make_private_directory(disk_, path("d"), known);
   ASSERT_FALSE(refused);
@@ -246,7 +247,8 @@ TEST_F(RealDiskTest, a_secret_that_others_can_read_is_refused) {
   EXPECT_EQ(read_secret_if_there(disk_, path("token"), 10).value(), "t");
   EXPECT_EQ(read_secret_if_there(disk_, path("none"), 10).value(), std::nullopt);
   ASSERT_EQ(::chmod(path("token").c_str(), 0640), 0);
-  EXPECT_EQ(read_secret_if_there(disk_, path("token"), 10).value(), "t") << "owned by root and readable by the group";
+  EXPECT_EQ(read_secret_if_there(disk_, path("token"), 10).value(), "t")
+      << "owned by root and readable by the group";
   for (const mode_t mode : {0644U, 0660U, 0604U}) {
     ASSERT_EQ(::chmod(path("token").c_str(), mode), 0);
     const auto read = read_secret_if_there(disk_, path("token"), 10);
@@ -255,7 +257,7 @@ TEST_F(RealDiskTest, a_secret_that_others_can_read_is_refused) {
   }
 }
 
-TEST_F(RealDiskTest, the_way_of_old_kernels_refuses_links_too) {
+TEST_F(RealDiskTest, the_fallback_for_old_kernels_also_rejects_links) {
   ASSERT_TRUE(disk_.make_directory(path("d/e"), Access::owner_only));
   ASSERT_TRUE(disk_.open(path("d/e/a"), OpenMode::write_new));
   ASSERT_EQ(::symlink("d", path("link").c_str()), 0);

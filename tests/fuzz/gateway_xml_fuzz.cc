@@ -13,7 +13,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     must(!deletions->keys.empty() && std::ranges::count(deletions->keys, "") == 0);
   }
   if (const auto parts = gateway::parse_completion(text)) {
-    must(check_parts(*parts).has_value() && parts->back().number <= gateway::kMostParts);
+    must(check_parts(*parts).has_value() && parts->back().number <= gateway::kMaxPartNumber);
   }
   must(s3::root_name(gateway::error_document({gateway::kNoSuchKey, text}, "")) == "Error");
   if (text.empty()) return 0;

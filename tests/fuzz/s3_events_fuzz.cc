@@ -9,7 +9,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string text(reinterpret_cast<const char*>(data), size);
   const auto notification = parse_s3_notification(text);
   if (!notification) return 0;
-  must(notification->events.size() <= kMostS3Events);
+  must(notification->events.size() <= kMaxS3Events);
   for (const S3Event& event : notification->events) {
     must(!event.bucket.empty());
     must(!event.keys.empty() && event.keys.size() <= 2);

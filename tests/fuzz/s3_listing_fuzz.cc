@@ -19,7 +19,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto page = parse_uploads_page(xml)) {
     for (const auto& upload : page->uploads) must(!upload.key.empty() && !upload.id.empty());
   }
-  (void)parse_remove_answer(xml);
+  (void)parse_remove_response(xml);
   (void)parse_tags(xml);
   return 0;
 }

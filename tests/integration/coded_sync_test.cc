@@ -31,7 +31,8 @@ Task<void> put_in_parts(Context context, Store& store, std::string key, const st
   const PutOptions none;
   GODWIT_CO_TRY(const UploadId upload, co_await store.multipart()->create(context, key, none));
   std::vector<PartInfo> parts;
-  for (PartPlace place{1, 0}; place.offset < whole.size(); place.offset += kPart, ++place.number) {
+  for (PartPosition place{1, 0}; place.offset < whole.size();
+       place.offset += kPart, ++place.number) {
     ViewBody body(as_bytes(whole).subspan(place.offset, kPart));
     const Upload part{&body, kPart};
     GODWIT_CO_TRY(PartInfo put, co_await store.multipart()->put_part(context, upload, place, part));
@@ -92,7 +93,7 @@ class CodedSync : public testing::Test {
   Resumptions resumptions_;
 };
 
-TEST_F(CodedSync, that_was_cut_off_goes_on_in_another_process) {
+TEST_F(CodedSync, an_interrupted_copy_resumes_in_another_process) {
   const std::string whole = noise(1);
   write_source(whole);
   EXPECT_EQ(sync_by_new_process(2).progress.failed, 1);
@@ -105,7 +106,7 @@ TEST_F(CodedSync, that_was_cut_off_goes_on_in_another_process) {
   EXPECT_TRUE(run(read_object(context_, *target_, key_)).value() == whole);
 }
 
-TEST_F(CodedSync, uses_nothing_that_was_sent_of_another_version) {
+TEST_F(CodedSync, does_not_reuse_parts_of_another_version) {
   write_source(noise(1));
   EXPECT_EQ(sync_by_new_process(2).progress.failed, 1);
   const std::string whole = noise(2);

@@ -33,7 +33,7 @@ class Contract : public testing::TestWithParam<std::string> {
       return;
     }
     const char* const url = std::getenv("GODWIT_ETCD");
-    ASSERT_NE(url, nullptr) << "run with tests/chaos/etcd_server.py";
+    ASSERT_NE(url, nullptr) << "run with tests/integration/test_servers.py";
     coordinator_ =
         make_etcd_coordinator(etcd::Client::make(*client_, {.endpoints = {url}}).value(), place_);
   }
@@ -68,13 +68,13 @@ class Contract : public testing::TestWithParam<std::string> {
   std::unique_ptr<Coordinator> coordinator_;
 };
 
-TEST_P(Contract, begins_with_a_group_that_nobody_has_written) {
+TEST_P(Contract, starts_with_an_unwritten_group) {
   ASSERT_TRUE(run(write(1, 0)));
   group_ = "backup";
   EXPECT_EQ(read().value(), GroupSnapshot());
 }
 
-TEST_P(Contract, swaps_only_what_nobody_changed_meanwhile) {
+TEST_P(Contract, swaps_only_an_unchanged_value) {
   EXPECT_EQ(run(write(1, 0)).value(), 1U);
   EXPECT_EQ(run(write(2, 0)).error().code(), Code::precondition_failed);
   EXPECT_EQ(read()->state.epoch, 1U);
@@ -90,7 +90,7 @@ TEST_P(Contract, lets_one_of_many_swaps_win) {
   EXPECT_EQ(read()->revision, 1U);
 }
 
-TEST_P(Contract, refuses_names_that_could_lead_elsewhere) {
+TEST_P(Contract, rejects_names_that_could_escape_the_directory) {
   for (const char* name : {"", "../x", "a/b", "A"}) {
     group_ = name;
     EXPECT_EQ(read().error().code(), Code::invalid_argument) << name;
@@ -108,7 +108,7 @@ TEST_P(Contract, a_lease_lasts_while_it_is_renewed) {
   EXPECT_TRUE(run(coordinator_->check_lease(context_, kept)));
 }
 
-TEST_P(Contract, a_lease_that_is_revoked_has_ended_for_good) {
+TEST_P(Contract, a_revoked_lease_cannot_be_renewed) {
   const LeaseId lease = run(coordinator_->grant_lease(context_, 60s)).value();
   EXPECT_TRUE(run(coordinator_->revoke_lease(context_, lease)));
   EXPECT_TRUE(has_ended(coordinator_->renew_lease(context_, lease)));

@@ -140,7 +140,7 @@ class Directories : public testing::Test {
 
 // Equal sizes alone must not count as equal content.
 
-TEST_F(Directories, an_older_file_that_took_the_place_of_another_is_uploaded) {
+TEST_F(Directories, a_file_replaced_by_an_older_file_is_uploaded) {
   Bucket bucket(make_memory_store(world, "b"));
   for (const Compare mode : {Compare::automatic, Compare::time}) {
     options.compare = mode;
@@ -152,11 +152,12 @@ TEST_F(Directories, an_older_file_that_took_the_place_of_another_is_uploaded) {
     fs::rename(path("other"), path("s/f"));
     EXPECT_EQ(sync_between(*open("s"), bucket).progress.replicated, 1);
     EXPECT_EQ(get(bucket, "f"), "BBBB");
-    EXPECT_EQ(sync_between(*open("s"), bucket).progress.skipped, 1) << "the modification time is now recorded";
+    EXPECT_EQ(sync_between(*open("s"), bucket).progress.skipped, 1)
+        << "the modification time is now recorded";
   }
 }
 
-TEST_F(Directories, a_file_that_was_changed_at_the_target_is_brought_back) {
+TEST_F(Directories, a_file_changed_at_the_target_is_restored) {
   Bucket bucket(make_memory_store(world, "b"));
   write("s/f", "AAAA");
   sync_between(*open("s"), bucket);
@@ -169,7 +170,7 @@ TEST_F(Directories, a_file_that_was_changed_at_the_target_is_brought_back) {
   EXPECT_EQ(sync_between(bucket, *open("t")).progress.skipped, 1);
 }
 
-TEST_F(Directories, what_was_not_touched_since_it_was_put_is_not_asked_for) {
+TEST_F(Directories, a_file_unchanged_since_its_upload_needs_no_head) {
   Bucket bucket(make_memory_store(world, "b"));
   write("s/f", "AAAA");
   // The comparison allows for 2 s of clock skew, and a test cannot backdate the ctime of a file.
@@ -183,7 +184,7 @@ TEST_F(Directories, what_was_not_touched_since_it_was_put_is_not_asked_for) {
   EXPECT_EQ(bucket.heads, 1);
 }
 
-TEST_F(Directories, the_time_of_bytes_that_a_file_has_no_more_is_not_passed_on) {
+TEST_F(Directories, an_outdated_modification_time_is_not_copied) {
   Bucket first(make_memory_store(world, "b"));
   Bucket second(make_memory_store(world, "c"));
   write("s/f", "AAAA");
@@ -194,7 +195,7 @@ TEST_F(Directories, the_time_of_bytes_that_a_file_has_no_more_is_not_passed_on) 
   EXPECT_EQ(sync_between(*open("t"), second).progress.skipped, 1);
 }
 
-TEST_F(Directories, equal_sizes_are_no_proof) {
+TEST_F(Directories, equal_sizes_do_not_prove_equality) {
   write("s/f", "AAAA");
   sync_now();
   const VerifyOptions listing;
@@ -220,7 +221,7 @@ TEST_F(Directories, files_directories_and_programs_keep_their_permissions) {
   }
 }
 
-TEST_F(Directories, a_later_sync_leaves_permissions_as_somebody_has_set_them) {
+TEST_F(Directories, a_later_sync_keeps_manually_set_permissions) {
   write("s/f", "1", 0644);
   write("s/d/f", "1", 0644);
   sync_now();
@@ -233,7 +234,7 @@ TEST_F(Directories, a_later_sync_leaves_permissions_as_somebody_has_set_them) {
   EXPECT_EQ(mode("t/d"), 0700);
 }
 
-TEST_F(Directories, what_became_private_or_a_program_is_so_at_the_target_too) {
+TEST_F(Directories, private_and_executable_modes_propagate_to_the_target) {
   write("s/f", "1", 0644);
   write("s/program", "1", 0644);
   sync_now();
@@ -244,7 +245,7 @@ TEST_F(Directories, what_became_private_or_a_program_is_so_at_the_target_too) {
   EXPECT_EQ(mode("t/program"), 0755);
 }
 
-TEST_F(Directories, a_change_of_the_mode_alone_makes_private_but_opens_nothing) {
+TEST_F(Directories, a_mode_change_alone_restricts_but_never_widens_access) {
   write("s/f", "1", 0644);
   write("s/g", "1", 0600);
   sync_now();
@@ -260,7 +261,7 @@ TEST_F(Directories, a_change_of_the_mode_alone_makes_private_but_opens_nothing) 
   EXPECT_EQ(sync_now().progress.replicated, 0);
 }
 
-TEST_F(Directories, what_comes_from_a_bucket_takes_over_the_permissions_of_what_it_replaces) {
+TEST_F(Directories, a_download_inherits_the_permissions_of_the_replaced_file) {
   Bucket bucket(make_memory_store(world, "b"));
   write("s/f", "1");
   sync_between(*open("s"), bucket);
@@ -273,7 +274,7 @@ TEST_F(Directories, what_comes_from_a_bucket_takes_over_the_permissions_of_what_
   EXPECT_EQ(mode("t/f"), 0640);
 }
 
-TEST_F(Directories, owners_are_kept_by_who_may) {
+TEST_F(Directories, owners_are_kept_when_permitted) {
   const bool may = ::geteuid() == 0;
   const uid_t owner = may ? 1234 : ::geteuid();
   const gid_t group = may ? 2345 : ::getegid();
@@ -296,7 +297,7 @@ TEST_F(Directories, owners_are_kept_by_who_may) {
 
 // Attributes that files do not have.
 
-TEST_F(Directories, files_become_objects_of_the_type_that_their_names_say) {
+TEST_F(Directories, the_content_type_follows_the_file_name) {
   Bucket bucket(make_memory_store(world, "b"));
   write("s/site/index.html", "1");
   write("s/pic.JPG", "1");
@@ -307,7 +308,7 @@ TEST_F(Directories, files_become_objects_of_the_type_that_their_names_say) {
   EXPECT_EQ(type_of(bucket, "other"), "");
 }
 
-TEST_F(Directories, an_object_keeps_the_type_that_somebody_has_set) {
+TEST_F(Directories, an_object_keeps_a_manually_set_content_type) {
   Bucket bucket(make_memory_store(world, "b"));
   const std::map<std::string, std::string> types = {{"about", "text/html"},
                                                     {"a.txt", "text/plain; charset=utf-8"}};
@@ -327,7 +328,7 @@ TEST_F(Directories, an_object_keeps_the_type_that_somebody_has_set) {
   for (const auto& [key, type] : types) EXPECT_EQ(type_of(bucket, key), type) << key;
 }
 
-TEST_F(Directories, what_another_tool_has_uploaded_in_parts_is_the_same) {
+TEST_F(Directories, a_multipart_upload_by_another_tool_compares_equal) {
   Bucket bucket(make_memory_store(world, "b"));
   const std::string key = "video.mp4";
   const std::vector<std::string> pieces = {std::string(5 * kMiB, 'a'), std::string(6 * kMiB, 'b'),
@@ -341,7 +342,7 @@ TEST_F(Directories, what_another_tool_has_uploaded_in_parts_is_the_same) {
   Bytes offset = 0;
   for (const std::string& piece : pieces) {
     ViewBody body(as_bytes(piece));
-    const PartPlace place{static_cast<std::uint32_t>(parts.size() + 1), offset};
+    const PartPosition place{static_cast<std::uint32_t>(parts.size() + 1), offset};
     const Upload part{&body, piece.size()};
     parts.push_back(run(bucket.multipart()->put_part(context, upload, place, part)).value());
     offset += piece.size();
@@ -371,7 +372,7 @@ class BusyLog final : public ForwardingStore {
   std::string path_;
 };
 
-TEST_F(Directories, a_log_that_grows_meanwhile_is_uploaded_as_it_was_at_first) {
+TEST_F(Directories, a_growing_log_is_uploaded_at_its_initial_length) {
   options.transfer.multipart_threshold = kMiB;
   options.transfer.part_size = kMiB;
   options.extra = Extra::remove;
@@ -406,7 +407,7 @@ class Disturbed final : public ForwardingStore {
   int gets_ = 0;
 };
 
-TEST_F(Directories, a_large_file_that_changes_otherwise_fails_and_holds_up_deletions) {
+TEST_F(Directories, a_large_file_that_changes_otherwise_fails_and_blocks_deletes) {
   options.transfer.multipart_threshold = options.transfer.part_size = kMiB;
   options.transfer.part_streams = options.transfer.attempts = 1;
   options.extra = Extra::remove;
@@ -428,7 +429,7 @@ TEST_F(Directories, a_large_file_that_changes_otherwise_fails_and_holds_up_delet
   }
 }
 
-TEST_F(Directories, a_file_of_another_age_is_copied_once) {
+TEST_F(Directories, a_far_future_file_is_copied_once) {
   constexpr time_t kYear2400 = 13'569'465'600;
   write("s/f", "1");
   set_time("s/f", kYear2400);
@@ -455,7 +456,7 @@ TEST_F(Directories, a_sparse_file_stays_sparse) {
 
 // Path conflicts.
 
-TEST_F(Directories, a_file_takes_the_place_of_a_directory_that_would_be_deleted_anyway) {
+TEST_F(Directories, a_file_replaces_a_directory_that_would_be_deleted_anyway) {
   write("s/x", "1");
   write("t/x/old", "2");
   write("t/y", "3");
@@ -467,7 +468,7 @@ TEST_F(Directories, a_file_takes_the_place_of_a_directory_that_would_be_deleted_
   EXPECT_EQ(read("t/x"), "1");
 }
 
-TEST_F(Directories, a_directory_takes_the_place_of_a_file_that_would_be_deleted_anyway) {
+TEST_F(Directories, a_directory_replaces_a_file_that_would_be_deleted_anyway) {
   write("s/x/new", "1");
   write("s/x/deeper/new", "1");
   write("t/x", "2");
@@ -483,7 +484,7 @@ TEST_F(Directories, a_directory_takes_the_place_of_a_file_that_would_be_deleted_
   EXPECT_EQ(read("t/x/deeper/new"), "1");
 }
 
-TEST_F(Directories, without_deletion_what_is_in_the_way_is_told_for_this_key_alone) {
+TEST_F(Directories, without_delete_a_path_conflict_fails_only_its_key) {
   write("s/x", "1");
   write("s/z", "1");
   write("t/x/old", "2");
@@ -494,7 +495,7 @@ TEST_F(Directories, without_deletion_what_is_in_the_way_is_told_for_this_key_alo
   EXPECT_EQ(read("t/x/old"), "2");
 }
 
-TEST_F(Directories, what_is_excluded_stays_in_the_way_and_holds_up_no_other_deletion) {
+TEST_F(Directories, an_excluded_conflicting_path_is_kept_and_blocks_no_other_delete) {
   write("s/x", "1");
   write("t/x/keep.tmp", "2");
   write("t/y", "3");
@@ -507,7 +508,7 @@ TEST_F(Directories, what_is_excluded_stays_in_the_way_and_holds_up_no_other_dele
   EXPECT_FALSE(exists("t/y"));
 }
 
-TEST_F(Directories, empty_directories_are_in_nobodys_way) {
+TEST_F(Directories, empty_directories_cause_no_conflict) {
   write("s/x", "1");
   fs::create_directories(path("t/x/a/b"));
   fs::create_directories(path("t/x/c"));
@@ -517,7 +518,7 @@ TEST_F(Directories, empty_directories_are_in_nobodys_way) {
 
 // Skipped entries.
 
-TEST_F(Directories, below_a_link_that_took_the_place_of_a_directory_nothing_is_deleted) {
+TEST_F(Directories, nothing_is_deleted_below_a_link_that_replaced_a_directory) {
   write("s/a/data/f", "1");
   write("s/file", "1");
   write("s/gone", "1");
@@ -539,7 +540,7 @@ TEST_F(Directories, below_a_link_that_took_the_place_of_a_directory_nothing_is_d
   EXPECT_EQ(lines.count("note file: a symbolic link is left out"), 1);
 }
 
-TEST_F(Directories, a_pipe_in_the_place_of_a_file_is_told_and_the_copy_stays) {
+TEST_F(Directories, a_pipe_that_replaced_a_file_is_reported_and_the_copy_is_kept) {
   write("s/f", "1");
   write("s/g", "1");
   sync_now();
@@ -563,7 +564,7 @@ class Archive final : public ForwardingStore {
   }
 };
 
-TEST_F(Directories, what_is_archived_is_told_and_holds_up_no_deletion) {
+TEST_F(Directories, an_archived_object_is_reported_and_blocks_no_delete) {
   Archive bucket(make_memory_store(world, "b"));
   put(bucket, "2019", "1");
   put(bucket, "2026", "1");
@@ -580,7 +581,8 @@ TEST_F(Directories, what_is_archived_is_told_and_holds_up_no_deletion) {
   EXPECT_EQ(found.unproven, 1);
   EXPECT_EQ(found.unreadable, 0);
   put(bucket, "secret", "1");
-  EXPECT_EQ(sync_between(bucket, *open("t")).progress.failed, 1) << "an unreadable object is a failure";
+  EXPECT_EQ(sync_between(bucket, *open("t")).progress.failed, 1)
+      << "an unreadable object is a failure";
 }
 
 // Filter rules.

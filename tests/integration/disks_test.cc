@@ -56,7 +56,7 @@ class Disks : public testing::Test {
   Silent silent;
 };
 
-TEST_F(Disks, a_folder_that_was_renamed_by_case_alone_keeps_its_files_where_case_is_folded) {
+TEST_F(Disks, a_folder_renamed_by_case_keeps_its_files_on_a_case_insensitive_target) {
   world.disk().fold_case();
   const auto source = make_memory_store(world, "m");
   const auto target = disk("/mirror");
@@ -71,7 +71,7 @@ TEST_F(Disks, a_folder_that_was_renamed_by_case_alone_keeps_its_files_where_case
   EXPECT_EQ(keys_of(*next_run), (Keys{"photos/1", "photos/2"}));
 }
 
-TEST_F(Disks, the_old_name_goes_also_where_the_source_folds_case) {
+TEST_F(Disks, the_old_name_is_deleted_even_if_the_source_is_case_insensitive) {
   world.disk().fold_case();
   const auto source = disk("/stick");
   const auto target = make_memory_store(world, "m");

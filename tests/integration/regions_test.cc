@@ -111,7 +111,7 @@ class Regions : public testing::Test {
   std::map<std::string, std::string> truth_;
 };
 
-TEST_F(Regions, a_region_that_hangs_is_replaced_and_is_given_all_of_it_when_it_is_back) {
+TEST_F(Regions, a_hung_region_is_replaced_and_catches_up_when_it_returns) {
   for (int i = 0; i < 100; ++i) put("k/" + std::to_string(i), "1");
   put("large", std::string(kLarge, 'x'));
   for (int i = 0; i < 100; i += 5) remove("k/" + std::to_string(i));
@@ -144,7 +144,7 @@ TEST_F(Regions, a_region_that_hangs_is_replaced_and_is_given_all_of_it_when_it_i
   expect_the_same_everywhere();
 }
 
-TEST_F(Regions, a_read_replica_that_was_paused_over_a_restart_gets_what_it_missed) {
+TEST_F(Regions, a_read_replica_paused_across_a_restart_catches_up) {
   ASSERT_TRUE(store_->pause("base"));
   for (int i = 0; i < 50; ++i) put("p/" + std::to_string(i), "1");
   ASSERT_TRUE(store_->close(test::kHangLimit));

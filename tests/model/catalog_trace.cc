@@ -131,7 +131,7 @@ class Node {
     const Page page = must(peer.tables_->page(at, most));
     Changes changes(*database_);
     bool is_whole = true;
-    for (const Offer& offer : page.offers) {
+    for (const FeedEntry& offer : page.offers) {
       is_whole = !tables_->intents().contains(offer.key);
       if (!is_whole) break;
       const Record pending{.versions = offer.record.versions,

@@ -20,7 +20,7 @@ class Judge {
       : audit_(audit), sides_(sides), known_(known) {}
 
   std::vector<std::string> run() {
-    if (!audit_.mends && !audit_.written.empty())
+    if (!audit_.is_repair && !audit_.written.empty())
       broken("a verify wrote " + *audit_.written.begin());
     std::set<std::string> keys;
     for (const auto& [key, found] : sides_.source) keys.insert(key);
@@ -78,7 +78,7 @@ class Judge {
   }
 
   [[nodiscard]] bool done() const {
-    return complete() && audit_.mends && audit_.summary->progress.failed == 0 &&
+    return complete() && audit_.is_repair && audit_.summary->progress.failed == 0 &&
            audit_.summary->progress.delete_failed == 0 && !audit_.summary->delete_refused;
   }
 
@@ -113,9 +113,9 @@ class Judge {
     const bool untouched = (before == nullptr) == (after == nullptr) &&
                            (before == nullptr || is_same(*before, *after));
     if (truth == Truth::extra) {
-      const bool goes = audit_.mends && audit_.extra == Extra::remove;
-      if (goes && done() && after != nullptr) broken(key +
-          " should have been removed but still exists");
+      const bool goes = audit_.is_repair && audit_.extra == Extra::remove;
+      if (goes && done() && after != nullptr)
+        broken(key + " should have been removed but still exists");
       if (!goes && !untouched) broken(key + " should have been kept but has changed");
       return;
     }
@@ -131,8 +131,8 @@ class Judge {
   }
 
   void check_written(const std::string& key) {
-    if (!audit_.named.contains(key)) broken(key +
-        " was written although no difference was reported");
+    if (!audit_.named.contains(key))
+      broken(key + " was written although no difference was reported");
     const bool once = audit_.written.count(key) == 1;
     if (audit_.quiet && !once) broken(key + " was written more than once");
   }
@@ -140,17 +140,17 @@ class Judge {
   void check_counts(const VerifySummary& found) {
     const std::uint64_t bad = found.missing + found.extra + found.different + found.doubtful +
                               found.metadata_only + found.unreadable;
-    if (bad != audit_.named.size()) broken(
-        "the count of differences does not match the reported keys");
+    if (bad != audit_.named.size())
+      broken("the count of differences does not match the reported keys");
     if (complete() && found.same + found.unproven + bad != found.total) {
       broken("the classes do not add up");
     }
-    if (complete() && found.clean() != (bad == 0)) broken(
-        "the clean flag contradicts the findings");
-    if (audit_.quiet && !complete()) broken(
-        "the audit is incomplete although no fault was injected");
-    if (audit_.quiet && audit_.summary->progress.failed > 0) broken(
-        "the audit had failures although no fault was injected");
+    if (complete() && found.clean() != (bad == 0))
+      broken("the clean flag contradicts the findings");
+    if (audit_.quiet && !complete())
+      broken("the audit is incomplete although no fault was injected");
+    if (audit_.quiet && audit_.summary->progress.failed > 0)
+      broken("the audit had failures although no fault was injected");
     if (audit_.quiet && done()) check_bytes();
   }
 

@@ -21,7 +21,7 @@ namespace godwit::sim {
 /// One verify or repair run, with everything that the run reported and wrote.
 struct Audit {
   transfer::VerifyLevel level = transfer::VerifyLevel::listing;
-  bool mends = false;
+  bool is_repair = false;
   transfer::Extra extra = transfer::Extra::keep;
   /// No faults were injected and no objects changed during the run.
   bool quiet = false;

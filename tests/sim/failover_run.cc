@@ -258,8 +258,8 @@ class FailoverRun {
     for (const auto& [key, last] : of_others_) {
       for (const std::string& store : Cluster::kStores) {
         const std::string there = co_await body_at(store, key);
-        if (there != last) violate(store + " holds '" + there + "' instead of '" + last +
-            "' under " + key);
+        if (there != last)
+          violate(store + " holds '" + there + "' instead of '" + last + "' under " + key);
       }
     }
   }
@@ -340,8 +340,8 @@ class FailoverRun {
   /// Returns true if a failover shortly after the write reported the write as at risk.
   [[nodiscard]] bool is_named(const std::string& key, const Call& write) const {
     const auto names = [&key](const auto& move) {
-      return move.second.contains("'" + key + "'") || move.second.contains(
-          "writes that no target acknowledged");
+      return move.second.contains("'" + key + "'") ||
+             move.second.contains("writes that no target acknowledged");
     };
     const auto& moves = cluster_.moves();
     return std::any_of(moves.lower_bound(write.begun),

@@ -121,8 +121,7 @@ std::vector<std::string> Acknowledged::missing_in(const Contents& target) const 
     const auto held = History::claimed_version(found->second.metadata);
     if (held && *held < version) {
       missing.push_back(key + " is version " + std::to_string(*held) +
-          ", but the acknowledged version is " +
-                        std::to_string(version));
+                        ", but the acknowledged version is " + std::to_string(version));
     }
   }
   return missing;
@@ -135,8 +134,8 @@ std::string Parts::name_of(const Upload& upload) {
 void Parts::next_run() {
   ++run_;
   for (auto& [id, upload] : uploads_) {
-    counts_[name_of(upload)].may_be += upload.most_under_way;
-    upload.under_way = upload.most_under_way = 0;
+    counts_[name_of(upload)].may_be += upload.max_in_flight;
+    upload.in_flight = upload.max_in_flight = 0;
   }
 }
 
@@ -152,14 +151,14 @@ void Parts::upload_begins(const std::string& id, const std::string& key, std::ui
 
 void Parts::part_begins(const std::string& id) {
   Upload& upload = uploads_[id];
-  upload.most_under_way = std::max(upload.most_under_way, ++upload.under_way);
+  upload.max_in_flight = std::max(upload.max_in_flight, ++upload.in_flight);
 }
 
-void Parts::part_failed(const std::string& id) { --uploads_[id].under_way; }
+void Parts::part_failed(const std::string& id) { --uploads_[id].in_flight; }
 
 void Parts::part_done(const std::string& id, std::uint32_t number) {
   Upload& upload = uploads_[id];
-  --upload.under_way;
+  --upload.in_flight;
   const auto [place, first] = upload.done_in_run.try_emplace(number, run_);
   if (first || place->second == run_) return;
   ++counts_[name_of(upload)].sent_again;

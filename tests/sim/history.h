@@ -112,8 +112,8 @@ class Parts {
     std::string key;
     std::uint64_t version = 0;
     std::map<std::uint32_t, std::uint64_t> done_in_run;
-    std::uint64_t under_way = 0;
-    std::uint64_t most_under_way = 0;  // in this run
+    std::uint64_t in_flight = 0;
+    std::uint64_t max_in_flight = 0;  // in this run
   };
   struct Count {
     std::uint64_t sent_again = 0;

@@ -128,8 +128,9 @@ std::uint64_t run_scenario(const Runnable& scenario, const std::string& file,
     const Outcome outcome = scenario.run(seed);
     add(total, outcome);
     std::vector<std::string> broken = outcome.violations;
-    // Repeat one seed to check that the simulation is deterministic.
-    if (seed == arguments.first && scenario.run(seed).trace != outcome.trace) {
+    // In a range of seeds, repeat the first to check that the simulation is deterministic.
+    if (seed == arguments.first && seed < arguments.last &&
+        scenario.run(seed).trace != outcome.trace) {
       broken.emplace_back("a second run with the same seed diverges");
     }
     for (const std::string& what : broken) std::cout << "  seed " << seed << ": " << what << "\n";

@@ -29,7 +29,7 @@ namespace {
 using namespace std::chrono_literals;
 using namespace transfer;
 
-constexpr std::uint64_t kMostViolations = 5;
+constexpr std::uint64_t kMaxViolations = 5;
 /// Another process changes the source during one in this many disk calls.
 constexpr std::uint64_t kCallsPerHiddenChange = 60;
 
@@ -89,7 +89,7 @@ class MoverRun {
 
  private:
   void violation(std::string text) {
-    if (outcome_.violations.size() < kMostViolations) {
+    if (outcome_.violations.size() < kMaxViolations) {
       outcome_.violations.push_back(std::move(text));
     }
   }
@@ -350,7 +350,7 @@ class MoverRun {
     if (due(often.verify)) co_await one_audit(draw_audit(), draw_weather());
     if (due(often.repair)) {
       Audit repair = draw_audit();
-      repair.mends = true;
+      repair.is_repair = true;
       co_await one_audit(std::move(repair), draw_weather());
     }
     if (due(often.gc)) co_await one_sweep(draw_weather());
@@ -395,7 +395,7 @@ class MoverRun {
     if (scenario_.call.keeps_state) options.verify.transfer.state_directory = "/state";
     Ear ear(process_, outcome_);
     ear.named = &audit.named;
-    if (audit.mends) co_return co_await repair(context, *from, *to, options, ear);
+    if (audit.is_repair) co_return co_await repair(context, *from, *to, options, ear);
     RepairSummary summary;
     GODWIT_CO_TRY(summary.found, co_await verify(context, *from, *to, options.verify, ear));
     co_return summary;
@@ -443,7 +443,7 @@ class MoverRun {
     };
     known.tokens = source_.kind == Kind::memory && target_.kind == Kind::memory &&
                    scenario_.workload.in_parts == 0;
-    const std::string name = audit.mends ? "repair: " : "verify: ";
+    const std::string name = audit.is_repair ? "repair: " : "verify: ";
     for (const std::string& what : judge(audit, sides, known)) violation(name + what);
   }
 
@@ -453,7 +453,8 @@ class MoverRun {
     co_return (co_await others_.uploads(*bare_target_)).value_or(std::vector<UploadId>());
   }
 
-  asio::awaitable<void> sync_beside(const Context& context, std::optional<SyncSummary>& summary) {
+  asio::awaitable<void> concurrent_sync(const Context& context,
+                                        std::optional<SyncSummary>& summary) {
     Result<SyncSummary> done = co_await sync_once(context, Extra::keep);
     if (done) summary = *std::move(done);
   }
@@ -485,7 +486,7 @@ class MoverRun {
     TaskGroup syncs(world_.executor());
     std::optional<SyncSummary> synced;
     const bool beside = below(2) == 0;
-    if (beside) syncs.spawn(sync_beside(context, synced));
+    if (beside) syncs.spawn(concurrent_sync(context, synced));
     Result<GcSummary> summary = co_await sweep_once(context, sweep, age);
     co_await syncs.join();
     sweep.surely_young = world_.wall_now() - age;
@@ -497,8 +498,8 @@ class MoverRun {
     if (process_.lost_power) co_return;
     if (summary && !process_.dead) sweep.summary = *std::move(summary);
     if (quiet && (!sweep.summary || sweep.summary->failed > 0)) violation("gc fails");
-    if (quiet && beside && (!synced || !is_done(*synced))) violation(
-        "a sync concurrent with gc fails");
+    if (quiet && beside && (!synced || !is_done(*synced)))
+      violation("a sync concurrent with gc fails");
     if (!beside && !same_objects(before, after)) violation("gc changed an object");
     const auto ended = [this, beside](const UploadId& upload) {
       return beside && !others_.have_begun(upload);
@@ -605,10 +606,10 @@ class MoverRun {
     (void)co_await world_.sleep_until(world_.mono_now() + 1h, {});
     parts_.next_run();
     if (scenario_.audits.damage > 0) {
-      Audit mending;
-      mending.level = VerifyLevel::content;
-      mending.mends = true;
-      co_await one_audit(std::move(mending), Weather::quiet);
+      Audit repairing;
+      repairing.level = VerifyLevel::content;
+      repairing.is_repair = true;
+      co_await one_audit(std::move(repairing), Weather::quiet);
       others_.forget();
     }
     const Result<SyncSummary> summary = co_await sync_once(context_, Extra::remove);

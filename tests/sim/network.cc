@@ -31,7 +31,7 @@ class AskedExchange final : public http::Exchange {
 
   [[nodiscard]] const http::RequestHead& head() const override { return call_.head; }
   [[nodiscard]] std::optional<Bytes> body_size() const override { return call_.body.size(); }
-  void keep_place() override {}
+  void mark_authenticated() override {}
   Task<std::size_t> read(MutableByteSpan into) override {
     const std::size_t size = std::min(into.size(), call_.body.size());
     std::ranges::copy(as_bytes(call_.body).first(size), into.begin());
@@ -44,7 +44,7 @@ class AskedExchange final : public http::Exchange {
     is_answered_ = call_.is_whole = true;
     co_return Result<void>();
   }
-  Task<void> begin(http::Answer answer, http::AnswerSize /*size*/) override {
+  Task<void> begin(http::Answer answer, http::ResponseLength /*size*/) override {
     call_.answer = std::move(answer);
     is_answered_ = true;
     co_return Result<void>();
@@ -61,8 +61,8 @@ class AskedExchange final : public http::Exchange {
   [[nodiscard]] const CancelToken& stopping() const override { return call_.stopping; }
   // A simulated client always waits for the whole response.
   [[nodiscard]] const CancelToken& unwanted() const override { return unwanted_; }
-  void answer_by(MonoTime /*deadline*/) override {}
-  void refuse_body() override {}
+  void set_response_deadline(MonoTime /*deadline*/) override {}
+  void abort_body() override {}
 
  private:
   Asked& call_;

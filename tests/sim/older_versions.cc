@@ -67,8 +67,8 @@ asio::awaitable<OlderVersions::Broken> OlderVersions::check_expiry(std::vector<S
   (void)co_await context_.sleep(keep_ + keep_ / 10 + kFollowing);
   for (Store* store : stores) {
     const Keys left = co_await read_below(*store, kVersionsPrefix);
-    if (!left.empty()) broken.push_back(left.begin()->second +
-        " was kept beyond its retention period");
+    if (!left.empty())
+      broken.push_back(left.begin()->second + " was kept beyond its retention period");
   }
   co_return broken;
 }

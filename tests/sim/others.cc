@@ -107,7 +107,7 @@ Task<void> Others::begin_upload(Store& store) {
   GODWIT_CO_TRY(const UploadId upload, co_await multipart.create(context_, key, options));
   MemoryBody body(std::string(1000, 'x'));
   const Upload part{&body, 1000};
-  const PartPlace place{1, 0};
+  const PartPosition place{1, 0};
   GODWIT_CO_CHECK(co_await multipart.put_part(context_, upload, place, part));
   begun_[upload.id] = world_.wall_now();
   if (kind_ == Kind::memory) co_return Result<void>();

@@ -29,7 +29,7 @@ using catalog::Dot;
 
 constexpr Duration kWindow = std::chrono::minutes(1);
 /// Timeout of a client call.
-constexpr Duration kPatience = std::chrono::seconds(90);
+constexpr Duration kTimeout = std::chrono::seconds(90);
 
 /// Part size, and the threshold for multipart uploads.
 constexpr Bytes kPart = 32;
@@ -474,7 +474,7 @@ class PrimariesRun {
     const bool is_removal = strikes(scenario_.removals);
     const std::string body = is_removal ? "" : key + "-" + std::to_string(++last_);
     const std::size_t write = calls.begin(body, world_.mono_now());
-    const Context patient = context_.with_timeout(kPatience);
+    const Context patient = context_.with_timeout(kTimeout);
     const WriteOptions options{.region = region.name};
     MemoryBody bytes(body);
     const transfer::Incoming incoming{.body = &bytes, .size = body.size()};
@@ -490,7 +490,7 @@ class PrimariesRun {
 
   /// Reads a key, then writes it on condition that the key is unchanged.
   asio::awaitable<void> exchange(const Region& region, const std::string& key, Register& calls) {
-    const Context patient = context_.with_timeout(kPatience);
+    const Context patient = context_.with_timeout(kTimeout);
     const ReadOptions reading{.region = region.name};
     auto seen = co_await region.node->group->get(patient, key, reading);
     if (!seen && seen.error().code() != Code::not_found) co_return;
@@ -511,15 +511,15 @@ class PrimariesRun {
     ++(written ? outcome_.copies : outcome_.failures);
     if (!written) co_return;
     calls.end(write, world_.mono_now());
-    if (!calls.may_show(old, begun)) violate(key +
-        ": a conditional write succeeded although its condition was false");
+    if (!calls.may_show(old, begun))
+      violate(key + ": a conditional write succeeded although its condition was false");
     const bool is_first = old.empty() || exchanged_.insert(old).second;
     if (!is_first) violate(key + ": two conditional writes both replaced the same version");
   }
 
   asio::awaitable<void> get(const Region& region, const std::string& key, const Register& calls) {
     const MonoTime begun = world_.mono_now();
-    const Context patient = context_.with_timeout(kPatience);
+    const Context patient = context_.with_timeout(kTimeout);
     const ReadOptions options{.region = region.name};
     auto got = co_await region.node->group->get(patient, key, options);
     if (!got && got.error().code() != Code::not_found) {
@@ -531,8 +531,8 @@ class PrimariesRun {
       auto read = co_await godwit::read_all(*got->object.body, kMiB);
       body = std::move(read).value_or("?");
     }
-    if (!calls.may_show(body, begun)) violate(key +
-        ": a read returned a replaced version: " + body);
+    if (!calls.may_show(body, begun))
+      violate(key + ": a read returned a replaced version: " + body);
   }
 
   /// Changes an object directly in the store, bypassing the replica.
@@ -589,7 +589,7 @@ class PrimariesRun {
     const transfer::Incoming incoming{.body = &body, .size = text.size()};
     auto begun = co_await transfer::begin_body(incoming);
     const replica::PutRequest request{.body = *begun};
-    const Context patient = context_.with_timeout(kPatience);
+    const Context patient = context_.with_timeout(kTimeout);
     const MonoTime asked = world_.mono_now();
     auto written = co_await region.replica().put(patient, key, request);
     if (written && !region.node->process.dead) versions_.note(key, text, asked);
@@ -597,7 +597,7 @@ class PrimariesRun {
   }
 
   asio::awaitable<void> remove(const Region& region, const std::string& key) {
-    const Context patient = context_.with_timeout(kPatience);
+    const Context patient = context_.with_timeout(kTimeout);
     auto written = co_await region.replica().remove(patient, key, std::nullopt);
     note(key, written, "");
     const bool may_be = !written && written.error().outcome() == godwit::Outcome::unknown;
@@ -621,7 +621,7 @@ class PrimariesRun {
   /// Checks only that a read works. The result may legitimately be stale.
   asio::awaitable<void> read(const Region& region, const std::string& key) {
     const ReadOptions options{.from = region.name};
-    const Context patient = context_.with_timeout(kPatience);
+    const Context patient = context_.with_timeout(kTimeout);
     const auto head = co_await region.node->group->head(patient, key, options);
     if (!head && head.error().code() != Code::not_found) ++outcome_.failures;
   }
@@ -668,8 +668,8 @@ class PrimariesRun {
         first = *record;
         shown = there;
       }
-      if (record->versions != first->versions) violate(key +
-          ": the replicas record different versions");
+      if (record->versions != first->versions)
+        violate(key + ": the replicas record different versions");
       if (there != shown) violate(key + ": the stores hold different objects");
     }
     // An external write gets its dot when detected, and only its copies carry the dot.

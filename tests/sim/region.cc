@@ -101,7 +101,7 @@ class Guarded final : public ForwardingStore {
     GODWIT_CO_CHECK(reach());
     co_return co_await inner().multipart()->create(context, key, options);
   }
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override {
     GODWIT_CO_CHECK(reach());
     co_return co_await inner().multipart()->put_part(context, upload, place, part);

@@ -18,7 +18,7 @@ std::string refusal(const std::string& text) {
   return scenario ? "" : scenario.error().to_string();
 }
 
-TEST(Scenario, what_is_said_holds_and_the_rest_is_as_usual) {
+TEST(Scenario, given_keys_apply_and_other_keys_keep_their_defaults) {
   const Scenario scenario = parse_scenario(
                                 "about = \"x\"\n"
                                 "[workload]\nsource = \"file\"\nlargest = \"1MiB\"\n"
@@ -62,7 +62,7 @@ Found found_of(const ObjectState& bytes, const ObjectState& metadata) {
   return {.bytes = body_of(bytes), .metadata = metadata_of(metadata), .modified = {}};
 }
 
-TEST(History, tells_a_version_from_all_that_is_none) {
+TEST(History, distinguishes_a_written_version_from_corrupt_objects) {
   History history;
   const ObjectState one = history.make_version("a", 1000, {});
   const ObjectState two = history.make_version("a", 1000, {});
@@ -96,7 +96,7 @@ TEST(History, knows_what_the_source_had_since_a_moment) {
   EXPECT_TRUE(history.source_had_all_along("a", history.now()));
 }
 
-TEST(Acknowledged, misses_what_is_lost_or_older) {
+TEST(Acknowledged, reports_lost_and_outdated_objects) {
   History history;
   const ObjectState one = history.make_version("a", 100, {});
   const ObjectState two = history.make_version("a", 100, {});
@@ -184,7 +184,7 @@ TEST(Audit, names_what_differs_at_its_level_and_nothing_else) {
   EXPECT_GE(broken(audit, source, stale), 1) << "a verify does not write";
 }
 
-TEST(Sweep, takes_what_is_old_and_nothing_else) {
+TEST(Sweep, removes_old_uploads_and_nothing_else) {
   Sweep sweep;
   sweep.surely_old = WallTime(std::chrono::seconds(100));
   sweep.surely_young = WallTime(std::chrono::seconds(110));
@@ -237,7 +237,7 @@ class OlderVersionsTest : public testing::Test {
   OlderVersions oracle_{world_, std::chrono::hours(1)};
 };
 
-TEST_F(OlderVersionsTest, every_store_keeps_one_until_its_time_is_over) {
+TEST_F(OlderVersionsTest, every_store_keeps_a_version_until_retention_ends) {
   EXPECT_EQ(lost(), 1);
   put(*a_, ".godwit/versions/k/~1");
   EXPECT_EQ(lost(), 1);
@@ -252,7 +252,7 @@ TEST_F(OlderVersionsTest, one_archive_suffices_for_the_loser_of_a_conflict) {
   EXPECT_EQ(overdue(), 0);
 }
 
-TEST(MoverRun, goes_the_same_way_from_the_same_seed_only) {
+TEST(MoverRun, is_determined_by_the_seed_alone) {
   Scenario scenario;
   scenario.workload.target = Kind::file;
   scenario.crash.share = 0.5;

@@ -98,7 +98,7 @@ Task<PutResult> SourceWriter::put_in_parts(std::string key, ObjectState version)
   for (Bytes at = 0; at < bytes.size(); at += part_size) {
     MemoryBody body(bytes.substr(at, part_size));
     const Upload part{&body, std::min<Bytes>(part_size, bytes.size() - at)};
-    const PartPlace place{static_cast<std::uint32_t>(parts.size() + 1), at};
+    const PartPosition place{static_cast<std::uint32_t>(parts.size() + 1), at};
     GODWIT_CO_TRY(const PartInfo sent, co_await multipart.put_part(context, upload, place, part));
     parts.push_back(sent);
   }

@@ -70,7 +70,7 @@ Result<void> take(const toml::table& table, const Takers& takers, const std::str
     // An error from a nested table already includes its location.
     if (!taken && node.is_table()) return taken;
     if (!taken) {
-      return fail(Error(taken.error()).because_of(place + "'" + name + "'"));
+      return fail(Error(taken.error()).with_context(place + "'" + name + "'"));
     }
   }
   return {};

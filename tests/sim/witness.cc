@@ -129,7 +129,7 @@ class Witness final : public ForwardingStore {
     co_return upload;
   }
 
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override {
     GODWIT_CO_CHECK(alive());
     if (keeps_parts()) testimony_.parts->part_begins(upload.id);
@@ -140,7 +140,7 @@ class Witness final : public ForwardingStore {
     co_return stored;
   }
 
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
                            const CopySource& source) override {
     GODWIT_CO_CHECK(alive());
     if (keeps_parts()) testimony_.parts->part_begins(upload.id);
@@ -192,7 +192,7 @@ class Witness final : public ForwardingStore {
   void note_write(const std::string& key, const Result<PutResult>& stored) {
     if (stored && testimony_.wrote) testimony_.wrote(key);
   }
-  void note_part(const UploadId& upload, PartPlace place, const Result<PartInfo>& stored) {
+  void note_part(const UploadId& upload, PartPosition place, const Result<PartInfo>& stored) {
     if (!keeps_parts()) return;
     if (stored) testimony_.parts->part_done(upload.id, place.number);
     if (!stored) testimony_.parts->part_failed(upload.id);

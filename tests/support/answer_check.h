@@ -11,7 +11,7 @@ namespace godwit::service {
 
 /// Validates responses against the schemas of the OpenAPI document. Stricter than a client: an
 /// undeclared field is also a violation. Every function returns the first violation.
-class AnswerCheck {
+class ResponseValidator {
  public:
   using Breach = std::optional<std::string>;
 
@@ -34,7 +34,7 @@ class AnswerCheck {
     for (const Route& route : routes()) {
       const auto names = match(route.path, path);
       if (!names || !*names || route.method != method) continue;
-      if (status < 400 || status == route.fails_alike) return route.answer;
+      if (status < 400 || status == route.error_status_with_body) return route.answer;
     }
     return "Error";
   }

@@ -15,7 +15,7 @@ class CutUploads final : public ForwardingStore {
     ++created;
     co_return co_await ForwardingStore::create(context, key, options);
   }
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override {
     ++sent;
     if (sent == ended_at) co_return fail(Code::cancelled, "the run is ended");

@@ -24,7 +24,7 @@ class StallingWorld final : public World {
   WallTime wall_now() override { return sim_.wall_now() + stalled_; }
   MonoTime mono_now() override { return sim_.mono_now() + stalled_; }
   std::uint64_t random() override { return sim_.random(); }
-  void fill_unguessable(std::span<std::byte> into) override { sim_.fill_unguessable(into); }
+  void fill_secure_random(std::span<std::byte> into) override { sim_.fill_secure_random(into); }
   asio::any_io_executor executor() override { return sim_.executor(); }
   Task<void> sleep_until(MonoTime deadline, CancelToken cancel) override {
     if (deadline != kNoDeadline) deadline -= stalled_;

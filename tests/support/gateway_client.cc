@@ -128,9 +128,9 @@ class InProcessExchange final : public http::Exchange {
   [[nodiscard]] bool answered() const override { return is_answered_; }
   [[nodiscard]] const CancelToken& stopping() const override { return server_.stopping.token(); }
   [[nodiscard]] const CancelToken& unwanted() const override { return unwanted_.token(); }
-  void keep_place() override {}
-  void refuse_body() override { require(false, "refuse_body is not implemented"); }
-  void answer_by(MonoTime deadline) override {
+  void mark_authenticated() override {}
+  void abort_body() override { require(false, "refuse_body is not implemented"); }
+  void set_response_deadline(MonoTime deadline) override {
     if (deadline != kNoDeadline) timers_.spawn(at(deadline, [this] { abandon(); }));
   }
 
@@ -157,7 +157,7 @@ class InProcessExchange final : public http::Exchange {
     co_return co_await end();
   }
 
-  Task<void> begin(http::Answer answer, http::AnswerSize size) override {
+  Task<void> begin(http::Answer answer, http::ResponseLength size) override {
     require(!std::exchange(is_answered_, true), "the handler began a second response");
     GODWIT_CO_CHECK(co_await transfer());
     response_.status = answer.status;

@@ -16,7 +16,7 @@ class MovedStore final : public ForwardingStore, public MountPoint {
   /// `disk` is the disk number, and must outlive the store.
   MovedStore(std::unique_ptr<Store> inner, const std::uint64_t& disk)
       : ForwardingStore(std::move(inner)), disk_(disk), can_(this->inner().capabilities()) {
-    can_.etag_is_md5 = can_.put_tells_md5 = can_.server_side_copy = can_.multipart = false;
+    can_.etag_is_md5 = can_.put_returns_md5 = can_.server_side_copy = can_.multipart = false;
   }
 
   [[nodiscard]] const Capabilities& capabilities() const override { return can_; }

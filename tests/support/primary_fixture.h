@@ -31,7 +31,7 @@ enum class Outage : std::uint8_t {
 };
 
 /// The time after which a transport abandons a stalled request.
-inline constexpr Duration kUntilGivenUp = std::chrono::minutes(1);
+inline constexpr Duration kStalledRequestTimeout = std::chrono::minutes(1);
 
 /// Counts the requests to a store.
 struct Requests {
@@ -78,7 +78,8 @@ class FailingStore final : public ForwardingStore {
  private:
   Task<void> answer(const Context& context) const {
     if (outage_ == Outage::hangs) {
-      const MonoTime end = std::min(context.deadline(), context.world().mono_now() + kUntilGivenUp);
+      const MonoTime end =
+          std::min(context.deadline(), context.world().mono_now() + kStalledRequestTimeout);
       (void)co_await context.world().sleep_until(end, context.cancel());
       co_return fail(Error(Code::timed_out, "no answer").with(Outcome::not_applied));
     }
@@ -126,7 +127,7 @@ class PrimaryReplicaTest : public testing::Test {
                             .keep_versions = keep_versions_,
                             .detection = detection_,
                             .roles = roles_,
-                            .other_process_patience = 4s};
+                            .other_process_timeout = 4s};
     return run(MultiPrimary::open(context_, engine_, std::move(all), std::move(stores)));
   }
   std::string primary_at_start() {

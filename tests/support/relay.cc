@@ -29,7 +29,7 @@ using Time = Clock::time_point;
 constexpr std::size_t kChunk = 16 << 10;
 /// How far ahead the link is scheduled. Must exceed the delay of a late wake-up.
 constexpr auto kLinkAhead = std::chrono::milliseconds(10);
-constexpr int kMostEvents = 256;
+constexpr int kMaxEpollEvents = 256;
 constexpr std::uint64_t kListenerTag = 0;
 constexpr std::uint64_t kWakeTag = 1;
 
@@ -134,9 +134,9 @@ class Relay::Loop {
   Loop& operator=(const Loop&) = delete;
 
   void run() {
-    std::array<epoll_event, kMostEvents> events{};
+    std::array<epoll_event, kMaxEpollEvents> events{};
     while (!stop) {
-      const int count = ::epoll_wait(poll_, events.data(), kMostEvents, wait_ms());
+      const int count = ::epoll_wait(poll_, events.data(), kMaxEpollEvents, wait_ms());
       if (cut.exchange(false)) reset_all();
       for (int i = 0; i < count; ++i) note(events[static_cast<std::size_t>(i)]);
       if (!partitioned) move_all(Clock::now());

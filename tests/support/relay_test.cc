@@ -144,7 +144,7 @@ TEST_F(RelayTest, delivers_every_byte_in_order_and_the_end_of_each_direction) {
   EXPECT_EQ(relay.delivered_bytes(), 2 * sent.size());
 }
 
-TEST_F(RelayTest, costs_one_round_trip_to_connect_and_one_for_each_question) {
+TEST_F(RelayTest, costs_one_round_trip_to_connect_and_one_per_request) {
   Relay& relay = start({.rtt = milliseconds(40)}, echo_.port());
   const auto begin = Clock::now();
   const int fd = connect_to(relay.port());
@@ -201,7 +201,7 @@ TEST_F(RelayTest, holds_everything_while_partitioned_and_delivers_it_afterwards)
   ::close(fd);
 }
 
-TEST_F(RelayTest, resets_what_is_open_when_told_and_takes_new_connections) {
+TEST_F(RelayTest, resets_open_connections_on_request_and_accepts_new_ones) {
   Relay& relay = start({}, echo_.port());
   const int fd = connect_to(relay.port());
   send_all(fd, "a");

@@ -29,7 +29,7 @@ struct Asked {
 };
 
 /// A response from a scripted server.
-struct Said {
+struct ScriptedResponse {
   unsigned status = 200;
   std::vector<http::Headers::Field> headers;
   std::string body;
@@ -39,13 +39,13 @@ struct Said {
 /// responds after `delay` of simulated time.
 class ScriptedTransport final : public http::Transport {
  public:
-  using Script = std::function<Result<Said>(const Asked&)>;
+  using Script = std::function<Result<ScriptedResponse>(const Asked&)>;
 
   ScriptedTransport(World& world, Script first) : script(std::move(first)), world_(world) {}
 
   Task<http::Response> send(const Context& context, http::Request& request) override {
     Asked one{request.method, request.endpoint, request.target, request.headers, {}};
-    std::optional<Said> early = before_body ? before_body(one) : std::nullopt;
+    std::optional<ScriptedResponse> early = before_body ? before_body(one) : std::nullopt;
     if (request.body != nullptr && !early) {
       GODWIT_CO_TRY(one.body, co_await read_all(*request.body, 64 * kMiB));
       if (one.body.size() != request.body_size) co_return fail(Code::corrupted, "another length");
@@ -55,7 +55,8 @@ class ScriptedTransport final : public http::Transport {
       const MonoTime then = world_.mono_now() + delay;
       GODWIT_CO_CHECK(co_await world_.sleep_until(then, context.cancel()));
     }
-    GODWIT_CO_TRY(Said said, early ? Result<Said>(*std::move(early)) : script(one));
+    GODWIT_CO_TRY(ScriptedResponse said,
+                  early ? Result<ScriptedResponse>(*std::move(early)) : script(one));
     http::Response response;
     response.status = said.status;
     for (auto& [name, value] : said.headers) response.headers.add(name, std::move(value));
@@ -66,7 +67,7 @@ class ScriptedTransport final : public http::Transport {
 
   Script script;
   /// Optionally responds before the request body is read.
-  std::function<std::optional<Said>(const Asked&)> before_body;
+  std::function<std::optional<ScriptedResponse>(const Asked&)> before_body;
   Duration delay{};
   std::vector<Asked> asked;
 

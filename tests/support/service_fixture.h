@@ -96,7 +96,7 @@ class ServiceTest : public testing::Test {
   /// Checks that a response conforms to the OpenAPI document.
   static void expect_documented(const std::string& method, const std::string& target,
                                 const Answered& got) {
-    static const AnswerCheck check;
+    static const ResponseValidator check;
     const auto breach =
         check.answer(method, target.substr(0, target.find('?')), got.status,
                      std::string(got.headers.find("Content-Type").value_or("")), got.body);

@@ -92,7 +92,7 @@ class StoreTest : public testing::Test {
     return {std::istreambuf_iterator<char>(file), {}};
   }
   /// Writes directly to target "b", as an external client would.
-  void behind_our_back(const std::string& key, const std::string& body) {
+  void write_externally(const std::string& key, const std::string& body) {
     fs::create_directories(path("b"));
     std::ofstream(path("b/" + key)) << body;
   }

@@ -8,7 +8,7 @@
 namespace godwit::coding {
 namespace {
 
-constexpr std::size_t kLooksAtOnce = 32;
+constexpr std::size_t kConcurrentHeads = 32;
 
 /// A page whose entries are being resolved with HEAD requests.
 struct Page {
@@ -19,17 +19,17 @@ struct Page {
 };
 
 /// Returns true if `seen` is the same stored version that was listed as `row`.
-bool is_listed(const Seen& seen, const ListEntry& row) {
+bool is_listed(const DecodedInfo& seen, const ListEntry& row) {
   return seen.stored_etag == row.etag && seen.stored_size == row.size;
 }
 
-asio::awaitable<void> look(const Context& context, Reading& reading, KnownBodies* known,
+asio::awaitable<void> look(const Context& context, DecodingReader& reading, KnownBodies* known,
                            Page& page) {
   while (!page.error && page.next < page.entries.size()) {
     const std::size_t at = page.next++;
     ListEntry& entry = page.entries[at];
     if (entry.is_prefix || (known != nullptr && known->describe(entry))) continue;
-    const Result<Seen> seen = co_await reading.head(context, entry.key);
+    const Result<DecodedInfo> seen = co_await reading.head(context, entry.key);
     if (seen) {
       const ListEntry row = entry;
       entry.size = seen->info.size;
@@ -47,7 +47,7 @@ asio::awaitable<void> look(const Context& context, Reading& reading, KnownBodies
 
 class CodedListing final : public Listing {
  public:
-  CodedListing(std::unique_ptr<Listing> inner, Reading& reading, KnownBodies* known)
+  CodedListing(std::unique_ptr<Listing> inner, DecodingReader& reading, KnownBodies* known)
       : inner_(std::move(inner)), reading_(reading), known_(known) {}
 
   Task<std::vector<ListEntry>> next(const Context& context) override {
@@ -66,7 +66,7 @@ class CodedListing final : public Listing {
   Task<std::vector<ListEntry>> described(const Context& context) {
     Page page{.entries = pending_, .gone = std::vector<bool>(pending_.size())};
     TaskGroup looks(context.world().executor());
-    const std::size_t at_once = std::min(kLooksAtOnce, pending_.size());
+    const std::size_t at_once = std::min(kConcurrentHeads, pending_.size());
     for (std::size_t i = 0; i < at_once; ++i) looks.spawn(look(context, reading_, known_, page));
     co_await looks.join();
     if (page.error) co_return fail(*std::move(page.error));
@@ -78,14 +78,14 @@ class CodedListing final : public Listing {
   }
 
   std::unique_ptr<Listing> inner_;
-  Reading& reading_;
+  DecodingReader& reading_;
   KnownBodies* known_;
   std::vector<ListEntry> pending_;  // fetched from `inner_` but not yet returned
 };
 
 }  // namespace
 
-std::unique_ptr<Listing> describe_listing(std::unique_ptr<Listing> inner, Reading& reading,
+std::unique_ptr<Listing> describe_listing(std::unique_ptr<Listing> inner, DecodingReader& reading,
                                           KnownBodies* known) {
   return std::make_unique<CodedListing>(std::move(inner), reading, known);
 }

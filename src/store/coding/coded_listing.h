@@ -12,6 +12,7 @@ namespace godwit::coding {
 /// concurrently, unless the optional cache `known` has the object. Omits objects deleted in the
 /// meantime. `reading` and `known` must outlive the listing.
 [[nodiscard]] std::unique_ptr<Listing> describe_listing(std::unique_ptr<Listing> inner,
-                                                        Reading& reading, KnownBodies* known);
+                                                        DecodingReader& reading,
+                                                        KnownBodies* known);
 
 }  // namespace godwit::coding

@@ -13,7 +13,7 @@ namespace {
 
 /// Encoding starts once this many consecutive bytes are buffered. Until then, parts can be
 /// replaced.
-constexpr Bytes kRun = kInHand;
+constexpr Bytes kRun = kMaxInMemoryBody;
 
 std::string etag_of(const std::string& bytes) {
   Xxh128 hash;
@@ -30,8 +30,8 @@ std::unexpected<Error> not_that_part(std::uint32_t number) {
 }
 
 std::unexpected<Error> other_bytes(std::uint32_t number) {
-  return fail(Error(Code::invalid_argument,
-                    "part " + std::to_string(number) + " was already encoded with different content")
+  return fail(Error(Code::invalid_argument, "part " + std::to_string(number) +
+                                                " was already encoded with different content")
                   .with_hint("restart the upload"));
 }
 
@@ -65,7 +65,7 @@ class CodedMultipart::Open {
  public:
   /// `held` counts the buffered bytes of all uploads and must outlive this object. `before` is the
   /// progress made by another process.
-  Open(World& world, Store& inner, const UploadId& upload, const Begun& how,
+  Open(World& world, Store& inner, const UploadId& upload, const UploadEncoding& how,
        const UploadSoFar& before, Bytes& held)
       : id(upload),
         begun(how),
@@ -99,7 +99,7 @@ class CodedMultipart::Open {
   [[nodiscard]] CodedUpload& coded() { return coded_; }
 
   const UploadId id;
-  const Begun begun;
+  const UploadEncoding begun;
 
  private:
   struct Part {
@@ -137,7 +137,7 @@ class CodedMultipart::Open {
   Bytes sent_before_;
   std::optional<PartInfo> cut_;
   std::vector<PartInfo> unnoted_;
-  Bytes held_ = 0;  // bytes of parts that are buffered or being received
+  Bytes held_ = 0;     // bytes of parts that are buffered or being received
   bool busy_ = false;  // a caller is encoding
   bool gone_ = false;
   MonoTime moved_at_;
@@ -171,12 +171,12 @@ std::vector<std::string> CodedMultipart::Open::take_notes() {
 Task<void> CodedMultipart::Open::admit(const Context& context, std::uint32_t number, Bytes size) {
   while (!fits(number, size)) {
     // No timeout is needed while another call is encoding, because that call has its own deadline.
-    const MonoTime until = busy_ ? kNoDeadline : moved_at_ + kPatience;
+    const MonoTime until = busy_ ? kNoDeadline : moved_at_ + kEarlierPartTimeout;
     GODWIT_CO_CHECK(co_await wait(context, until));
     if (gone_) co_return no_such_upload();
-    if (!busy_ && world_.mono_now() >= moved_at_ + kPatience) {
-      co_return fail(Error(Code::unavailable,
-                           "part " + std::to_string(number) + " timed out waiting for earlier parts")
+    if (!busy_ && world_.mono_now() >= moved_at_ + kEarlierPartTimeout) {
+      co_return fail(Error(Code::unavailable, "part " + std::to_string(number) +
+                                                  " timed out waiting for earlier parts")
                          .with(Retry::later)
                          .with_hint("send parts in order, without gaps"));
     }
@@ -187,7 +187,8 @@ Task<void> CodedMultipart::Open::admit(const Context& context, std::uint32_t num
 /// Returns true if the part may be buffered now. The first missing part always may, unless encoding
 /// is in progress.
 bool CodedMultipart::Open::fits(std::uint32_t number, Bytes size) const {
-  const bool has_room = held_ + size <= kMostHeld && held_in_all_ + size <= kMostHeldInAll;
+  const bool has_room =
+      held_ + size <= kMaxBufferedPerUpload && held_in_all_ + size <= kMaxBufferedTotal;
   if (has_room) return true;
   std::uint32_t missing = next_;
   while (parts_.contains(missing)) ++missing;
@@ -262,8 +263,8 @@ Result<void> CodedMultipart::Open::check(std::span<const PartInfo> wanted) const
     }
     const bool late = coded_.finished() || part.number < next_;
     if (found->second.bytes && late) {
-      return fail(Code::invalid_argument,
-                  "part " + std::to_string(part.number) + " arrived after later parts were encoded");
+      return fail(Code::invalid_argument, "part " + std::to_string(part.number) +
+                                              " arrived after later parts were encoded");
     }
   }
   for (const auto& [number, part] : parts_) {
@@ -309,7 +310,7 @@ Task<void> CodedMultipart::Open::wait(const Context& context, MonoTime until) {
   co_return context.check();
 }
 
-CodedMultipart::CodedMultipart(World& world, Store& inner, Writing& writing)
+CodedMultipart::CodedMultipart(World& world, Store& inner, EncodingWriter& writing)
     : world_(world), inner_(inner), writing_(writing) {}
 
 CodedMultipart::~CodedMultipart() = default;
@@ -321,12 +322,12 @@ Result<std::shared_ptr<CodedMultipart::Open>> CodedMultipart::find(const UploadI
 }
 
 Result<void> CodedMultipart::check_room() const {
-  if (open_.size() < kMost) return {};
+  if (open_.size() < kMaxOpenUploads) return {};
   return fail(Error(Code::limit_exceeded, "too many uploads are open").with(Retry::later));
 }
 
 std::shared_ptr<CodedMultipart::Open> CodedMultipart::add(const UploadId& upload,
-                                                          const Begun& begun,
+                                                          const UploadEncoding& begun,
                                                           const UploadSoFar& before) {
   auto open = std::make_shared<Open>(world_, inner_, upload, begun, before, held_);
   return open_.try_emplace(upload.id, std::move(open)).first->second;
@@ -337,7 +338,7 @@ Task<UploadId> CodedMultipart::create(const Context& context, const std::string&
   GODWIT_CO_CHECK(check_unmarked(options.metadata));
   if (!writing_.changes()) co_return co_await inner_.multipart()->create(context, key, options);
   GODWIT_CO_CHECK(check_room());
-  const Begun begun{.coding = writing_.new_coding(), .etag = options.content_etag};
+  const UploadEncoding begun{.coding = writing_.new_coding(), .etag = options.content_etag};
   const PutOptions here = writing_.marked(options, begun.coding, std::nullopt, begun.etag);
   GODWIT_CO_TRY(UploadId upload, co_await inner_.multipart()->create(context, key, here));
   const PutOptions mark = writing_.marked({}, begun.coding, std::nullopt, begun.etag);
@@ -347,23 +348,23 @@ Task<UploadId> CodedMultipart::create(const Context& context, const std::string&
 }
 
 Task<PartInfo> CodedMultipart::put_part(const Context& context, const UploadId& upload,
-                                        PartPlace place, Upload part) {
+                                        PartPosition place, Upload part) {
   if (!is_marked(upload)) {
     co_return co_await inner_.multipart()->put_part(context, upload, place, part);
   }
   GODWIT_CO_CHECK(context.check());
   GODWIT_CO_TRY(const std::shared_ptr<Open> open, find(upload));
-  if (place.number == 0 || place.number > kMostParts || part.size > kLargestPart) {
+  if (place.number == 0 || place.number > kMaxPartCount || part.size > kLargestPart) {
     co_return fail(Code::invalid_argument, "parts are numbered from 1 to " +
-                                               std::to_string(kMostParts) + " and have at most " +
-                                               format_bytes(kLargestPart));
+                                               std::to_string(kMaxPartCount) +
+                                               " and have at most " + format_bytes(kLargestPart));
   }
   co_return co_await open->put(context, place.number, part);
 }
 
 /// Copies through this process, because the source's stored bytes have a different encoding.
 Task<PartInfo> CodedMultipart::copy_part(const Context& context, const UploadId& upload,
-                                         PartPlace place, const CopySource& source) {
+                                         PartPosition place, const CopySource& source) {
   co_return co_await put_copied_part(context, *this, upload, place, source);
 }
 
@@ -379,7 +380,7 @@ Task<std::vector<PartInfo>> CodedMultipart::parts(const Context& context, const 
 Task<std::shared_ptr<CodedMultipart::Open>> CodedMultipart::go_on(const Context& context,
                                                                   const UploadId& upload) {
   GODWIT_CO_CHECK(check_room());
-  GODWIT_CO_TRY(const Begun begun, writing_.begun(mark_in(upload)));
+  GODWIT_CO_TRY(const UploadEncoding begun, writing_.begun(mark_in(upload)));
   const UploadId there = below(upload);
   GODWIT_CO_TRY(const std::vector<PartInfo> arrived,
                 co_await inner_.multipart()->parts(context, there));
@@ -402,7 +403,7 @@ Task<PutResult> CodedMultipart::complete(const Context& context, const UploadId&
   GODWIT_CO_TRY(const PutResult stored, co_await open->coded().complete(context, marked));
   open_.erase(upload.id);
   open->end();
-  co_return Writing::told(stored, etag, open->coded().md5());
+  co_return EncodingWriter::told(stored, etag, open->coded().md5());
 }
 
 Task<void> CodedMultipart::abort(const Context& context, const UploadId& upload) {

@@ -12,34 +12,35 @@ namespace godwit::coding {
 /// Multipart uploads for a store that compresses or encrypts. Parts are encoded in plaintext order,
 /// regardless of their arrival order.
 ///
-/// An early part is buffered, up to `kMostHeld` bytes per upload and `kMostHeldInAll` in total.
-/// Beyond that, the call waits for the earlier parts, and fails after `kPatience` without progress.
-/// Callers must therefore number parts from 1 without gaps and start earlier parts first. The next
-/// part in sequence never waits for a later part, so there is no deadlock. A buffered part can be
-/// replaced; an encoded part can only be repeated with identical bytes.
+/// An early part is buffered, up to `kMaxBufferedPerUpload` bytes per upload and
+/// `kMaxBufferedTotal` in total. Beyond that, the call waits for the earlier parts, and fails after
+/// `kEarlierPartTimeout` without progress. Callers must therefore number parts from 1 without gaps
+/// and start earlier parts first. The next part in sequence never waits for a later part, so there
+/// is no deadlock. A buffered part can be replaced; an encoded part can only be repeated with
+/// identical bytes.
 ///
 /// The upload ID records the encoding, so a store reopened with other options can still continue.
 /// For an upload from another process, `parts` uses UploadId::notes to find the stored parts; parts
 /// that were only buffered must be sent again. Use only on the engine executor.
 class CodedMultipart final : public Multipart {
  public:
-  static constexpr Bytes kMostHeld = 32 * kMiB;
-  static constexpr Bytes kMostHeldInAll = 64 * kMiB;
+  static constexpr Bytes kMaxBufferedPerUpload = 32 * kMiB;
+  static constexpr Bytes kMaxBufferedTotal = 64 * kMiB;
   static constexpr Bytes kLargestPart = 64 * kMiB;
-  static constexpr Duration kPatience = std::chrono::minutes(1);
+  static constexpr Duration kEarlierPartTimeout = std::chrono::minutes(1);
   /// With parts of `kLargestPart`, this allows larger objects than any service accepts.
-  static constexpr std::uint32_t kMostParts = 100'000;
+  static constexpr std::uint32_t kMaxPartCount = 100'000;
   /// Maximum number of open uploads.
-  static constexpr std::size_t kMost = 1000;
+  static constexpr std::size_t kMaxOpenUploads = 1000;
 
-  CodedMultipart(World& world, Store& inner, Writing& writing);
+  CodedMultipart(World& world, Store& inner, EncodingWriter& writing);
   ~CodedMultipart() override;
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override;
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override;
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
                            const CopySource& source) override;
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override;
   Task<PutResult> complete(const Context& context, const UploadId& upload,
@@ -51,13 +52,14 @@ class CodedMultipart final : public Multipart {
   class Open;
   [[nodiscard]] Result<std::shared_ptr<Open>> find(const UploadId& upload) const;
   [[nodiscard]] Result<void> check_room() const;
-  std::shared_ptr<Open> add(const UploadId& upload, const Begun& begun, const UploadSoFar& before);
+  std::shared_ptr<Open> add(const UploadId& upload, const UploadEncoding& begun,
+                            const UploadSoFar& before);
   [[nodiscard]] Task<std::shared_ptr<Open>> go_on(const Context& context, const UploadId& upload);
 
   World& world_;
   Store& inner_;
-  Writing& writing_;
-  Bytes held_ = 0;  // bytes buffered by all open uploads
+  EncodingWriter& writing_;
+  Bytes held_ = 0;                                     // bytes buffered by all open uploads
   std::map<std::string, std::shared_ptr<Open>> open_;  // by upload ID
 };
 

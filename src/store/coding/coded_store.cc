@@ -27,16 +27,16 @@ class CodedStore final : public ForwardingStore {
     // copies.
     identity_.service.insert(0, "coded ");
     capabilities_.server_side_copy = capabilities_.part_layout = false;
-    capabilities_.put_tells_md5 = capabilities_.remove_if_match = false;
+    capabilities_.put_returns_md5 = capabilities_.remove_if_match = false;
     capabilities_.list_has_etag = true;
     // Out-of-order parts are buffered in memory, and an S3 client may never send the missing parts.
     capabilities_.s3_uploads = false;
-    if (!capabilities_.multipart) capabilities_.max_put_size = kInHand;
+    if (!capabilities_.multipart) capabilities_.max_put_size = kMaxInMemoryBody;
     if (!capabilities_.multipart || !spec.changes()) return;
     capabilities_.max_put_size = std::numeric_limits<Bytes>::max();
     capabilities_.min_part_size = 1;
     capabilities_.max_part_size = CodedMultipart::kLargestPart;
-    capabilities_.max_parts = CodedMultipart::kMostParts;
+    capabilities_.max_parts = CodedMultipart::kMaxPartCount;
   }
 
   const StoreIdentity& identity() const override { return identity_; }
@@ -46,7 +46,7 @@ class CodedStore final : public ForwardingStore {
   Multipart* multipart() override { return capabilities_.multipart ? &multipart_ : nullptr; }
 
   Task<ObjectInfo> head(const Context& context, const std::string& key) override {
-    Result<Seen> seen = co_await reading_.head(context, key);
+    Result<DecodedInfo> seen = co_await reading_.head(context, key);
     if (!seen) co_return placed(std::move(seen).error(), "head", key);
     co_return std::move(seen->info);
   }
@@ -76,8 +76,8 @@ class CodedStore final : public ForwardingStore {
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,
                                          const RemoveOptions& options) override {
     if (options.if_match.empty()) co_return co_await inner().remove(context, keys);
-    co_return placed(Error(Code::unsupported, "an encoded store has no conditional delete"), "remove",
-                     keys.front());
+    co_return placed(Error(Code::unsupported, "an encoded store has no conditional delete"),
+                     "remove", keys.front());
   }
 
   std::unique_ptr<Listing> list(const ListOptions& options) override {
@@ -96,8 +96,8 @@ class CodedStore final : public ForwardingStore {
   KnownBodies known_;
   StoreIdentity identity_;
   Capabilities capabilities_;
-  Reading reading_;
-  Writing writing_;
+  DecodingReader reading_;
+  EncodingWriter writing_;
   CodedMultipart multipart_;
 };
 
@@ -112,7 +112,7 @@ Result<std::unique_ptr<Store>> with_coding(World& world, std::unique_ptr<Store> 
   std::optional<KeyRing> keys;
   if (!spec->key_file.empty()) {
     auto loaded = load_keys(world, spec->key_file);
-    if (!loaded) return fail(std::move(loaded).error().because_of("encryption_key_file"));
+    if (!loaded) return fail(std::move(loaded).error().with_context("encryption_key_file"));
     keys = *std::move(loaded);
   }
   return std::make_unique<CodedStore>(world, std::move(inner), *spec, std::move(keys), listed);

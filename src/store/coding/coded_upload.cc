@@ -26,7 +26,7 @@ CodedUpload::CodedUpload(World& world, Store& inner, UploadId upload, const Codi
 
 Bytes CodedUpload::part_size() const {
   const Capabilities& can = inner_.capabilities();
-  const Bytes size = kInHand << (parts_.size() / kPartsOfOneSize);
+  const Bytes size = kMaxInMemoryBody << (parts_.size() / kPartsOfOneSize);
   return std::clamp(size, can.min_part_size, can.max_part_size);
 }
 
@@ -62,7 +62,8 @@ Task<void> CodedUpload::finish(const Context& context) {
 
 /// Sends all unsent data as one part.
 Task<void> CodedUpload::send(const Context& context) {
-  const PartPlace place{.number = static_cast<std::uint32_t>(parts_.size() + 1), .offset = offset_};
+  const PartPosition place{.number = static_cast<std::uint32_t>(parts_.size() + 1),
+                           .offset = offset_};
   for (std::size_t tries = 1;; ++tries) {
     ViewBody body(as_bytes(unsent_));
     const Upload part{&body, unsent_.size()};

@@ -56,6 +56,6 @@ class CodedUpload {
 };
 
 /// Bodies up to this size are encoded in memory. Also the initial part size.
-inline constexpr Bytes kInHand = 8 * kMiB;
+inline constexpr Bytes kMaxInMemoryBody = 8 * kMiB;
 
 }  // namespace godwit::coding

@@ -19,7 +19,8 @@ Result<int> parse_level(const std::string& text, Compression compression) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), level);
   const bool number = error == std::errc() && end == text.data() + text.size();
   if (number && level >= 1 && level <= highest) return level;
-  return fail(Error(Code::invalid_argument, "'compression_level': '" + text + "' is not a level of " +
+  return fail(Error(Code::invalid_argument, "'compression_level': '" + text +
+                                                "' is not a level of " +
                                                 std::string(to_string(compression)))
                   .with_hint("1 to " + std::to_string(highest)));
 }
@@ -58,7 +59,7 @@ Result<std::optional<CodingSpec>> take_coding(StoreSpec& spec) {
   const OptionReader reader(own, coding_options());
   CodingSpec coding;
   auto chosen = reader.choice("compression");
-  if (!chosen) return fail(std::move(chosen).error().because_of("'compression'"));
+  if (!chosen) return fail(std::move(chosen).error().with_context("'compression'"));
   const std::string& compression = *chosen;
   if (compression == "zstd") coding.compression = Compression::zstd;
   if (compression == "gzip") coding.compression = Compression::gzip;
@@ -67,7 +68,7 @@ Result<std::optional<CodingSpec>> take_coding(StoreSpec& spec) {
   }
   if (const auto size = reader.text("compression_min_size")) {
     auto least = parse_bytes(*size);
-    if (!least) return fail(std::move(least).error().because_of("'compression_min_size'"));
+    if (!least) return fail(std::move(least).error().with_context("'compression_min_size'"));
     coding.min_size = *least;
   }
   coding.key_file = reader.text("encryption_key_file").value_or("");

@@ -12,9 +12,9 @@ namespace godwit::coding {
 /// The compression and encryption settings of a store.
 struct CodingSpec {
   Compression compression = Compression::none;
-  int level = 0;  ///< compression level; 0 selects `default_level`
+  int level = 0;              ///< compression level; 0 selects `default_level`
   Bytes min_size = 4 * kKiB;  ///< smaller bodies are not compressed
-  std::string key_file;  ///< empty disables encryption
+  std::string key_file;       ///< empty disables encryption
 
   /// Returns true if new bodies are compressed or encrypted.
   [[nodiscard]] bool changes() const {

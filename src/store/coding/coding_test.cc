@@ -66,7 +66,7 @@ class Watched final : public ForwardingStore {
     const Upload cut{&body, upload.size};
     co_return co_await inner().put(context, key, cut, options);
   }
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override {
     GODWIT_CO_TRY(std::string bytes, co_await read_all(*part.body, part.size));
     below_.parts.push_back(bytes);
@@ -118,7 +118,7 @@ Task<PartInfo> put_part_of(Context context, Store& store, UploadId upload, std::
   const Bytes size = bytes.size();
   MemoryBody body(std::move(bytes));
   const Upload part{&body, size};
-  const PartPlace place{.number = number, .offset = 0};
+  const PartPosition place{.number = number, .offset = 0};
   co_return co_await store.multipart()->put_part(context, upload, place, part);
 }
 
@@ -188,14 +188,14 @@ class CodedTest : public testing::Test {
   const std::string key_ = "k";
 };
 
-TEST_F(CodedTest, what_is_stored_is_smaller_sealed_or_both_and_reads_as_it_was) {
+TEST_F(CodedTest, objects_are_compressed_or_encrypted_and_read_back_unchanged) {
   const std::string plain = text_of(300'000);
   ASSERT_TRUE(put(open(zstd_), plain));
   EXPECT_LT(head(*raw())->size, plain.size() / 3);
   EXPECT_EQ(coding_of_stored(), "zstd");
   EXPECT_EQ(get(*store_).value(), plain);
   ASSERT_TRUE(put(open(sealed_), plain));
-  EXPECT_EQ(opened_size(head(*raw())->size).value(), plain.size());
+  EXPECT_EQ(decrypted_size(head(*raw())->size).value(), plain.size());
   EXPECT_EQ(coding_of_stored(), "aes-256-gcm");
   EXPECT_EQ(get(*raw())->find("line"), std::string::npos);
   ASSERT_TRUE(put(open(both_), plain));
@@ -208,7 +208,7 @@ TEST_F(CodedTest, what_is_stored_is_smaller_sealed_or_both_and_reads_as_it_was) 
   EXPECT_EQ(get(*store_).value(), plain);
 }
 
-TEST_F(CodedTest, nobody_without_the_key_sees_the_md5_of_a_sealed_body) {
+TEST_F(CodedTest, the_md5_of_an_encrypted_body_is_hidden_without_the_key) {
   const std::string plain = text_of(100);
   ASSERT_TRUE(put(open(sealed_), plain));
   const ObjectInfo stored = head(*raw()).value();
@@ -217,7 +217,7 @@ TEST_F(CodedTest, nobody_without_the_key_sees_the_md5_of_a_sealed_body) {
   }
 }
 
-TEST_F(CodedTest, what_does_not_shrink_and_what_is_small_is_stored_as_it_is) {
+TEST_F(CodedTest, small_and_incompressible_objects_are_stored_uncompressed) {
   for (const std::string& plain : {noise_of(100'000), text_of(1000), noise_of(9 * kMiB)}) {
     ASSERT_TRUE(put(open(zstd_), plain));
     EXPECT_EQ(coding_of_stored(), "");
@@ -226,19 +226,19 @@ TEST_F(CodedTest, what_does_not_shrink_and_what_is_small_is_stored_as_it_is) {
   }
 }
 
-TEST_F(CodedTest, bodies_of_all_sizes_and_their_ranges_read_as_they_were) {
+TEST_F(CodedTest, bodies_and_ranges_of_all_sizes_round_trip) {
   std::mt19937 random(1);
   for (const CodingSpec& spec : {zstd_, gzip_, sealed_, both_}) {
     Store& store = open(spec);
-    for (const Bytes size :
-         {Bytes{0}, Bytes{1}, kChunkSize - 1, kChunkSize, kChunkSize + 1, kFrameSize - 1,
-          kFrameSize, kFrameSize + 1, kInHand - 1, kInHand, kInHand + 1, 2 * kInHand + 777}) {
+    for (const Bytes size : {Bytes{0}, Bytes{1}, kChunkSize - 1, kChunkSize, kChunkSize + 1,
+                             kFrameSize - 1, kFrameSize, kFrameSize + 1, kMaxInMemoryBody - 1,
+                             kMaxInMemoryBody, kMaxInMemoryBody + 1, 2 * kMaxInMemoryBody + 777}) {
       const std::string plain = text_of(size);
       ASSERT_TRUE(put(store, plain));
       const Result<std::string> whole = get(store);
       ASSERT_TRUE(whole) << size << whole.error().to_string();
       EXPECT_TRUE(*whole == plain) << size;
-      for (int i = 0; size > 0 && i < (size < kInHand - 1 ? 20 : 6); ++i) {
+      for (int i = 0; size > 0 && i < (size < kMaxInMemoryBody - 1 ? 20 : 6); ++i) {
         // Include offsets near frame and chunk boundaries.
         const Bytes near = random() % 3 == 0 ? random() % (size / kChunkSize + 1) * kChunkSize : 0;
         const Bytes offset =
@@ -252,23 +252,23 @@ TEST_F(CodedTest, bodies_of_all_sizes_and_their_ranges_read_as_they_were) {
   }
 }
 
-TEST_F(CodedTest, no_flipped_bit_and_no_cut_of_a_sealed_body_reads) {
+TEST_F(CodedTest, a_corrupted_or_truncated_encrypted_body_is_rejected) {
   Store& store = open(sealed_);
   ASSERT_TRUE(put(store, "attack at dawn"));
   const std::unique_ptr<Store> stored = raw();
-  const std::string sealed = get(*stored).value();
+  const std::string encrypted = get(*stored).value();
   PutOptions options;
   options.metadata = head(*stored)->metadata;
-  for (std::size_t bit = 0; bit < sealed.size() * 8; ++bit) {
-    std::string flipped = sealed;
+  for (std::size_t bit = 0; bit < encrypted.size() * 8; ++bit) {
+    std::string flipped = encrypted;
     flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ (1 << (bit % 8)));
     ASSERT_TRUE(put(*stored, flipped, options));
     const auto read = get(store);
     ASSERT_FALSE(read) << bit;
     EXPECT_EQ(read.error().code(), Code::corrupted) << bit;
   }
-  for (std::size_t size = 0; size < sealed.size(); ++size) {
-    ASSERT_TRUE(put(*stored, sealed.substr(0, size), options));
+  for (std::size_t size = 0; size < encrypted.size(); ++size) {
+    ASSERT_TRUE(put(*stored, encrypted.substr(0, size), options));
     const auto read = get(store);
     ASSERT_FALSE(read) << size;
     EXPECT_EQ(read.error().code(), Code::corrupted) << size;
@@ -299,7 +299,7 @@ TEST_F(CodedTest, keys_rotate_and_a_missing_one_is_named) {
   EXPECT_EQ(wrong.error().code(), Code::corrupted);
 }
 
-TEST_F(CodedTest, what_was_put_with_other_settings_is_read) {
+TEST_F(CodedTest, objects_written_with_other_settings_are_readable) {
   const std::string plain = text_of(100'000);
   CodingSpec off;
   for (const CodingSpec& writer : {off, zstd_, gzip_}) {
@@ -311,14 +311,14 @@ TEST_F(CodedTest, what_was_put_with_other_settings_is_read) {
   }
 }
 
-TEST_F(CodedTest, a_body_that_was_coded_elsewhere_is_refused) {
+TEST_F(CodedTest, an_already_encoded_body_is_rejected) {
   ASSERT_TRUE(put(open(zstd_), text_of(10'000)));
   PutOptions options;
   options.metadata = head(*raw())->metadata;
   EXPECT_EQ(put(*store_, get(*raw()).value(), options).error().code(), Code::invalid_argument);
 }
 
-TEST_F(CodedTest, a_listing_tells_plain_sizes_and_leaves_out_what_is_removed_meanwhile) {
+TEST_F(CodedTest, a_listing_reports_plain_sizes_and_omits_deleted_objects) {
   Store& store = open(both_);
   ASSERT_TRUE(run(put_object(context_, store, "a", text_of(10'000), {})));
   ASSERT_TRUE(run(put_object(context_, store, "b", "x", {})));
@@ -335,7 +335,7 @@ TEST_F(CodedTest, a_listing_tells_plain_sizes_and_leaves_out_what_is_removed_mea
   EXPECT_EQ(later[1].key, "c");
 }
 
-TEST_F(CodedTest, a_listing_that_is_made_again_looks_only_at_what_is_new) {
+TEST_F(CodedTest, a_repeated_listing_heads_only_new_objects) {
   Store& store = open(both_, Listed::often);
   PutOptions of_parts;
   of_parts.content_etag = to_hex(md5(as_bytes(std::string("parts")))) + "-7";
@@ -353,7 +353,7 @@ TEST_F(CodedTest, a_listing_that_is_made_again_looks_only_at_what_is_new) {
   EXPECT_EQ(later[1], first[1]);
 }
 
-TEST_F(CodedTest, the_cost_of_calls_is_what_the_readme_says) {
+TEST_F(CodedTest, request_counts_match_the_readme) {
   Store& store = open(both_);
   ASSERT_TRUE(put(store, text_of(3 * kMiB)));
   const auto cost = [this](auto call) {
@@ -369,7 +369,7 @@ TEST_F(CodedTest, the_cost_of_calls_is_what_the_readme_says) {
   EXPECT_EQ(cost([&] { return get_range(*store_, kMiB, 10); }), (Cost{1, 1}));
 }
 
-TEST_F(CodedTest, versions_are_known_by_their_plain_tokens) {
+TEST_F(CodedTest, conditions_use_the_plaintext_etag) {
   Store& store = open(both_);
   const std::string first = put(store, text_of(10'000))->etag;
   PutOptions matches;
@@ -386,7 +386,7 @@ TEST_F(CodedTest, versions_are_known_by_their_plain_tokens) {
 
 // Edge case 45: after a disconnect at any byte, the object is the old or the new version, with the
 // matching checksum.
-TEST_F(CodedTest, a_link_that_is_cut_at_any_byte_leaves_one_whole_object) {
+TEST_F(CodedTest, a_disconnect_at_any_byte_leaves_one_intact_object) {
   const std::string old = text_of(5000);
   const std::string plain = text_of(6000);
   const std::string checksum = to_hex(md5(as_bytes(plain)));
@@ -408,22 +408,22 @@ TEST_F(CodedTest, a_link_that_is_cut_at_any_byte_leaves_one_whole_object) {
   }
 }
 
-TEST_F(CodedTest, a_part_that_was_not_taken_is_sent_again_with_the_very_same_bytes) {
+TEST_F(CodedTest, a_failed_part_is_resent_with_identical_bytes) {
   Store& store = open(sealed_);
   below_.failing_parts = 2;
-  const std::string plain = text_of(kInHand + 5000);
+  const std::string plain = text_of(kMaxInMemoryBody + 5000);
   ASSERT_TRUE(put(store, plain));
   ASSERT_EQ(below_.parts.size(), 4);
   EXPECT_TRUE(below_.parts[0] == below_.parts[1] && below_.parts[1] == below_.parts[2]);
   EXPECT_TRUE(get(store).value() == plain);
 }
 
-TEST_F(CodedTest, no_two_puts_of_one_body_are_sealed_alike) {
+TEST_F(CodedTest, two_puts_of_one_body_have_different_ciphertexts) {
   Store& store = open(sealed_);
   ASSERT_TRUE(put(store, "the same"));
   const std::string first = get(*raw()).value();
   ASSERT_TRUE(put(store, "the same"));
-  EXPECT_NE(get(*raw())->substr(kSealHeader), first.substr(kSealHeader));
+  EXPECT_NE(get(*raw())->substr(kEncryptionHeaderSize), first.substr(kEncryptionHeaderSize));
 }
 
 class CodedParts : public CodedTest {
@@ -443,7 +443,7 @@ class CodedParts : public CodedTest {
   }
 };
 
-TEST_F(CodedParts, larger_than_what_is_held_become_one_object_in_any_order) {
+TEST_F(CodedParts, large_uploads_complete_with_parts_in_any_order) {
   const std::string plain = text_of(44 * kMiB + 5);
   for (const CodingSpec& spec : {zstd_, both_, sealed_}) {
     Store& store = open(spec);
@@ -463,7 +463,7 @@ TEST_F(CodedParts, larger_than_what_is_held_become_one_object_in_any_order) {
   }
 }
 
-TEST_F(CodedParts, one_that_is_coded_is_taken_again_with_the_same_bytes_only) {
+TEST_F(CodedParts, an_encoded_part_can_be_repeated_only_with_the_same_bytes) {
   Store& store = open(both_);
   const UploadId upload = create(store);
   const PartInfo first = part(store, upload, 1, text_of(9 * kMiB)).value();
@@ -473,7 +473,7 @@ TEST_F(CodedParts, one_that_is_coded_is_taken_again_with_the_same_bytes_only) {
   EXPECT_TRUE(get(store).value() == text_of(9 * kMiB));
 }
 
-TEST_F(CodedParts, a_failed_part_below_is_made_good_by_the_next_try) {
+TEST_F(CodedParts, a_retry_recovers_from_a_failed_underlying_part) {
   Store& store = open(both_);
   const UploadId upload = create(store);
   below_.failing_parts = 3;
@@ -484,7 +484,7 @@ TEST_F(CodedParts, a_failed_part_below_is_made_good_by_the_next_try) {
   EXPECT_TRUE(get(store).value() == plain);
 }
 
-TEST_F(CodedParts, that_wait_in_vain_for_an_earlier_one_give_up) {
+TEST_F(CodedParts, time_out_waiting_for_an_earlier_part) {
   Store& store = open(both_);
   const UploadId upload = create(store);
   for (const std::uint32_t number : {2U, 3U, 4U, 5U}) {
@@ -495,11 +495,11 @@ TEST_F(CodedParts, that_wait_in_vain_for_an_earlier_one_give_up) {
   ASSERT_FALSE(late);
   EXPECT_EQ(late.error().code(), Code::unavailable);
   EXPECT_EQ(late.error().retry(), Retry::later);
-  EXPECT_GE(world_.mono_now() - start, CodedMultipart::kPatience);
+  EXPECT_GE(world_.mono_now() - start, CodedMultipart::kEarlierPartTimeout);
   EXPECT_TRUE(part(store, upload, 1, "the one that all wait for"));
 }
 
-TEST_F(CodedParts, of_several_uploads_share_what_may_be_held_and_all_of_them_end) {
+TEST_F(CodedParts, concurrent_uploads_share_the_buffer_and_all_finish) {
   Store& store = open(zstd_);
   constexpr std::uint32_t kUploads = 3;
   const std::string plain = text_of(8 * kMiB);
@@ -512,7 +512,7 @@ TEST_F(CodedParts, of_several_uploads_share_what_may_be_held_and_all_of_them_end
   }
   const MonoTime start = world_.mono_now();
   EXPECT_FALSE(part(store, uploads[2], 2, plain)) << "the buffer for early parts is full";
-  EXPECT_GE(world_.mono_now() - start, CodedMultipart::kPatience);
+  EXPECT_GE(world_.mono_now() - start, CodedMultipart::kEarlierPartTimeout);
   for (std::uint32_t i = 0; i < kUploads; ++i) {
     for (std::uint32_t number = 1; number <= 5; ++number) {
       const auto sent = part(store, uploads[i], number, plain);
@@ -534,7 +534,7 @@ TEST_F(CodedParts, of_several_uploads_share_what_may_be_held_and_all_of_them_end
   }
 }
 
-TEST_F(CodedParts, of_another_process_can_be_freed) {
+TEST_F(CodedParts, an_upload_of_another_process_can_be_aborted) {
   const UploadId upload = create(open(both_));
   Store& other = open(both_);
   const auto listed = run(other.multipart()->list(context_, "")).value();
@@ -577,7 +577,7 @@ class ResumedParts : public CodedParts {
   std::vector<PartInfo> parts_;
 };
 
-TEST_F(ResumedParts, go_on_behind_what_the_store_has_and_become_one_object) {
+TEST_F(ResumedParts, resume_after_the_stored_parts_and_form_one_object) {
   // Some of the data is compressible, so frames end at arbitrary offsets.
   const std::string plain = noise_of(9 * kMiB) + text_of(2 * kMiB) + noise_of(12 * kMiB + 500'005);
   for (const CodingSpec& spec : {zstd_, sealed_, both_}) {
@@ -605,19 +605,20 @@ TEST_F(ResumedParts, go_on_behind_what_the_store_has_and_become_one_object) {
   }
 }
 
-TEST_F(ResumedParts, of_two_processes_are_never_sealed_with_one_nonce) {
+TEST_F(ResumedParts, two_processes_never_reuse_a_nonce) {
   put_up_to(begin_process(sealed_), noise_of(3 * kPart), 4);
   upload_.notes.clear();
   put_up_to(begin_process(sealed_), text_of(3 * kPart), 4);
   ASSERT_EQ(below_.parts.size(), 2);
   const auto prefix = [this](std::size_t part, std::uint64_t chunk) {
-    return below_.parts[part].substr(kSealHeader + chunk * kSealedChunkSize, sizeof(NoncePrefix));
+    return below_.parts[part].substr(kEncryptionHeaderSize + chunk * kEncryptedChunkSize,
+                                     sizeof(NoncePrefix));
   };
   EXPECT_EQ(prefix(0, 0), prefix(0, 1));
   EXPECT_NE(prefix(0, 0), prefix(1, 0)) << "the nonce must not be reused for different data";
 }
 
-TEST_F(ResumedParts, the_rest_of_a_part_is_that_of_the_same_bytes) {
+TEST_F(ResumedParts, a_resumed_part_requires_the_same_bytes) {
   const std::string plain = noise_of(3 * kPart);
   put_up_to(begin_process(both_), plain, 4);
   Store& store = begin_process(both_);
@@ -630,7 +631,7 @@ TEST_F(ResumedParts, the_rest_of_a_part_is_that_of_the_same_bytes) {
   EXPECT_TRUE(get(store).value() == plain);
 }
 
-TEST_F(ResumedParts, whose_notes_are_lost_come_again) {
+TEST_F(ResumedParts, are_resent_if_the_resume_state_is_lost) {
   const std::string plain = noise_of(5 * kPart);
   put_up_to(begin_process(both_), plain, 6);
   std::erase_if(upload_.notes, [](const std::string& note) { return note.starts_with("sent 2 "); });
@@ -642,15 +643,17 @@ TEST_F(ResumedParts, whose_notes_are_lost_come_again) {
   EXPECT_TRUE(get(store).value() == plain);
 }
 
-TEST_F(ResumedParts, stay_coded_as_they_were_begun_whatever_the_settings_are_now) {
+TEST_F(ResumedParts, keep_their_original_encoding_after_a_settings_change) {
   const std::string plain = noise_of(3 * kPart);
   put_up_to(begin_process(both_), plain, 4);
   CodingSpec off;
   off.key_file = both_.key_file;
   for (const CodingSpec& spec : {gzip_, CodingSpec{}}) {
-    EXPECT_FALSE(run(open(spec).multipart()->parts(context_, upload_))) << "the store has no encryption key";
+    EXPECT_FALSE(run(open(spec).multipart()->parts(context_, upload_)))
+        << "the store has no encryption key";
   }
-  EXPECT_FALSE(run(raw()->multipart()->parts(context_, upload_))) << "the raw store would accept unencoded parts";
+  EXPECT_FALSE(run(raw()->multipart()->parts(context_, upload_)))
+      << "the raw store would accept unencoded parts";
   Store& store = begin_process(off);
   EXPECT_EQ(parts_.size(), 1);
   put_up_to(store, plain, 4);
@@ -659,7 +662,7 @@ TEST_F(ResumedParts, stay_coded_as_they_were_begun_whatever_the_settings_are_now
   EXPECT_TRUE(get(store).value() == plain);
 }
 
-TEST(CodingSpec, options_are_taken_out_and_checked) {
+TEST(CodingSpec, options_are_extracted_and_validated) {
   const auto taken = [](const std::string& options) {
     StoreSpec spec = parse_store_url("memory:m", "/").value();
     for (std::size_t at = 0; at < options.size();) {

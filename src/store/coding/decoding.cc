@@ -52,16 +52,16 @@ Result<void> Decoding::open_chunks() {
     return {};
   }
   std::size_t at = 0;
-  if (plan_.header && (stored_.size() >= kSealHeader || ended_)) {
-    if (stored_.substr(0, kSealHeader) != seal_header(*plan_.seal)) {
+  if (plan_.header && (stored_.size() >= kEncryptionHeaderSize || ended_)) {
+    if (stored_.substr(0, kEncryptionHeaderSize) != encryption_header(*plan_.seal)) {
       return fail(Code::corrupted, "the encrypted body has an unexpected header");
     }
-    at = kSealHeader;
+    at = kEncryptionHeaderSize;
     plan_.header = false;
   }
   while (!plan_.header && at < stored_.size()) {
-    const std::size_t size = std::min<std::size_t>(stored_.size() - at, kSealedChunkSize);
-    if (size < kSealedChunkSize && !ended_) break;
+    const std::size_t size = std::min<std::size_t>(stored_.size() - at, kEncryptedChunkSize);
+    if (size < kEncryptedChunkSize && !ended_) break;
     const bool last = plan_.first_chunk + 1 == plan_.chunks;
     const ByteSpan chunk = as_bytes(stored_).subspan(at, size);
     GODWIT_CHECK(cipher_->open({.number = plan_.first_chunk, .last = last}, chunk, coded_));

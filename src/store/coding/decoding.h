@@ -13,8 +13,8 @@ namespace godwit::coding {
 struct DecodingPlan {
   ByteRange stored;  ///< the stored bytes to fetch; may be empty
 
-  std::optional<Seal> seal;
-  MasterKey key;  ///< the master key named by `seal`
+  std::optional<EncryptionParams> seal;
+  MasterKey key;        ///< the master key named by `seal`
   bool header = false;  ///< `stored` starts with the encryption header
   std::uint64_t first_chunk = 0;
   std::uint64_t chunks = 0;  ///< number of chunks in the whole body

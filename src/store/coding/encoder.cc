@@ -22,7 +22,7 @@ Encoder::Encoder(const Coding& coding, const CodedSoFar& before)
   }
   if (!coding.seal) return;
   cipher_.emplace(coding.key, *coding.seal);
-  if (chunks_ == 0) started_ = seal_header(*coding.seal);
+  if (chunks_ == 0) started_ = encryption_header(*coding.seal);
 }
 
 void Encoder::add(ByteSpan plain, std::string& coded) {
@@ -59,12 +59,12 @@ void Encoder::align(std::string& coded) {
   if (!cipher_ || compression_ == Compression::none) return;
   std::size_t room = kChunkSize - chunk_.size();
   if (room > 0) {
-    if (room < kLeastPadding) room += kChunkSize;
+    if (room < kMinPadding) room += kChunkSize;
     seal(as_bytes(format_of(compression_).padding(room)), coded);
     index_.coded_sizes.back() += static_cast<std::uint32_t>(room);
   }
   // This chunk cannot be the last, because the index follows.
-  seal_chunk(false, coded);
+  encrypt_chunk(false, coded);
 }
 
 void Encoder::finish(std::string& coded) {
@@ -75,7 +75,7 @@ void Encoder::finish(std::string& coded) {
   }
   if (!cipher_) return;
   coded += started_;
-  seal_chunk(true, coded);
+  encrypt_chunk(true, coded);
 }
 
 /// Encrypts `bytes`. A full chunk is held back until more data shows that it is not the last.
@@ -87,14 +87,14 @@ void Encoder::seal(ByteSpan bytes, std::string& coded) {
   coded += started_;
   started_.clear();
   while (!bytes.empty()) {
-    if (chunk_.size() == kChunkSize) seal_chunk(false, coded);
+    if (chunk_.size() == kChunkSize) encrypt_chunk(false, coded);
     const ByteSpan next = bytes.first(std::min(bytes.size(), kChunkSize - chunk_.size()));
     chunk_ += as_text(next);
     bytes = bytes.subspan(next.size());
   }
 }
 
-void Encoder::seal_chunk(bool last, std::string& coded) {
+void Encoder::encrypt_chunk(bool last, std::string& coded) {
   cipher_->seal(prefix_, {.number = chunks_++, .last = last}, as_bytes(chunk_), coded);
   chunk_.clear();
 }

@@ -14,8 +14,8 @@ namespace godwit::coding {
 struct Coding {
   Compression compression = Compression::none;
   int level = 0;
-  std::optional<Seal> seal;
-  MasterKey key;  ///< the master key named by `seal`
+  std::optional<EncryptionParams> seal;
+  MasterKey key;         ///< the master key named by `seal`
   NoncePrefix prefix{};  ///< random per process and body
 };
 
@@ -23,7 +23,7 @@ struct Coding {
 struct CodedSoFar {
   std::uint64_t chunks = 0;
   std::vector<std::uint32_t> frames;  ///< compressed size of each frame
-  Md5Digest md5_state{};  ///< MD5 state after the frames' plaintext; see Md5::state
+  Md5Digest md5_state{};              ///< MD5 state after the frames' plaintext; see Md5::state
 
   /// Returns the number of plaintext bytes already encoded.
   [[nodiscard]] Bytes plain_size() const {
@@ -55,15 +55,15 @@ class Encoder {
  private:
   void add_frame(ByteSpan plain, std::string& coded);
   void seal(ByteSpan bytes, std::string& coded);
-  void seal_chunk(bool last, std::string& coded);
+  void encrypt_chunk(bool last, std::string& coded);
 
   Compression compression_;
   int level_;
   std::optional<ChunkCipher> cipher_;
   NoncePrefix prefix_;
   std::string started_;  // the encryption header, until it is written
-  std::string frame_;  // plaintext of the incomplete frame
-  std::string chunk_;  // a chunk that is incomplete or may be the last
+  std::string frame_;    // plaintext of the incomplete frame
+  std::string chunk_;    // a chunk that is incomplete or may be the last
   std::uint64_t chunks_ = 0;
   std::size_t untried_ = 0;  // number of upcoming frames to store uncompressed
   Md5 md5_;

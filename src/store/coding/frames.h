@@ -66,7 +66,7 @@ class FrameFormat {
 
   /// Compresses 1 to `kFrameSize` bytes into a frame. Level 0 stores the bytes uncompressed.
   [[nodiscard]] virtual std::string encode(ByteSpan plain, int level) const = 0;
-  /// Returns `size` (at least `kLeastPadding`) bytes of padding that decode to nothing. The index
+  /// Returns `size` (at least `kMinPadding`) bytes of padding that decode to nothing. The index
   /// counts padding as part of the preceding frame.
   [[nodiscard]] virtual std::string padding(std::size_t size) const = 0;
   [[nodiscard]] virtual std::unique_ptr<FrameDecoder> decoder() const = 0;
@@ -84,7 +84,7 @@ class FrameFormat {
   [[nodiscard]] virtual Result<FrameIndex> index(ByteSpan bytes) const = 0;
 };
 
-inline constexpr std::size_t kLeastPadding = 32;
+inline constexpr std::size_t kMinPadding = 32;
 /// Minimum size of a compressed body in either format.
 inline constexpr Bytes kEndSize = 60;
 

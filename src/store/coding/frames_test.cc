@@ -57,7 +57,7 @@ std::string name_of(const testing::TestParamInfo<Compression>& tested) {
 INSTANTIATE_TEST_SUITE_P(Both, Frames, testing::Values(Compression::zstd, Compression::gzip),
                          name_of);
 
-TEST_P(Frames, of_every_size_come_back_however_they_arrive) {
+TEST_P(Frames, round_trip_for_every_size_and_chunking) {
   for (const std::size_t size : {0UL, 1UL, 100'000UL, kFrameSize - 1, kFrameSize, kFrameSize + 1,
                                  3 * kFrameSize, 3 * kFrameSize + 7}) {
     const std::string plain = some_text(size);
@@ -79,7 +79,7 @@ TEST_P(Frames, of_every_size_come_back_however_they_arrive) {
 TEST_P(Frames, are_read_past_padding_of_any_length) {
   const std::string plain = some_text(1000);
   const std::string frame = format_.encode(as_bytes(plain), 3);
-  for (const std::size_t size : {kLeastPadding, kLeastPadding + 1, 70'000UL}) {
+  for (const std::size_t size : {kMinPadding, kMinPadding + 1, 70'000UL}) {
     const std::string padding = format_.padding(size);
     ASSERT_EQ(padding.size(), size);
     const std::string bytes = frame + padding + frame + padding + format_.encode(FrameIndex{});
@@ -105,7 +105,7 @@ TEST_P(Frames, the_index_is_found_from_the_end) {
   EXPECT_EQ(summary.plain_size, plain.size());
 }
 
-TEST_P(Frames, an_index_of_many_frames_comes_back) {
+TEST_P(Frames, an_index_of_many_frames_round_trips) {
   FrameIndex index{.summary = {.plain_size = 40'000 * kFrameSize - 5}};
   for (std::uint32_t i = 0; i < 40'000; ++i) index.coded_sizes.push_back(1000 + i);
   const std::string bytes = format_.encode(index);
@@ -115,7 +115,7 @@ TEST_P(Frames, an_index_of_many_frames_comes_back) {
   EXPECT_EQ(back.summary, index.summary);
 }
 
-TEST_P(Frames, as_they_are_hardly_grow) {
+TEST_P(Frames, incompressible_data_barely_grows) {
   std::string plain = some_text(kFrameSize);
   std::mt19937 random(1);
   for (char& c : plain) c = static_cast<char>(random());
@@ -124,7 +124,7 @@ TEST_P(Frames, as_they_are_hardly_grow) {
   EXPECT_LE(frame.size(), plain.size() + plain.size() / 1000);
 }
 
-TEST_P(Frames, no_flipped_bit_yields_other_bytes) {
+TEST_P(Frames, a_flipped_bit_never_yields_wrong_data) {
   const std::string plain = some_text(300);
   const std::string bytes = coded(format_, plain);
   for (std::size_t bit = 0; bit < bytes.size() * 8; ++bit) {
@@ -140,7 +140,7 @@ TEST_P(Frames, no_flipped_bit_yields_other_bytes) {
   }
 }
 
-TEST_P(Frames, that_are_cut_off_are_never_whole) {
+TEST_P(Frames, truncated_frames_are_detected) {
   const std::string bytes = coded(format_, some_text(300));
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     std::string rest;
@@ -149,7 +149,7 @@ TEST_P(Frames, that_are_cut_off_are_never_whole) {
   }
 }
 
-TEST_P(Frames, one_that_is_too_long_is_refused) {
+TEST_P(Frames, an_oversized_frame_is_rejected) {
   std::string plain;
   const std::string frame = format_.encode(as_bytes(std::string(kFrameSize + 1, 'x')), 3);
   const auto taken = format_.decoder()->decode(as_bytes(frame), plain);

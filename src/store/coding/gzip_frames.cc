@@ -22,7 +22,7 @@ constexpr std::string_view kOurs = "GW";
 constexpr std::size_t kAround = kHeader.size() + 2 + kOurs.size() + 2 + kNothing.size();
 constexpr std::size_t kEntry = 4;
 /// Maximum index entries per member, to keep the extra field under 64 KiB.
-constexpr std::uint64_t kMostEntries = 16'000;
+constexpr std::uint64_t kMaxIndexEntries = 16'000;
 constexpr std::string_view kVersion("\x01\0", 2);
 constexpr std::size_t kSummaryMember = kAround + kVersion.size() + kSummarySize;
 
@@ -137,9 +137,10 @@ class GzipFrames final : public FrameFormat {
 
   std::string encode(const FrameIndex& index) const override {
     std::string bytes;
-    for (std::size_t at = 0; at < index.coded_sizes.size(); at += kMostEntries) {
+    for (std::size_t at = 0; at < index.coded_sizes.size(); at += kMaxIndexEntries) {
       std::string field;
-      const std::size_t end = std::min<std::size_t>(at + kMostEntries, index.coded_sizes.size());
+      const std::size_t end =
+          std::min<std::size_t>(at + kMaxIndexEntries, index.coded_sizes.size());
       for (std::size_t i = at; i < end; ++i) add_number(field, index.coded_sizes[i], kEntry);
       bytes += member_around(field);
     }
@@ -149,7 +150,7 @@ class GzipFrames final : public FrameFormat {
   }
 
   Bytes index_size(std::uint64_t frames) const override {
-    const std::uint64_t members = (frames + kMostEntries - 1) / kMostEntries;
+    const std::uint64_t members = (frames + kMaxIndexEntries - 1) / kMaxIndexEntries;
     return members * kAround + frames * kEntry + kSummaryMember;
   }
   ByteRange summary_place(std::uint64_t frames) const override {
@@ -176,7 +177,7 @@ class GzipFrames final : public FrameFormat {
     FrameIndex index;
     GODWIT_TRY(index.summary, summary(bytes.last(kSummaryMember)));
     for (std::size_t at = 0; left > 0;) {
-      const std::uint64_t entries = std::min(left, kMostEntries);
+      const std::uint64_t entries = std::min(left, kMaxIndexEntries);
       const std::size_t size = kAround + entries * kEntry;
       GODWIT_TRY(const ByteSpan field, field_of(bytes.subspan(at, size), entries * kEntry));
       for (std::size_t i = 0; i < entries; ++i) {

@@ -42,7 +42,7 @@ Result<std::string> path_of(World& world, const std::string& file, bool& guarded
 
 Result<void> check_key_id(std::string_view id) {
   const bool right =
-      !id.empty() && id.size() <= kLongestKeyId && std::ranges::all_of(id, [](char c) {
+      !id.empty() && id.size() <= kMaxKeyIdLength && std::ranges::all_of(id, [](char c) {
         return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.';
       });
   if (right) return {};
@@ -61,7 +61,7 @@ Result<KeyRing> KeyRing::parse(std::string_view text, const std::string& file) {
     line.resize(std::min(line.find('#'), line.size()));
     if (line.find_first_not_of(" \t\r") == std::string::npos) continue;
     auto key = parse_key(line);
-    if (!key) return fail(std::move(key).error().because_of(at));
+    if (!key) return fail(std::move(key).error().with_context(at));
     if (std::ranges::find(ring.keys_, key->id, &MasterKey::id) != ring.keys_.end()) {
       return fail(Error(Code::invalid_argument, at + ": key '" + key->id + "' is defined twice")
                       .with_hint("give the new key a different id"));
@@ -76,9 +76,9 @@ Result<KeyRing> KeyRing::parse(std::string_view text, const std::string& file) {
 Result<const MasterKey*> KeyRing::find(const std::string& id) const {
   const auto found = std::ranges::find(keys_, id, &MasterKey::id);
   if (found != keys_.end()) return &*found;
-  return fail(
-      Error(Code::permission_denied, "the object is encrypted with key '" + id + "', which is not in " + file_)
-          .with_hint("add that key to the file, below the first key"));
+  return fail(Error(Code::permission_denied,
+                    "the object is encrypted with key '" + id + "', which is not in " + file_)
+                  .with_hint("add that key to the file, below the first key"));
 }
 
 Result<KeyRing> load_keys(World& world, const std::string& file) {
@@ -95,7 +95,7 @@ Result<KeyRing> load_keys(World& world, const std::string& file) {
 
 std::string new_key_line(World& world, const std::string& id) {
   KeyBytes bytes{};
-  world.fill_unguessable(bytes);
+  world.fill_secure_random(bytes);
   return id + " " + to_base64(bytes);
 }
 

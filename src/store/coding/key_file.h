@@ -18,7 +18,7 @@ class KeyRing {
   [[nodiscard]] static Result<KeyRing> parse(std::string_view text, const std::string& file);
 
   /// Returns the file's first key, which encrypts new objects.
-  [[nodiscard]] const MasterKey& sealing() const { return keys_.front(); }
+  [[nodiscard]] const MasterKey& active_key() const { return keys_.front(); }
   /// Looks up a key by ID. Errors: permission_denied, naming the ID and the file.
   [[nodiscard]] Result<const MasterKey*> find(const std::string& id) const;
 

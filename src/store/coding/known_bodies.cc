@@ -71,7 +71,7 @@ void KnownBodies::learn(const ListEntry& row, const ListEntry& plain) {
   } else {
     return;
   }
-  if (known_.size() >= kMost) known_.clear();
+  if (known_.size() >= kMaxCachedBodies) known_.clear();
   known_.insert_or_assign(hash_of_key(row), known);
 }
 

@@ -13,7 +13,7 @@ namespace godwit::coding {
 class KnownBodies {
  public:
   /// Maximum number of entries. A full cache is cleared.
-  static constexpr std::size_t kMost = 2'000'000;
+  static constexpr std::size_t kMaxCachedBodies = 2'000'000;
 
   /// Replaces the stored size and ETag in `row` with the plaintext values. Returns false on a miss.
   [[nodiscard]] bool describe(ListEntry& row) const;
@@ -25,7 +25,7 @@ class KnownBodies {
   struct Known {
     std::uint64_t version = 0;  ///< hash of the stored size, mtime and ETag
     Bytes size = 0;
-    Md5Digest md5{};  ///< with `parts`, the ETag for Token::content
+    Md5Digest md5{};          ///< with `parts`, the ETag for Token::content
     std::uint32_t parts = 0;  ///< 0 for a single PUT
     Token token = Token::stored;
   };

@@ -14,20 +14,21 @@ namespace godwit::coding {
 /// plaintext, if known when the put started. For an encrypted body, these two values are encrypted
 /// in `godwit-sealed` ("KEYID:BASE64" of salt and ciphertext), because a visible MD5 would let an
 /// attacker confirm a guess of the content.
-struct Mark {
+struct EncodingInfo {
   Compression compression = Compression::none;
-  std::optional<Seal> seal;
+  std::optional<EncryptionParams> seal;
   std::optional<Bytes> size;
   std::string etag;  ///< empty if unknown
 };
 
 /// Adds `mark` to `metadata`. `keys` must contain the key named by `mark.seal`.
-void write_mark(const Mark& mark, const KeyRing* keys, Metadata& metadata);
+void write_mark(const EncodingInfo& mark, const KeyRing* keys, Metadata& metadata);
 
 /// Removes the mark from `metadata` and returns it, or nullopt if the body is not encoded.
 /// Errors: unsupported for an unknown encoding; permission_denied without the key; corrupted if the
 /// mark is malformed.
-[[nodiscard]] Result<std::optional<Mark>> take_mark(const KeyRing* keys, Metadata& metadata);
+[[nodiscard]] Result<std::optional<EncodingInfo>> extract_encoding(const KeyRing* keys,
+                                                                   Metadata& metadata);
 
 /// Fails with invalid_argument if a new object's `metadata` already has a mark, because readers
 /// would try to decode the body.

@@ -66,12 +66,12 @@ std::unexpected<Error> damaged(const std::string& what) {
 }
 
 /// Returns the size after decryption and before decompression.
-Result<Bytes> coded_size(const Seen& seen) {
-  return seen.mark->seal ? opened_size(seen.stored_size) : Result<Bytes>(seen.stored_size);
+Result<Bytes> coded_size(const DecodedInfo& seen) {
+  return seen.mark->seal ? decrypted_size(seen.stored_size) : Result<Bytes>(seen.stored_size);
 }
 
 /// Returns true if the plaintext size or ETag must be read from the body's index.
-bool needs_index(const Mark& mark) {
+bool needs_index(const EncodingInfo& mark) {
   return mark.compression != Compression::none && (!mark.size || mark.etag.empty());
 }
 
@@ -82,21 +82,21 @@ std::string token_of_stored(const std::string& stored_etag) {
   return is_doubtful(stored_etag) ? stored_etag : "coded-" + stored_etag;
 }
 
-Task<Seen> Reading::head(const Context& context, const std::string& key) {
+Task<DecodedInfo> DecodingReader::head(const Context& context, const std::string& key) {
   GODWIT_CO_TRY(ObjectInfo stored, co_await inner_.head(context, key));
   stored.key = key;
   co_return co_await describe(context, std::move(stored));
 }
 
-Task<Seen> Reading::describe(const Context& context, ObjectInfo stored) {
-  Seen seen{.info = std::move(stored)};
+Task<DecodedInfo> DecodingReader::describe(const Context& context, ObjectInfo stored) {
+  DecodedInfo seen{.info = std::move(stored)};
   seen.stored_etag = seen.info.etag;
   seen.stored_size = seen.info.size;
-  GODWIT_CO_TRY(seen.mark, take_mark(keys_, seen.info.metadata));
+  GODWIT_CO_TRY(seen.mark, extract_encoding(keys_, seen.info.metadata));
   if (!seen.mark) co_return seen;
   seen.info.parts.reset();
   seen.info.part_size.reset();
-  Mark& mark = *seen.mark;
+  EncodingInfo& mark = *seen.mark;
   if (needs_index(mark)) {
     GODWIT_CO_TRY(const FrameSummary summary, co_await summary_of(context, seen));
     mark.size = summary.plain_size;
@@ -112,8 +112,8 @@ Task<Seen> Reading::describe(const Context& context, ObjectInfo stored) {
   co_return seen;
 }
 
-Task<GetResult> Reading::get(const Context& context, const std::string& key,
-                             const GetOptions& options) {
+Task<GetResult> DecodingReader::get(const Context& context, const std::string& key,
+                                    const GetOptions& options) {
   if (!options.range) co_return co_await get_whole(context, key, options);
   for (std::size_t tries = 1;; ++tries) {
     Result<GetResult> got = co_await get_range(context, key, options);
@@ -122,20 +122,20 @@ Task<GetResult> Reading::get(const Context& context, const std::string& key,
   }
 }
 
-Task<GetResult> Reading::get_whole(const Context& context, const std::string& key,
-                                   const GetOptions& options) {
+Task<GetResult> DecodingReader::get_whole(const Context& context, const std::string& key,
+                                          const GetOptions& options) {
   const GetOptions all;
   GODWIT_CO_TRY(GetResult got, co_await inner_.get(context, key, all));
   got.info.key = key;
   ObjectInfo stored = got.info;
-  GODWIT_CO_TRY(const std::optional<Mark> mark, take_mark(keys_, got.info.metadata));
+  GODWIT_CO_TRY(const std::optional<EncodingInfo> mark, extract_encoding(keys_, got.info.metadata));
   if (!mark) {
     if (!options.if_match.empty() && got.info.etag != options.if_match) co_return another_version();
     co_return got;
   }
   // Release this connection before requesting the index, to avoid deadlock in the connection pool.
   if (needs_index(*mark)) got.body.reset();
-  GODWIT_CO_TRY(Seen seen, co_await describe(context, std::move(stored)));
+  GODWIT_CO_TRY(DecodedInfo seen, co_await describe(context, std::move(stored)));
   if (!options.if_match.empty() && seen.info.etag != options.if_match) co_return another_version();
   GODWIT_CO_TRY(const DecodingPlan plan, plan_for(seen));
   if (got.body) {
@@ -147,9 +147,9 @@ Task<GetResult> Reading::get_whole(const Context& context, const std::string& ke
   co_return got;
 }
 
-Task<GetResult> Reading::get_range(const Context& context, const std::string& key,
-                                   const GetOptions& options) {
-  GODWIT_CO_TRY(Seen seen, co_await head(context, key));
+Task<GetResult> DecodingReader::get_range(const Context& context, const std::string& key,
+                                          const GetOptions& options) {
+  GODWIT_CO_TRY(DecodedInfo seen, co_await head(context, key));
   if (!options.if_match.empty() && seen.info.etag != options.if_match) co_return another_version();
   GODWIT_CO_TRY(const ByteRange range, resolve_range(options, seen.info.size));
   if (seen.mark) co_return co_await get_coded(context, seen, range);
@@ -159,8 +159,8 @@ Task<GetResult> Reading::get_range(const Context& context, const std::string& ke
   co_return got;
 }
 
-Task<GetResult> Reading::get_coded(const Context& context, const Seen& seen,
-                                   const ByteRange& range) {
+Task<GetResult> DecodingReader::get_coded(const Context& context, const DecodedInfo& seen,
+                                          const ByteRange& range) {
   DecodingPlan plan;
   if (seen.mark->compression == Compression::none) {
     GODWIT_CO_TRY(plan, plan_for(seen, range));
@@ -180,8 +180,8 @@ Task<GetResult> Reading::get_coded(const Context& context, const Seen& seen,
 }
 
 /// Fetches the stored bytes of `plan` and returns a body that decodes them.
-Task<std::unique_ptr<Body>> Reading::open(const Context& context, const Seen& seen,
-                                          DecodingPlan plan) {
+Task<std::unique_ptr<Body>> DecodingReader::open(const Context& context, const DecodedInfo& seen,
+                                                 DecodingPlan plan) {
   GetOptions options{.range = plan.stored, .if_match = seen.stored_etag};
   if (plan.whole) options.range.reset();
   GODWIT_CO_TRY(GetResult got, co_await inner_.get(context, seen.info.key, options));
@@ -189,21 +189,22 @@ Task<std::unique_ptr<Body>> Reading::open(const Context& context, const Seen& se
   co_return std::make_unique<DecodedBody>(context, std::move(got.body), plan);
 }
 
-Task<std::string> Reading::read_coded(const Context& context, const Seen& seen, ByteRange coded) {
+Task<std::string> DecodingReader::read_coded(const Context& context, const DecodedInfo& seen,
+                                             ByteRange coded) {
   GODWIT_CO_TRY(DecodingPlan plan, plan_for(seen, coded));
   plan.plain_size = coded.size;
   GODWIT_CO_TRY(const std::unique_ptr<Body> body, co_await open(context, seen, plan));
   co_return co_await read_all(*body, coded.size);
 }
 
-Task<std::string> Reading::read_end(const Context& context, const Seen& seen) {
+Task<std::string> DecodingReader::read_end(const Context& context, const DecodedInfo& seen) {
   GODWIT_CO_TRY(const Bytes size, coded_size(seen));
   if (size < kEndSize) co_return damaged("the body is too short");
   const Bytes count = std::min(size, kEnd);
   co_return co_await read_coded(context, seen, {size - count, count});
 }
 
-Task<FrameSummary> Reading::summary_of(const Context& context, const Seen& seen) {
+Task<FrameSummary> DecodingReader::summary_of(const Context& context, const DecodedInfo& seen) {
   const FrameFormat& format = format_of(seen.mark->compression);
   GODWIT_CO_TRY(const std::string end, co_await read_end(context, seen));
   GODWIT_CO_TRY(const std::uint64_t frames, format.frames_at_end(as_bytes(end)));
@@ -220,7 +221,7 @@ Task<FrameSummary> Reading::summary_of(const Context& context, const Seen& seen)
   co_return format.summary(as_bytes(bytes));
 }
 
-Task<FrameIndex> Reading::index_of(const Context& context, const Seen& seen) {
+Task<FrameIndex> DecodingReader::index_of(const Context& context, const DecodedInfo& seen) {
   const FrameFormat& format = format_of(seen.mark->compression);
   GODWIT_CO_TRY(std::string end, co_await read_end(context, seen));
   GODWIT_CO_TRY(const std::uint64_t frames, format.frames_at_end(as_bytes(end)));
@@ -237,7 +238,7 @@ Task<FrameIndex> Reading::index_of(const Context& context, const Seen& seen) {
   co_return index;
 }
 
-Result<DecodingPlan> Reading::plan_for(const Seen& seen) const {
+Result<DecodingPlan> DecodingReader::plan_for(const DecodedInfo& seen) const {
   DecodingPlan plan{.stored = {0, seen.stored_size},
                     .compression = seen.mark->compression,
                     .plain_size = seen.info.size,
@@ -253,7 +254,7 @@ Result<DecodingPlan> Reading::plan_for(const Seen& seen) const {
 }
 
 /// Plans the read of a range that is decrypted but not decompressed.
-Result<DecodingPlan> Reading::plan_for(const Seen& seen, ByteRange coded) const {
+Result<DecodingPlan> DecodingReader::plan_for(const DecodedInfo& seen, ByteRange coded) const {
   GODWIT_TRY(DecodingPlan plan, plan_for(seen));
   plan.whole = false;
   plan.header = false;
@@ -262,8 +263,9 @@ Result<DecodingPlan> Reading::plan_for(const Seen& seen, ByteRange coded) const 
   if (!plan.seal) return plan;
   plan.first_chunk = coded.offset / kChunkSize;
   plan.skip_coded = coded.offset % kChunkSize;
-  const Bytes begin = kSealHeader + plan.first_chunk * kSealedChunkSize;
-  const Bytes end = kSealHeader + chunks_of(coded.offset + coded.size) * kSealedChunkSize;
+  const Bytes begin = kEncryptionHeaderSize + plan.first_chunk * kEncryptedChunkSize;
+  const Bytes end =
+      kEncryptionHeaderSize + chunks_of(coded.offset + coded.size) * kEncryptedChunkSize;
   plan.stored = {begin, std::min(end, seen.stored_size) - begin};
   return plan;
 }

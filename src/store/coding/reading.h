@@ -11,40 +11,40 @@
 namespace godwit::coding {
 
 /// An object's plaintext attributes (`info`) and its stored attributes.
-struct Seen {
+struct DecodedInfo {
   ObjectInfo info;
   std::string stored_etag;
   Bytes stored_size = 0;
-  std::optional<Mark> mark;  ///< nullopt if the object is not encoded
+  std::optional<EncodingInfo> mark;  ///< nullopt if the object is not encoded
 };
 
 /// The read path of an encoding store, for both encoded and plain objects. `inner` and `keys` must
 /// outlive this object; `keys` may be null. README.md lists the request costs.
-class Reading {
+class DecodingReader {
  public:
-  Reading(Store& inner, const KeyRing* keys) : inner_(inner), keys_(keys) {}
+  DecodingReader(Store& inner, const KeyRing* keys) : inner_(inner), keys_(keys) {}
 
-  [[nodiscard]] Task<Seen> head(const Context& context, const std::string& key);
+  [[nodiscard]] Task<DecodedInfo> head(const Context& context, const std::string& key);
   [[nodiscard]] Task<GetResult> get(const Context& context, const std::string& key,
                                     const GetOptions& options);
 
  private:
-  [[nodiscard]] Task<Seen> describe(const Context& context, ObjectInfo stored);
+  [[nodiscard]] Task<DecodedInfo> describe(const Context& context, ObjectInfo stored);
   [[nodiscard]] Task<GetResult> get_whole(const Context& context, const std::string& key,
                                           const GetOptions& options);
   [[nodiscard]] Task<GetResult> get_range(const Context& context, const std::string& key,
                                           const GetOptions& options);
-  [[nodiscard]] Task<GetResult> get_coded(const Context& context, const Seen& seen,
+  [[nodiscard]] Task<GetResult> get_coded(const Context& context, const DecodedInfo& seen,
                                           const ByteRange& range);
-  [[nodiscard]] Task<std::unique_ptr<Body>> open(const Context& context, const Seen& seen,
+  [[nodiscard]] Task<std::unique_ptr<Body>> open(const Context& context, const DecodedInfo& seen,
                                                  DecodingPlan plan);
-  [[nodiscard]] Task<std::string> read_coded(const Context& context, const Seen& seen,
+  [[nodiscard]] Task<std::string> read_coded(const Context& context, const DecodedInfo& seen,
                                              ByteRange coded);
-  [[nodiscard]] Task<std::string> read_end(const Context& context, const Seen& seen);
-  [[nodiscard]] Task<FrameSummary> summary_of(const Context& context, const Seen& seen);
-  [[nodiscard]] Task<FrameIndex> index_of(const Context& context, const Seen& seen);
-  [[nodiscard]] Result<DecodingPlan> plan_for(const Seen& seen) const;
-  [[nodiscard]] Result<DecodingPlan> plan_for(const Seen& seen, ByteRange coded) const;
+  [[nodiscard]] Task<std::string> read_end(const Context& context, const DecodedInfo& seen);
+  [[nodiscard]] Task<FrameSummary> summary_of(const Context& context, const DecodedInfo& seen);
+  [[nodiscard]] Task<FrameIndex> index_of(const Context& context, const DecodedInfo& seen);
+  [[nodiscard]] Result<DecodingPlan> plan_for(const DecodedInfo& seen) const;
+  [[nodiscard]] Result<DecodingPlan> plan_for(const DecodedInfo& seen, ByteRange coded) const;
 
   Store& inner_;
   const KeyRing* keys_;

@@ -19,7 +19,7 @@ constexpr std::size_t kNumberSize = 4;
 
 using Nonce = std::array<std::byte, kNonceSize>;
 
-static_assert(kMagic.size() + kLongestKeyId + sizeof(Salt) == kSealHeader);
+static_assert(kMagic.size() + kMaxKeyIdLength + sizeof(Salt) == kEncryptionHeaderSize);
 static_assert(sizeof(NoncePrefix) + kNumberSize + 1 == kNonceSize);
 
 unsigned char* raw(char* bytes) { return reinterpret_cast<unsigned char*>(bytes); }
@@ -41,7 +41,7 @@ KeyBytes derive(const MasterKey& key, const Salt& salt, std::string_view purpose
 }
 
 /// Builds a nonce from the prefix, the big-endian chunk number and the last-chunk flag.
-Nonce nonce_of(ByteSpan prefix, ChunkPlace place) {
+Nonce nonce_of(ByteSpan prefix, ChunkPosition place) {
   Nonce nonce{};
   std::ranges::copy(prefix, nonce.begin());
   for (std::size_t i = 0; i < kNumberSize; ++i) {
@@ -51,7 +51,7 @@ Nonce nonce_of(ByteSpan prefix, ChunkPlace place) {
   return nonce;
 }
 
-std::unexpected<Error> bad_seal() {
+std::unexpected<Error> decryption_failed() {
   return fail(Error(Code::corrupted, "the encrypted body is damaged or from another object"));
 }
 
@@ -66,25 +66,25 @@ class Cipher {
   Cipher(Cipher&&) = delete;
   ~Cipher() { EVP_CIPHER_CTX_free(context_); }
 
-  void seal(const Nonce& nonce, ByteSpan plain, std::string& sealed) {
-    const std::size_t at = sealed.size();
-    sealed.resize(at + plain.size() + kTagSize);
+  void seal(const Nonce& nonce, ByteSpan plain, std::string& encrypted) {
+    const std::size_t at = encrypted.size();
+    encrypted.resize(at + plain.size() + kTagSize);
     start(nonce, 1);
-    update(plain, sealed.data() + at);
+    update(plain, encrypted.data() + at);
     int more = 0;
-    must(EVP_CipherFinal_ex(context_, raw(sealed.data() + at + plain.size()), &more) == 1);
+    must(EVP_CipherFinal_ex(context_, raw(encrypted.data() + at + plain.size()), &more) == 1);
     must(EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_AEAD_GET_TAG, length(kTagSize),
-                             sealed.data() + at + plain.size()) == 1);
+                             encrypted.data() + at + plain.size()) == 1);
   }
 
-  [[nodiscard]] bool open(const Nonce& nonce, ByteSpan sealed, std::string& plain) {
-    if (sealed.size() < kTagSize) return false;
+  [[nodiscard]] bool open(const Nonce& nonce, ByteSpan encrypted, std::string& plain) {
+    if (encrypted.size() < kTagSize) return false;
     const std::size_t at = plain.size();
-    const std::size_t size = sealed.size() - kTagSize;
-    std::string tag(as_text(sealed.last(kTagSize)));
+    const std::size_t size = encrypted.size() - kTagSize;
+    std::string tag(as_text(encrypted.last(kTagSize)));
     plain.resize(at + size);
     start(nonce, 0);
-    update(sealed.first(size), plain.data() + at);
+    update(encrypted.first(size), plain.data() + at);
     must(EVP_CIPHER_CTX_ctrl(context_, EVP_CTRL_AEAD_SET_TAG, length(kTagSize), tag.data()) == 1);
     int more = 0;
     const bool right = EVP_CipherFinal_ex(context_, raw(tag.data()), &more) == 1;
@@ -113,19 +113,19 @@ class Cipher {
 
 MasterKey::~MasterKey() { OPENSSL_cleanse(bytes.data(), bytes.size()); }
 
-Result<Bytes> opened_size(Bytes sealed) {
-  if (sealed < kSealHeader + kAroundChunk) return bad_seal();
-  const Bytes chunks = sealed - kSealHeader;
-  const Bytes in_last = chunks % kSealedChunkSize;
+Result<Bytes> decrypted_size(Bytes encrypted) {
+  if (encrypted < kEncryptionHeaderSize + kAroundChunk) return decryption_failed();
+  const Bytes chunks = encrypted - kEncryptionHeaderSize;
+  const Bytes in_last = chunks % kEncryptedChunkSize;
   const bool empty_at_end = in_last == kAroundChunk && chunks > kAroundChunk;
-  if (empty_at_end || (in_last != 0 && in_last < kAroundChunk)) return bad_seal();
-  return chunks - (chunks / kSealedChunkSize + (in_last == 0 ? 0 : 1)) * kAroundChunk;
+  if (empty_at_end || (in_last != 0 && in_last < kAroundChunk)) return decryption_failed();
+  return chunks - (chunks / kEncryptedChunkSize + (in_last == 0 ? 0 : 1)) * kAroundChunk;
 }
 
-std::string seal_header(const Seal& seal) {
+std::string encryption_header(const EncryptionParams& seal) {
   std::string header(kMagic);
   header += seal.key_id;
-  header.resize(kMagic.size() + kLongestKeyId, '\0');
+  header.resize(kMagic.size() + kMaxKeyIdLength, '\0');
   header += as_text(seal.salt);
   return header;
 }
@@ -134,35 +134,39 @@ struct ChunkCipher::Impl {
   Cipher cipher;
 };
 
-ChunkCipher::ChunkCipher(const MasterKey& key, const Seal& seal)
-    : impl_(new Impl{Cipher(derive(key, seal.salt, kForBody), seal_header(seal))}) {}
+ChunkCipher::ChunkCipher(const MasterKey& key, const EncryptionParams& seal)
+    : impl_(new Impl{Cipher(derive(key, seal.salt, kForBody), encryption_header(seal))}) {}
 ChunkCipher::ChunkCipher(ChunkCipher&&) noexcept = default;
 ChunkCipher::~ChunkCipher() = default;
 
-void ChunkCipher::seal(const NoncePrefix& prefix, ChunkPlace place, ByteSpan plain,
-                       std::string& sealed) {
+void ChunkCipher::seal(const NoncePrefix& prefix, ChunkPosition place, ByteSpan plain,
+                       std::string& encrypted) {
   must(place.number >> (8 * kNumberSize) == 0);
-  sealed += as_text(prefix);
-  impl_->cipher.seal(nonce_of(prefix, place), plain, sealed);
+  encrypted += as_text(prefix);
+  impl_->cipher.seal(nonce_of(prefix, place), plain, encrypted);
 }
 
-Result<void> ChunkCipher::open(ChunkPlace place, ByteSpan sealed, std::string& plain) {
-  if (sealed.size() < kAroundChunk) return bad_seal();
-  const Nonce nonce = nonce_of(sealed.first(sizeof(NoncePrefix)), place);
-  if (!impl_->cipher.open(nonce, sealed.subspan(sizeof(NoncePrefix)), plain)) return bad_seal();
+Result<void> ChunkCipher::open(ChunkPosition place, ByteSpan encrypted, std::string& plain) {
+  if (encrypted.size() < kAroundChunk) return decryption_failed();
+  const Nonce nonce = nonce_of(encrypted.first(sizeof(NoncePrefix)), place);
+  if (!impl_->cipher.open(nonce, encrypted.subspan(sizeof(NoncePrefix)), plain))
+    return decryption_failed();
   return {};
 }
 
-std::string seal_text(const MasterKey& key, const Seal& seal, std::string_view text) {
-  std::string sealed;
-  Cipher(derive(key, seal.salt, kForText), seal_header(seal)).seal({}, as_bytes(text), sealed);
-  return sealed;
+std::string encrypt_text(const MasterKey& key, const EncryptionParams& seal,
+                         std::string_view text) {
+  std::string encrypted;
+  Cipher(derive(key, seal.salt, kForText), encryption_header(seal))
+      .seal({}, as_bytes(text), encrypted);
+  return encrypted;
 }
 
-Result<std::string> open_text(const MasterKey& key, const Seal& seal, ByteSpan sealed) {
+Result<std::string> decrypt_text(const MasterKey& key, const EncryptionParams& seal,
+                                 ByteSpan encrypted) {
   std::string text;
-  Cipher cipher(derive(key, seal.salt, kForText), seal_header(seal));
-  if (!cipher.open({}, sealed, text)) return bad_seal();
+  Cipher cipher(derive(key, seal.salt, kForText), encryption_header(seal));
+  if (!cipher.open({}, encrypted, text)) return decryption_failed();
   return text;
 }
 

@@ -9,14 +9,14 @@
 
 /// Authenticated encryption of bodies. In identifiers, "seal" means encrypt and "open" decrypt.
 ///
-/// An encrypted body is a header of `kSealHeader` bytes (magic, key ID, salt) followed by 64 KiB
-/// chunks, each encrypted with AES-256-GCM (NIST SP 800-38D). Every body has its own key, derived
-/// with HKDF-SHA256 (RFC 5869) from the master key and a random 32-byte salt.
-/// A chunk consists of the nonce prefix, the ciphertext and the tag. The nonce is the prefix, the
-/// chunk number and a last-chunk flag. This is the STREAM construction (Hoang, Reyhanitabar,
-/// Rogaway, Vizár: Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance, 2015),
-/// segmented as in Tink's AES-GCM-HKDF streaming. It detects modified, reordered, missing and
-/// truncated chunks, and allows decrypting any chunk on its own.
+/// An encrypted body is a header of `kEncryptionHeaderSize` bytes (magic, key ID, salt) followed by
+/// 64 KiB chunks, each encrypted with AES-256-GCM (NIST SP 800-38D). Every body has its own key,
+/// derived with HKDF-SHA256 (RFC 5869) from the master key and a random 32-byte salt. A chunk
+/// consists of the nonce prefix, the ciphertext and the tag. The nonce is the prefix, the chunk
+/// number and a last-chunk flag. This is the STREAM construction (Hoang, Reyhanitabar, Rogaway,
+/// Vizár: Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance, 2015), segmented
+/// as in Tink's AES-GCM-HKDF streaming. It detects modified, reordered, missing and truncated
+/// chunks, and allows decrypting any chunk on its own.
 ///
 /// Each process picks its own random prefix for a body. A process that resumes an interrupted
 /// upload therefore reuses no nonce, even if the data has changed.
@@ -39,18 +39,18 @@ struct MasterKey {
 };
 
 /// Identifies a body's encryption key: the master key's ID and the salt.
-struct Seal {
+struct EncryptionParams {
   std::string key_id;  ///< at most kLongestKeyId bytes
   Salt salt{};
 };
-inline constexpr std::size_t kLongestKeyId = 32;
+inline constexpr std::size_t kMaxKeyIdLength = 32;
 
 inline constexpr Bytes kChunkSize = 64 * kKiB;
 inline constexpr Bytes kTagSize = 16;
 /// Encryption overhead per chunk.
 inline constexpr Bytes kAroundChunk = sizeof(NoncePrefix) + kTagSize;
-inline constexpr Bytes kSealedChunkSize = kChunkSize + kAroundChunk;
-inline constexpr Bytes kSealHeader = 8 + kLongestKeyId + sizeof(Salt);
+inline constexpr Bytes kEncryptedChunkSize = kChunkSize + kAroundChunk;
+inline constexpr Bytes kEncryptionHeaderSize = 8 + kMaxKeyIdLength + sizeof(Salt);
 
 /// Returns the number of chunks for `size` bytes. Only the last chunk may be short, and an empty
 /// body has one empty chunk.
@@ -58,12 +58,12 @@ inline constexpr Bytes kSealHeader = 8 + kLongestKeyId + sizeof(Salt);
   return size == 0 ? 1 : size / kChunkSize + (size % kChunkSize == 0 ? 0 : 1);
 }
 /// Returns the decrypted size of an encrypted body. Errors: corrupted for an impossible size.
-[[nodiscard]] Result<Bytes> opened_size(Bytes sealed);
+[[nodiscard]] Result<Bytes> decrypted_size(Bytes encrypted);
 
-[[nodiscard]] std::string seal_header(const Seal& seal);
+[[nodiscard]] std::string encryption_header(const EncryptionParams& seal);
 
 /// The position of a chunk in its body.
-struct ChunkPlace {
+struct ChunkPosition {
   std::uint64_t number = 0;  ///< from 0 to below 2^32, which covers 256 TiB
   bool last = false;
 };
@@ -71,15 +71,15 @@ struct ChunkPlace {
 /// Encrypts and decrypts the chunks of one body. Not thread-safe.
 class ChunkCipher {
  public:
-  ChunkCipher(const MasterKey& key, const Seal& seal);
+  ChunkCipher(const MasterKey& key, const EncryptionParams& seal);
   ChunkCipher(ChunkCipher&&) noexcept;
   ~ChunkCipher();
 
-  /// Encrypts a chunk and appends it to `sealed`. Never reuse a combination of `prefix` and
+  /// Encrypts a chunk and appends it to `encrypted`. Never reuse a combination of `prefix` and
   /// `place`.
-  void seal(const NoncePrefix& prefix, ChunkPlace place, ByteSpan plain, std::string& sealed);
+  void seal(const NoncePrefix& prefix, ChunkPosition place, ByteSpan plain, std::string& encrypted);
   /// Decrypts a chunk and appends it to `plain`. Errors: corrupted, with nothing appended.
-  [[nodiscard]] Result<void> open(ChunkPlace place, ByteSpan sealed, std::string& plain);
+  [[nodiscard]] Result<void> open(ChunkPosition place, ByteSpan encrypted, std::string& plain);
 
  private:
   struct Impl;
@@ -88,9 +88,10 @@ class ChunkCipher {
 
 /// Encrypts a short text that accompanies a body, under a separate key derived from the same salt.
 /// The nonce is fixed, so each salt must encrypt only one text.
-[[nodiscard]] std::string seal_text(const MasterKey& key, const Seal& seal, std::string_view text);
-/// Decrypts the output of `seal_text`. Errors: corrupted.
-[[nodiscard]] Result<std::string> open_text(const MasterKey& key, const Seal& seal,
-                                            ByteSpan sealed);
+[[nodiscard]] std::string encrypt_text(const MasterKey& key, const EncryptionParams& seal,
+                                       std::string_view text);
+/// Decrypts the output of `encrypt_text`. Errors: corrupted.
+[[nodiscard]] Result<std::string> decrypt_text(const MasterKey& key, const EncryptionParams& seal,
+                                               ByteSpan encrypted);
 
 }  // namespace godwit::coding

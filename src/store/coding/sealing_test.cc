@@ -19,8 +19,8 @@ MasterKey key_of(char first) {
   return key;
 }
 
-Seal seal_of(char first) {
-  Seal seal{.key_id = "k1"};
+EncryptionParams seal_of(char first) {
+  EncryptionParams seal{.key_id = "k1"};
   for (std::size_t i = 0; i < seal.salt.size(); ++i) {
     seal.salt[i] = static_cast<std::byte>(first + static_cast<char>(i));
   }
@@ -30,9 +30,9 @@ Seal seal_of(char first) {
 constexpr NoncePrefix kPrefix = {std::byte{1}, std::byte{2}, std::byte{3}, std::byte{4},
                                  std::byte{5}, std::byte{6}, std::byte{7}};
 
-std::string sealed(const std::string& plain) {
+std::string encrypted(const std::string& plain) {
   ChunkCipher cipher(key_of(0), seal_of(64));
-  std::string bytes = seal_header(seal_of(64));
+  std::string bytes = encryption_header(seal_of(64));
   const std::uint64_t chunks = chunks_of(plain.size());
   for (std::uint64_t i = 0; i < chunks; ++i) {
     const std::string chunk = plain.substr(i * kChunkSize, kChunkSize);
@@ -42,71 +42,72 @@ std::string sealed(const std::string& plain) {
 }
 
 Result<std::string> opened(std::string_view bytes) {
-  GODWIT_TRY(const Bytes size, opened_size(bytes.size()));
+  GODWIT_TRY(const Bytes size, decrypted_size(bytes.size()));
   ChunkCipher cipher(key_of(0), seal_of(64));
   std::string plain;
   const std::uint64_t chunks = chunks_of(size);
   for (std::uint64_t i = 0; i < chunks; ++i) {
     const std::string_view chunk =
-        bytes.substr(kSealHeader + i * kSealedChunkSize, kSealedChunkSize);
+        bytes.substr(kEncryptionHeaderSize + i * kEncryptedChunkSize, kEncryptedChunkSize);
     GODWIT_CHECK(cipher.open({.number = i, .last = i + 1 == chunks}, as_bytes(chunk), plain));
   }
   return plain;
 }
 
-TEST(Sealing, of_every_size_opens_again) {
+TEST(Encryption, round_trips_for_every_size) {
   for (const std::size_t size :
        {0UL, 1UL, kChunkSize - 1, kChunkSize, kChunkSize + 1, 5 * kChunkSize}) {
     const std::string plain(size, 'x');
-    const std::string bytes = sealed(plain);
-    EXPECT_EQ(opened_size(bytes.size()).value(), size);
+    const std::string bytes = encrypted(plain);
+    EXPECT_EQ(decrypted_size(bytes.size()).value(), size);
     EXPECT_TRUE(opened(bytes).value() == plain);
   }
 }
 
 // The expected bytes were computed with Python's `cryptography` from the format in sealing.h.
-TEST(Sealing, yields_the_very_bytes_that_others_compute) {
-  const std::string bytes = sealed("hello");
+TEST(Encryption, matches_an_independent_implementation) {
+  const std::string bytes = encrypted("hello");
   EXPECT_EQ(to_hex(as_bytes(bytes).subspan(0, 16)), "474f445749540d026b31000000000000");
-  EXPECT_EQ(to_hex(as_bytes(bytes).subspan(kSealHeader)),
+  EXPECT_EQ(to_hex(as_bytes(bytes).subspan(kEncryptionHeaderSize)),
             "01020304050607b31062210f4ad909cafbf454e7824d71c25dd5da72");
-  EXPECT_EQ(to_hex(as_bytes(seal_text(key_of(0), seal_of(64), "5 abc"))),
+  EXPECT_EQ(to_hex(as_bytes(encrypt_text(key_of(0), seal_of(64), "5 abc"))),
             "4ab6d6c70d6c8fb3deda2834979f91743e6f469ee2");
 }
 
-TEST(Sealing, no_cut_opens) {
-  const std::string bytes = sealed(std::string(kChunkSize + 10, 'x'));
+TEST(Encryption, truncated_ciphertext_is_rejected) {
+  const std::string bytes = encrypted(std::string(kChunkSize + 10, 'x'));
   for (const std::size_t size :
-       {bytes.size() - 1, bytes.size() - 10, bytes.size() - 33, kSealHeader + kSealedChunkSize,
-        kSealHeader + kAroundChunk, kSealHeader, Bytes{0}}) {
+       {bytes.size() - 1, bytes.size() - 10, bytes.size() - 33,
+        kEncryptionHeaderSize + kEncryptedChunkSize, kEncryptionHeaderSize + kAroundChunk,
+        kEncryptionHeaderSize, Bytes{0}}) {
     const auto plain = opened(std::string_view(bytes).substr(0, size));
     ASSERT_FALSE(plain) << size;
     EXPECT_EQ(plain.error().code(), Code::corrupted);
   }
 }
 
-TEST(Sealing, chunks_do_not_open_in_each_others_place) {
-  const std::string bytes = sealed(std::string(2 * kChunkSize, 'x'));
-  const std::string swapped = bytes.substr(0, kSealHeader) +
-                              bytes.substr(kSealHeader + kSealedChunkSize) +
-                              bytes.substr(kSealHeader, kSealedChunkSize);
+TEST(Encryption, reordered_chunks_are_rejected) {
+  const std::string bytes = encrypted(std::string(2 * kChunkSize, 'x'));
+  const std::string swapped = bytes.substr(0, kEncryptionHeaderSize) +
+                              bytes.substr(kEncryptionHeaderSize + kEncryptedChunkSize) +
+                              bytes.substr(kEncryptionHeaderSize, kEncryptedChunkSize);
   EXPECT_FALSE(opened(swapped));
 }
 
-TEST(Sealing, a_text_opens_with_its_key_and_salt_only) {
-  const std::string text = seal_text(key_of(0), seal_of(64), "17 etag");
-  EXPECT_EQ(open_text(key_of(0), seal_of(64), as_bytes(text)).value(), "17 etag");
-  EXPECT_FALSE(open_text(key_of(1), seal_of(64), as_bytes(text)));
-  EXPECT_FALSE(open_text(key_of(0), seal_of(65), as_bytes(text)));
+TEST(Encryption, text_decrypts_only_with_its_key_and_salt) {
+  const std::string text = encrypt_text(key_of(0), seal_of(64), "17 etag");
+  EXPECT_EQ(decrypt_text(key_of(0), seal_of(64), as_bytes(text)).value(), "17 etag");
+  EXPECT_FALSE(decrypt_text(key_of(1), seal_of(64), as_bytes(text)));
+  EXPECT_FALSE(decrypt_text(key_of(0), seal_of(65), as_bytes(text)));
 }
 
 const std::string kOne = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const std::string kTwo = "AQECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 
-TEST(KeyFile, the_first_key_seals_and_all_open) {
+TEST(KeyFile, the_first_key_encrypts_and_all_keys_decrypt) {
   const KeyRing ring =
       KeyRing::parse("# keys\n\nnew " + kOne + " # since May\nold " + kTwo + "\n", "f").value();
-  EXPECT_EQ(ring.sealing().id, "new");
+  EXPECT_EQ(ring.active_key().id, "new");
   EXPECT_EQ(ring.find("old").value()->bytes[0], std::byte{1});
   const auto other = ring.find("other");
   ASSERT_FALSE(other);
@@ -114,7 +115,7 @@ TEST(KeyFile, the_first_key_seals_and_all_open) {
   EXPECT_EQ(other.error().message(), "the object is encrypted with key 'other', which is not in f");
 }
 
-TEST(KeyFile, what_is_wrong_is_told_with_its_line_and_without_the_key) {
+TEST(KeyFile, errors_name_the_line_but_not_the_key) {
   const auto told = [](const std::string& text) {
     const auto ring = KeyRing::parse(text, "f");
     EXPECT_FALSE(ring);
@@ -130,7 +131,7 @@ TEST(KeyFile, what_is_wrong_is_told_with_its_line_and_without_the_key) {
   EXPECT_EQ(told("# none\n"), "f has no key");
 }
 
-TEST(KeyFile, that_others_may_read_is_refused) {
+TEST(KeyFile, is_rejected_if_other_users_can_read_it) {
   test::FakeWorld world;
   world.write("keys", new_key_line(world, "k"));
   const std::string path = world.path("keys");
@@ -139,11 +140,11 @@ TEST(KeyFile, that_others_may_read_is_refused) {
   ASSERT_FALSE(open);
   EXPECT_EQ(open.error().message(), path + " is readable by other users");
   std::filesystem::permissions(path, std::filesystem::perms(0600));
-  EXPECT_EQ(load_keys(world, path)->sealing().id, "k");
+  EXPECT_EQ(load_keys(world, path)->active_key().id, "k");
   EXPECT_FALSE(load_keys(world, path + "x"));
 }
 
-TEST(KeyFile, of_the_service_manager_is_found_by_its_name) {
+TEST(KeyFile, is_found_by_name_in_the_credentials_directory) {
   test::FakeWorld world;
   world.write("keys", new_key_line(world, "k"));
   EXPECT_EQ(load_keys(world, "keys").error().message(), "'keys' is not an absolute path");

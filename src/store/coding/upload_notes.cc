@@ -84,7 +84,7 @@ UploadSoFar read_notes(std::span<const std::string> notes, std::span<const PartI
   while (add_next(so_far, sent, arrived)) {
   }
   if (coding.seal && so_far.sent_size > 0) {
-    so_far.coded.chunks = (so_far.sent_size - kSealHeader) / kSealedChunkSize;
+    so_far.coded.chunks = (so_far.sent_size - kEncryptionHeaderSize) / kEncryptedChunkSize;
   }
   return so_far;
 }

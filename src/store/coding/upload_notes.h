@@ -15,10 +15,10 @@ namespace godwit::coding {
 /// A part sent to the inner store, and the encoder's state after that part.
 struct SentPart {
   PartInfo info;
-  Bytes offset = 0;  ///< offset within the stored body
-  std::size_t first_frame = 0;  ///< index of the part's first frame
+  Bytes offset = 0;                   ///< offset within the stored body
+  std::size_t first_frame = 0;        ///< index of the part's first frame
   std::vector<std::uint32_t> frames;  ///< compressed sizes of the part's frames
-  Md5Digest md5_state{};  ///< MD5 state after these frames
+  Md5Digest md5_state{};              ///< MD5 state after these frames
 };
 
 [[nodiscard]] std::string note_of(const SentPart& part);
@@ -29,7 +29,7 @@ struct SentPart {
 struct UploadSoFar {
   std::vector<PartInfo> sent;  ///< consecutive parts in the inner store, from part 1
   Bytes sent_size = 0;
-  CodedSoFar coded;  ///< encoder state after `sent`
+  CodedSoFar coded;                       ///< encoder state after `sent`
   std::map<std::uint32_t, PartInfo> put;  ///< plaintext parts that were encoded
 };
 

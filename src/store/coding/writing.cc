@@ -10,7 +10,7 @@ namespace godwit::coding {
 namespace {
 
 constexpr std::size_t kPiece = kMiB;
-constexpr Duration kPatienceToFree = std::chrono::seconds(5);
+constexpr Duration kAbortTimeout = std::chrono::seconds(5);
 
 /// Replays bytes already read from a body, then continues with the rest of that body.
 class ResumedBody final : public Body {
@@ -39,14 +39,15 @@ Result<void> check_token(const std::string& promised, const Md5Digest& md5) {
       Error(Code::corrupted, "the received data does not match its checksum").with(Retry::later));
 }
 
-Coding unsealed(const Coding& coding) {
+Coding unencrypted(const Coding& coding) {
   return {.compression = coding.compression, .level = coding.level};
 }
 
 std::string coded_as_a_whole(const std::string& body, const Coding& coding) {
   std::string coded;
   // Reserve the encryption overhead, or the last chunk would double the buffer.
-  if (coding.seal) coded.reserve(kSealHeader + chunks_of(body.size()) * kAroundChunk + body.size());
+  if (coding.seal)
+    coded.reserve(kEncryptionHeaderSize + chunks_of(body.size()) * kAroundChunk + body.size());
   Encoder encoder(coding);
   encoder.add(as_bytes(body), coded);
   encoder.finish(coded);
@@ -69,64 +70,65 @@ Task<void> add_all(const Context& context, CodedUpload& to, Upload upload) {
 }  // namespace
 
 /// A small body, encoded in memory.
-struct Writing::Coded {
+struct EncodingWriter::Coded {
   Result<void> checked;
   std::string bytes;
   PutOptions options;
-  std::string etag;  ///< plaintext ETag
+  std::string etag;      ///< plaintext ETag
   bool changed = false;  ///< false if the body is stored unencoded
 };
 
-int Writing::level_of(Compression compression) const {
+int EncodingWriter::level_of(Compression compression) const {
   const bool chosen = compression == spec_.compression && spec_.level != 0;
   return chosen ? spec_.level : default_level(compression);
 }
 
-Coding Writing::new_coding() {
+Coding EncodingWriter::new_coding() {
   Coding coding{.compression = spec_.compression, .level = level_of(spec_.compression)};
   if (keys_ != nullptr) {
-    coding.key = keys_->sealing();
-    coding.seal = Seal{.key_id = coding.key.id};
-    world_.fill_unguessable(coding.seal->salt);
-    world_.fill_unguessable(coding.prefix);
+    coding.key = keys_->active_key();
+    coding.seal = EncryptionParams{.key_id = coding.key.id};
+    world_.fill_secure_random(coding.seal->salt);
+    world_.fill_secure_random(coding.prefix);
   }
   return coding;
 }
 
-Result<Begun> Writing::begun(Metadata marked) {
-  GODWIT_TRY(const std::optional<Mark> mark, take_mark(keys_, marked));
+Result<UploadEncoding> EncodingWriter::begun(Metadata marked) {
+  GODWIT_TRY(const std::optional<EncodingInfo> mark, extract_encoding(keys_, marked));
   if (!mark) return fail(Code::not_found, "there is no such upload");
-  Begun begun{.coding = {.compression = mark->compression, .level = level_of(mark->compression)},
-              .etag = mark->etag};
+  UploadEncoding begun{
+      .coding = {.compression = mark->compression, .level = level_of(mark->compression)},
+      .etag = mark->etag};
   if (mark->seal) {
     GODWIT_TRY(const MasterKey* key, keys_->find(mark->seal->key_id));
     begun.coding.key = *key;
     begun.coding.seal = mark->seal;
-    world_.fill_unguessable(begun.coding.prefix);
+    world_.fill_secure_random(begun.coding.prefix);
   }
   return begun;
 }
 
-PutOptions Writing::marked(const PutOptions& options, const Coding& coding,
-                           std::optional<Bytes> size, std::string etag) const {
+PutOptions EncodingWriter::marked(const PutOptions& options, const Coding& coding,
+                                  std::optional<Bytes> size, std::string etag) const {
   PutOptions marked = options;
   marked.content_etag.clear();
-  const Mark mark{.compression = coding.compression,
-                  .seal = coding.seal,
-                  .size = size,
-                  .etag = std::move(etag)};
+  const EncodingInfo mark{.compression = coding.compression,
+                          .seal = coding.seal,
+                          .size = size,
+                          .etag = std::move(etag)};
   write_mark(mark, keys_, marked.metadata);
   return marked;
 }
 
-Task<PutOptions> Writing::translated(const Context& context, const std::string& key,
-                                     const PutOptions& options) {
+Task<PutOptions> EncodingWriter::translated(const Context& context, const std::string& key,
+                                            const PutOptions& options) {
   PutOptions translated = options;
   if (options.condition != Condition::matches) co_return translated;
   if (!inner_.capabilities().put_if_match) {
     co_return fail(Code::unsupported, "the store does not support If-Match on a put");
   }
-  const Result<Seen> seen = co_await reading_.head(context, key);
+  const Result<DecodedInfo> seen = co_await reading_.head(context, key);
   if (!seen && seen.error().code() != Code::not_found) co_return fail(Error(seen.error()));
   if (!seen || seen->info.etag != options.etag) {
     co_return fail(Code::precondition_failed,
@@ -136,27 +138,28 @@ Task<PutOptions> Writing::translated(const Context& context, const std::string& 
   co_return translated;
 }
 
-PutResult Writing::told(const PutResult& stored, const std::string& etag,
-                        const std::optional<Md5Digest>& md5) {
+PutResult EncodingWriter::told(const PutResult& stored, const std::string& etag,
+                               const std::optional<Md5Digest>& md5) {
   if (is_doubtful(stored.etag)) return stored;
   if (!etag.empty()) return {.etag = etag};
   return {.etag = md5 ? to_hex(*md5) : token_of_stored(stored.etag)};
 }
 
-Task<PutResult> Writing::put(const Context& context, const std::string& key, Upload upload,
-                             const PutOptions& options) {
+Task<PutResult> EncodingWriter::put(const Context& context, const std::string& key, Upload upload,
+                                    const PutOptions& options) {
   GODWIT_CO_CHECK(context.check());
   GODWIT_CO_CHECK(check_key(key));
   GODWIT_CO_CHECK(check_unmarked(options.metadata));
   GODWIT_CO_TRY(const PutOptions here, co_await translated(context, key, options));
   if (!spec_.changes()) co_return co_await inner_.put(context, key, upload, here);
-  if (upload.size > kInHand) co_return co_await put_large(context, key, upload, here);
+  if (upload.size > kMaxInMemoryBody) co_return co_await put_large(context, key, upload, here);
   GODWIT_CO_TRY(std::string body, co_await read_exactly(upload));
   GODWIT_CO_CHECK(context.check());
   co_return co_await put_small(context, key, std::move(body), here);
 }
 
-Writing::Coded Writing::code(std::string body, const PutOptions& options, Coding coding) const {
+EncodingWriter::Coded EncodingWriter::code(std::string body, const PutOptions& options,
+                                           Coding coding) const {
   const Bytes size = body.size();
   Coded coded{.bytes = std::move(body), .options = options, .etag = options.content_etag};
   const Md5Digest digest = md5(as_bytes(coded.bytes));
@@ -164,7 +167,7 @@ Writing::Coded Writing::code(std::string body, const PutOptions& options, Coding
   if (coded.etag.empty()) coded.etag = to_hex(digest);
   if (!coded.checked) return coded;
   if (coding.compression != Compression::none && size >= spec_.min_size) {
-    std::string compressed = coded_as_a_whole(coded.bytes, unsealed(coding));
+    std::string compressed = coded_as_a_whole(coded.bytes, unencrypted(coding));
     coded.changed = is_gain(size, compressed.size());
     if (coded.changed) coded.bytes = std::move(compressed);
   }
@@ -180,8 +183,8 @@ Writing::Coded Writing::code(std::string body, const PutOptions& options, Coding
   return coded;
 }
 
-Task<PutResult> Writing::put_small(const Context& context, const std::string& key, std::string body,
-                                   const PutOptions& options) {
+Task<PutResult> EncodingWriter::put_small(const Context& context, const std::string& key,
+                                          std::string body, const PutOptions& options) {
   auto work = [this, body = std::move(body), &options, coding = new_coding()]() mutable {
     return code(std::move(body), options, coding);
   };
@@ -194,13 +197,13 @@ Task<PutResult> Writing::put_small(const Context& context, const std::string& ke
   co_return told(stored, coded.etag, std::nullopt);
 }
 
-/// Puts a large body. The first `kInHand` bytes decide whether compression is worthwhile.
-Task<PutResult> Writing::put_large(const Context& context, const std::string& key, Upload upload,
-                                   const PutOptions& options) {
-  GODWIT_CO_TRY(std::string begun, co_await read_piece(upload, kInHand));
+/// Puts a large body. The first `kMaxInMemoryBody` bytes decide whether compression is worthwhile.
+Task<PutResult> EncodingWriter::put_large(const Context& context, const std::string& key,
+                                          Upload upload, const PutOptions& options) {
+  GODWIT_CO_TRY(std::string begun, co_await read_piece(upload, kMaxInMemoryBody));
   Coding coding = new_coding();
   if (coding.compression != Compression::none) {
-    auto shrinks = [&begun, trial = unsealed(coding)] {
+    auto shrinks = [&begun, trial = unencrypted(coding)] {
       return is_gain(begun.size(), coded_as_a_whole(begun, trial).size());
     };
     if (!co_await run_blocking(world_, std::move(shrinks))) coding.compression = Compression::none;
@@ -214,13 +217,14 @@ Task<PutResult> Writing::put_large(const Context& context, const std::string& ke
     co_return fail(Code::unsupported,
                    "the store has no multipart uploads, which encoded objects of "
                    "more than " +
-                       format_bytes(kInHand) + " need");
+                       format_bytes(kMaxInMemoryBody) + " need");
   }
   co_return co_await put_coded(context, key, resumed, options, coding);
 }
 
-Task<PutResult> Writing::put_coded(const Context& context, const std::string& key, Upload upload,
-                                   const PutOptions& options, const Coding& coding) {
+Task<PutResult> EncodingWriter::put_coded(const Context& context, const std::string& key,
+                                          Upload upload, const PutOptions& options,
+                                          const Coding& coding) {
   const PutOptions here = marked(options, coding, upload.size, options.content_etag);
   GODWIT_CO_TRY(UploadId begun, co_await inner_.multipart()->create(context, key, here));
   CodedUpload coded(world_, inner_, std::move(begun), coding);
@@ -235,7 +239,7 @@ Task<PutResult> Writing::put_coded(const Context& context, const std::string& ke
   if (stored) co_return told(*stored, options.content_etag, coded.md5());
   if (stored.error().outcome() != Outcome::unknown) {
     // Abort on a best-effort basis, even after cancellation. `godwit gc` removes any leftovers.
-    const Context last = Context(world_).with_timeout(kPatienceToFree);
+    const Context last = Context(world_).with_timeout(kAbortTimeout);
     (void)co_await coded.abort(last);
   }
   co_return stored;

@@ -13,16 +13,17 @@
 namespace godwit::coding {
 
 /// The encoding and expected ETag of a started upload, as recorded in its `Mark`.
-struct Begun {
+struct UploadEncoding {
   Coding coding;
   std::string etag;  ///< plaintext ETag; empty if unknown
 };
 
 /// The write path of an encoding store. The constructor's references and `keys` must outlive this
 /// object; `keys` may be null.
-class Writing {
+class EncodingWriter {
  public:
-  Writing(World& world, Store& inner, Reading& reading, CodingSpec spec, const KeyRing* keys)
+  EncodingWriter(World& world, Store& inner, DecodingReader& reading, CodingSpec spec,
+                 const KeyRing* keys)
       : world_(world), inner_(inner), reading_(reading), spec_(std::move(spec)), keys_(keys) {}
 
   [[nodiscard]] Task<PutResult> put(const Context& context, const std::string& key, Upload upload,
@@ -34,7 +35,7 @@ class Writing {
   [[nodiscard]] Coding new_coding();
   /// Returns the encoding for resuming another process's upload: the same salt, a new nonce prefix.
   /// Errors: not_found if `marked` has no mark; any from `take_mark`.
-  [[nodiscard]] Result<Begun> begun(Metadata marked);
+  [[nodiscard]] Result<UploadEncoding> begun(Metadata marked);
   /// Returns `options` with the `Mark` added, for the inner store. `size` and `etag` describe the
   /// plaintext and may be unknown.
   [[nodiscard]] PutOptions marked(const PutOptions& options, const Coding& coding,
@@ -62,7 +63,7 @@ class Writing {
 
   World& world_;
   Store& inner_;
-  Reading& reading_;
+  DecodingReader& reading_;
   CodingSpec spec_;
   const KeyRing* keys_;
 };

@@ -18,7 +18,7 @@ constexpr std::uint32_t kSeekableMagic = 0x8F92EAB1;
 constexpr std::size_t kSkippableHeader = 8;
 constexpr std::string_view kOurs = "GW\x01";
 constexpr std::size_t kSummaryFrame = kSkippableHeader + kOurs.size() + kSummarySize;
-constexpr std::size_t kEntry = 8;  // compressed and uncompressed size
+constexpr std::size_t kEntry = 8;   // compressed and uncompressed size
 constexpr std::size_t kFooter = 9;  // number of frames, descriptor, magic
 /// Window limit for 1 MiB frames. godwit never writes a frame that needs more memory.
 constexpr int kWindowLog = 20;

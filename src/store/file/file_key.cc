@@ -5,7 +5,7 @@
 namespace godwit::file {
 namespace {
 
-constexpr std::size_t kLongestElement = 255;
+constexpr std::size_t kMaxComponentLength = 255;
 
 std::unexpected<Error> refused(std::string_view why) {
   return fail(Code::invalid_argument, "the key is not a valid file path: " + std::string(why));
@@ -39,7 +39,7 @@ Result<void> check_key(std::string_view key) {
     const std::string_view element = rest.substr(0, slash);
     if (element.empty()) return refused("a path component is empty");
     if (element == "." || element == "..") return refused("'.' and '..' are not allowed");
-    if (element.size() > kLongestElement) return refused("a component exceeds 255 bytes");
+    if (element.size() > kMaxComponentLength) return refused("a component exceeds 255 bytes");
     if (slash == std::string_view::npos) break;
     rest.remove_prefix(slash + 1);
   }

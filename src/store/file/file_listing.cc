@@ -75,8 +75,9 @@ class Walk {
     if (tree_->options().missing == MissingRoot::empty) return {};
     const Result<FileStat> root = tree_->disk().stat(tree_->path_of(""));
     if (root) return {};
-    return fail(Error(root.error())
-                    .with_hint("check the path, or set missing=empty to treat the directory as empty"));
+    return fail(
+        Error(root.error())
+            .with_hint("check the path, or set missing=empty to treat the directory as empty"));
   }
 
   /// Processes the next entries of the deepest directory.

@@ -26,14 +26,14 @@ Task<UploadId> FileMultipart::create(const Context& context, const std::string& 
 }
 
 Task<PartInfo> FileMultipart::put_part(const Context& context, const UploadId& upload,
-                                       PartPlace place, Upload part) {
+                                       PartPosition place, Upload part) {
   GODWIT_CO_CHECK(context.check());
   co_return co_await placed(receive_part(context, upload, place, part),
                             location_of(store_, "put part", upload.key));
 }
 
 Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadId& upload,
-                                           PartPlace place, Upload part) {
+                                           PartPosition place, Upload part) {
   auto begin = [uploads = uploads_, upload, place, size = part.size] {
     return uploads->begin_part(upload, place, size);
   };
@@ -48,7 +48,7 @@ Task<PartInfo> FileMultipart::receive_part(const Context& context, const UploadI
 }
 
 Task<PartInfo> FileMultipart::copy_part(const Context& context, const UploadId& upload,
-                                        PartPlace place, const CopySource& source) {
+                                        PartPosition place, const CopySource& source) {
   co_return co_await put_copied_part(context, *this, upload, place, source);
 }
 

@@ -17,8 +17,8 @@ struct PartFile {
   Bytes offset = 0;
   Bytes size = 0;
   std::string md5 = {};  ///< empty if not computed
-  Bytes own_file = 0;  ///< number of the part's own file; 0 if in the shared data file
-  Bytes line = 0;  ///< offset of the part's line in the list; unique per upload of the part
+  Bytes own_file = 0;    ///< number of the part's own file; 0 if in the shared data file
+  Bytes line = 0;        ///< offset of the part's line in the list; unique per upload of the part
 
   [[nodiscard]] PartInfo info() const;
 };

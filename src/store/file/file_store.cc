@@ -157,7 +157,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.server_side_copy = true;
     capabilities_.multipart = capabilities_.s3_uploads = true;
     capabilities_.keeps_modified = true;
-    capabilities_.ends_with_process = true;
+    capabilities_.no_late_writes = true;
     capabilities_.check_path = &file::check_key;
   }
 

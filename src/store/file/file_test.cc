@@ -21,7 +21,7 @@ namespace {
 namespace fs = std::filesystem;
 using namespace std::chrono_literals;
 
-TEST(FileKey, refuses_what_cannot_be_one_path) {
+TEST(FileKey, rejects_keys_that_are_not_valid_paths) {
   for (const std::string& key :
        {std::string(), std::string("/a"), std::string("a/"), std::string("a//b"), std::string("."),
         std::string("a/../b"), std::string("a/./b"), std::string(".godwit/x"),
@@ -34,7 +34,7 @@ TEST(FileKey, refuses_what_cannot_be_one_path) {
   }
 }
 
-TEST(FileKey, knows_utf8_from_what_only_looks_like_it) {
+TEST(FileKey, distinguishes_valid_from_invalid_utf8) {
   EXPECT_TRUE(is_utf8("a\xc3\xbc\xe2\x82\xac\xf0\x9f\x90\xa6"));
   for (const char* text : {"\x80", "\xc3", "\xc0\xaf", "\xe0\x80\xaf", "\xed\xa0\x80",
                            "\xf5\x80\x80\x80", "\xf0\x80\x80\x80"}) {
@@ -42,7 +42,7 @@ TEST(FileKey, knows_utf8_from_what_only_looks_like_it) {
   }
 }
 
-TEST(FileRecord, comes_back_as_it_was) {
+TEST(FileRecord, round_trips) {
   Record record;
   record.metadata.content_type = "text/plain";
   record.metadata.storage_class = "COLD";
@@ -74,7 +74,7 @@ TEST(FileRecord, of_a_replicated_object_fits_into_its_inode) {
   EXPECT_LE(encode(record).size(), 64U);
 }
 
-TEST(FileRecord, nonsense_is_none) {
+TEST(FileRecord, invalid_data_is_rejected) {
   const std::string whole = encode({.metadata = {.user = {{"k", "v"}}}});
   for (std::size_t size = 0; size < whole.size(); ++size) {
     EXPECT_FALSE(decode(whole.substr(0, size))) << size;
@@ -84,7 +84,7 @@ TEST(FileRecord, nonsense_is_none) {
   }
 }
 
-TEST(FileRecord, a_proven_token_holds_until_the_file_changes) {
+TEST(FileRecord, a_verified_etag_is_valid_until_the_file_changes) {
   Record record;
   record.content_etag = "md5";
   record.size = 5;
@@ -151,7 +151,7 @@ TEST_F(FileStoreTest, links_are_skipped_followed_or_an_error_as_asked) {
   EXPECT_EQ(list(*open("?symlinks=error")).error().code(), Code::invalid_argument);
 }
 
-TEST_F(FileStoreTest, a_circle_of_links_is_found) {
+TEST_F(FileStoreTest, a_symlink_loop_is_detected) {
   write("d/a", "1");
   fs::create_directory_symlink("..", root_ + "/d/up");
   const auto listed = list(*open("?symlinks=follow"));
@@ -159,7 +159,7 @@ TEST_F(FileStoreTest, a_circle_of_links_is_found) {
   EXPECT_NE(listed.error().to_string().find("form a loop"), std::string::npos);
 }
 
-TEST_F(FileStoreTest, what_is_no_file_is_no_object_and_never_opened) {
+TEST_F(FileStoreTest, special_files_are_not_objects_and_are_never_opened) {
   ASSERT_EQ(::mkfifo((root_ + "/fifo").c_str(), 0600), 0);
   const auto store = open();
   EXPECT_TRUE(list(*store)->empty());
@@ -167,8 +167,7 @@ TEST_F(FileStoreTest, what_is_no_file_is_no_object_and_never_opened) {
   EXPECT_EQ(run(store->get(context_, key, {})).error().code(), Code::not_found);
 }
 
-TEST_F(FileStoreTest,
-       a_name_that_no_key_can_say_is_an_error_that_names_it_unless_it_is_to_be_skipped) {
+TEST_F(FileStoreTest, a_non_utf8_name_is_an_error_unless_skipped) {
   write("bad\xff", "1");
   const auto listed = list(*open());
   ASSERT_FALSE(listed);
@@ -199,7 +198,7 @@ class ClosedDirectories : public FileStoreTest {
   const bool is_root_ = ::geteuid() == 0;
 };
 
-TEST_F(ClosedDirectories, hold_up_nothing_and_do_not_pass_for_empty) {
+TEST_F(ClosedDirectories, do_not_block_a_listing_or_appear_empty) {
   const auto store = open();
   const std::unique_ptr<Listing> listing = store->list(ListOptions{});
   const auto page = run(listing->next(context_));
@@ -212,16 +211,17 @@ TEST_F(ClosedDirectories, hold_up_nothing_and_do_not_pass_for_empty) {
     EXPECT_EQ(end.error().code(), Code::permission_denied);
     EXPECT_NE(end.error().message().find(root_ + "/b"), std::string::npos);
   }
-  EXPECT_EQ(head(*store, "b/secret"), Code::permission_denied) << "not_found would be treated as a deletion";
+  EXPECT_EQ(head(*store, "b/secret"), Code::permission_denied)
+      << "not_found would be treated as a deletion";
 }
 
-TEST_F(ClosedDirectories, of_fsck_have_no_objects) {
+TEST_F(ClosedDirectories, lost_and_found_has_no_objects) {
   const auto found = list(*open(), "lost");
   ASSERT_TRUE(found) << found.error().to_string();
   EXPECT_TRUE(found->empty());
 }
 
-TEST_F(FileStoreTest, a_missing_root_is_a_mistake_unless_it_is_to_be_filled) {
+TEST_F(FileStoreTest, a_missing_root_is_an_error_unless_treated_as_empty) {
   fs::remove_all(root_);
   EXPECT_EQ(list(*open()).error().code(), Code::not_found);
   const auto store = open("?missing=empty");
@@ -230,7 +230,7 @@ TEST_F(FileStoreTest, a_missing_root_is_a_mistake_unless_it_is_to_be_filled) {
   EXPECT_EQ(list(*store)->size(), 1);
 }
 
-TEST_F(FileStoreTest, a_file_in_the_place_of_the_root_does_not_mean_that_all_is_gone) {
+TEST_F(FileStoreTest, a_file_at_the_root_path_is_not_an_empty_store) {
   const auto store = open("?missing=empty");
   write("a", "1");
   fs::rename(root_, root_ + ".lost");
@@ -270,7 +270,7 @@ TEST_F(FileStoreTest, a_name_is_a_file_or_a_prefix_not_both) {
   EXPECT_TRUE(fs::is_empty(root_ + "/.godwit/tmp"));
 }
 
-TEST_F(FileStoreTest, times_and_proven_tokens_are_kept) {
+TEST_F(FileStoreTest, times_and_verified_etags_are_kept) {
   const auto store = open("?fsync=never");
   PutOptions options;
   options.modified = WallTime(std::chrono::seconds(1'600'000'000));
@@ -291,7 +291,7 @@ TEST_F(FileStoreTest, a_file_that_changes_while_it_is_read_fails_the_read) {
   EXPECT_EQ(run(read_all(*got.body, kGiB)).error().code(), Code::precondition_failed);
 }
 
-TEST_F(FileStoreTest, a_log_that_grows_while_it_is_read_is_what_it_was_at_first) {
+TEST_F(FileStoreTest, a_growing_log_is_read_at_its_initial_length) {
   const std::string key = "log";
   write(key, std::string(kMiB, 'x'));
   const auto store = open();
@@ -309,7 +309,7 @@ TEST_F(FileStoreTest, removing_the_last_file_removes_its_directories) {
   EXPECT_TRUE(fs::exists(root_));
 }
 
-TEST_F(FileStoreTest, a_listing_tells_last_what_it_cannot_list) {
+TEST_F(FileStoreTest, a_listing_reports_unreadable_entries_last) {
   write("a", "1");
   write("b\xff", "1");
   write("c", "1");
@@ -372,7 +372,7 @@ TEST_F(FileStoreTest, no_call_leaves_the_root_by_a_link) {
   fs::remove_all(outside);
 }
 
-TEST_F(FileStoreTest, what_a_group_keeps_with_its_objects_is_kept_and_not_listed) {
+TEST_F(FileStoreTest, group_files_are_stored_but_not_listed) {
   const auto store = open();
   EXPECT_TRUE(put(*store, ".godwit/group", "1"));
   EXPECT_TRUE(put(*store, ".godwit/versions/a/b/~1", "2"));
@@ -384,14 +384,14 @@ TEST_F(FileStoreTest, what_a_group_keeps_with_its_objects_is_kept_and_not_listed
   EXPECT_FALSE(put(*store, ".godwit/tmp/x", "4"));
 }
 
-TEST_F(FileStoreTest, a_prefix_that_leads_elsewhere_is_refused) {
+TEST_F(FileStoreTest, a_prefix_outside_the_root_is_rejected) {
   const auto store = open();
   for (const char* prefix : {"../", ".godwit/", "a/../../", "/"}) {
     EXPECT_EQ(list(*store, prefix).error().code(), Code::invalid_argument) << prefix;
   }
 }
 
-TEST_F(FileStoreTest, a_link_to_the_root_is_the_same_place) {
+TEST_F(FileStoreTest, a_link_to_the_root_is_the_same_location) {
   fs::create_directory_symlink(root_, root_ + "-alias");
   const auto store = open();
   const StoreSpec spec = parse_store_url("file://" + root_ + "-alias", "/").value();
@@ -402,7 +402,7 @@ TEST_F(FileStoreTest, a_link_to_the_root_is_the_same_place) {
   fs::remove(root_ + "-alias");
 }
 
-TEST_F(FileStoreTest, what_lies_beneath_a_disk_that_is_not_mounted_is_no_place) {
+TEST_F(FileStoreTest, an_unmounted_mount_point_is_not_the_store) {
   const auto store = open();
   MountPoint& place = *store->mount_point();
   ASSERT_TRUE(put(*store, ".godwit/group", "of its group"));
@@ -419,7 +419,7 @@ TEST_F(FileStoreTest, what_lies_beneath_a_disk_that_is_not_mounted_is_no_place) 
   fs::remove_all(disk);
 }
 
-TEST_F(FileStoreTest, a_file_system_mounted_below_the_root_is_refused_with_what_to_do) {
+TEST_F(FileStoreTest, a_mount_below_the_root_is_rejected_with_a_hint) {
   const std::string other = "/dev/shm/godwit-file-" + std::to_string(::getpid());
   fs::create_directories(other);
   fs::create_directory_symlink(other, root_ + "/mounted");
@@ -431,7 +431,7 @@ TEST_F(FileStoreTest, a_file_system_mounted_below_the_root_is_refused_with_what_
   fs::remove_all(other);
 }
 
-TEST_F(FileStoreTest, metadata_that_an_attribute_cannot_hold_are_kept_and_go_with_the_file) {
+TEST_F(FileStoreTest, oversized_metadata_is_kept_and_deleted_with_the_file) {
   PutOptions large;
   large.metadata.user["long"] = std::string(40'000, 'x');
   ASSERT_TRUE(put(*open(), "a", "1", large));
@@ -450,7 +450,7 @@ TEST_F(FileStoreTest, metadata_that_an_attribute_cannot_hold_are_kept_and_go_wit
   EXPECT_EQ(put(*open(), "a", "1", large).error().code(), Code::invalid_argument);
 }
 
-TEST_F(FileStoreTest, a_put_that_fails_leaves_the_metadata_of_what_is_there) {
+TEST_F(FileStoreTest, a_failed_put_keeps_the_existing_metadata) {
   PutOptions large;
   large.metadata.user["long"] = std::string(40'000, 'x');
   ASSERT_TRUE(put(*open(), "a", "1", large));
@@ -462,7 +462,7 @@ TEST_F(FileStoreTest, a_put_that_fails_leaves_the_metadata_of_what_is_there) {
   EXPECT_EQ(run(open()->head(context_, key))->metadata, large.metadata);
 }
 
-TEST_F(FileStoreTest, metadata_that_are_not_text_come_back_byte_by_byte) {
+TEST_F(FileStoreTest, binary_metadata_round_trips) {
   PutOptions options;
   options.metadata.user["k"] = "gr\xfcn \xc3\xbc";
   const auto store = open();
@@ -471,7 +471,7 @@ TEST_F(FileStoreTest, metadata_that_are_not_text_come_back_byte_by_byte) {
   EXPECT_EQ(run(store->head(context_, key))->metadata, options.metadata);
 }
 
-TEST_F(FileStoreTest, a_part_whose_repetition_fails_no_longer_counts) {
+TEST_F(FileStoreTest, a_part_is_invalid_after_a_failed_reupload) {
   const auto store = open();
   const std::string key = "a";
   const UploadId upload = run(store->multipart()->create(context_, key, {})).value();
@@ -482,7 +482,7 @@ TEST_F(FileStoreTest, a_part_whose_repetition_fails_no_longer_counts) {
   EXPECT_EQ(run(store->multipart()->parts(context_, upload))->size(), 1);
 }
 
-TEST_F(FileStoreTest, a_torn_line_of_the_list_of_parts_spoils_no_other) {
+TEST_F(FileStoreTest, a_torn_line_in_the_part_list_affects_no_other_line) {
   const auto store = open();
   const std::string key = "a";
   const UploadId upload = run(store->multipart()->create(context_, key, {})).value();
@@ -496,7 +496,7 @@ TEST_F(FileStoreTest, a_torn_line_of_the_list_of_parts_spoils_no_other) {
   EXPECT_EQ(parts[0].size, 4);
 }
 
-TEST_F(FileStoreTest, a_token_of_a_part_that_was_replaced_does_not_hold) {
+TEST_F(FileStoreTest, the_etag_of_a_replaced_part_is_rejected) {
   const auto store = open();
   const std::string key = "a";
   const PutOptions options;
@@ -517,7 +517,7 @@ TEST_F(FileStoreTest, errors_of_uploads_name_store_and_key) {
   EXPECT_EQ(part.error().where().key, "a");
 }
 
-TEST_F(FileStoreTest, what_a_killed_put_left_is_found_and_removed) {
+TEST_F(FileStoreTest, leftovers_of_a_killed_put_are_removed) {
   const auto store = open();
   ASSERT_TRUE(put(*store, "a", "1"));
   ASSERT_TRUE(put(*store, "a", "2"));  // needs a temporary name
@@ -531,8 +531,7 @@ TEST_F(FileStoreTest, what_a_killed_put_left_is_found_and_removed) {
   EXPECT_TRUE(fs::is_empty(root_ + "/.godwit/tmp"));
 }
 
-TEST_F(FileStoreTest,
-       a_staged_upload_that_has_the_time_of_its_source_already_is_no_older_than_it_is) {
+TEST_F(FileStoreTest, the_age_of_a_staging_file_ignores_the_source_mtime) {
   const auto store = open();
   ASSERT_TRUE(put(*store, "a", "1"));
   ASSERT_TRUE(put(*store, "a", "2"));
@@ -545,7 +544,7 @@ TEST_F(FileStoreTest,
   EXPECT_GT(found[0].started, world_.wall_now() - 1h);
 }
 
-TEST_F(FileStoreTest, what_is_left_of_an_upload_that_was_half_removed_is_found_and_removed) {
+TEST_F(FileStoreTest, a_partly_removed_upload_is_cleaned_up) {
   const auto store = open();
   const std::string key = "a/b";
   const PutOptions none;
@@ -560,7 +559,7 @@ TEST_F(FileStoreTest, what_is_left_of_an_upload_that_was_half_removed_is_found_a
   EXPECT_FALSE(fs::exists(place));
 }
 
-TEST_F(FileStoreTest, a_copy_of_many_steps_can_be_given_up) {
+TEST_F(FileStoreTest, a_multi_step_copy_can_be_cancelled) {
   fs::create_directories(root_ + "/big");
   {
     std::ofstream sparse(root_ + "/big/a");
@@ -596,7 +595,7 @@ class FileTree : public testing::Test {
   std::uint64_t random = 0;
 };
 
-TEST_F(FileTree, a_put_that_is_in_place_but_not_sure_is_never_said_to_have_failed_for_certain) {
+TEST_F(FileTree, a_put_that_is_visible_but_not_durable_has_an_unknown_outcome) {
   world.disk().faults("/root").attributes = false;
   DiskFaults& faults = world.disk().faults("/root/d");
   faults.attributes = false;
@@ -605,10 +604,11 @@ TEST_F(FileTree, a_put_that_is_in_place_but_not_sure_is_never_said_to_have_faile
   ASSERT_FALSE(in_doubt);
   EXPECT_EQ(in_doubt.error().outcome(), Outcome::unknown) << in_doubt.error().to_string();
   ASSERT_TRUE(tree.info("d/a"));
-  EXPECT_EQ(tree.info("d/a")->metadata.content_type, "text/plain") << "the metadata record is also kept";
+  EXPECT_EQ(tree.info("d/a")->metadata.content_type, "text/plain")
+      << "the metadata record is also kept";
 }
 
-TEST_F(FileTree, a_removal_that_a_power_loss_may_undo_is_no_success) {
+TEST_F(FileTree, a_delete_that_is_not_durable_is_not_a_success) {
   ASSERT_TRUE(put("d/a"));
   world.disk().faults("/root/d").sync_error = 1;
   for (int i = 0; i < 2; ++i) {
@@ -624,7 +624,7 @@ TEST_F(FileTree, a_removal_that_a_power_loss_may_undo_is_no_success) {
   EXPECT_TRUE(tree.remove("nowhere/at/all"));
 }
 
-TEST_F(FileTree, a_copy_is_at_no_moment_open_to_more_than_its_source) {
+TEST_F(FileTree, a_copy_never_has_wider_permissions_than_its_source) {
   const auto source = std::make_shared<const Tree>(world.disk(), TreeOptions{.root = "/source"});
   StagedUpload staged = source->stage("d/a", ++random).value();
   ASSERT_TRUE(source->commit(staged, "d/a", {}));
@@ -674,18 +674,18 @@ class CopyOfLog : public FileTree {
   FileCopy copy{{shared, shared, "copy"}, {.key = "log"}, {}, 1'000};
 };
 
-TEST_F(CopyOfLog, has_what_was_there_at_first) {
+TEST_F(CopyOfLog, contains_the_initial_content) {
   ASSERT_TRUE(copy.step().value());
   ASSERT_TRUE(copy.commit());
   EXPECT_EQ(read_file(world.disk(), "/root/copy", kMiB).value(), "old lines");
 }
 
-TEST_F(CopyOfLog, is_none_where_the_lines_changed_too) {
+TEST_F(CopyOfLog, fails_if_existing_lines_changed_too) {
   write(4, "LINES");
   EXPECT_EQ(copy.step().error().code(), Code::precondition_failed);
 }
 
-TEST_F(FileTree, a_key_that_folds_onto_another_is_refused) {
+TEST_F(FileTree, a_key_that_differs_only_in_case_is_rejected) {
   world.disk().fold_case();
   ASSERT_TRUE(put("Dir/a"));
   EXPECT_TRUE(put("Dir/a"));
@@ -694,7 +694,7 @@ TEST_F(FileTree, a_key_that_folds_onto_another_is_refused) {
   EXPECT_EQ(put("dir/c").error().code(), Code::invalid_argument);
 }
 
-TEST_F(FileTree, what_has_a_name_in_another_case_is_not_there_and_removes_nothing) {
+TEST_F(FileTree, a_key_in_another_case_is_not_found_and_deletes_nothing) {
   world.disk().fold_case();
   ASSERT_TRUE(put("Dir/a"));
   for (const char* key : {"Dir/A", "dir/a"}) {

@@ -14,7 +14,7 @@ namespace godwit::file {
 namespace {
 
 /// Maximum size of the cache of durable directories. A full cache is cleared.
-constexpr std::size_t kMostSure = 10'000;
+constexpr std::size_t kMaxDurableDirs = 10'000;
 
 std::string parent_of(const std::string& path) {
   const std::size_t slash = path.find_last_of('/');
@@ -42,7 +42,7 @@ bool may_fold(std::string_view a, std::string_view b) {
   });
 }
 
-constexpr const char* kMakeRoom =
+constexpr const char* kPathConflictHint =
     "remove the conflicting path; sync --delete does so if the path is not in the source";
 
 constexpr std::uint32_t kOwnersAll = 0700;
@@ -137,7 +137,7 @@ Result<void> Tree::check_root() const {
 
 /// Converts not_found and precondition_failed to unavailable if the root is no longer a directory.
 template <class T>
-Result<T> Tree::unless_lost(Result<T> result) const {
+Result<T> Tree::check_root_on_error(Result<T> result) const {
   if (result) return result;
   const Code code = result.error().code();
   if (code == Code::not_found || code == Code::precondition_failed) GODWIT_CHECK(check_root());
@@ -145,12 +145,14 @@ Result<T> Tree::unless_lost(Result<T> result) const {
 }
 
 Result<FileStat> Tree::stat(const std::string& key) const {
-  GODWIT_TRY(const FileStat found, unless_lost(disk_.stat(path_of(key))));
+  GODWIT_TRY(const FileStat found, check_root_on_error(disk_.stat(path_of(key))));
   if (found.type != FileType::regular) return no_file();
   return found;
 }
 
-Result<ObjectInfo> Tree::info(const std::string& key) const { return unless_lost(look(key)); }
+Result<ObjectInfo> Tree::info(const std::string& key) const {
+  return check_root_on_error(look(key));
+}
 
 Result<ObjectInfo> Tree::look(const std::string& key) const {
   const std::string path = path_of(key);
@@ -208,13 +210,13 @@ Result<StagedUpload> Tree::stage(const std::string& key, std::uint64_t random,
   if (!file && file.error().code() == Code::unsupported) {
     file = disk_.open(staged.spare_path, OpenMode::write_new);
     if (!file && file.error().code() == Code::not_found) {
-      GODWIT_CHECK(unless_lost(make_directories("", like)));
-      GODWIT_CHECK(unless_lost(make_staging_directory()));
+      GODWIT_CHECK(check_root_on_error(make_directories("", like)));
+      GODWIT_CHECK(check_root_on_error(make_staging_directory()));
       file = disk_.open(staged.spare_path, OpenMode::write_new);
     }
     if (file) staged.path = staged.spare_path;
   }
-  file = unless_lost(std::move(file));
+  file = check_root_on_error(std::move(file));
   if (!file) return fail(Error(file.error()));
   staged.file = *std::move(file);
   return staged;
@@ -359,23 +361,23 @@ Result<void> Tree::move_into_place(StagedUpload& staged, const std::string& key,
   if (moved) return moved;
   if (moved.error().code() == Code::not_found) {
     GODWIT_CHECK(make_directories(key, staged.like));
-  } else if (!remove_hollow(to)) {
+  } else if (!remove_empty_tree(to)) {
     return moved;
   }
   return move(staged, to, on_existing);
 }
 
 /// Removes a directory that contains only empty directories. Returns true on success.
-bool Tree::remove_hollow(const std::string& directory) const {
+bool Tree::remove_empty_tree(const std::string& directory) const {
   // A followed link could lead outside the root.
   if (options_.symlinks == SymlinkPolicy::follow) return false;
   const Result<std::vector<DirectoryEntry>> entries = disk_.list(directory);
   if (!entries) return false;
   const bool hollow = std::ranges::all_of(*entries, [&](const DirectoryEntry& entry) {
-    return entry.type == FileType::directory && remove_hollow(directory + "/" + entry.name);
+    return entry.type == FileType::directory && remove_empty_tree(directory + "/" + entry.name);
   });
   if (!hollow) return false;
-  forget_sure(directory);
+  forget_durable_dirs(directory);
   return disk_.remove_directory(directory).has_value();
 }
 
@@ -399,14 +401,14 @@ Result<void> Tree::sync_names(std::string directory) const {
     // The directories above the root may be unreadable, so ignore errors there.
     if (!done && directory.size() >= options_.root.size()) return done;
     const std::lock_guard lock(mutex_);
-    if (sure_.contains(directory)) break;
+    if (durable_dirs_.contains(directory)) break;
     synced.push_back(directory);
     if (directory == "/") break;
     directory = parent_of(directory);
   }
   const std::lock_guard lock(mutex_);
-  if (sure_.size() > kMostSure) sure_.clear();
-  sure_.insert(synced.begin(), synced.end());
+  if (durable_dirs_.size() > kMaxDurableDirs) durable_dirs_.clear();
+  durable_dirs_.insert(synced.begin(), synced.end());
   return {};
 }
 
@@ -415,7 +417,7 @@ Result<void> Tree::check_free(const std::string& key) const {
   if (there && there->type == FileType::directory) {
     return fail(Error(Code::invalid_argument,
                       "a directory has this name: '" + key + "' cannot be both a file and a prefix")
-                    .with_hint(kMakeRoom));
+                    .with_hint(kPathConflictHint));
   }
   for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
     const std::string above = key.substr(0, end);
@@ -424,7 +426,7 @@ Result<void> Tree::check_free(const std::string& key) const {
     if (found->type == FileType::directory) continue;
     return fail(Error(Code::invalid_argument,
                       "'" + above + "' is not a directory and cannot contain objects")
-                    .with_hint(kMakeRoom));
+                    .with_hint(kPathConflictHint));
   }
   return {};
 }
@@ -434,9 +436,9 @@ Result<void> Tree::place(StagedUpload& staged, const std::string& key,
   const std::string to = path_of(key);
   GODWIT_TRY(const bool exact, has_exactly(key));
   if (!exact) {
-    return fail(Error(Code::invalid_argument,
-                      "the file system is case-insensitive: '" + key + "' collides with another key")
-                    .with_hint(kMakeRoom));
+    return fail(Error(Code::invalid_argument, "the file system is case-insensitive: '" + key +
+                                                  "' collides with another key")
+                    .with_hint(kPathConflictHint));
   }
   Result<void> moved = move_into_place(staged, key, on_existing);
   if (!moved) {
@@ -519,9 +521,9 @@ void Tree::forget_record(const std::string& key, std::uint64_t inode) const {
   if (sure) records_.forget(key, inode);
 }
 
-void Tree::forget_sure(const std::string& directory) const {
+void Tree::forget_durable_dirs(const std::string& directory) const {
   const std::lock_guard lock(mutex_);
-  sure_.erase(directory);
+  durable_dirs_.erase(directory);
 }
 
 /// Makes a removal from `directory` durable. If the directory is gone too, syncs the nearest
@@ -556,7 +558,7 @@ Result<void> Tree::remove(const std::string& key) const {
   GODWIT_CHECK(sync_removal(directory));
   forget_record(key, there->inode);
   while (directory.size() > options_.root.size()) {
-    forget_sure(directory);
+    forget_durable_dirs(directory);
     if (!disk_.remove_directory(directory)) break;
     directory = parent_of(directory);
   }

@@ -49,7 +49,7 @@ struct StagedUpload {
   Disk* disk = nullptr;
   std::string spare_path;  ///< temporary name, used if the file has to be renamed into place
   bool described = false;  ///< the record is already written
-  bool synced = false;  ///< with Fsync::batch: the data is already durable
+  bool synced = false;     ///< with Fsync::batch: the data is already durable
   /// New directories copy the permissions of their namesakes in this tree. If null, the umask
   /// applies.
   const Tree* like = nullptr;
@@ -140,7 +140,7 @@ class Tree {
 
  private:
   template <class T>
-  [[nodiscard]] Result<T> unless_lost(Result<T> result) const;
+  [[nodiscard]] Result<T> check_root_on_error(Result<T> result) const;
   [[nodiscard]] Result<ObjectInfo> look(const std::string& key) const;
   enum class Name : std::uint8_t { free, taken, taken_in_another_case };
   /// Searches the parent directory's listing for the last component of `path`.
@@ -158,7 +158,7 @@ class Tree {
   [[nodiscard]] Result<void> make_directories(const std::string& key, const Tree* like) const;
   [[nodiscard]] Result<void> make_directory_like(const std::string& path,
                                                  const Permissions& model) const;
-  [[nodiscard]] bool remove_hollow(const std::string& directory) const;
+  [[nodiscard]] bool remove_empty_tree(const std::string& directory) const;
   [[nodiscard]] Result<std::unique_ptr<File>> unnamed(const std::string& key,
                                                       const Tree* like) const;
   [[nodiscard]] Result<void> make_staging_directory() const;
@@ -171,7 +171,7 @@ class Tree {
                                              OnExisting on_existing) const;
   void forget_record(const std::string& key, std::uint64_t inode) const;
   [[nodiscard]] Result<void> sync_removal(std::string directory) const;
-  void forget_sure(const std::string& directory) const;
+  void forget_durable_dirs(const std::string& directory) const;
 
   std::unique_ptr<Root> root_;
   Disk& disk_;
@@ -184,7 +184,7 @@ class Tree {
   mutable std::atomic<std::uint64_t> device_ = 0;  // the root's device; 0 until known
   mutable std::mutex mutex_;
   /// Directories whose entire path is known to be durable.
-  mutable std::set<std::string> sure_;
+  mutable std::set<std::string> durable_dirs_;
 };
 
 }  // namespace godwit::file

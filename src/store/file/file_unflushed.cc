@@ -13,16 +13,16 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr const char* kBootId = "/proc/sys/kernel/random/boot_id";
-constexpr int kNoteFormat = 1;
-constexpr Bytes kLargestNote = 1 * kKiB;
+constexpr int kMarkerFormat = 1;
+constexpr Bytes kMaxMarkerSize = 1 * kKiB;
 /// Maximum number of markers from interrupted runs. More are merged into a single marker.
-constexpr std::size_t kMostDoubts = 8;
+constexpr std::size_t kMaxDoubtfulRanges = 8;
 /// Maximum attempts to find a marker name that no concurrent process has taken.
-constexpr int kMostTries = 20;
+constexpr int kMaxAttempts = 20;
 /// Allows for coarse file system timestamps and for clock adjustments.
 constexpr Duration kMargin = 2s;
 /// Assumed length of an interrupted run if the clock went backwards across the power loss.
-constexpr Duration kLongestRun = 24h * 7;
+constexpr Duration kMaxRunDuration = 24h * 7;
 
 struct Text {
   std::string boot;
@@ -31,7 +31,7 @@ struct Text {
 };
 
 std::string encode(const Text& note) {
-  nlohmann::json json = {{"format", kNoteFormat},
+  nlohmann::json json = {{"format", kMarkerFormat},
                          {"boot", note.boot},
                          {"since", note.since.time_since_epoch().count()}};
   if (note.until) json["until"] = note.until->time_since_epoch().count();
@@ -39,12 +39,12 @@ std::string encode(const Text& note) {
 }
 
 /// Parses a marker. Markers are written atomically, so a malformed marker puts all files in doubt.
-Text parse_note(const std::string& text) {
+Text parse_marker(const std::string& text) {
   Text all{.boot = {}, .since = WallTime::min(), .until = {}};
   const auto json = nlohmann::json::parse(text, nullptr, false);
   if (!json.is_object()) return all;
   try {
-    if (json.value("format", 0) != kNoteFormat) return all;
+    if (json.value("format", 0) != kMarkerFormat) return all;
     Text note;
     note.boot = json.value("boot", "");
     note.since = WallTime(Duration(json.at("since").get<Duration::rep>()));
@@ -83,7 +83,7 @@ Result<bool> Unflushed::in_doubt(const FileStat& file) const {
   if (no_doubts_) return false;
   const std::lock_guard lock(mutex_);
   GODWIT_CHECK(load());
-  const auto speaks_of_it = [&file](const Doubt& doubt) {
+  const auto speaks_of_it = [&file](const DoubtfulRange& doubt) {
     return doubt.since <= file.changed && (!doubt.until || file.changed < *doubt.until);
   };
   const auto doubt = std::ranges::find_if(doubts_, speaks_of_it);
@@ -104,13 +104,13 @@ Result<Unflushed::Writing> Unflushed::begin(Synced synced, WallTime changed) con
   if (!closed_) GODWIT_CHECK(close_doubts(changed));
   if (synced == Synced::by_its_writer) return writing;
   const bool noted =
-      std::ranges::any_of(notes_, [changed](const Note& note) { return note.since <= changed; });
-  if (!noted) GODWIT_CHECK(make_note(changed - kMargin));
+      std::ranges::any_of(notes_, [changed](const Marker& note) { return note.since <= changed; });
+  if (!noted) GODWIT_CHECK(create_marker(changed - kMargin));
   return writing;
 }
 
 Result<void> Unflushed::flush(const std::string& root) const {
-  std::vector<Note> notes;
+  std::vector<Marker> notes;
   {
     const std::lock_guard all_placed(gate_);
     const std::lock_guard lock(mutex_);
@@ -148,46 +148,46 @@ Result<std::vector<std::string>> Unflushed::paths() const {
 Result<void> Unflushed::load() const {
   if (loaded_) return {};
   const std::string boot = boot_of(disk_);
-  std::vector<Doubt> doubts;
+  std::vector<DoubtfulRange> doubts;
   GODWIT_TRY(const std::vector<std::string> found, paths());
   for (const std::string& path : found) {
-    GODWIT_TRY(const auto text, read_file_if_there(disk_, path, kLargestNote));
+    GODWIT_TRY(const auto text, read_file_if_there(disk_, path, kMaxMarkerSize));
     if (!text) continue;
-    const Text note = parse_note(*text);
+    const Text note = parse_marker(*text);
     if (note.boot == boot && !boot.empty() && !path.ends_with(kLost)) continue;
     doubts.push_back({path, note.since, note.until});
   }
   boot_ = boot;
   doubts_ = std::move(doubts);
   no_doubts_ = doubts_.empty();
-  closed_ =
-      std::ranges::all_of(doubts_, [](const Doubt& doubt) { return doubt.until.has_value(); });
+  closed_ = std::ranges::all_of(doubts_,
+                                [](const DoubtfulRange& doubt) { return doubt.until.has_value(); });
   loaded_ = true;
   return {};
 }
 
 Result<void> Unflushed::close_doubts(WallTime now) const {
-  for (Doubt& doubt : doubts_) {
+  for (DoubtfulRange& doubt : doubts_) {
     if (doubt.until) continue;
-    const WallTime until = doubt.since < now ? now : doubt.since + kLongestRun;
+    const WallTime until = doubt.since < now ? now : doubt.since + kMaxRunDuration;
     const std::string text = encode({.boot = {}, .since = doubt.since, .until = until});
     GODWIT_CHECK(replace_file(disk_, doubt.path, as_bytes(text)));
     doubt.until = until;
   }
-  if (doubts_.size() > kMostDoubts) GODWIT_CHECK(merge_doubts());
+  if (doubts_.size() > kMaxDoubtfulRanges) GODWIT_CHECK(merge_doubts());
   closed_ = true;
   return {};
 }
 
 Result<void> Unflushed::merge_doubts() const {
-  Doubt all = doubts_.front();
-  for (const Doubt& doubt : doubts_) {
+  DoubtfulRange all = doubts_.front();
+  for (const DoubtfulRange& doubt : doubts_) {
     all.since = std::min(all.since, doubt.since);
     all.until = std::max(*all.until, *doubt.until);
   }
   const std::string text = encode({.boot = {}, .since = all.since, .until = all.until});
   GODWIT_CHECK(replace_file(disk_, all.path, as_bytes(text)));
-  for (const Doubt& doubt : doubts_) {
+  for (const DoubtfulRange& doubt : doubts_) {
     if (doubt.path != all.path) (void)disk_.remove_file(doubt.path);
   }
   doubts_ = {std::move(all)};
@@ -196,14 +196,14 @@ Result<void> Unflushed::merge_doubts() const {
 
 /// Adopts the markers of processes that exited without flushing during the current boot. Their data
 /// is still in the page cache.
-Result<void> Unflushed::take_over_dead(std::vector<Note>& notes) const {
+Result<void> Unflushed::take_over_dead(std::vector<Marker>& notes) const {
   if (boot_.empty()) return {};
   GODWIT_TRY(const std::vector<std::string> found, paths());
   for (const std::string& path : found) {
     if (path.ends_with(kLost)) continue;
-    if (std::ranges::find(notes_, path, &Note::path) != notes_.end()) continue;
-    GODWIT_TRY(const auto text, read_file_if_there(disk_, path, kLargestNote));
-    const Text note = text ? parse_note(*text) : Text();
+    if (std::ranges::find(notes_, path, &Marker::path) != notes_.end()) continue;
+    GODWIT_TRY(const auto text, read_file_if_there(disk_, path, kMaxMarkerSize));
+    const Text note = text ? parse_marker(*text) : Text();
     if (note.boot != boot_) continue;
     auto lock = disk_.lock(path);
     if (lock) notes.push_back({path, note.since, *std::move(lock)});
@@ -213,11 +213,11 @@ Result<void> Unflushed::take_over_dead(std::vector<Note>& notes) const {
 
 // Markers of this process.
 
-Result<void> Unflushed::make_note(WallTime since) const {
+Result<void> Unflushed::create_marker(WallTime since) const {
   GODWIT_CHECK(disk_.make_directory(directory_, Access::shared));
   const std::string text = encode({.boot = boot_, .since = since, .until = {}});
   auto number = static_cast<unsigned long long>(since.time_since_epoch().count());
-  for (int tries = 0; tries < kMostTries; ++tries, ++number) {
+  for (int tries = 0; tries < kMaxAttempts; ++tries, ++number) {
     std::array<char, 24> name{};
     std::snprintf(name.data(), name.size(), "/%016llx", number);
     const std::string path = directory_ + name.data();
@@ -238,15 +238,15 @@ Result<std::shared_ptr<void>> Unflushed::hold(const std::string& path,
   auto lock = disk_.lock(path);
   if (!lock && lock.error().code() == Code::precondition_failed) return nullptr;
   if (!lock) return fail(std::move(lock).error());
-  GODWIT_TRY(const auto now, read_file_if_there(disk_, path, kLargestNote));
+  GODWIT_TRY(const auto now, read_file_if_there(disk_, path, kMaxMarkerSize));
   if (now == text) return lock;
   // The marker was removed, and locking recreated it as an empty file.
   (void)disk_.remove_file(path);
   return nullptr;
 }
 
-Result<void> Unflushed::remove(const std::vector<Note>& notes) const {
-  for (const Note& note : notes) {
+Result<void> Unflushed::remove(const std::vector<Marker>& notes) const {
+  for (const Marker& note : notes) {
     const Result<void> removed = disk_.remove_file(note.path);
     if (!removed && removed.error().code() != Code::not_found) return removed;
   }
@@ -256,8 +256,8 @@ Result<void> Unflushed::remove(const std::vector<Note>& notes) const {
 
 /// Flags the markers as lost. Only renames them, because the disk may not accept more data. If a
 /// power loss undoes the rename, the old boot ID has the same effect.
-void Unflushed::condemn(const std::vector<Note>& notes) const {
-  for (const Note& note : notes) {
+void Unflushed::condemn(const std::vector<Marker>& notes) const {
+  for (const Marker& note : notes) {
     (void)disk_.rename(note.path, note.path + std::string(kLost), OnExisting::replace);
   }
 }

@@ -15,7 +15,7 @@ namespace godwit::file {
 
 /// Tracks which files a power loss may have corrupted under `fsync=batch`.
 ///
-/// Before the first unsynced file is published, a durable marker (`Note`) is written to
+/// Before the first unsynced file is published, a durable marker (`Marker`) is written to
 /// `.godwit/unflushed`. The marker holds the start time, by the file system's clock, and the boot
 /// ID. `flush` syncs everything and removes the marker, so a marker from another boot indicates a
 /// power loss. Files changed since its start time are in doubt: their data, record and mtime are
@@ -48,13 +48,13 @@ class Unflushed {
 
  private:
   /// The time range of a run that ended without a successful flush.
-  struct Doubt {
+  struct DoubtfulRange {
     std::string path;
     WallTime since{};
     std::optional<WallTime> until;
   };
   /// A marker written by this process, or adopted from a dead process of the current boot.
-  struct Note {
+  struct Marker {
     std::string path;
     WallTime since{};
     std::shared_ptr<void> lock;
@@ -63,13 +63,13 @@ class Unflushed {
   [[nodiscard]] Result<void> load() const;
   [[nodiscard]] Result<void> close_doubts(WallTime now) const;
   [[nodiscard]] Result<void> merge_doubts() const;
-  [[nodiscard]] Result<void> make_note(WallTime since) const;
+  [[nodiscard]] Result<void> create_marker(WallTime since) const;
   [[nodiscard]] Result<std::shared_ptr<void>> hold(const std::string& path,
                                                    const std::string& text) const;
   [[nodiscard]] Result<std::vector<std::string>> paths() const;
-  [[nodiscard]] Result<void> take_over_dead(std::vector<Note>& notes) const;
-  [[nodiscard]] Result<void> remove(const std::vector<Note>& notes) const;
-  void condemn(const std::vector<Note>& notes) const;
+  [[nodiscard]] Result<void> take_over_dead(std::vector<Marker>& notes) const;
+  [[nodiscard]] Result<void> remove(const std::vector<Marker>& notes) const;
+  void condemn(const std::vector<Marker>& notes) const;
 
   Disk& disk_;
   std::string directory_;
@@ -78,11 +78,11 @@ class Unflushed {
   mutable std::mutex mutex_;  // guards the members below
   mutable bool loaded_ = false;
   mutable bool closed_ = false;  // every entry of `doubts_` has an end time
-  mutable std::string boot_;  // boot ID; empty if unknown
-  mutable std::vector<Doubt> doubts_;
+  mutable std::string boot_;     // boot ID; empty if unknown
+  mutable std::vector<DoubtfulRange> doubts_;
   mutable std::atomic<bool> no_doubts_ = false;
   mutable WallTime open_at_ = WallTime::min();  // latest ctime known to be in an open doubt
-  mutable std::vector<Note> notes_;
+  mutable std::vector<Marker> notes_;
   mutable std::optional<Error> lost_;
 };
 

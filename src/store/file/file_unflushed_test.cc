@@ -69,7 +69,7 @@ class UnflushedTest : public testing::Test {
   int boots = 0;
 };
 
-TEST_F(UnflushedTest, what_the_power_ended_is_in_doubt_until_it_is_written_again) {
+TEST_F(UnflushedTest, unflushed_files_are_in_doubt_after_a_power_loss_until_rewritten) {
   ASSERT_TRUE(put(begin_process(), "sound"));
   ASSERT_TRUE(process->flush());
   put_and_lose_power("a");
@@ -85,7 +85,7 @@ TEST_F(UnflushedTest, what_the_power_ended_is_in_doubt_until_it_is_written_again
   EXPECT_FALSE(is_doubtful(etag(begin_process(), "a")));
 }
 
-TEST_F(UnflushedTest, an_object_of_parts_is_synced_by_itself_and_not_in_doubt) {
+TEST_F(UnflushedTest, a_multipart_object_is_synced_individually_and_not_in_doubt) {
   TreeOptions options;
   options.root = "/root";
   options.fsync = Fsync::batch;
@@ -124,7 +124,7 @@ TEST_F(UnflushedTest, no_power_loss_brings_a_file_back_without_its_sidecar) {
   }
 }
 
-TEST_F(UnflushedTest, what_is_in_doubt_stays_so_over_runs_that_write_other_things) {
+TEST_F(UnflushedTest, files_stay_in_doubt_across_runs_that_write_other_keys) {
   put_and_lose_power("a");
   ASSERT_TRUE(put(begin_process(Fsync::always), "b"));
   EXPECT_TRUE(is_doubtful(etag(begin_process(), "a")));
@@ -135,7 +135,7 @@ TEST_F(UnflushedTest, what_is_in_doubt_stays_so_over_runs_that_write_other_thing
   EXPECT_TRUE(is_doubtful(etag(tree, "c")));
 }
 
-TEST_F(UnflushedTest, a_reader_sees_that_another_process_closed_the_note) {
+TEST_F(UnflushedTest, a_reader_sees_that_another_process_closed_the_marker) {
   put_and_lose_power("a");
   TreeOptions options;
   options.root = "/root";
@@ -146,7 +146,7 @@ TEST_F(UnflushedTest, a_reader_sees_that_another_process_closed_the_note) {
   EXPECT_FALSE(is_doubtful(etag(reader, "b")));
 }
 
-TEST_F(UnflushedTest, a_run_that_flushed_leaves_no_note_and_one_that_writes_nothing_makes_none) {
+TEST_F(UnflushedTest, a_flushed_or_read_only_run_leaves_no_marker) {
   const Tree& tree = begin_process();
   ASSERT_TRUE(tree.flush());
   EXPECT_FALSE(world.disk().stat(kNotes));
@@ -160,7 +160,7 @@ TEST_F(UnflushedTest, a_run_that_flushed_leaves_no_note_and_one_that_writes_noth
 }
 
 TEST_F(UnflushedTest,
-       a_killed_process_leaves_nothing_in_doubt_and_the_next_flush_removes_its_note) {
+       a_killed_process_leaves_nothing_in_doubt_and_the_next_flush_removes_its_marker) {
   ASSERT_TRUE(put(begin_process(), "a"));
   process.reset();
   world.disk().crash(Crash::process);
@@ -174,7 +174,7 @@ TEST_F(UnflushedTest,
   EXPECT_EQ(etag(begin_process(), "a"), "0123456789abcdef0123456789abcdef");
 }
 
-TEST_F(UnflushedTest, a_note_of_a_process_that_lives_is_not_removed_by_another_one) {
+TEST_F(UnflushedTest, the_marker_of_a_live_process_is_not_removed) {
   TreeOptions options;
   options.root = "/root";
   options.fsync = Fsync::batch;
@@ -190,7 +190,7 @@ TEST_F(UnflushedTest, a_note_of_a_process_that_lives_is_not_removed_by_another_o
   EXPECT_TRUE(is_doubtful(etag(begin_process(), "c")));
 }
 
-TEST_F(UnflushedTest, a_flush_that_fails_puts_in_doubt_what_it_was_to_sync) {
+TEST_F(UnflushedTest, a_failed_flush_puts_its_files_in_doubt) {
   const Tree& tree = begin_process();
   ASSERT_TRUE(put(tree, "a"));
   world.disk().faults("/root").sync_error = 1;
@@ -205,7 +205,7 @@ TEST_F(UnflushedTest, a_flush_that_fails_puts_in_doubt_what_it_was_to_sync) {
   EXPECT_FALSE(is_doubtful(etag(begin_process(), "a")));
 }
 
-TEST_F(UnflushedTest, a_clock_that_was_set_back_hides_nothing) {
+TEST_F(UnflushedTest, a_clock_that_moves_back_hides_nothing) {
   put_and_lose_power("a");
   pass(-1h);
   ASSERT_TRUE(put(begin_process(), "b"));
@@ -222,7 +222,7 @@ TEST_F(UnflushedTest, a_clock_that_was_set_back_hides_nothing) {
   EXPECT_TRUE(is_doubtful(etag(*process, "d"))) << "the clock moved back during the run";
 }
 
-TEST_F(UnflushedTest, notes_of_many_losses_become_one) {
+TEST_F(UnflushedTest, markers_of_many_power_losses_are_merged) {
   constexpr std::size_t kLosses = 30;
   for (std::size_t i = 0; i < kLosses; ++i) put_and_lose_power(std::to_string(i));
   ASSERT_TRUE(put(begin_process(), "sound"));
@@ -233,7 +233,7 @@ TEST_F(UnflushedTest, notes_of_many_losses_become_one) {
   EXPECT_FALSE(is_doubtful(etag(begin_process(), "sound")));
 }
 
-TEST_F(UnflushedTest, a_note_that_cannot_be_understood_puts_all_in_doubt) {
+TEST_F(UnflushedTest, an_invalid_marker_puts_all_files_in_doubt) {
   ASSERT_TRUE(put(begin_process(), "a"));
   ASSERT_TRUE(process->flush());
   ASSERT_TRUE(replace_file(world.disk(), std::string(kNotes) + "/0123456789abcdef",
@@ -243,7 +243,7 @@ TEST_F(UnflushedTest, a_note_that_cannot_be_understood_puts_all_in_doubt) {
   EXPECT_FALSE(is_doubtful(etag(*process, "a")));
 }
 
-TEST_F(UnflushedTest, a_note_that_cannot_be_read_is_an_error_and_not_no_note) {
+TEST_F(UnflushedTest, an_unreadable_marker_is_an_error) {
   put_and_lose_power("a");
   world.disk().faults(kNotes).read_error = 1;
   EXPECT_FALSE(begin_process().info("a"));

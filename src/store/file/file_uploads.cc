@@ -41,7 +41,7 @@ Result<void> remove_if_there(const Result<void>& removed) {
 }
 
 /// S3's minimum part size. A smaller part must be the last, so it cannot predict the stride.
-constexpr Bytes kLeastStride = 5 * kMiB;
+constexpr Bytes kMinStride = 5 * kMiB;
 
 /// Looks up the `wanted` parts in `list`, checking their ETags and offsets.
 Result<std::vector<PartFile>> find_parts(const PartList& list, std::span<const PartInfo> wanted) {
@@ -133,7 +133,7 @@ Result<Bytes> Uploads::add_line(const UploadId& upload, const std::string& line,
 Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& list,
                                       PartFile part) const {
   std::optional<Bytes> stride = list.stride;
-  if (!stride && (part.number == 1 || part.size >= kLeastStride)) {
+  if (!stride && (part.number == 1 || part.size >= kMinStride)) {
     stride = part.size;
     GODWIT_CHECK(add_line(upload, PartList::line_of_stride(part.size), Sync::later));
   }
@@ -151,13 +151,14 @@ Result<PartFile> Uploads::guess_place(const UploadId& upload, const PartList& li
   return part;
 }
 
-Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPlace place, Bytes size) {
+Result<Uploads::OpenPart> Uploads::begin_part(const UploadId& upload, PartPosition place,
+                                              Bytes size) {
   const std::lock_guard lock(lines_);
   GODWIT_TRY(const PartList list, read_list(upload));
   GODWIT_TRY(const auto metadata, read_metadata(upload));
   OpenPart open{.where = {.number = place.number, .offset = place.offset, .size = size},
                 .wants_md5 = metadata.has_value()};
-  const bool is_guessed = place.offset == PartPlace::kAnyOffset;
+  const bool is_guessed = place.offset == PartPosition::kAnyOffset;
   if (is_guessed) {
     GODWIT_TRY(open.where, guess_place(upload, list, open.where));
   } else if (list.arrived.contains(place.number)) {

@@ -33,7 +33,7 @@ class Uploads {
   [[nodiscard]] Result<UploadId> create(const std::string& key, const PutOptions& options,
                                         std::uint64_t random) const;
   /// Opens the file that will receive a part. Errors: not_found for an unknown upload.
-  [[nodiscard]] Result<OpenPart> begin_part(const UploadId& upload, PartPlace place, Bytes size);
+  [[nodiscard]] Result<OpenPart> begin_part(const UploadId& upload, PartPosition place, Bytes size);
   [[nodiscard]] Result<PartInfo> end_part(const UploadId& upload, const OpenPart& part);
   [[nodiscard]] Result<std::vector<PartInfo>> parts(const UploadId& upload) const;
   /// Assembles and publishes the object. The upload remains on failure.

@@ -97,7 +97,7 @@ Task<UploadId> Around::create(const Context& context, const std::string& key,
   return around<UploadId>(context, {Operation::create_upload, key}, run);
 }
 
-Task<PartInfo> Around::put_part(const Context& context, const UploadId& upload, PartPlace place,
+Task<PartInfo> Around::put_part(const Context& context, const UploadId& upload, PartPosition place,
                                 Upload part) {
   const auto run = [this, &upload, place, part](const Context& c) {
     return ForwardingStore::put_part(c, upload, place, part);
@@ -105,7 +105,7 @@ Task<PartInfo> Around::put_part(const Context& context, const UploadId& upload, 
   return around<PartInfo>(context, {Operation::put_part, upload.key, part.size}, run);
 }
 
-Task<PartInfo> Around::copy_part(const Context& context, const UploadId& upload, PartPlace place,
+Task<PartInfo> Around::copy_part(const Context& context, const UploadId& upload, PartPosition place,
                                  const CopySource& source) {
   const auto run = [this, &upload, place, &source](const Context& c) {
     return ForwardingStore::copy_part(c, upload, place, source);

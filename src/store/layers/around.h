@@ -33,7 +33,7 @@ inline constexpr std::size_t kOperations = 14;
 struct StoreCall {
   Operation operation{};
   std::string_view key = {};  ///< the first key for a remove; empty for listings
-  Bytes sent = 0;  ///< size of the request body
+  Bytes sent = 0;             ///< size of the request body
 };
 
 /// Base class for layers that run the same hooks around every call. Each listing page is one call.
@@ -55,9 +55,9 @@ class Around : public ForwardingStore {
 
   Task<UploadId> create(const Context& context, const std::string& key,
                         const PutOptions& options) override;
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override;
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
                            const CopySource& source) override;
   Task<std::vector<PartInfo>> parts(const Context& context, const UploadId& upload) override;
   Task<PutResult> complete(const Context& context, const UploadId& upload,

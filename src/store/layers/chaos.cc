@@ -115,13 +115,13 @@ class ChaosStore final : public ForwardingStore {
     co_return co_await inner().multipart()->create(context, key, options);
   }
 
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override {
     GODWIT_CO_CHECK(co_await before(context));
     co_return co_await inner().multipart()->put_part(context, upload, place, part);
   }
 
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
                            const CopySource& source) override {
     GODWIT_CO_CHECK(co_await before(context));
     co_return co_await inner().multipart()->copy_part(context, upload, place, source);

@@ -34,11 +34,11 @@ Task<UploadId> ForwardingStore::create(const Context& context, const std::string
   return inner_->multipart()->create(context, key, options);
 }
 Task<PartInfo> ForwardingStore::put_part(const Context& context, const UploadId& upload,
-                                         PartPlace place, Upload part) {
+                                         PartPosition place, Upload part) {
   return inner_->multipart()->put_part(context, upload, place, part);
 }
 Task<PartInfo> ForwardingStore::copy_part(const Context& context, const UploadId& upload,
-                                          PartPlace place, const CopySource& source) {
+                                          PartPosition place, const CopySource& source) {
   return inner_->multipart()->copy_part(context, upload, place, source);
 }
 Task<std::vector<PartInfo>> ForwardingStore::parts(const Context& context, const UploadId& upload) {

@@ -34,9 +34,9 @@ class ForwardingStore : public Store, public Multipart {
   [[nodiscard]] Task<UploadId> create(const Context& context, const std::string& key,
                                       const PutOptions& options) override;
   [[nodiscard]] Task<PartInfo> put_part(const Context& context, const UploadId& upload,
-                                        PartPlace place, Upload part) override;
+                                        PartPosition place, Upload part) override;
   [[nodiscard]] Task<PartInfo> copy_part(const Context& context, const UploadId& upload,
-                                         PartPlace place, const CopySource& source) override;
+                                         PartPosition place, const CopySource& source) override;
   [[nodiscard]] Task<std::vector<PartInfo>> parts(const Context& context,
                                                   const UploadId& upload) override;
   [[nodiscard]] Task<PutResult> complete(const Context& context, const UploadId& upload,

@@ -18,8 +18,8 @@ struct LayerOptions {
   DeadlinePolicy deadline;
   RetryPolicy retry;
   std::optional<double> calls_per_second;  ///< nullopt disables the throttle
-  SlowCalls slow;  ///< measured including retries
-  const Faults* faults = nullptr;  ///< null disables fault injection
+  SlowCalls slow;                          ///< measured including retries
+  const Faults* faults = nullptr;          ///< null disables fault injection
 };
 
 /// Wraps a driver in the standard layers:

@@ -110,27 +110,27 @@ class LayersTest : public testing::Test {
   const std::string key_ = "a";
 };
 
-TEST_F(LayersTest, a_passing_failure_is_tried_again_after_growing_pauses) {
+TEST_F(LayersTest, a_transient_failure_is_retried_with_backoff) {
   driver_->failures = 3;
   EXPECT_EQ(head(layered()), Code::not_found);
   EXPECT_EQ(driver_->calls, 4);
   EXPECT_LE(elapsed_, 200ms + 400ms + 800ms);
 }
 
-TEST_F(LayersTest, attempts_end) {
+TEST_F(LayersTest, attempts_are_limited) {
   driver_->failures = 100;
   EXPECT_EQ(head(layered()), Code::unavailable);
   EXPECT_EQ(driver_->calls, options_.retry.attempts);
 }
 
-TEST_F(LayersTest, what_will_fail_again_is_not_tried_again) {
+TEST_F(LayersTest, a_permanent_failure_is_not_retried) {
   driver_->failures = 1;
   driver_->error = Error(Code::permission_denied, "no").with(Retry::never);
   EXPECT_EQ(head(layered()), Code::permission_denied);
   EXPECT_EQ(driver_->calls, 1);
 }
 
-TEST_F(LayersTest, a_pause_is_what_the_service_asked_for_within_reason) {
+TEST_F(LayersTest, the_requested_retry_delay_is_honoured_up_to_a_limit) {
   driver_->failures = 1;
   driver_->error = Error(driver_->error).with_retry_after(3s);
   Store& store = layered();
@@ -142,7 +142,7 @@ TEST_F(LayersTest, a_pause_is_what_the_service_asked_for_within_reason) {
   EXPECT_EQ(elapsed_, options_.retry.longest_pause);
 }
 
-TEST_F(LayersTest, pauses_may_be_nothing) {
+TEST_F(LayersTest, the_retry_delay_may_be_zero) {
   options_.retry.first_pause = Duration::zero();
   driver_->failures = 3;
   EXPECT_EQ(head(layered()), Code::not_found);
@@ -157,7 +157,7 @@ TEST_F(LayersTest, an_empty_budget_ends_retries) {
   EXPECT_EQ(head(layered()), Code::unavailable);
 }
 
-TEST_F(LayersTest, of_many_removes_only_those_that_failed_are_asked_again) {
+TEST_F(LayersTest, a_batch_delete_retries_only_the_failed_keys) {
   driver_->refuse = {{"b", 2}, {"c", 100}};
   const std::vector<std::string> keys = {"a", "b", "c", "d"};
   const auto outcome = run(layered().remove(context_, keys)).value();
@@ -171,7 +171,7 @@ TEST_F(LayersTest, of_many_removes_only_those_that_failed_are_asked_again) {
   EXPECT_EQ(std::ranges::count(driver_->asked, "c"), 4);
 }
 
-TEST_F(LayersTest, a_removal_without_an_answer_is_repeated_only_for_who_wants_that) {
+TEST_F(LayersTest, a_delete_with_a_lost_response_is_retried_only_on_request) {
   const std::vector<std::string> keys = {"a", "b"};
   driver_->error = Error(driver_->error).with(Outcome::unknown);
   driver_->refuse = {{"b", 1}};
@@ -182,11 +182,11 @@ TEST_F(LayersTest, a_removal_without_an_answer_is_repeated_only_for_who_wants_th
   EXPECT_EQ(driver_->asked, keys);
 }
 
-TEST_F(LayersTest, the_mover_repeats_a_removal_without_an_answer) {
+TEST_F(LayersTest, a_sync_retries_a_delete_with_a_lost_response) {
   const std::vector<std::string> keys = {"a"};
   driver_->error = Error(driver_->error).with(Outcome::unknown);
   driver_->refuse = {{"a", 1}};
-  options_.retry.removals = Unanswered::repeat;
+  options_.retry.removals = LostDeletePolicy::repeat;
   EXPECT_TRUE(run(layered().remove(context_, keys)).value()[0]);
   EXPECT_EQ(driver_->asked.size(), 2);
 }
@@ -199,7 +199,7 @@ TEST_F(LayersTest, a_call_that_hangs_ends_by_its_deadline) {
   EXPECT_EQ(put(store, "a", 10).error().code(), Code::timed_out);
 }
 
-TEST_F(LayersTest, a_large_body_has_the_time_that_it_needs_and_a_get_its_own) {
+TEST_F(LayersTest, the_deadline_scales_with_body_size_and_a_get_has_its_own) {
   driver_->takes = 6min;
   Store& store = layered();
   EXPECT_TRUE(put(store, "a", 2 * kMiB));
@@ -222,13 +222,13 @@ Task<void> head_often(const Context& context, Store& store, std::size_t times) {
   co_return Result<void>();
 }
 
-TEST_F(LayersTest, no_more_calls_a_second_pass_than_were_allowed) {
+TEST_F(LayersTest, the_call_rate_is_limited) {
   options_.calls_per_second = 50;
   ASSERT_TRUE(run(head_often(context_, layered(), 500)));
   EXPECT_NEAR(std::chrono::duration<double>(elapsed_).count(), 10, 0.2);
 }
 
-TEST_F(LayersTest, a_throttled_call_can_be_given_up) {
+TEST_F(LayersTest, a_throttled_call_can_be_cancelled) {
   options_.calls_per_second = 0.001;
   Store& store = layered();
   context_ = context_.with_timeout(1s);
@@ -236,7 +236,7 @@ TEST_F(LayersTest, a_throttled_call_can_be_given_up) {
   EXPECT_EQ(head(store), Code::timed_out);
 }
 
-TEST_F(LayersTest, metrics_count_what_the_engine_asked_for) {
+TEST_F(LayersTest, metrics_count_logical_calls) {
   Store& store = layered();
   ASSERT_TRUE(put(store, "a", 1000));
   driver_->failures = 2;
@@ -250,7 +250,7 @@ TEST_F(LayersTest, metrics_count_what_the_engine_asked_for) {
   EXPECT_EQ(metrics_.of(Operation::put), 1);
 }
 
-TEST_F(LayersTest, what_takes_long_is_a_line_of_the_log) {
+TEST_F(LayersTest, slow_calls_are_logged) {
   Lines log;
   options_.slow = {.log = &log, .most = 10ms};
   Store& store = layered();

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::size_t kMostDoublings = 10;
+constexpr std::size_t kMaxDoublings = 10;
 
 /// The retry state of one call.
 class Attempts {
@@ -35,7 +35,7 @@ class Attempts {
 
  private:
   [[nodiscard]] Duration pause(const Error& error) const {
-    const auto doubled = policy_.first_pause * (1U << std::min(made_ - 1, kMostDoublings));
+    const auto doubled = policy_.first_pause * (1U << std::min(made_ - 1, kMaxDoublings));
     const Duration ceiling = std::min<Duration>(policy_.longest_pause, doubled);
     const auto span = static_cast<std::uint64_t>(ceiling.count()) + 1;
     const auto jittered = Duration(context_.world().random() % span);
@@ -134,7 +134,7 @@ class RetryStore final : public ForwardingStore {
  private:
   /// Returns true if the policy allows retrying a delete that failed with `error`.
   [[nodiscard]] bool may_repeat(const Error& error) const {
-    return policy_.removals == Unanswered::repeat || error.outcome() != Outcome::unknown;
+    return policy_.removals == LostDeletePolicy::repeat || error.outcome() != Outcome::unknown;
   }
 
   /// Stores the results for the indices in `asked`, and returns the indices to retry.

@@ -9,7 +9,7 @@
 namespace godwit {
 
 /// How to handle a delete whose response was lost.
-enum class Unanswered : std::uint8_t {
+enum class LostDeletePolicy : std::uint8_t {
   /// Fail with Outcome::unknown without retrying. The request may still take effect late and delete
   /// a newer write, so a caller that orders writes has to know.
   leave,
@@ -20,15 +20,15 @@ struct RetryPolicy {
   std::size_t attempts = 4;
   Duration first_pause = std::chrono::milliseconds(200);
   Duration longest_pause = std::chrono::seconds(20);
-  Unanswered removals = Unanswered::leave;
+  LostDeletePolicy removals = LostDeletePolicy::leave;
 };
 
 /// Wraps a store to retry transient failures, using exponential backoff with full jitter. Honours
 /// the service's Retry-After up to `longest_pause`.
 ///
-/// Retries head, get (until the body starts), listing pages and deletes (see `Unanswered`). Uploads
-/// are not retried here; the owner of the body decides. Each retry spends from the context's
-/// `RetryBudget`, and each success adds to it.
+/// Retries head, get (until the body starts), listing pages and deletes (see `LostDeletePolicy`).
+/// Uploads are not retried here; the owner of the body decides. Each retry spends from the
+/// context's `RetryBudget`, and each success adds to it.
 [[nodiscard]] std::unique_ptr<Store> with_retries(std::unique_ptr<Store> inner,
                                                   RetryPolicy policy = {});
 

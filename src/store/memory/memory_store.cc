@@ -30,10 +30,10 @@ class MemoryBucket {
 
 namespace {
 
-constexpr std::size_t kRemovesAtOnce = 1000;
+constexpr std::size_t kRemoveBatchSize = 1000;
 /// This byte never occurs in UTF-8, so a prefix plus this byte sorts after all keys with the
 /// prefix.
-constexpr char kBehindAll = '\xff';
+constexpr char kAfterPrefix = '\xff';
 
 /// A body that keeps its bytes alive even if the object is replaced.
 class SharedBody final : public Body {
@@ -64,8 +64,8 @@ Task<std::string> receive(const Context& context, Upload upload) {
   GODWIT_CO_CHECK(context.check());
   const bool longer = !bytes && bytes.error().code() == Code::limit_exceeded;
   if (longer || (bytes && bytes->size() != upload.size)) {
-    co_return fail(Code::corrupted,
-                   "the body's length is not the declared " + std::to_string(upload.size) + " bytes");
+    co_return fail(Code::corrupted, "the body's length is not the declared " +
+                                        std::to_string(upload.size) + " bytes");
   }
   co_return bytes;
 }
@@ -83,7 +83,7 @@ class MemoryListing final : public Listing {
       if (found == bucket_->objects.end()) break;
       ListEntry entry = entry_of(found->second.info);
       // Skip all keys under a common prefix.
-      after_ = entry.is_prefix ? entry.key + kBehindAll : entry.key;
+      after_ = entry.is_prefix ? entry.key + kAfterPrefix : entry.key;
       if (entry.key <= options_.start_after) continue;
       if (!options_.end_before.empty() && entry.key >= options_.end_before) break;
       page.push_back(std::move(entry));
@@ -130,12 +130,12 @@ class MemoryStore final : public Store, public Multipart {
                  .place = "memory:" + name + "/"};
     capabilities_.put_if_absent = capabilities_.put_if_match = capabilities_.get_if_match = true;
     capabilities_.remove_if_match = true;
-    capabilities_.list_has_etag = capabilities_.etag_is_md5 = capabilities_.put_tells_md5 = true;
+    capabilities_.list_has_etag = capabilities_.etag_is_md5 = capabilities_.put_returns_md5 = true;
     capabilities_.list_after_write = capabilities_.list_from_anywhere = true;
     capabilities_.user_metadata = capabilities_.tags = true;
     capabilities_.server_side_copy = capabilities_.multipart = capabilities_.s3_uploads = true;
     capabilities_.max_parts = 10'000;
-    capabilities_.max_removes = kRemovesAtOnce;
+    capabilities_.max_removes = kRemoveBatchSize;
   }
 
   const StoreIdentity& identity() const override { return identity_; }
@@ -193,8 +193,9 @@ class MemoryStore final : public Store, public Multipart {
       const auto found = bucket_->objects.find(key);
       const bool is_there = found != bucket_->objects.end();
       if (is_there && !options.if_match.empty() && found->second.info.etag != options.if_match) {
-        outcome.push_back(fail(Error(Code::precondition_failed, "the object has a different version")
-                                   .at(location_of(*this, "remove", key))));
+        outcome.push_back(
+            fail(Error(Code::precondition_failed, "the object has a different version")
+                     .at(location_of(*this, "remove", key))));
         continue;
       }
       if (is_there) bucket_->objects.erase(found);
@@ -222,14 +223,14 @@ class MemoryStore final : public Store, public Multipart {
     co_return UploadId{key, id, {}};
   }
 
-  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> put_part(const Context& context, const UploadId& upload, PartPosition place,
                           Upload part) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_TRY(std::string bytes, co_await receive(context, part));
     co_return store_part(upload, place, std::move(bytes));
   }
 
-  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPlace place,
+  Task<PartInfo> copy_part(const Context& context, const UploadId& upload, PartPosition place,
                            const CopySource& source) override {
     co_return co_await put_copied_part(context, *this, upload, place, source);
   }
@@ -256,8 +257,8 @@ class MemoryStore final : public Store, public Multipart {
     for (const PartInfo& part : parts) {
       const auto found = open->parts.find(part.number);
       if (found == open->parts.end() || to_hex(md5(as_bytes(found->second))) != part.etag) {
-        co_return fail(Error(Code::invalid_argument,
-                             "part " + std::to_string(part.number) + " does not match an uploaded part")
+        co_return fail(Error(Code::invalid_argument, "part " + std::to_string(part.number) +
+                                                         " does not match an uploaded part")
                            .at(location_of(*this, "complete", upload.key)));
       }
       *bytes += found->second;
@@ -342,7 +343,7 @@ class MemoryStore final : public Store, public Multipart {
     return PutResult{std::move(etag)};
   }
 
-  Result<PartInfo> store_part(const UploadId& upload, PartPlace place, std::string bytes) {
+  Result<PartInfo> store_part(const UploadId& upload, PartPosition place, std::string bytes) {
     GODWIT_TRY(MemoryUpload * open, find_upload(upload));
     PartInfo info{place.number, bytes.size(), to_hex(md5(as_bytes(bytes)))};
     open->parts[place.number] = std::move(bytes);

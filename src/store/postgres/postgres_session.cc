@@ -15,13 +15,13 @@ constexpr std::array<std::pair<std::string_view, Code>, 13> kMeanings{{
     {"28", Code::permission_denied},     // invalid authorization
     {"53100", Code::no_space},           // disk_full
     {"53", Code::unavailable},           // too many connections, out of memory
-    {"25006", Code::unavailable},  // read-only: the server is no longer the primary
+    {"25006", Code::unavailable},        // read-only: the server is no longer the primary
     {"57014", Code::timed_out},          // query_canceled
     {"08", Code::unavailable},           // connection
     {"57", Code::unavailable},           // shutdown, starting up
     {"40", Code::unavailable},           // serialization, deadlock
     {"55P03", Code::unavailable},        // lock_not_available
-    {"23505", Code::unavailable},  // two sessions created the table concurrently
+    {"23505", Code::unavailable},        // two sessions created the table concurrently
     {"58", Code::unavailable},           // system error
     {"XX", Code::corrupted},             // internal error, data corrupted
 }};
@@ -57,19 +57,19 @@ Code code_of(std::string_view sqlstate) {
   return found == kMeanings.end() ? Code::internal : found->second;
 }
 
-int Answer::changed() const {
+int QueryResult::changed() const {
   const std::string_view text = ::PQcmdTuples(result_.get());
   int count = 0;
   (void)std::from_chars(text.data(), text.data() + text.size(), count);
   return count;
 }
 
-std::string Answer::text(int row, int column) const {
+std::string QueryResult::text(int row, int column) const {
   const int size = ::PQgetlength(result_.get(), row, column);
   return {::PQgetvalue(result_.get(), row, column), static_cast<std::size_t>(size)};
 }
 
-std::int64_t Answer::number(int row, int column) const {
+std::int64_t QueryResult::number(int row, int column) const {
   constexpr unsigned kByte = 8;
   std::uint64_t number = 0;
   for (const char each : text(row, column)) {
@@ -123,7 +123,7 @@ Task<std::unique_ptr<Session>> Session::open(const Context& context, const Param
 
 Task<void> Session::prepare(const Context& context) {
   const Statement settings{kPrepare};
-  GODWIT_CO_TRY(const Answer answer, co_await run(context, settings));
+  GODWIT_CO_TRY(const QueryResult answer, co_await run(context, settings));
   if (!answer.is_true(0, kIsUtf8)) {
     co_return fail(Error(Code::unsupported, "the database encoding is not UTF8")
                        .with_hint("create one: createdb --encoding=UTF8 --template=template0"));
@@ -133,7 +133,7 @@ Task<void> Session::prepare(const Context& context) {
   co_return Result<void>();
 }
 
-Task<Answer> Session::run(const Context& context, const Statement& statement) {
+Task<QueryResult> Session::run(const Context& context, const Statement& statement) {
   std::vector<const char*> values;
   std::vector<int> sizes;
   std::vector<int> formats;
@@ -174,14 +174,14 @@ Task<void> Session::send(const Context& context) {
 }
 
 /// Reads all results and returns the last.
-Task<Answer> Session::receive(const Context& context) {
-  Answer last(nullptr);
+Task<QueryResult> Session::receive(const Context& context) {
+  QueryResult last(nullptr);
   while (true) {
     while (::PQisBusy(connection_.get()) != 0) {
       GODWIT_CO_CHECK(co_await socket_->wait(context, Ready::to_read));
       if (::PQconsumeInput(connection_.get()) == 0) co_return broken();
     }
-    Answer next(::PQgetResult(connection_.get()));
+    QueryResult next(::PQgetResult(connection_.get()));
     if (next.get() == nullptr) break;
     last = std::move(next);
   }

@@ -27,9 +27,9 @@ struct Statement {
 };
 
 /// The result of a statement, in binary format.
-class Answer {
+class QueryResult {
  public:
-  explicit Answer(PGresult* result) : result_(result) {}
+  explicit QueryResult(PGresult* result) : result_(result) {}
 
   [[nodiscard]] int rows() const { return ::PQntuples(result_.get()); }
   /// Returns the number of rows that an INSERT, UPDATE or DELETE affected.
@@ -58,7 +58,7 @@ class Session {
 
   /// Executes a statement. An error from the server means that nothing changed. After a connection
   /// failure, timeout or cancellation, the outcome may be unknown and the session is unusable.
-  [[nodiscard]] Task<Answer> run(const Context& context, const Statement& statement);
+  [[nodiscard]] Task<QueryResult> run(const Context& context, const Statement& statement);
   [[nodiscard]] bool is_usable() { return !is_busy_ && !socket_->is_closed(); }
 
  private:
@@ -71,14 +71,14 @@ class Session {
   [[nodiscard]] static Connection connect(const Parameters& parameters);
   [[nodiscard]] Task<void> prepare(const Context& context);
   [[nodiscard]] Task<void> send(const Context& context);
-  [[nodiscard]] Task<Answer> receive(const Context& context);
+  [[nodiscard]] Task<QueryResult> receive(const Context& context);
   [[nodiscard]] std::unexpected<Error> broken() const;
   static void take_notice(void* session, const PGresult* notice);
 
   Connection connection_;
   std::unique_ptr<SocketWatch> socket_;  ///< destroyed before the connection
-  bool is_busy_ = false;  ///< a statement is awaiting its response
-  bool is_unconfirmed_ = false;  ///< the wait for a synchronous standby was cancelled
+  bool is_busy_ = false;                 ///< a statement is awaiting its response
+  bool is_unconfirmed_ = false;          ///< the wait for a synchronous standby was cancelled
 };
 
 /// Maps a SQLSTATE to an error code.

@@ -54,7 +54,7 @@ class PostgresTable final : public table::Table {
   Task<std::optional<Row>> find(const Context& context, const std::string& key,
                                 Part part) override {
     const Statement statement{part == Part::whole ? kFindWhole : kFindInfo, {{key}}};
-    GODWIT_CO_TRY(const Answer answer, co_await run(context, statement));
+    GODWIT_CO_TRY(const QueryResult answer, co_await run(context, statement));
     if (answer.rows() == 0) co_return std::optional<Row>();
     Row row{.info = {.key = key,
                      .size = static_cast<Bytes>(answer.number(0, 1)),
@@ -81,7 +81,7 @@ class PostgresTable final : public table::Table {
       statement.text = kPutIfMatches;
       statement.arguments.push_back({options.etag});
     }
-    GODWIT_CO_TRY(const Answer answer, co_await run(context, statement));
+    GODWIT_CO_TRY(const QueryResult answer, co_await run(context, statement));
     co_return answer.changed() == 1;
   }
 
@@ -94,13 +94,13 @@ class PostgresTable final : public table::Table {
       co_return true;
     }
     const Statement statement{kRemoveIfMatches, {{keys.front()}, {etag}}};
-    GODWIT_CO_TRY(const Answer answer, co_await run(context, statement));
+    GODWIT_CO_TRY(const QueryResult answer, co_await run(context, statement));
     co_return answer.is_true(0, 0);
   }
 
   Task<std::vector<ListEntry>> scan(const Context& context, const table::KeyRange& range) override {
     const Statement statement{kScan, {{range.first}, {range.end}, {std::to_string(range.most)}}};
-    GODWIT_CO_TRY(const Answer answer, co_await run(context, statement));
+    GODWIT_CO_TRY(const QueryResult answer, co_await run(context, statement));
     std::vector<ListEntry> entries;
     for (int i = 0; i < answer.rows(); ++i) {
       entries.push_back({.key = answer.text(i, 0),
@@ -114,8 +114,8 @@ class PostgresTable final : public table::Table {
   void close() override { sessions_.close(); }
 
  private:
-  Task<Answer> run(const Context& context, const Statement& statement) {
-    const Context patient = context.with_timeout(table::kPatience);
+  Task<QueryResult> run(const Context& context, const Statement& statement) {
+    const Context patient = context.with_timeout(table::kCallTimeout);
     GODWIT_CO_TRY(const auto lease, co_await sessions_.take(patient));
     std::unique_ptr<Session>& session = *lease.connection;
     if (!session || !session->is_usable()) {

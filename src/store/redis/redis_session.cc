@@ -68,7 +68,8 @@ Task<std::unique_ptr<Session>> Session::open(const Context& context, const Serve
   };
   Connection connection = co_await run_blocking(context.world(), std::move(connect));
   if (!connection || connection->err != 0) {
-    const std::string why = connection ? static_cast<const char*>(connection->errstr) : "out of memory";
+    const std::string why =
+        connection ? static_cast<const char*>(connection->errstr) : "out of memory";
     co_return fail(Code::unavailable, "connect: " + why);
   }
   std::unique_ptr<Session> session(new Session(context.world(), std::move(connection)));

@@ -51,7 +51,7 @@ class Session {
 
   Connection connection_;
   std::unique_ptr<SocketWatch> socket_;  ///< destroyed before the connection
-  bool is_busy_ = false;  ///< a command is awaiting its reply
+  bool is_busy_ = false;                 ///< a command is awaiting its reply
 };
 
 /// Converts an error reply to an Error with the outcome "not applied".

@@ -155,7 +155,7 @@ class RedisTable final : public table::Table {
 
  private:
   Task<Reply> run(const Context& context, const Texts& command) {
-    const Context patient = context.with_timeout(table::kPatience);
+    const Context patient = context.with_timeout(table::kCallTimeout);
     GODWIT_CO_TRY(const auto lease, co_await sessions_.take(patient));
     std::unique_ptr<Session>& session = *lease.connection;
     if (!session || !session->is_usable()) {

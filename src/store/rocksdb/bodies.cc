@@ -33,8 +33,8 @@ Result<void> Bodies::sweep() {
   reserved_ = next_;
   kv::Range range;
   range.first = kUnowned;
-  range.end = behind(kUnowned);
-  range.most = kAtOnce;
+  range.end = prefix_end(kUnowned);
+  range.most = kRowsPerBatch;
   for (;;) {
     GODWIT_TRY(const std::vector<kv::Row> rows, database_.scan(range));
     if (rows.empty()) return {};

@@ -14,7 +14,7 @@ namespace godwit::rocks {
 /// A body that is being written. Until `finish`, a row marks the body as unowned, so that recovery
 /// can free its chunks. The first chunk stays in memory and needs no database call.
 struct StagedUpload {
-  Run run;  ///< `size` counts the appended bytes; `number` is 0 until the first write
+  Run run;           ///< `size` counts the appended bytes; `number` is 0 until the first write
   std::string last;  ///< the latest chunk; the last is written in the owner's batch
   bool marked = false;
 };
@@ -24,7 +24,7 @@ struct StagedUpload {
 class Bodies {
  public:
   /// Maximum number of rows per scan or erase batch.
-  static constexpr std::size_t kAtOnce = 1000;
+  static constexpr std::size_t kRowsPerBatch = 1000;
 
   explicit Bodies(kv::Database& database) : database_(database) {}
 

@@ -13,10 +13,11 @@ namespace godwit::rocks {
 /// Lets coroutines access the database tables through the blocking pool.
 class Calls {
  public:
-  Calls(World& world, std::shared_ptr<Place> place) : world_(world), place_(std::move(place)) {}
+  Calls(World& world, std::shared_ptr<DatabaseDir> place)
+      : world_(world), place_(std::move(place)) {}
 
   [[nodiscard]] World& world() const { return world_; }
-  [[nodiscard]] const std::shared_ptr<Place>& place() const { return place_; }
+  [[nodiscard]] const std::shared_ptr<DatabaseDir>& place() const { return place_; }
 
   /// Opens the database if needed, and returns the result of `work(const
   /// std::shared_ptr<Tables>&)`.
@@ -43,7 +44,7 @@ class Calls {
                                         Upload upload) const;
 
   World& world_;
-  std::shared_ptr<Place> place_;
+  std::shared_ptr<DatabaseDir> place_;
 };
 
 }  // namespace godwit::rocks

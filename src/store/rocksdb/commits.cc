@@ -10,7 +10,7 @@ struct Commits::Batch {
   explicit Batch(const asio::any_io_executor& executor) : written(executor) {}
 
   std::vector<Put> puts;
-  Bytes bytes = 0;  // data that the puts hold in memory
+  Bytes bytes = 0;    // data that the puts hold in memory
   Outcomes outcomes;  // empty until the batch is written
   Signal written;
 };
@@ -27,7 +27,7 @@ Task<PutResult> Commits::put(Put put) {
   const std::size_t place = batch->puts.size();
   batch->bytes += put.staged.last.size();
   batch->puts.push_back(std::move(put));
-  const bool full = batch->puts.size() == kMostPuts || batch->bytes >= kMostBytes;
+  const bool full = batch->puts.size() == kMaxBatchPuts || batch->bytes >= kMaxBatchBytes;
   if (full) next_ = make_batch();
   // The first put writes the whole batch.
   if (place == 0) co_await write(batch);

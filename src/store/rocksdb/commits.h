@@ -14,8 +14,8 @@ namespace godwit::rocks {
 class Commits {
  public:
   /// Limits per batch.
-  static constexpr std::size_t kMostPuts = 64;
-  static constexpr Bytes kMostBytes = 4 * kMiB;
+  static constexpr std::size_t kMaxBatchPuts = 64;
+  static constexpr Bytes kMaxBatchBytes = 4 * kMiB;
 
   explicit Commits(const Calls& calls);
 

@@ -24,7 +24,7 @@ Result<void> check_condition(const PutOptions& options, const std::optional<Head
 }
 
 /// Releases the body of an object that is being deleted or replaced.
-void give_up(const std::vector<Run>& runs, Objects::Along& along) {
+void give_up(const std::vector<Run>& runs, Objects::PendingChanges& along) {
   Bodies::disown(along.batch, runs);
   along.retired.insert(along.retired.end(), runs.begin(), runs.end());
 }
@@ -85,7 +85,7 @@ std::vector<Result<PutResult>> Objects::commit_at_once(std::span<Put> puts) {
   std::vector<Result<PutResult>> outcomes;
   {
     const auto locks = lock_commits(keys);
-    Along along;
+    PendingChanges along;
     for (Put& put : puts) outcomes.push_back(add(put, along));
     const Result<void> written = write(keys, along);
     for (Result<PutResult>& outcome : outcomes) {
@@ -98,7 +98,7 @@ std::vector<Result<PutResult>> Objects::commit_at_once(std::span<Put> puts) {
   return outcomes;
 }
 
-Result<PutResult> Objects::add(Put& put, Along& along) {
+Result<PutResult> Objects::add(Put& put, PendingChanges& along) {
   Header header = header_of(put.options, put.description);
   header.size = put.staged.run.size;
   kv::Batch body;
@@ -111,7 +111,7 @@ Result<PutResult> Objects::add(Put& put, Along& along) {
 
 /// Checks the condition and adds the header to `along`. Adds nothing on failure.
 Result<PutResult> Objects::add(const std::string& key, const Header& header,
-                               const PutOptions& options, Along& along) {
+                               const PutOptions& options, PendingChanges& along) {
   GODWIT_TRY(const std::optional<Header> old, look(key));
   GODWIT_CHECK(check_condition(options, old));
   along.batch.put(object_row(key), encode(header));
@@ -120,17 +120,17 @@ Result<PutResult> Objects::add(const std::string& key, const Header& header,
 }
 
 Result<PutResult> Objects::replace(const std::string& key, const Header& header,
-                                   const PutOptions& options, Along along) {
+                                   const PutOptions& options, PendingChanges along) {
   const std::lock_guard lock(stripe_of(key).commits);
   GODWIT_TRY(PutResult result, add(key, header, options, along));
   GODWIT_CHECK(write(std::span(&key, 1), along));
   return result;
 }
 
-Result<void> Objects::write(std::span<const std::string> keys, const Along& along) {
+Result<void> Objects::write(std::span<const std::string> keys, const PendingChanges& along) {
   if (along.batch.empty()) return {};
   GODWIT_CHECK(database_.write(along.batch, durability_));
-  for (const std::string& key : keys) see_off_readers(key);
+  for (const std::string& key : keys) wait_for_header_readers(key);
   bodies_.retire(along.retired);
   return {};
 }
@@ -147,7 +147,7 @@ std::vector<std::unique_lock<std::mutex>> Objects::lock_commits(std::span<const 
 
 Result<void> Objects::remove(std::span<const std::string> keys, const RemoveOptions& options) {
   const auto locks = lock_commits(keys);
-  Along along;
+  PendingChanges along;
   for (const std::string& key : keys) {
     GODWIT_TRY(const std::optional<Header> old, look(key));
     if (!old) continue;
@@ -160,7 +160,7 @@ Result<void> Objects::remove(std::span<const std::string> keys, const RemoveOpti
 
 // Acts as a barrier: later readers see the new header, and earlier readers have pinned the old
 // body.
-void Objects::see_off_readers(const std::string& key) {
+void Objects::wait_for_header_readers(const std::string& key) {
   const std::lock_guard lock(stripe_of(key).reads);
 }
 

@@ -42,13 +42,13 @@ class Objects {
   /// put, in order. A failed put (for example precondition_failed) has its staged upload discarded.
   [[nodiscard]] std::vector<Result<PutResult>> commit(std::span<Put> puts);
   /// Further changes to write in the same batch, and the bodies to free afterwards.
-  struct Along {
+  struct PendingChanges {
     kv::Batch batch;
     std::vector<Run> retired;
   };
   /// Atomically stores `header` under `key` and applies `along`. Errors: precondition_failed.
   [[nodiscard]] Result<PutResult> replace(const std::string& key, const Header& header,
-                                          const PutOptions& options, Along along);
+                                          const PutOptions& options, PendingChanges along);
   /// Deletes all `keys` in one batch. Errors: precondition_failed if an ETag does not match.
   [[nodiscard]] Result<void> remove(std::span<const std::string> keys,
                                     const RemoveOptions& options);
@@ -73,11 +73,11 @@ class Objects {
       std::span<const std::string> keys);
   [[nodiscard]] Result<std::optional<Header>> look(const std::string& key) const;
   [[nodiscard]] std::vector<Result<PutResult>> commit_at_once(std::span<Put> puts);
-  [[nodiscard]] Result<PutResult> add(Put& put, Along& along);
+  [[nodiscard]] Result<PutResult> add(Put& put, PendingChanges& along);
   [[nodiscard]] Result<PutResult> add(const std::string& key, const Header& header,
-                                      const PutOptions& options, Along& along);
-  [[nodiscard]] Result<void> write(std::span<const std::string> keys, const Along& along);
-  void see_off_readers(const std::string& key);
+                                      const PutOptions& options, PendingChanges& along);
+  [[nodiscard]] Result<void> write(std::span<const std::string> keys, const PendingChanges& along);
+  void wait_for_header_readers(const std::string& key);
 
   kv::Database& database_;
   Bodies& bodies_;

@@ -10,7 +10,7 @@ const std::string kDatabaseFile = "/CURRENT";
 
 }  // namespace
 
-Result<std::shared_ptr<Tables>> Place::tables() {
+Result<std::shared_ptr<Tables>> DatabaseDir::tables() {
   const std::lock_guard lock(opening_);
   if (!tables_) {
     GODWIT_TRY(tables_, open());
@@ -18,13 +18,13 @@ Result<std::shared_ptr<Tables>> Place::tables() {
   return tables_;
 }
 
-Result<std::string> Place::name() const {
+Result<std::string> DatabaseDir::name() const {
   auto name = root_->name();
   if (!name && name.error().code() == Code::not_found) return std::string();
   return name;
 }
 
-Result<std::string> Place::name_of_store() {
+Result<std::string> DatabaseDir::name_of_store() {
   GODWIT_TRY(std::string there, name());
   const std::lock_guard lock(opening_);
   const bool is_other = !bound_.empty() && there != bound_;
@@ -33,13 +33,13 @@ Result<std::string> Place::name_of_store() {
                   .with_hint("mount the disk, or restore the original directory"));
 }
 
-void Place::bind(std::string name) {
+void DatabaseDir::bind(std::string name) {
   const std::lock_guard lock(opening_);
   bound_ = std::move(name);
   if (tables_ && !bound_.empty() && !opened_.empty() && opened_ != bound_) tables_.reset();
 }
 
-Result<void> Place::check_bound() const {
+Result<void> DatabaseDir::check_bound() const {
   if (bound_.empty()) return {};
   const Result<std::string> there = name();
   if (there && there->compare(bound_) == 0) return {};
@@ -47,7 +47,7 @@ Result<void> Place::check_bound() const {
                   .with_hint("mount the disk, or restore the original directory"));
 }
 
-Result<std::shared_ptr<Tables>> Place::open() {
+Result<std::shared_ptr<Tables>> DatabaseDir::open() {
   GODWIT_CHECK(check_bound());
   if (options_.missing == OnMissing::error) {
     // Do not create a directory for a mistyped path.
@@ -63,7 +63,7 @@ Result<std::shared_ptr<Tables>> Place::open() {
   return tables;
 }
 
-Result<void> Place::check_format(kv::Database& database) const {
+Result<void> DatabaseDir::check_format(kv::Database& database) const {
   GODWIT_TRY(const auto format, database.get(kFormatRow));
   if (format == kFormat) return {};
   kv::Range any;
@@ -79,7 +79,7 @@ Result<void> Place::check_format(kv::Database& database) const {
   return database.write(batch, kv::Durability::now);
 }
 
-std::unexpected<Error> Place::not_there() const {
+std::unexpected<Error> DatabaseDir::not_there() const {
   return fail(Error(Code::not_found, "there is no store in " + options_.directory)
                   .with_hint("check the path, or set missing=empty to create an empty store"));
 }

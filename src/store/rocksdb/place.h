@@ -25,7 +25,7 @@ struct Tables {
 
 enum class OnMissing : std::uint8_t { error, empty };
 
-struct PlaceOptions {
+struct DatabaseDirOptions {
   std::string directory;
   kv::DatabaseOptions database;
   kv::Durability durability = kv::Durability::now;
@@ -33,10 +33,10 @@ struct PlaceOptions {
 };
 
 /// A database directory, opened on first use. RocksDB allows only one open handle, so the stores of
-/// a process share the `Place`, with the options of the first store. Thread-safe.
-class Place {
+/// a process share the `DatabaseDir`, with the options of the first store. Thread-safe.
+class DatabaseDir {
  public:
-  Place(kv::Engine& engine, Disk& disk, PlaceOptions options)
+  DatabaseDir(kv::Engine& engine, Disk& disk, DatabaseDirOptions options)
       : engine_(engine),
         disk_(disk),
         options_(std::move(options)),
@@ -63,10 +63,10 @@ class Place {
 
   kv::Engine& engine_;
   Disk& disk_;
-  const PlaceOptions options_;
+  const DatabaseDirOptions options_;
   std::unique_ptr<Root> root_;
   std::mutex opening_;
-  std::string bound_;  ///< identifier of the bound directory; empty if unbound
+  std::string bound_;   ///< identifier of the bound directory; empty if unbound
   std::string opened_;  ///< identifier of the directory that `tables_` was opened in
   std::shared_ptr<Tables> tables_;
 };

@@ -7,7 +7,7 @@ namespace godwit::rocks {
 namespace {
 
 /// Bodies up to this size are read with the header, which saves a job on the blocking pool.
-constexpr Bytes kReadAtOnce = 64 * kKiB;
+constexpr Bytes kReadSize = 64 * kKiB;
 
 class Pin {
  public:
@@ -98,7 +98,7 @@ Result<Reading> begin_reading(const std::shared_ptr<Tables>& tables, const std::
   Reading reading{std::move(header), std::move(pin)};
   const std::vector<Run>& runs = reading.header.runs;
   // Ignore errors here. Reading the body tries again and reports them.
-  if (runs.size() == 1 && runs.front().size <= kReadAtOnce) {
+  if (runs.size() == 1 && runs.front().size <= kReadSize) {
     reading.small = tables->bodies.chunk(runs.front(), 0).value_or("");
   }
   return reading;

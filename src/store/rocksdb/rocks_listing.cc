@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t kFewRows = 16;
 /// This byte never occurs in UTF-8, so a prefix plus this byte sorts after all keys with the
 /// prefix.
-constexpr char kBehindAll = '\xff';
+constexpr char kAfterPrefix = '\xff';
 
 /// The blocking part of a listing. Its keys include the store's root prefix.
 class Walk {
@@ -25,7 +25,7 @@ class Walk {
         hidden_(options.prefix.empty() ? root + std::string(kOwnKeys) : ""),
         root_size_(root.size()) {
     range_.first = object_row(std::max(prefix_, after_));
-    range_.end = behind(kObjects);
+    range_.end = prefix_end(kObjects);
     if (!options.end_before.empty()) before_ = root + options.end_before;
   }
 
@@ -59,7 +59,7 @@ class Walk {
         ended_ = true;
         return {};
       }
-      range_.first = object_row(entry.key) + (entry.is_prefix ? kBehindAll : '\0');
+      range_.first = object_row(entry.key) + (entry.is_prefix ? kAfterPrefix : '\0');
       if (entry.is_prefix) rows_ = kFewRows;
       if (entry.key <= after_ || entry.key == hidden_) continue;
       entry.key.erase(0, root_size_);

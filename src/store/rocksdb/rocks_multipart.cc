@@ -52,14 +52,14 @@ Task<UploadId> RocksMultipart::create(const Context& context, const std::string&
 }
 
 Task<PartInfo> RocksMultipart::put_part(const Context& context, const UploadId& upload,
-                                        PartPlace place, Upload part) {
+                                        PartPosition place, Upload part) {
   GODWIT_CO_CHECK(context.check());
   co_return co_await placed(receive_part(context, whole(upload), place, part),
                             location_of(store_, "put part", upload.key));
 }
 
 Task<PartInfo> RocksMultipart::receive_part(const Context& context, const UploadId& upload,
-                                            PartPlace place, Upload part) {
+                                            PartPosition place, Upload part) {
   auto find = [upload](const std::shared_ptr<Tables>& tables) {
     return tables->uploads.find(upload);
   };
@@ -78,7 +78,7 @@ Task<PartInfo> RocksMultipart::receive_part(const Context& context, const Upload
 }
 
 Task<PartInfo> RocksMultipart::copy_part(const Context& context, const UploadId& upload,
-                                         PartPlace place, const CopySource& source) {
+                                         PartPosition place, const CopySource& source) {
   co_return co_await put_copied_part(context, *this, upload, place, source);
 }
 

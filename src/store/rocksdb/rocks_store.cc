@@ -13,7 +13,7 @@
 namespace godwit::rocks {
 namespace {
 
-constexpr std::size_t kRemovesAtOnce = 1000;
+constexpr std::size_t kRemoveBatchSize = 1000;
 
 ObjectInfo info_of(const std::string& key, const Header& header) {
   ObjectInfo info;
@@ -27,7 +27,7 @@ ObjectInfo info_of(const std::string& key, const Header& header) {
 
 class RocksStore final : public Driver, public MountPoint {
  public:
-  RocksStore(World& world, std::shared_ptr<rocks::Place> place, const StoreSpec& spec)
+  RocksStore(World& world, std::shared_ptr<rocks::DatabaseDir> place, const StoreSpec& spec)
       : calls_(world, std::move(place)),
         root_(spec.prefix),
         identity_{.scheme = "rocksdb",
@@ -40,14 +40,14 @@ class RocksStore final : public Driver, public MountPoint {
     capabilities_.put_if_absent = capabilities_.put_if_match = capabilities_.get_if_match = true;
     capabilities_.remove_if_match = true;
     capabilities_.list_has_etag = true;
-    capabilities_.ends_with_process = true;
+    capabilities_.no_late_writes = true;
     // An MD5-style ETag was supplied by the writer or computed from the body.
     capabilities_.etag_is_md5 = true;
     capabilities_.list_after_write = capabilities_.list_from_anywhere = true;
     capabilities_.user_metadata = capabilities_.tags = true;
     capabilities_.server_side_copy = capabilities_.multipart = capabilities_.s3_uploads = true;
     capabilities_.keeps_modified = true;
-    capabilities_.max_removes = kRemovesAtOnce;
+    capabilities_.max_removes = kRemoveBatchSize;
   }
 
   const StoreIdentity& identity() const override { return identity_; }
@@ -197,9 +197,9 @@ const std::vector<OptionInfo> kOptions = {
      .fallback = "error (empty for a target)",
      .choices = {"error", "empty"}}};
 
-Result<PlaceOptions> read_options(const StoreSpec& spec) {
+Result<DatabaseDirOptions> read_options(const StoreSpec& spec) {
   const OptionReader options(spec, kOptions);
-  PlaceOptions place;
+  DatabaseDirOptions place;
   place.directory = spec.name;
   GODWIT_TRY(const std::string fsync, options.choice("fsync"));
   GODWIT_TRY(const std::string missing, options.choice("missing"));
@@ -210,17 +210,17 @@ Result<PlaceOptions> read_options(const StoreSpec& spec) {
 }
 
 /// The open databases, by directory.
-using Places = std::map<std::string, std::weak_ptr<Place>>;
+using Places = std::map<std::string, std::weak_ptr<DatabaseDir>>;
 
 }  // namespace
 
 SchemeInfo rocksdb_scheme(kv::Engine& engine) {
   const auto open = [&engine, places = std::make_shared<Places>()](
                         World& world, const StoreSpec& spec) -> Result<std::unique_ptr<Store>> {
-    GODWIT_TRY(const PlaceOptions options, read_options(spec));
-    std::weak_ptr<Place>& known = (*places)[spec.name];
-    std::shared_ptr<Place> place = known.lock();
-    if (!place) place = std::make_shared<Place>(engine, world.disk(), options);
+    GODWIT_TRY(const DatabaseDirOptions options, read_options(spec));
+    std::weak_ptr<DatabaseDir>& known = (*places)[spec.name];
+    std::shared_ptr<DatabaseDir> place = known.lock();
+    if (!place) place = std::make_shared<DatabaseDir>(engine, world.disk(), options);
     known = place;
     return std::make_unique<RocksStore>(world, std::move(place), spec);
   };

@@ -36,7 +36,7 @@ Task<PartInfo> put_part(Context context, Store& store, UploadId upload, std::str
   const Bytes size = bytes.size();
   MemoryBody body(std::move(bytes));
   const Upload part{&body, size};
-  const PartPlace place{1, 0};
+  const PartPosition place{1, 0};
   co_return co_await store.multipart()->put_part(context, upload, place, part);
 }
 
@@ -48,7 +48,7 @@ asio::awaitable<void> put_into(Context context, Store& store, std::string key, P
 
 /// Keys and their options. Each put has its own result.
 using Puts = std::vector<std::pair<std::string, PutOptions>>;
-Task<std::vector<Result<PutResult>>> put_at_once(Context context, Store& store, Puts puts) {
+Task<std::vector<Result<PutResult>>> put_concurrently(Context context, Store& store, Puts puts) {
   std::vector<Result<PutResult>> answers(puts.size());
   TaskGroup group(context.world().executor());
   for (std::size_t i = 0; i < puts.size(); ++i) {
@@ -116,7 +116,7 @@ class RocksdbStore : public testing::Test {
     auto database = engine_.open(kDirectory, {}).value();
     kv::Range range;
     range.first = prefix;
-    range.end = behind(prefix);
+    range.end = prefix_end(prefix);
     range.most = 100'000;
     range.most_bytes = kGiB;
     std::vector<std::string> names;
@@ -138,14 +138,14 @@ class RocksdbStore : public testing::Test {
   std::unique_ptr<Store> store_;
 };
 
-TEST(RocksdbPlace, what_lies_beneath_a_disk_that_is_not_mounted_is_no_place) {
+TEST(RocksdbPlace, an_unmounted_mount_point_is_not_the_store) {
   namespace fs = std::filesystem;
   RealWorld world;
   kv::SimEngine engine([] { return std::uint64_t{1}; });
   const fs::path home = fs::temp_directory_path() / ("godwit-place." + std::to_string(::getpid()));
   const fs::path store = home / "store";
   fs::create_directories(store);
-  Place place(engine, world.disk(), {.directory = store});
+  DatabaseDir place(engine, world.disk(), {.directory = store});
   place.bind(place.name_of_store().value());
   fs::rename(store, home / "disk");
   fs::create_directory(store);
@@ -159,7 +159,7 @@ TEST(RocksdbPlace, what_lies_beneath_a_disk_that_is_not_mounted_is_no_place) {
 
 constexpr std::size_t kThreeChunks = 2 * kChunk + 1000;
 
-TEST_F(RocksdbStore, what_is_replaced_or_removed_leaves_no_rows) {
+TEST_F(RocksdbStore, replaced_and_deleted_objects_leave_no_rows) {
   ASSERT_TRUE(put("k", std::string(kThreeChunks, 'a')));
   ASSERT_TRUE(put("large", std::string(20 * kChunk, 'a')));
   ASSERT_TRUE(put("k", "b"));
@@ -169,7 +169,7 @@ TEST_F(RocksdbStore, what_is_replaced_or_removed_leaves_no_rows) {
   EXPECT_EQ(get("k").value(), "b");
 }
 
-TEST_F(RocksdbStore, puts_at_once_get_each_its_own_answer) {
+TEST_F(RocksdbStore, concurrent_puts_get_their_own_results) {
   ASSERT_TRUE(put("there", "before"));
   const PutOptions absent{.condition = Condition::absent};
   Puts puts;
@@ -177,7 +177,7 @@ TEST_F(RocksdbStore, puts_at_once_get_each_its_own_answer) {
   puts.insert(puts.begin() + 20, {"there", absent});
   puts.insert(puts.begin() + 40, {"twice", absent});
   puts.insert(puts.begin() + 41, {"twice", absent});
-  const auto answers = run(put_at_once(context_, *store_, puts)).value();
+  const auto answers = run(put_concurrently(context_, *store_, puts)).value();
   for (std::size_t i = 0; i < puts.size(); ++i) {
     const auto& [key, options] = puts[i];
     if (i == 20 || i == 41) {
@@ -191,11 +191,11 @@ TEST_F(RocksdbStore, puts_at_once_get_each_its_own_answer) {
   EXPECT_EQ(count_after_close("c"), puts.size() - 1) << "rejected puts leave no chunks";
 }
 
-TEST_F(RocksdbStore, puts_at_once_fail_at_once_and_leave_nothing) {
+TEST_F(RocksdbStore, concurrent_puts_fail_together_and_leave_nothing) {
   Puts puts;
   for (int i = 0; i < 10; ++i) puts.emplace_back("k" + std::to_string(i), PutOptions{});
   engine_.faults() = {.no_space = 1};
-  const auto answers = run(put_at_once(context_, *store_, puts)).value();
+  const auto answers = run(put_concurrently(context_, *store_, puts)).value();
   for (const auto& answer : answers) {
     EXPECT_EQ(answer.error().code(), Code::no_space);
   }
@@ -204,7 +204,7 @@ TEST_F(RocksdbStore, puts_at_once_fail_at_once_and_leave_nothing) {
   EXPECT_EQ(count_after_close("c"), 0U);
 }
 
-TEST_F(RocksdbStore, writers_that_go_on_share_each_sync) {
+TEST_F(RocksdbStore, concurrent_writers_share_syncs) {
   constexpr int kWriters = 16;
   constexpr int kPuts = 50;  // per writer
   ASSERT_TRUE(put("k", "the database is open"));
@@ -216,7 +216,7 @@ TEST_F(RocksdbStore, writers_that_go_on_share_each_sync) {
   EXPECT_LE(calls - looks, kPuts + 1) << "too many database writes";
 }
 
-TEST_F(RocksdbStore, a_reader_keeps_the_version_that_it_reads_and_its_rows_go_later) {
+TEST_F(RocksdbStore, a_reader_keeps_its_version_and_the_rows_are_freed_later) {
   const std::string before(kThreeChunks, 'a');
   ASSERT_TRUE(put("k", before));
   const std::string key = "k";
@@ -244,7 +244,7 @@ TEST_F(RocksdbStore, a_put_that_fails_leaves_no_rows) {
   EXPECT_EQ(count_after_close("d"), 0U);
 }
 
-TEST_F(RocksdbStore, an_open_sweeps_what_a_crash_left) {
+TEST_F(RocksdbStore, opening_removes_crash_leftovers) {
   ASSERT_TRUE(put("k", "kept"));
   int calls = 0;
   engine_.on_call([&] {
@@ -262,7 +262,7 @@ TEST_F(RocksdbStore, an_open_sweeps_what_a_crash_left) {
   EXPECT_EQ(count_after_close("d"), 0U);
 }
 
-TEST_F(RocksdbStore, completing_moves_no_byte_and_frees_what_is_not_named) {
+TEST_F(RocksdbStore, completion_copies_no_data_and_frees_unlisted_parts) {
   const std::string key = "k";
   const PutOptions none;
   const UploadId upload = run(store_->multipart()->create(context_, key, none)).value();
@@ -283,7 +283,7 @@ TEST_F(RocksdbStore, completing_moves_no_byte_and_frees_what_is_not_named) {
   open();
 }
 
-TEST_F(RocksdbStore, what_is_not_there_is_made_only_where_it_is_asked_for) {
+TEST_F(RocksdbStore, a_missing_store_is_created_only_on_request) {
   close();
   open("missing=error");
   const std::string key = "k";
@@ -292,7 +292,7 @@ TEST_F(RocksdbStore, what_is_not_there_is_made_only_where_it_is_asked_for) {
   EXPECT_FALSE(missing.error().hint().empty());
 }
 
-TEST_F(RocksdbStore, a_database_of_something_else_is_refused) {
+TEST_F(RocksdbStore, a_foreign_database_is_rejected) {
   close();
   kv::Batch batch;
   batch.put("a", "row");
@@ -321,7 +321,7 @@ TEST_F(RocksdbStore, a_chunk_that_is_missing_is_corrupted) {
   EXPECT_EQ(get("k").error().code(), Code::corrupted);
 }
 
-TEST_F(RocksdbStore, rows_that_are_not_whole_are_corrupted) {
+TEST_F(RocksdbStore, truncated_rows_are_corrupted) {
   PutOptions options;
   options.metadata.user["name"] = "value";
   ASSERT_TRUE(put("k", "bytes", options));
@@ -419,7 +419,7 @@ class Runs : public RocksdbStore {
   std::map<std::string, int> acknowledged_;
 };
 
-TEST_F(Runs, of_a_store_that_fails_and_dies_lose_nothing_that_was_acknowledged) {
+TEST_F(Runs, faults_and_crashes_lose_no_acknowledged_write) {
   for (int run = 0; run < 300; ++run) {
     live();
     check();

@@ -57,7 +57,7 @@ std::string part_row(std::string_view id, std::uint32_t number) {
   return row;
 }
 
-std::string behind(std::string prefix) {
+std::string prefix_end(std::string prefix) {
   // No prefix passed here ends in 0xff, so the increment cannot overflow.
   ++prefix.back();
   return prefix;

@@ -61,7 +61,7 @@ struct UploadRow {
 [[nodiscard]] std::string part_rows(std::string_view id);
 [[nodiscard]] std::string part_row(std::string_view id, std::uint32_t number);
 /// Returns the first key after all keys that start with `prefix`.
-[[nodiscard]] std::string behind(std::string prefix);
+[[nodiscard]] std::string prefix_end(std::string prefix);
 
 /// Extract the trailing number from a row key, which must be of the matching type.
 [[nodiscard]] std::uint64_t number_of_unowned(std::string_view row);

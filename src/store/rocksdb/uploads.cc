@@ -12,7 +12,7 @@ std::unexpected<Error> no_such_upload() { return fail(Code::not_found, "there is
 /// Calls `take` for each row in `range`, page by page. Stops at the first error.
 template <class F>
 Result<void> each_row(kv::Database& database, kv::Range range, F take) {
-  range.most = Bodies::kAtOnce;
+  range.most = Bodies::kRowsPerBatch;
   for (;;) {
     GODWIT_TRY(const std::vector<kv::Row> rows, database.scan(range));
     if (rows.empty()) return {};
@@ -69,7 +69,7 @@ Result<Uploads::Parts> Uploads::read_parts(const std::string& id) const {
   Parts parts;
   kv::Range range;
   range.first = part_rows(id);
-  range.end = behind(range.first);
+  range.end = prefix_end(range.first);
   const auto take = [&parts](const kv::Row& row) -> Result<void> {
     GODWIT_TRY(parts[number_of_part(row.key)], decode_header(row.value));
     return {};
@@ -86,10 +86,10 @@ Result<std::vector<PartInfo>> Uploads::parts(const UploadId& upload) const {
   return arrived;
 }
 
-Objects::Along Uploads::end_of(const std::string& id, const Parts& unowned) {
-  Objects::Along along;
+Objects::PendingChanges Uploads::end_of(const std::string& id, const Parts& unowned) {
+  Objects::PendingChanges along;
   along.batch.erase(upload_row(id));
-  along.batch.erase_range(part_rows(id), behind(part_rows(id)));
+  along.batch.erase_range(part_rows(id), prefix_end(part_rows(id)));
   for (const Header& part : std::views::values(unowned)) {
     Bodies::disown(along.batch, part.runs);
     along.retired.insert(along.retired.end(), part.runs.begin(), part.runs.end());
@@ -126,7 +126,7 @@ Result<void> Uploads::remove(const UploadId& upload) {
   if (!there && there.error().code() == Code::not_found) return {};
   GODWIT_CHECK(there);
   GODWIT_TRY(const Parts parts, read_parts(upload.id));
-  const Objects::Along along = end_of(upload.id, parts);
+  const Objects::PendingChanges along = end_of(upload.id, parts);
   GODWIT_CHECK(database_.write(along.batch, kv::Durability::later));
   bodies_.retire(along.retired);
   return {};
@@ -136,7 +136,7 @@ Result<std::vector<UploadId>> Uploads::list(const std::string& prefix) const {
   std::vector<UploadId> open;
   kv::Range range;
   range.first = kUploads;
-  range.end = behind(kUploads);
+  range.end = prefix_end(kUploads);
   const auto take = [&](const kv::Row& row) -> Result<void> {
     GODWIT_TRY(UploadRow upload, decode_upload(row.value));
     if (!upload.key.starts_with(prefix)) return {};

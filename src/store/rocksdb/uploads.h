@@ -38,7 +38,7 @@ class Uploads {
   [[nodiscard]] std::mutex& lock_of(const std::string& id);
   [[nodiscard]] Result<Parts> read_parts(const std::string& id) const;
   /// Returns the changes that erase an upload's rows and release the bodies of the `unowned` parts.
-  static Objects::Along end_of(const std::string& id, const Parts& unowned);
+  static Objects::PendingChanges end_of(const std::string& id, const Parts& unowned);
 
   kv::Database& database_;
   Bodies& bodies_;

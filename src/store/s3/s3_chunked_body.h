@@ -30,7 +30,7 @@ class Checksum {
 
 /// Options for S3's "aws-chunked" content encoding.
 struct ChunkOptions {
-  std::optional<http::ChunkSigner> signer;  ///< if set, signs each chunk
+  std::optional<http::ChunkSigner> signer;     ///< if set, signs each chunk
   ChecksumKind checksum = ChecksumKind::none;  ///< sent as a trailer
 };
 

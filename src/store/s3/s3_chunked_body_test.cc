@@ -34,7 +34,7 @@ std::string unchunk(std::string_view text, std::string& trailer) {
   return data;
 }
 
-TEST(ChunkedBody, has_the_announced_size_and_the_same_bytes_once_and_again) {
+TEST(ChunkedBody, has_the_declared_size_and_the_same_bytes_after_a_rewind) {
   for (const std::size_t size : {1UL, 65'535UL, 65'536UL, 65'537UL, 200'000UL}) {
     for (const ChecksumKind kind :
          {ChecksumKind::none, ChecksumKind::crc32c, ChecksumKind::crc64nvme}) {
@@ -58,14 +58,14 @@ TEST(ChunkedBody, has_the_announced_size_and_the_same_bytes_once_and_again) {
   }
 }
 
-TEST(ChunkedBody, tells_the_checksum_behind_the_bytes) {
+TEST(ChunkedBody, sends_the_checksum_as_a_trailer) {
   MemoryBody inner("123456789");
   const ChunkOptions options{.signer = {}, .checksum = ChecksumKind::crc32c};
   EXPECT_EQ(read_whole(*make_chunked_body(inner, 9, options)).value(),
             "9\r\n123456789\r\n0\r\nx-amz-checksum-crc32c:4waSgw==\r\n\r\n");
 }
 
-TEST(ChunkedBody, a_body_of_another_length_never_comes_to_its_last_chunk) {
+TEST(ChunkedBody, a_body_of_the_wrong_length_never_sends_the_last_chunk) {
   for (const Bytes announced : {Bytes{8}, Bytes{10}}) {
     MemoryBody inner("123456789");
     const auto sent = read_whole(*make_chunked_body(inner, announced, {}));
@@ -74,7 +74,7 @@ TEST(ChunkedBody, a_body_of_another_length_never_comes_to_its_last_chunk) {
   }
 }
 
-TEST(CheckedBody, refuses_at_its_end_bytes_of_another_checksum) {
+TEST(CheckedBody, a_checksum_mismatch_fails_at_the_end) {
   for (const auto& [sum, right] : {std::pair("4waSgw==", true), std::pair("4waSgx==", false)}) {
     const auto body =
         make_checked_body(std::make_unique<MemoryBody>("123456789"), ChecksumKind::crc32c, sum);

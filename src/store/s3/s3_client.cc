@@ -15,14 +15,14 @@ namespace {
 constexpr std::size_t kLongestKey = 1024;
 constexpr Bytes kLargestErrorBody = 64 * kKiB;
 /// Larger bodies use "Expect: 100-continue", so that a rejected request does not transfer the body.
-constexpr Bytes kAskFirst = kMiB;
+constexpr Bytes kExpectContinueThreshold = kMiB;
 /// Maximum attempts per call: enough to correct the clock, region, host and credentials.
-constexpr int kMostTries = 5;
+constexpr int kMaxAttempts = 5;
 /// Minimum skew that can explain a 403 without a body. AWS tolerates 15 minutes, other services
 /// less.
-constexpr Duration kLeastSkew = std::chrono::minutes(4);
+constexpr Duration kMinSkew = std::chrono::minutes(4);
 /// Minimum skew to correct after RequestTimeTooSkewed. The Date header has whole seconds.
-constexpr Duration kLeastToldSkew = std::chrono::seconds(2);
+constexpr Duration kMinReportedSkew = std::chrono::seconds(2);
 constexpr const char* kChunkedSize = "x-amz-decoded-content-length";
 
 /// Tracks whether a body has been read. An unread body can be resent without rewinding.
@@ -59,7 +59,7 @@ bool misses_its_match(const Call& call, const Refusal& refusal) {
 }
 
 /// Returns true if fresh credentials may help. The error codes vary, and some services send none.
-bool refuses_keys(const Refusal& refusal) {
+bool rejects_credentials(const Refusal& refusal) {
   constexpr std::array<std::string_view, 3> kOfExpired{"ExpiredToken", "TokenRefreshRequired",
                                                        "InvalidToken"};
   if (refusal.status == 401 || refusal.status == 403) return true;
@@ -136,7 +136,7 @@ http::Request Client::make_request(const Attempt& attempt, const Call& call) con
   request.headers = call.headers;
   request.target = attempt.route.path_of(call.key);
   if (!call.query.empty()) request.target += "?" + call.query;
-  if (call.body_size > kAskFirst) request.expect = http::Expect::continue_100;
+  if (call.body_size > kExpectContinueThreshold) request.expect = http::Expect::continue_100;
   request.tls = &config_.tls;
   request.lane = call.body == nullptr ? call.lane : http::Lane::second;
   if (config_.requester_pays == Support::yes) {
@@ -228,8 +228,8 @@ Client::Again Client::learn_region(const Attempt& attempt, const std::string& re
   return Again::yes;
 }
 
-Client::Again Client::learn_place(Attempt& attempt, const Call& call,
-                                  const http::Response& response, const std::string& body) {
+Client::Again Client::correct_location(Attempt& attempt, const Call& call,
+                                       const http::Response& response, const std::string& body) {
   std::optional<Route> route;
   if (const auto location = response.headers.find("Location")) {
     const auto url = http::parse_url(*location);
@@ -248,15 +248,15 @@ Client::Again Client::learn(Attempt& attempt, const Call& call, const http::Resp
   const std::string code = find_text(body, "Code");
   // An error response to HEAD has no body, only headers.
   const bool mute = body.empty();
-  if (code == "RequestTimeTooSkewed") return learn_time(attempt, response, kLeastToldSkew);
-  if (mute && response.status == 403) return learn_time(attempt, response, kLeastSkew);
+  if (code == "RequestTimeTooSkewed") return learn_time(attempt, response, kMinReportedSkew);
+  if (mute && response.status == 403) return learn_time(attempt, response, kMinSkew);
   const bool elsewhere = is_redirect(response.status);
   const bool malformed = code == "AuthorizationHeaderMalformed" || (mute && response.status == 400);
   if (!elsewhere && !malformed) return Again::no;
   const auto header = response.headers.find("x-amz-bucket-region");
   const Again region =
       learn_region(attempt, header ? std::string(*header) : find_text(body, "Region"));
-  const Again place = elsewhere ? learn_place(attempt, call, response, body) : Again::no;
+  const Again place = elsewhere ? correct_location(attempt, call, response, body) : Again::no;
   return region == Again::yes ? region : place;
 }
 
@@ -275,10 +275,10 @@ Task<http::Response> Client::send(const Context& context, Call& call) {
     const std::string said = (co_await error_body(*response)).value_or("");
     Refusal refusal = refusal_of(response->status, said);
     bool better = learn(attempt, call, *response, said) == Again::yes;
-    if (!better && refuses_keys(refusal)) {
+    if (!better && rejects_credentials(refusal)) {
       better = co_await credentials_.renew(context, attempt.keys);
     }
-    if (better && tries < kMostTries && body.rewind()) continue;
+    if (better && tries < kMaxAttempts && body.rewind()) continue;
     if (misses_its_match(call, refusal)) refusal.code = "PreconditionFailed";
     co_return fail(failed(call, to_error(refusal, response->headers)));
   }
@@ -307,7 +307,7 @@ Task<std::string> Client::presign(const Context& context, const Call& call,
 
 Task<std::string> Client::send_for_text(const Context& context, Call& call) {
   GODWIT_CO_TRY(http::Response response, co_await send(context, call));
-  Result<std::string> body = co_await read_all(*response.body, kLargestAnswer);
+  Result<std::string> body = co_await read_all(*response.body, kMaxResponseSize);
   if (!body) co_return fail(std::move(body).error().at(place(call)));
   // Some operations send status 200 first and report a failure in the body.
   if (body->find("<Error>") != std::string::npos && root_name(*body) == "Error") {

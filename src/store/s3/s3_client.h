@@ -16,7 +16,7 @@ struct Call {
   const char* operation = "";  ///< name for error messages, such as "put"
   const char* method = "GET";
   const std::string* key = nullptr;  ///< relative to the store; null for a bucket request
-  std::string query;  ///< URL-encoded, without '?'
+  std::string query;                 ///< URL-encoded, without '?'
   http::Headers headers;
   Body* body = nullptr;
   Bytes body_size = 0;
@@ -28,7 +28,7 @@ struct Call {
   http::Lane lane = http::Lane::first;
 };
 
-inline constexpr Bytes kLargestAnswer = 64 * kMiB;
+inline constexpr Bytes kMaxResponseSize = 64 * kMiB;
 
 /// Signs and sends requests for one bucket, and converts error responses to Errors.
 ///
@@ -89,8 +89,8 @@ class Client {
   [[nodiscard]] Again learn_time(const Attempt& attempt, const http::Response& response,
                                  Duration least);
   [[nodiscard]] Again learn_region(const Attempt& attempt, const std::string& region);
-  [[nodiscard]] Again learn_place(Attempt& attempt, const Call& call,
-                                  const http::Response& response, const std::string& body);
+  [[nodiscard]] Again correct_location(Attempt& attempt, const Call& call,
+                                       const http::Response& response, const std::string& body);
 
   World& world_;
   http::Transport& transport_;

@@ -13,16 +13,16 @@ namespace {
 
 using namespace std::chrono_literals;
 using test::Asked;
-using test::Said;
+using test::ScriptedResponse;
 
 const http::Headers::Field kModified = {"Last-Modified", "Sat, 21 Nov 2026 05:31:10 GMT"};
 const std::string kUrl = "s3://buck/?endpoint=http://h:1&etag=opaque";
 
-Said refusal(unsigned status, const std::string& code, const std::string& more = "") {
+ScriptedResponse refusal(unsigned status, const std::string& code, const std::string& more = "") {
   return {.status = status, .body = "<Error><Code>" + code + "</Code>" + more + "</Error>"};
 }
 
-Said object() {
+ScriptedResponse object() {
   return {.headers = {{"Content-Length", "0"}, {"ETag", "\"e\""}, kModified}, .body = ""};
 }
 
@@ -52,10 +52,10 @@ class ClientTest : public test::S3Fixture {
  protected:
   /// Opens a service whose clock is `ahead` of the local clock. A rejected HEAD has no body.
   void open_with_clock(Duration ahead) {
-    open(kUrl, [this, ahead](const Asked& asked) -> Result<Said> {
+    open(kUrl, [this, ahead](const Asked& asked) -> Result<ScriptedResponse> {
       const WallTime now = world.wall_now() + ahead;
       const bool right = std::chrono::abs(signed_at(asked) - now) < 15min;
-      Said said = right ? object() : refusal(403, "RequestTimeTooSkewed");
+      ScriptedResponse said = right ? object() : refusal(403, "RequestTimeTooSkewed");
       if (asked.method == "HEAD") said.body.clear();
       said.headers.emplace_back("Date", http_date(now));
       return said;
@@ -64,7 +64,7 @@ class ClientTest : public test::S3Fixture {
   std::size_t requests() const { return transport.asked.size(); }
 };
 
-TEST_F(ClientTest, corrects_its_clock_once_by_whatever_it_is_off) {
+TEST_F(ClientTest, corrects_any_clock_skew_once) {
   for (const Duration ahead : {Duration(1h), Duration(-1h), Duration(24h * 400)}) {
     open_with_clock(ahead);
     EXPECT_TRUE(put("bytes"));
@@ -77,9 +77,9 @@ TEST_F(ClientTest, corrects_its_clock_once_by_whatever_it_is_off) {
   }
 }
 
-TEST_F(ClientTest, a_refusal_for_other_reasons_is_not_tried_again) {
-  open(kUrl, [this](const Asked&) -> Result<Said> {
-    Said said = refusal(403, "AccessDenied");
+TEST_F(ClientTest, other_rejections_are_not_retried) {
+  open(kUrl, [this](const Asked&) -> Result<ScriptedResponse> {
+    ScriptedResponse said = refusal(403, "AccessDenied");
     said.headers.emplace_back("Date", http_date(world.wall_now() + 1h));
     return said;
   });
@@ -101,15 +101,16 @@ asio::awaitable<void> head_many(World& world, Store& store, int& succeeded) {
 }
 
 // All calls are rejected before the first correction. Each call must use the shared correction.
-TEST_F(ClientTest, calls_at_once_all_learn) {
+TEST_F(ClientTest, concurrent_calls_share_a_correction) {
   transport.delay = 1s;
   open_with_clock(1h);
   int succeeded = 0;
   ASSERT_TRUE(world.run(head_many(world, *store, succeeded)));
   EXPECT_EQ(succeeded, 16);
-  open("s3://buck/", [](const Asked& asked) -> Result<Said> {
+  open("s3://buck/", [](const Asked& asked) -> Result<ScriptedResponse> {
     if (asked.header("authorization").find("/eu-1/") != std::string::npos) return object();
-    return Said{.status = 400, .headers = {{"x-amz-bucket-region", "eu-1"}}, .body = ""};
+    return ScriptedResponse{
+        .status = 400, .headers = {{"x-amz-bucket-region", "eu-1"}}, .body = ""};
   });
   succeeded = 0;
   ASSERT_TRUE(world.run(head_many(world, *store, succeeded)));
@@ -118,10 +119,10 @@ TEST_F(ClientTest, calls_at_once_all_learn) {
   EXPECT_EQ(transport.asked.back().endpoint.host, "buck.s3.eu-1.amazonaws.com");
 }
 
-TEST_F(ClientTest, follows_a_redirect_signed_anew_and_forgets_a_temporary_one) {
-  open(kUrl, [](const Asked& asked) -> Result<Said> {
+TEST_F(ClientTest, signs_a_redirect_again_and_forgets_a_temporary_redirect) {
+  open(kUrl, [](const Asked& asked) -> Result<ScriptedResponse> {
     if (asked.endpoint.host == "other") return object();
-    Said said = refusal(307, "TemporaryRedirect");
+    ScriptedResponse said = refusal(307, "TemporaryRedirect");
     said.headers.emplace_back("Location", "http://other:2" + asked.target);
     return said;
   });
@@ -132,8 +133,8 @@ TEST_F(ClientTest, follows_a_redirect_signed_anew_and_forgets_a_temporary_one) {
   EXPECT_EQ(requests(), 4);
 }
 
-TEST_F(ClientTest, remembers_a_redirect_for_good) {
-  open(kUrl, [](const Asked& asked) -> Result<Said> {
+TEST_F(ClientTest, remembers_a_permanent_redirect) {
+  open(kUrl, [](const Asked& asked) -> Result<ScriptedResponse> {
     if (asked.line() == "PUT http://buck.elsewhere:1/k") return object();
     return refusal(301, "PermanentRedirect", "<Endpoint>buck.elsewhere:1</Endpoint>");
   });
@@ -142,10 +143,10 @@ TEST_F(ClientTest, remembers_a_redirect_for_good) {
   EXPECT_EQ(requests(), 3);
 }
 
-TEST_F(ClientTest, does_not_follow_for_ever_nor_anywhere) {
+TEST_F(ClientTest, limits_the_number_and_destination_of_redirects) {
   std::string location;
-  open("s3://buck/?endpoint=https://h", [&](const Asked& asked) -> Result<Said> {
-    Said said = refusal(307, "TemporaryRedirect");
+  open("s3://buck/?endpoint=https://h", [&](const Asked& asked) -> Result<ScriptedResponse> {
+    ScriptedResponse said = refusal(307, "TemporaryRedirect");
     const bool there = asked.endpoint.host == "h";
     said.headers.emplace_back("Location", there ? location : "https://h/buck/k");
     return said;
@@ -172,17 +173,17 @@ class Stream final : public Body {
   MemoryBody inner_;
 };
 
-TEST_F(ClientTest, a_stream_goes_on_after_a_redirect_that_did_not_touch_it) {
+TEST_F(ClientTest, an_unread_stream_survives_a_redirect) {
   for (const bool early : {true, false}) {
     const auto redirect = [](const Asked& asked) {
-      Said said = refusal(307, "TemporaryRedirect");
+      ScriptedResponse said = refusal(307, "TemporaryRedirect");
       said.headers.emplace_back("Location", "http://other:2" + asked.target);
       return said;
     };
-    open(kUrl, [&](const Asked& asked) -> Result<Said> {
+    open(kUrl, [&](const Asked& asked) -> Result<ScriptedResponse> {
       return asked.endpoint.host == "other" ? object() : redirect(asked);
     });
-    transport.before_body = [&](const Asked& asked) -> std::optional<Said> {
+    transport.before_body = [&](const Asked& asked) -> std::optional<ScriptedResponse> {
       if (early && asked.endpoint.host != "other") return redirect(asked);
       return std::nullopt;
     };
@@ -195,15 +196,15 @@ TEST_F(ClientTest, a_stream_goes_on_after_a_redirect_that_did_not_touch_it) {
   }
 }
 
-TEST_F(ClientTest, asks_for_new_keys_when_the_service_calls_them_expired) {
+TEST_F(ClientTest, renews_expired_credentials) {
   world.variables = {{"AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://127.0.0.1:9/keys"}};
   int given = 0;
-  open(kUrl, [&](const Asked& asked) -> Result<Said> {
+  open(kUrl, [&](const Asked& asked) -> Result<ScriptedResponse> {
     if (asked.endpoint.port == 9) {
       const std::string number = std::to_string(++given);
-      return Said{.body = R"({"AccessKeyId":"K)" + number +
-                          R"(","SecretAccessKey":"s","Token":"t)" + number +
-                          R"(","Expiration":"2027-01-01T00:00:00Z"})"};
+      return ScriptedResponse{.body = R"({"AccessKeyId":"K)" + number +
+                                      R"(","SecretAccessKey":"s","Token":"t)" + number +
+                                      R"(","Expiration":"2027-01-01T00:00:00Z"})"};
     }
     const bool old = asked.header("authorization").find("Credential=K1/") != std::string::npos;
     return old ? refusal(400, "ExpiredToken") : object();
@@ -212,22 +213,22 @@ TEST_F(ClientTest, asks_for_new_keys_when_the_service_calls_them_expired) {
   EXPECT_EQ(given, 2);
 }
 
-TEST_F(ClientTest, takes_rotated_keys_at_the_first_refusal_whatever_its_name) {
+TEST_F(ClientTest, uses_rotated_credentials_after_any_rejection) {
   const auto write_keys = [this](const std::string& name) {
     world.write(".aws/credentials",
                 "[default]\naws_access_key_id=" + name + "\naws_secret_access_key=s\n");
   };
   world.variables.clear();
   world.variables["HOME"] = world.path("");
-  for (const Said& refused :
+  for (const ScriptedResponse& refused :
        {refusal(403, "InvalidAccessKeyId"), refusal(403, "SignatureDoesNotMatch"),
         refusal(403, "AccessDenied"), refusal(401, "Unauthorized"), refusal(400, "InvalidToken")}) {
     write_keys("OLD");
     bool rotated = false;
-    open(kUrl, [&](const Asked& asked) -> Result<Said> {
+    open(kUrl, [&](const Asked& asked) -> Result<ScriptedResponse> {
       const bool old = asked.header("authorization").find("Credential=OLD/") != std::string::npos;
       if (old != rotated) return object();
-      Said said = refused;
+      ScriptedResponse said = refused;
       if (asked.method == "HEAD") said.body.clear();
       return said;
     });
@@ -243,8 +244,8 @@ TEST_F(ClientTest, takes_rotated_keys_at_the_first_refusal_whatever_its_name) {
   }
 }
 
-TEST_F(ClientTest, says_what_the_options_ask_for) {
-  const auto always = [](const Asked&) -> Result<Said> { return object(); };
+TEST_F(ClientTest, sends_the_headers_that_the_options_require) {
+  const auto always = [](const Asked&) -> Result<ScriptedResponse> { return object(); };
   open(kUrl + "&requester_pays=yes", always);
   EXPECT_TRUE(head());
   EXPECT_EQ(transport.asked[0].header("x-amz-request-payer"), "requester");
@@ -260,9 +261,11 @@ TEST_F(ClientTest, says_what_the_options_ask_for) {
   EXPECT_EQ(transport.asked[1].header("x-amz-content-sha256"), to_hex(sha256({})));
 }
 
-TEST_F(ClientTest, a_link_is_signed_by_what_the_service_has_taught) {
+TEST_F(ClientTest, a_link_is_signed_with_the_corrected_settings) {
   const Context context(world);
-  const auto link = [&](Duration lifetime) { return run(link_to(context, *store, key, lifetime)); };
+  const auto link = [&](Duration lifetime) {
+    return run(presign_get(context, *store, key, lifetime));
+  };
   world.variables["AWS_SESSION_TOKEN"] = "t+";
   open_with_clock(1h);
   const std::string url = link(90s + 500ms).value();
@@ -273,21 +276,22 @@ TEST_F(ClientTest, a_link_is_signed_by_what_the_service_has_taught) {
   EXPECT_EQ(requests(), 2) << "only one extra HEAD is expected";
   EXPECT_EQ(link(24h * 7 + 1s).error().code(), Code::invalid_argument);
   EXPECT_EQ(link(0s).error().code(), Code::invalid_argument);
-  open(kUrl, [](const Asked&) -> Result<Said> { return Said{.status = 404}; });
+  open(kUrl,
+       [](const Asked&) -> Result<ScriptedResponse> { return ScriptedResponse{.status = 404}; });
   EXPECT_EQ(link(1h).error().code(), Code::not_found);
-  open(kUrl + "&anonymous=yes", [](const Asked&) -> Result<Said> { return object(); });
+  open(kUrl + "&anonymous=yes", [](const Asked&) -> Result<ScriptedResponse> { return object(); });
   EXPECT_EQ(link(1h).error().code(), Code::unsupported);
 }
 
-TEST_F(ClientTest, sends_checksums_along_and_checks_them) {
+TEST_F(ClientTest, sends_and_verifies_checksums) {
   const std::string sum = "x-amz-checksum-crc32c";
   std::string told = "4waSgw==";
   for (const auto& [endpoint, payload] : {std::pair("http://h:1", http::kSignedChunksTrailer),
                                           std::pair("https://h:1", http::kUnsignedChunksTrailer)}) {
     open("s3://buck/?checksum=crc32c&endpoint=" + std::string(endpoint),
-         [&](const Asked&) -> Result<Said> {
-           return Said{.headers = {{"Content-Length", "9"}, {sum, told}, kModified},
-                       .body = "123456789"};
+         [&](const Asked&) -> Result<ScriptedResponse> {
+           return ScriptedResponse{.headers = {{"Content-Length", "9"}, {sum, told}, kModified},
+                                   .body = "123456789"};
          });
     told = "4waSgw==";
     EXPECT_TRUE(put("123456789"));
@@ -305,8 +309,8 @@ TEST_F(ClientTest, sends_checksums_along_and_checks_them) {
   }
 }
 
-TEST_F(ClientTest, reading_takes_no_effect_however_it_fails) {
-  Result<Said> answer = fail(Error(Code::unavailable, "broke").with(Outcome::unknown));
+TEST_F(ClientTest, a_failed_read_is_never_applied) {
+  Result<ScriptedResponse> answer = fail(Error(Code::unavailable, "broke").with(Outcome::unknown));
   open(kUrl, [&](const Asked&) { return answer; });
   EXPECT_EQ(head().error().outcome(), Outcome::not_applied);
   EXPECT_EQ(put("x").error().outcome(), Outcome::unknown);
@@ -315,10 +319,11 @@ TEST_F(ClientTest, reading_takes_no_effect_however_it_fails) {
   EXPECT_EQ(put("x").error().outcome(), Outcome::unknown);
 }
 
-TEST_F(ClientTest, another_range_than_the_one_asked_for_is_refused) {
+TEST_F(ClientTest, a_wrong_range_in_the_response_is_rejected) {
   std::string told;
-  open(kUrl, [&](const Asked&) -> Result<Said> {
-    Said said{.status = 206, .headers = {{"Content-Length", "4"}, kModified}, .body = "data"};
+  open(kUrl, [&](const Asked&) -> Result<ScriptedResponse> {
+    ScriptedResponse said{
+        .status = 206, .headers = {{"Content-Length", "4"}, kModified}, .body = "data"};
     if (!told.empty()) said.headers.emplace_back("Content-Range", told);
     return said;
   });
@@ -334,9 +339,10 @@ TEST_F(ClientTest, another_range_than_the_one_asked_for_is_refused) {
   EXPECT_EQ(get().error().code(), Code::corrupted) << "a partial body must be rejected";
 }
 
-TEST_F(ClientTest, a_copy_that_tells_no_token_is_not_believed) {
-  Said answer{.body = "<CopyObjectResult><ETag>&quot;e&quot;</ETag></CopyObjectResult>"};
-  open(kUrl, [&](const Asked&) -> Result<Said> { return answer; });
+TEST_F(ClientTest, a_copy_response_without_an_etag_is_rejected) {
+  ScriptedResponse answer{.body =
+                              "<CopyObjectResult><ETag>&quot;e&quot;</ETag></CopyObjectResult>"};
+  open(kUrl, [&](const Asked&) -> Result<ScriptedResponse> { return answer; });
   CopySource source;
   source.store = store.get();
   source.key = "from";
@@ -347,8 +353,8 @@ TEST_F(ClientTest, a_copy_that_tells_no_token_is_not_believed) {
   EXPECT_EQ(copied.error().outcome(), Outcome::unknown);
 }
 
-TEST_F(ClientTest, opening_asks_nothing_and_nobody_makes_a_bucket_that_is_not_there) {
-  open(kUrl, [](const Asked&) -> Result<Said> { return refusal(404, "NoSuchBucket"); });
+TEST_F(ClientTest, opening_sends_no_request_and_creates_no_bucket) {
+  open(kUrl, [](const Asked&) -> Result<ScriptedResponse> { return refusal(404, "NoSuchBucket"); });
   EXPECT_EQ(requests(), 0);
   const auto listing = store->list({});
   const Context context(world);
@@ -360,10 +366,10 @@ TEST_F(ClientTest, opening_asks_nothing_and_nobody_makes_a_bucket_that_is_not_th
   EXPECT_EQ(transport.asked[0].method, "GET");
 }
 
-TEST_F(ClientTest, a_removal_of_one_version_says_which) {
+TEST_F(ClientTest, a_conditional_delete_sends_the_etag) {
   unsigned status = 412;
-  open(kUrl, [&status](const Asked&) -> Result<Said> {
-    if (status == 204) return Said{.status = 204};
+  open(kUrl, [&status](const Asked&) -> Result<ScriptedResponse> {
+    if (status == 204) return ScriptedResponse{.status = 204};
     return refusal(status, status == 412 ? "PreconditionFailed" : "NoSuchKey");
   });
   const std::vector<std::string> keys = {"a"};
@@ -381,9 +387,9 @@ TEST_F(ClientTest, a_removal_of_one_version_says_which) {
 }
 
 // Follows the AWS documentation for an object that another client has deleted.
-TEST_F(ClientTest, a_write_over_an_object_that_is_gone_finds_its_condition_broken) {
+TEST_F(ClientTest, a_conditional_write_to_a_deleted_object_fails_its_precondition) {
   std::string code = "NoSuchKey";
-  open(kUrl, [&code](const Asked&) -> Result<Said> { return refusal(404, code); });
+  open(kUrl, [&code](const Asked&) -> Result<ScriptedResponse> { return refusal(404, code); });
   const PutOptions match{.condition = Condition::matches, .etag = "e1"};
   EXPECT_EQ(put("bytes", match).error().code(), Code::precondition_failed);
   EXPECT_EQ(put("bytes", match).error().outcome(), Outcome::not_applied);
@@ -398,15 +404,17 @@ TEST_F(ClientTest, a_write_over_an_object_that_is_gone_finds_its_condition_broke
 }
 
 // Ceph RGW 16 behaves this way in a versioned bucket.
-TEST_F(ClientTest, a_service_that_refuses_conditions_that_hold_is_written_to_without) {
+TEST_F(ClientTest, drops_conditions_that_the_service_wrongly_rejects) {
   std::string there = "e1";
-  open(kUrl, [&there](const Asked& asked) -> Result<Said> {
+  open(kUrl, [&there](const Asked& asked) -> Result<ScriptedResponse> {
     if (asked.headers.find("if-match")) return refusal(412, "PreconditionFailed");
-    return Said{.headers = {{"ETag", '"' + there + '"'}, {"Content-Length", "5"}}, .body = ""};
+    return ScriptedResponse{.headers = {{"ETag", '"' + there + '"'}, {"Content-Length", "5"}},
+                            .body = ""};
   });
   const PutOptions match{.condition = Condition::matches, .etag = "e1"};
   there = "e2";
-  EXPECT_EQ(put("bytes", match).error().code(), Code::precondition_failed) << "another client has written";
+  EXPECT_EQ(put("bytes", match).error().code(), Code::precondition_failed)
+      << "another client has written";
   EXPECT_TRUE(store->capabilities().put_if_match);
   there = "e1";
   (void)put("bytes", match);
@@ -415,12 +423,13 @@ TEST_F(ClientTest, a_service_that_refuses_conditions_that_hold_is_written_to_wit
   EXPECT_FALSE(store->capabilities().put_if_match) << "callers must check the version with a HEAD";
 }
 
-TEST_F(ClientTest, removals_are_told_apart_by_key) {
-  open(kUrl, [](const Asked&) -> Result<Said> {
-    return Said{.body =
-                    "<DeleteResult><Error><Key>a</Key><Code>AccessDenied</Code></Error><Error>"
-                    "<Key>b</Key><Code>SlowDown</Code></Error><Error><Key>c</Key>"
-                    "<Code>NoSuchKey</Code></Error></DeleteResult>"};
+TEST_F(ClientTest, a_batch_delete_has_a_result_per_key) {
+  open(kUrl, [](const Asked&) -> Result<ScriptedResponse> {
+    return ScriptedResponse{
+        .body =
+            "<DeleteResult><Error><Key>a</Key><Code>AccessDenied</Code></Error><Error>"
+            "<Key>b</Key><Code>SlowDown</Code></Error><Error><Key>c</Key>"
+            "<Code>NoSuchKey</Code></Error></DeleteResult>"};
   });
   const std::vector<std::string> keys = {"a", "b", "c", "d"};
   const auto outcome = run(store->remove(Context(world), keys)).value();

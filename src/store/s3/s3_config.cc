@@ -80,7 +80,7 @@ Result<void> read_endpoint(const OptionReader& options, const std::optional<std:
                            Config& config) {
   const std::string text = named.value_or("https://s3." + config.region + ".amazonaws.com");
   const Result<http::Url> url = http::parse_url(text);
-  if (!url) return fail(Error(url.error()).because_of("the endpoint"));
+  if (!url) return fail(Error(url.error()).with_context("the endpoint"));
   if (url->target != "/") {
     return fail(Code::invalid_argument, "the endpoint '" + text + "' must have no path");
   }
@@ -163,9 +163,7 @@ const std::vector<OptionInfo>& option_table() {
       {.name = "ca_dir",
        .help = "directory of CA certificates, prepared with `openssl rehash`",
        .fallback = "none"},
-      {.name = "client_cert",
-       .help = "PEM file of the TLS client certificate",
-       .fallback = "none"},
+      {.name = "client_cert", .help = "PEM file of the TLS client certificate", .fallback = "none"},
       {.name = "client_key",
        .help = "PEM file of the client certificate's private key",
        .fallback = "in the file of `client_cert`"},

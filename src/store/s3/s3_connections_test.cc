@@ -45,7 +45,7 @@ Task<ObjectInfo> relay_and_close(Context context, Store& store, http::Client& cl
   co_return relayed;
 }
 
-TEST(Connections, of_a_relay_do_not_wait_for_each_other_when_there_are_few) {
+TEST(Connections, a_streaming_copy_does_not_deadlock_on_a_small_pool) {
   test::PeerServer server(serve);
   RealWorld world;
   http::ClientOptions few;

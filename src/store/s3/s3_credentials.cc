@@ -95,7 +95,7 @@ Task<http::Credentials> CredentialsProvider::look(const Context& context) {
   }
   const Result<void> waited = co_await wait(context, *fetch);
   if (--fetch->waiting == 0) co_await leave(*fetch);
-  if (!waited) co_return fail(Error(waited.error()).because_of("waiting for credentials"));
+  if (!waited) co_return fail(Error(waited.error()).with_context("waiting for credentials"));
   if (!*fetch->answer && valid()) co_return *current_;
   co_return *fetch->answer;
 }
@@ -122,8 +122,7 @@ Task<void> CredentialsProvider::wait(const Context& context, Fetch& fetch) {
 
 /// Cancels and joins the fetch. Called by the last waiter.
 asio::awaitable<void> CredentialsProvider::leave(Fetch& fetch) {
-  if (fetch_.get() == &fetch)
-    fetch_ = nullptr;  // later callers must start a new fetch
+  if (fetch_.get() == &fetch) fetch_ = nullptr;  // later callers must start a new fetch
   fetch.stop.cancel();
   co_await fetch.owner.join();
 }
@@ -131,7 +130,7 @@ asio::awaitable<void> CredentialsProvider::leave(Fetch& fetch) {
 /// Runs the fetch. The waiters keep `fetch` alive, and the last waiter joins this task.
 asio::awaitable<void> CredentialsProvider::run(Fetch& fetch) {
   const Context context = Context(world_).with_cancel(fetch.stop.token());
-  Result<TemporaryKeys> found = co_await find(context);
+  Result<ExpiringCredentials> found = co_await find(context);
   if (fetch_.get() == &fetch) fetch_ = nullptr;
   if (found) {
     take(*found);
@@ -142,24 +141,24 @@ asio::awaitable<void> CredentialsProvider::run(Fetch& fetch) {
   fetch.changed.notify_all();
 }
 
-void CredentialsProvider::take(const TemporaryKeys& found) {
+void CredentialsProvider::take(const ExpiringCredentials& found) {
   const WallTime soon = world_.wall_now() + kRefreshPause;
   current_ = found.keys;
   expires_ = std::max(found.expires, soon);
   refresh_at_ = expires_ == WallTime::max() ? expires_ : std::max(expires_ - kRefreshBefore, soon);
 }
 
-Task<TemporaryKeys> CredentialsProvider::find(const Context& context) {
-  if (signing_ == Signing::anonymous) co_return TemporaryKeys{};
+Task<ExpiringCredentials> CredentialsProvider::find(const Context& context) {
+  if (signing_ == Signing::anonymous) co_return ExpiringCredentials{};
   if (!given_.anonymous()) {
     auto read = [this] { return from_spec(); };
     co_return co_await run_blocking(world_, std::move(read));
   }
   GODWIT_CO_TRY(std::optional<http::Credentials> keys, from_environment());
-  if (keys) co_return TemporaryKeys{*std::move(keys)};
+  if (keys) co_return ExpiringCredentials{*std::move(keys)};
   GODWIT_CO_TRY(keys, co_await from_profile());
-  if (keys) co_return TemporaryKeys{*std::move(keys), world_.wall_now() + kFilesHold};
-  GODWIT_CO_TRY(std::optional<TemporaryKeys> fetched,
+  if (keys) co_return ExpiringCredentials{*std::move(keys), world_.wall_now() + kFilesHold};
+  GODWIT_CO_TRY(std::optional<ExpiringCredentials> fetched,
                 co_await keys_of_container(context, transport_));
   if (fetched) co_return *std::move(fetched);
   GODWIT_CO_TRY(fetched, co_await keys_of_instance(context, transport_));
@@ -172,7 +171,7 @@ Task<TemporaryKeys> CredentialsProvider::find(const Context& context) {
 }
 
 /// Returns the spec's credentials, preferring the current contents of any NAME_file.
-TemporaryKeys CredentialsProvider::from_spec() const {
+ExpiringCredentials CredentialsProvider::from_spec() const {
   const auto read = [this](const std::string& file, const std::string& given) {
     if (file.empty()) return given;
     const auto text = read_file_if_there(world_.disk(), file, kLargestFile);

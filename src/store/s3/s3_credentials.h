@@ -47,11 +47,11 @@ class CredentialsProvider {
   asio::awaitable<void> run(Fetch& fetch);
   [[nodiscard]] Task<void> wait(const Context& context, Fetch& fetch);
   asio::awaitable<void> leave(Fetch& fetch);
-  [[nodiscard]] Task<TemporaryKeys> find(const Context& context);
-  [[nodiscard]] TemporaryKeys from_spec() const;
+  [[nodiscard]] Task<ExpiringCredentials> find(const Context& context);
+  [[nodiscard]] ExpiringCredentials from_spec() const;
   [[nodiscard]] Result<std::optional<http::Credentials>> from_environment() const;
   [[nodiscard]] Task<std::optional<http::Credentials>> from_profile();
-  void take(const TemporaryKeys& found);
+  void take(const ExpiringCredentials& found);
   [[nodiscard]] bool valid() const;
 
   World& world_;

@@ -83,7 +83,7 @@ std::string keys_json(const std::string& name, const std::string& expiration) {
          expiration + "\"}";
 }
 
-TEST(CredentialsChain, takes_the_first_place_that_has_keys) {
+TEST(CredentialsChain, uses_the_first_source_that_has_credentials) {
   Chain chain;
   serve_container(chain, keys_json("CONTAINER", ""));
   CredentialsProvider container = chain.provider();
@@ -119,7 +119,7 @@ TEST(CredentialsChain, asks_the_instance_with_a_token_and_the_name_of_its_role) 
   EXPECT_EQ(chain.transport.asked.back(), "GET " + role + "writer TOKEN");
 }
 
-TEST(CredentialsChain, says_what_to_do_when_no_place_has_keys) {
+TEST(CredentialsChain, gives_a_hint_when_no_source_has_credentials) {
   Chain chain;
   CredentialsProvider provider = chain.provider();
   const Keys keys = get(chain, provider);
@@ -128,7 +128,7 @@ TEST(CredentialsChain, says_what_to_do_when_no_place_has_keys) {
   EXPECT_NE(keys.error().hint().find("AWS_ACCESS_KEY_ID"), std::string::npos);
 }
 
-TEST(CredentialsChain, asks_no_instance_where_that_is_forbidden) {
+TEST(CredentialsChain, skips_the_instance_metadata_service_when_disabled) {
   Chain chain;
   chain.world.variables["AWS_EC2_METADATA_DISABLED"] = "true";
   CredentialsProvider provider = chain.provider();
@@ -136,7 +136,7 @@ TEST(CredentialsChain, asks_no_instance_where_that_is_forbidden) {
   EXPECT_TRUE(chain.transport.asked.empty());
 }
 
-TEST(CredentialsChain, anonymous_asks_nobody) {
+TEST(CredentialsChain, anonymous_access_fetches_nothing) {
   Chain chain;
   chain.config.signing = Signing::anonymous;
   chain.world.write(".aws/credentials", kFile);
@@ -144,7 +144,7 @@ TEST(CredentialsChain, anonymous_asks_nobody) {
   EXPECT_TRUE(get(chain, provider).value().anonymous());
 }
 
-TEST(CredentialsChain, a_cancelled_call_says_so_and_not_that_keys_are_missing) {
+TEST(CredentialsChain, a_cancelled_call_reports_cancellation) {
   Chain chain;
   CancelSource source;
   source.cancel();
@@ -154,7 +154,7 @@ TEST(CredentialsChain, a_cancelled_call_says_so_and_not_that_keys_are_missing) {
   EXPECT_EQ(keys.error().code(), Code::cancelled);
 }
 
-TEST(CredentialsChain, fetches_again_five_minutes_before_the_end_and_not_earlier) {
+TEST(CredentialsChain, refreshes_five_minutes_before_expiry_and_not_earlier) {
   Chain chain;
   serve_container(chain, keys_json("FIRST", "2026-01-01T01:00:00Z"));
   CredentialsProvider provider = chain.provider();
@@ -169,7 +169,7 @@ TEST(CredentialsChain, fetches_again_five_minutes_before_the_end_and_not_earlier
   EXPECT_EQ(chain.transport.asked.size(), 2) << "credentials without an expiry were fetched again";
 }
 
-TEST(CredentialsChain, an_answer_that_is_no_keys_is_an_error_whatever_its_types) {
+TEST(CredentialsChain, a_malformed_response_is_an_error) {
   const std::vector<std::string> answers = {"",
                                             "[]",
                                             "{}",
@@ -218,30 +218,30 @@ asio::awaitable<void> get_all(Chain& chain, CredentialsProvider& provider,
 }
 
 /// Runs all callers concurrently, and cancels `source` while they wait.
-std::vector<Keys> get_at_once(Chain& chain, CredentialsProvider& provider,
-                              const std::vector<Caller>& callers, CancelSource& source) {
+std::vector<Keys> get_concurrently(Chain& chain, CredentialsProvider& provider,
+                                   const std::vector<Caller>& callers, CancelSource& source) {
   std::vector<Keys> keys(callers.size(), fail(Code::internal, "nobody answered"));
   EXPECT_TRUE(chain.world.run(get_all(chain, provider, callers, source, keys)));
   return keys;
 }
 
-TEST(CredentialsFetch, callers_at_once_share_one) {
+TEST(CredentialsFetch, is_shared_by_concurrent_callers) {
   Chain chain;
   serve_container(chain, keys_json("SHARED", ""));
   CredentialsProvider provider = chain.provider();
   CancelSource source;
-  for (const Keys& keys : get_at_once(chain, provider, std::vector<Caller>(20), source)) {
+  for (const Keys& keys : get_concurrently(chain, provider, std::vector<Caller>(20), source)) {
     EXPECT_EQ(access_key(keys), "SHARED");
   }
   EXPECT_EQ(chain.transport.asked.size(), 1);
 }
 
-TEST(CredentialsFetch, its_failure_is_told_to_all_and_the_next_call_tries_again) {
+TEST(CredentialsFetch, a_failure_reaches_all_callers_and_the_next_call_retries) {
   Chain chain;
   serve_container(chain, "{}");
   CredentialsProvider provider = chain.provider();
   CancelSource source;
-  for (const Keys& keys : get_at_once(chain, provider, std::vector<Caller>(3), source)) {
+  for (const Keys& keys : get_concurrently(chain, provider, std::vector<Caller>(3), source)) {
     ASSERT_FALSE(keys);
     EXPECT_EQ(keys.error().code(), Code::permission_denied);
   }
@@ -250,13 +250,13 @@ TEST(CredentialsFetch, its_failure_is_told_to_all_and_the_next_call_tries_again)
   EXPECT_EQ(chain.transport.asked.size(), 2);
 }
 
-TEST(CredentialsFetch, one_that_gives_up_does_not_end_it_for_the_others) {
+TEST(CredentialsFetch, continues_when_one_caller_cancels) {
   Chain chain;
   serve_container(chain, keys_json("SHARED", ""));
   CredentialsProvider provider = chain.provider();
   CancelSource source;
   const std::vector<Keys> keys =
-      get_at_once(chain, provider, {{source.token(), {}}, {{}, 300ms}, {}}, source);
+      get_concurrently(chain, provider, {{source.token(), {}}, {{}, 300ms}, {}}, source);
   ASSERT_FALSE(keys[0] || keys[1]);
   EXPECT_EQ(keys[0].error().code(), Code::cancelled);
   EXPECT_EQ(keys[1].error().code(), Code::timed_out);
@@ -264,20 +264,20 @@ TEST(CredentialsFetch, one_that_gives_up_does_not_end_it_for_the_others) {
   EXPECT_EQ(chain.transport.asked.size(), 1);
 }
 
-TEST(CredentialsFetch, ends_when_nobody_waits_for_it) {
+TEST(CredentialsFetch, stops_when_no_caller_waits) {
   Chain chain;
   serve_container(chain, keys_json("LATER", ""));
   CredentialsProvider provider = chain.provider();
   CancelSource source;
   for (const Keys& keys :
-       get_at_once(chain, provider, {{source.token(), {}}, {source.token(), {}}}, source)) {
+       get_concurrently(chain, provider, {{source.token(), {}}, {source.token(), {}}}, source)) {
     ASSERT_FALSE(keys);
     EXPECT_EQ(keys.error().code(), Code::cancelled);
   }
   EXPECT_EQ(access_key(get(chain, provider)), "LATER");
 }
 
-TEST(CredentialsFetch, that_fails_does_no_harm_while_the_old_keys_are_valid) {
+TEST(CredentialsFetch, a_failure_is_harmless_while_the_old_credentials_are_valid) {
   Chain chain;
   serve_container(chain, keys_json("OLD", "2026-01-01T01:00:00Z"));
   CredentialsProvider provider = chain.provider();
@@ -285,7 +285,7 @@ TEST(CredentialsFetch, that_fails_does_no_harm_while_the_old_keys_are_valid) {
   chain.transport.answers.clear();
   chain.world.turned = 56min;
   CancelSource source;
-  for (const Keys& keys : get_at_once(chain, provider, std::vector<Caller>(3), source)) {
+  for (const Keys& keys : get_concurrently(chain, provider, std::vector<Caller>(3), source)) {
     EXPECT_EQ(access_key(keys), "OLD");
   }
   EXPECT_EQ(chain.transport.asked.size(), 2) << "every call retried immediately";
@@ -309,7 +309,7 @@ bool renew(Chain& chain, CredentialsProvider& provider, const Keys& refused) {
   return renewed;
 }
 
-TEST(CredentialsFetch, of_keys_that_the_service_refuses_is_made_at_once) {
+TEST(CredentialsFetch, starts_immediately_when_credentials_are_rejected) {
   Chain chain;
   serve_container(chain, keys_json("OLD", "2026-01-01T01:00:00Z"));
   CredentialsProvider provider = chain.provider();
@@ -324,7 +324,7 @@ TEST(CredentialsFetch, of_keys_that_the_service_refuses_is_made_at_once) {
   EXPECT_EQ(chain.transport.asked.size(), 3);
 }
 
-TEST(CredentialsFetch, of_refused_keys_that_fails_loses_nothing) {
+TEST(CredentialsFetch, a_failed_renewal_keeps_the_rejected_credentials) {
   Chain chain;
   serve_container(chain, keys_json("KNOWN", ""));
   CredentialsProvider provider = chain.provider();
@@ -334,7 +334,7 @@ TEST(CredentialsFetch, of_refused_keys_that_fails_loses_nothing) {
   EXPECT_EQ(access_key(get(chain, provider)), "KNOWN") << "one object may be forbidden, not all";
 }
 
-TEST(CredentialsFetch, of_keys_that_the_config_has_from_files_reads_those_again) {
+TEST(CredentialsFetch, rereads_the_credential_files_of_the_config) {
   Chain chain;
   chain.world.write("secret", "old\n");
   chain.spec.secrets = {
@@ -351,7 +351,7 @@ TEST(CredentialsFetch, of_keys_that_the_config_has_from_files_reads_those_again)
   EXPECT_EQ(get(chain, provider)->secret_key, "old") << "the initial credentials";
 }
 
-TEST(CredentialsFetch, of_a_profile_is_made_anew_since_its_keys_may_be_rotated) {
+TEST(CredentialsFetch, rereads_a_profile_to_pick_up_rotated_keys) {
   Chain chain;
   chain.world.write(".aws/credentials", kFile);
   CredentialsProvider provider = chain.provider();
@@ -363,11 +363,12 @@ TEST(CredentialsFetch, of_a_profile_is_made_anew_since_its_keys_may_be_rotated) 
   chain.world.turned = 70s;
   EXPECT_EQ(access_key(get(chain, provider)), "ROTATED");
   chain.world.write(".aws/credentials", kFile);
-  EXPECT_TRUE(renew(chain, provider, get(chain, provider))) << "the service sees the rotation first";
+  EXPECT_TRUE(renew(chain, provider, get(chain, provider)))
+      << "the service sees the rotation first";
   EXPECT_EQ(access_key(get(chain, provider)), "FILE");
 }
 
-TEST(ContainerKeys, are_asked_for_with_the_token_of_the_file) {
+TEST(ContainerKeys, are_requested_with_the_token_from_the_file) {
   Chain chain;
   serve_container(chain, keys_json("CONTAINER", ""));
   chain.world.variables["AWS_CONTAINER_AUTHORIZATION_TOKEN"] = "STALE";
@@ -379,7 +380,7 @@ TEST(ContainerKeys, are_asked_for_with_the_token_of_the_file) {
   EXPECT_EQ(chain.transport.asked.back(), std::string("GET ") + kFullUri + " FRESH");
 }
 
-TEST(ContainerKeys, come_over_plain_http_from_this_machine_only) {
+TEST(ContainerKeys, use_plain_http_only_on_loopback) {
   for (const char* host : {"http://10.0.0.1", "http://example.com", "http://169.254.1.1"}) {
     Chain chain;
     chain.world.variables["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = std::string(host) + "/keys";
@@ -399,7 +400,7 @@ TEST(ContainerKeys, come_over_plain_http_from_this_machine_only) {
   }
 }
 
-TEST(Profile, that_the_url_names_goes_before_the_environment) {
+TEST(Profile, a_profile_in_the_url_overrides_the_environment) {
   Chain chain;
   chain.world.write(".aws/credentials",
                     "[other]\naws_access_key_id=OTHER\naws_secret_access_key=s\n");
@@ -414,7 +415,7 @@ TEST(Profile, that_the_url_names_goes_before_the_environment) {
   }
 }
 
-TEST(Profile, that_somebody_named_must_be_there) {
+TEST(Profile, a_named_profile_must_exist) {
   Chain chain;
   chain.config.profile = "none";
   chain.config.profile_from = ProfileFrom::environment;
@@ -425,7 +426,7 @@ TEST(Profile, that_somebody_named_must_be_there) {
   EXPECT_TRUE(chain.transport.asked.empty());
 }
 
-TEST(Profile, half_a_pair_of_keys_is_told_and_not_passed_over) {
+TEST(Profile, incomplete_credentials_are_an_error) {
   Chain chain;
   chain.world.variables["AWS_ACCESS_KEY_ID"] = "ENVIRONMENT";
   CredentialsProvider environment = chain.provider();

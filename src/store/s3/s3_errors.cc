@@ -9,7 +9,7 @@
 namespace godwit::s3 {
 namespace {
 
-constexpr std::chrono::seconds kLongestPause{60};
+constexpr std::chrono::seconds kMaxRetryDelay{60};
 
 struct Row {
   std::string_view code;
@@ -88,21 +88,20 @@ std::optional<std::chrono::milliseconds> retry_after(const http::Headers& header
   std::int64_t seconds = 0;
   const auto [end, error] = std::from_chars(value->data(), value->data() + value->size(), seconds);
   if (error == std::errc() && end == value->data() + value->size()) {
-    pause = std::chrono::seconds(std::clamp<std::int64_t>(seconds, 0, kLongestPause.count()));
+    pause = std::chrono::seconds(std::clamp<std::int64_t>(seconds, 0, kMaxRetryDelay.count()));
   } else {
     const auto until = parse_http_date(*value);
     const auto now = parse_http_date(headers.find("Date").value_or(""));
     if (!until || !now) return std::nullopt;
     pause = std::chrono::duration_cast<std::chrono::seconds>(*until - *now);
   }
-  return std::clamp(pause, std::chrono::seconds(0), kLongestPause);
+  return std::clamp(pause, std::chrono::seconds(0), kMaxRetryDelay);
 }
 
 }  // namespace
 
 Error no_etag() {
-  return Error(Code::corrupted, "the response to a copy has no ETag")
-      .with(Outcome::unknown);
+  return Error(Code::corrupted, "the response to a copy has no ETag").with(Outcome::unknown);
 }
 
 Error other_bytes(const std::string& sent, const std::string& stored) {

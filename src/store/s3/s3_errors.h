@@ -9,7 +9,7 @@ namespace godwit::s3 {
 /// The contents of an S3 error response.
 struct Refusal {
   unsigned status = 0;
-  std::string code;  ///< S3 error code, such as "NoSuchKey"; empty without a body
+  std::string code;     ///< S3 error code, such as "NoSuchKey"; empty without a body
   std::string message;  ///< the service's message
 };
 

@@ -9,8 +9,8 @@ namespace godwit::s3 {
 namespace {
 
 constexpr std::size_t kLargestPage = 1000;
-constexpr int kMostEmptyPages = 1000;
-constexpr int kMostFolderPages = 100'000;
+constexpr int kMaxEmptyPages = 1000;
+constexpr int kMaxFolderPages = 100'000;
 constexpr std::string_view kReserved = ".godwit/";
 
 /// The parameters of one list request. Keys are relative to the store's prefix.
@@ -120,7 +120,7 @@ class FolderListing final : public Listing {
       std::ranges::copy_if(page.entries, std::back_inserter(folder),
                            [this](const ListEntry& entry) { return is_wanted(entry); });
       if (!page.truncated) break;
-      if (folder.size() > kMostInFolder || pages > kMostFolderPages) {
+      if (folder.size() > kMaxFolderEntries || pages > kMaxFolderPages) {
         co_return fail(Error(Code::unsupported, "the service lists folder by folder, and '" +
                                                     prefix + "' has too many entries to sort them")
                            .with_hint("spread them over several folders"));
@@ -223,8 +223,7 @@ class S3Listing final : public Listing {
       if (entry.key <= last && !nameless) {
         // Make the next listing sort locally.
         if (entry.key < last) client_.set_list_order(ListOrder::folders);
-        return broken(client_,
-                      "not in key order: '" + entry.key + "' came after '" + last + "'");
+        return broken(client_, "not in key order: '" + entry.key + "' came after '" + last + "'");
       }
       moved = true;
       if (!options_.end_before.empty() && entry.key >= options_.end_before) {
@@ -249,7 +248,7 @@ class S3Listing final : public Listing {
     }
     // Empty pages are legal, but an endless run of them is an error.
     empty_pages_ = page.entries.empty() ? empty_pages_ + 1 : 0;
-    if (empty_pages_ > kMostEmptyPages) return broken(client_, "too many empty pages");
+    if (empty_pages_ > kMaxEmptyPages) return broken(client_, "too many empty pages");
     ended_ = !page.truncated;
     const bool v1 = client_.config().list_version == ListVersion::v1;
     token_ = v1 ? std::move(page.next_marker) : std::move(page.next_token);

@@ -12,7 +12,7 @@ namespace godwit::s3 {
 namespace {
 
 using test::Asked;
-using test::Said;
+using test::ScriptedResponse;
 
 std::string row(const std::string& key, const std::string& rest =
                                             "<LastModified>2026-11-21T05:31:10.125Z</LastModified>"
@@ -46,8 +46,8 @@ class ListingTest : public test::S3Fixture {
   /// Returns the keys, each followed by a space, or the error.
   std::string list(const std::vector<std::string>& pages, const ListOptions& options = {},
                    const std::string& url = "s3://buck/p/?endpoint=http://h:1") {
-    open(url, [&](const Asked&) -> Result<Said> {
-      return Said{.body = pages[std::min(transport.asked.size(), pages.size()) - 1]};
+    open(url, [&](const Asked&) -> Result<ScriptedResponse> {
+      return ScriptedResponse{.body = pages[std::min(transport.asked.size(), pages.size()) - 1]};
     });
     const Result<std::string> walked = run(walk(Context(world), *store, options));
     return walked
@@ -56,7 +56,7 @@ class ListingTest : public test::S3Fixture {
   }
 };
 
-TEST_F(ListingTest, goes_on_with_the_token_or_behind_the_last_key) {
+TEST_F(ListingTest, continues_with_the_token_or_after_the_last_key) {
   EXPECT_EQ(list({page(row("p/a"), token("t%")), page(row("p/b"))}), "a b ");
   EXPECT_NE(transport.asked[1].target.find("continuation-token=t%25"), std::string::npos);
   EXPECT_EQ(list({page(row("p/a%2Bb"), "-"), page(row("p/b"))}), "a+b b ");
@@ -74,7 +74,7 @@ TEST_F(ListingTest, names_the_keys_that_come_in_the_wrong_order) {
 }
 
 // An out-of-order key must not hide later keys, because a sync would delete them at the target.
-TEST_F(ListingTest, that_is_out_of_order_is_an_error_also_beyond_its_end) {
+TEST_F(ListingTest, out_of_order_keys_are_an_error_even_past_the_end_bound) {
   ListOptions options;
   options.start_after = "a";
   options.end_before = "m";
@@ -91,7 +91,7 @@ class FolderService {
     for (const std::string& key : keys) keys_[path_of(key)] = key;
   }
 
-  [[nodiscard]] Said answer(const Asked& asked) const {
+  [[nodiscard]] ScriptedResponse answer(const Asked& asked) const {
     const std::string prefix = argument(asked, "prefix");
     const std::string token_given = argument(asked, "continuation-token");
     const std::string after = token_given.empty() ? argument(asked, "start-after") : token_given;
@@ -133,13 +133,13 @@ class FolderService {
   std::map<std::vector<std::string>, std::string> keys_;
 };
 
-TEST_F(ListingTest, has_the_order_of_keys_where_the_service_lists_folder_by_folder) {
+TEST_F(ListingTest, sorts_keys_when_the_service_lists_folder_by_folder) {
   const std::vector<std::string> sorted = {"a", "a-b",   "a/b-c", "a/b/c", "a/b/d", "a/b0",    "a0",
                                            "b", "c.d/e", "c/d",   "c/e/f", "d.zip", "photos/x"};
   const FolderService service(sorted);
   const auto walk_all = [&](const ListOptions& options) {
     open("s3://buck/?endpoint=http://h:1",
-         [&](const Asked& asked) -> Result<Said> { return service.answer(asked); });
+         [&](const Asked& asked) -> Result<ScriptedResponse> { return service.answer(asked); });
     const Result<std::string> walked = run(walk(Context(world), *store, options));
     return walked ? *walked : walked.error().to_string();
   };
@@ -159,9 +159,10 @@ TEST_F(ListingTest, has_the_order_of_keys_where_the_service_lists_folder_by_fold
   EXPECT_EQ(walk_all({.prefix = "a/", .depth = Depth::level}), "a/b-c a/b/ a/b0 ");
 }
 
-TEST_F(ListingTest, asks_once_whether_a_service_lists_by_keys) {
-  open("s3://buck/?endpoint=http://h:1",
-       [&](const Asked&) -> Result<Said> { return Said{.body = page(row("a/b") + row("c"))}; });
+TEST_F(ListingTest, probes_the_listing_order_once) {
+  open("s3://buck/?endpoint=http://h:1", [&](const Asked&) -> Result<ScriptedResponse> {
+    return ScriptedResponse{.body = page(row("a/b") + row("c"))};
+  });
   for (int i = 0; i < 3; ++i) {
     const ListOptions all;
     EXPECT_EQ(run(walk(Context(world), *store, all)).value(), "a/b c ");
@@ -190,7 +191,7 @@ TEST_F(ListingTest, keys_outside_of_the_prefix_are_refused) {
   EXPECT_TRUE(list({page(row("p/e/a"))}, options).starts_with("corrupted"));
 }
 
-TEST_F(ListingTest, the_prefix_as_an_object_has_no_name_and_stops_nothing) {
+TEST_F(ListingTest, an_object_named_like_the_prefix_is_skipped) {
   EXPECT_EQ(list({page(row("p/"), token("t")), page(row("p/a"))}), "a ");
   // Also works without continuation tokens, which ListObjects V1 does not have.
   EXPECT_EQ(list({page(row("p/"), "-"), page(row("p/a"))}, {},
@@ -199,7 +200,7 @@ TEST_F(ListingTest, the_prefix_as_an_object_has_no_name_and_stops_nothing) {
   EXPECT_NE(transport.asked[1].target.find("marker=p%2F"), std::string::npos);
 }
 
-TEST_F(ListingTest, the_prefix_that_a_start_lies_in_is_left_out) {
+TEST_F(ListingTest, the_prefix_that_contains_the_start_is_omitted) {
   ListOptions options;
   options.depth = Depth::level;
   options.start_after = "a/1";
@@ -209,12 +210,12 @@ TEST_F(ListingTest, the_prefix_that_a_start_lies_in_is_left_out) {
   EXPECT_EQ(list({page(prefixes)}, options), "b/ ");
 }
 
-TEST_F(ListingTest, that_stands_still_is_an_error) {
+TEST_F(ListingTest, a_listing_that_does_not_advance_is_an_error) {
   EXPECT_TRUE(list({page(row("p/a"), "-"), page(row("p/a"), "-")}).starts_with("corrupted"));
   EXPECT_TRUE(list({page("", "-")}).starts_with("corrupted"));
 }
 
-TEST_F(ListingTest, of_a_level_leaves_out_a_prefix_that_begins_before_the_start) {
+TEST_F(ListingTest, a_single_level_listing_omits_a_prefix_before_the_start) {
   ListOptions level;
   level.depth = Depth::level;
   level.start_after = "d/x";
@@ -224,12 +225,12 @@ TEST_F(ListingTest, of_a_level_leaves_out_a_prefix_that_begins_before_the_start)
   EXPECT_EQ(list({page(prefix("d") + prefix("e"))}, level), "e/ ");
 }
 
-TEST_F(ListingTest, of_empty_pages_without_end_is_an_error) {
+TEST_F(ListingTest, endless_empty_pages_are_an_error) {
   EXPECT_EQ(list({page("", token("t")), page(row("p/a"))}), "a ");
   EXPECT_TRUE(list({page("", token("t"))}).starts_with("corrupted"));
 }
 
-TEST_F(ListingTest, of_the_first_version_goes_on_by_markers) {
+TEST_F(ListingTest, version_1_continues_with_markers) {
   const std::string url = "s3://buck/?endpoint=http://h:1&list_version=1";
   EXPECT_EQ(list({page(row("a") + row("b"), "-"), page(row("c"))}, {}, url), "a b c ");
   EXPECT_EQ(transport.asked[0].target.find("list-type"), std::string::npos);

@@ -16,7 +16,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kMetadataTimeout = 2s;
-constexpr Bytes kLargestAnswer = 64 * kKiB;
+constexpr Bytes kMaxResponseSize = 64 * kKiB;
 constexpr const char* kContainerHost = "http://169.254.170.2";
 constexpr const char* kInstanceHost = "http://169.254.169.254";
 constexpr const char* kRolePath = "/latest/meta-data/iam/security-credentials/";
@@ -28,7 +28,7 @@ Task<std::string> fetch(const Context& context, http::Transport& transport,
                         http::Request& request) {
   const Context limited = context.with_timeout(kMetadataTimeout);
   GODWIT_CO_TRY(http::Response response, co_await transport.send(limited, request));
-  GODWIT_CO_TRY(std::string body, co_await read_all(*response.body, kLargestAnswer));
+  GODWIT_CO_TRY(std::string body, co_await read_all(*response.body, kMaxResponseSize));
   if (response.status == 200) co_return body;
   co_return fail(Code::permission_denied, "the credentials service at " +
                                               request.endpoint.to_string() + " returned HTTP " +
@@ -65,7 +65,7 @@ bool stays_here(const std::string& host) {
 Result<http::Request> container_request(const std::string& uri) {
   auto request = request_to("GET", uri);
   if (!request) {
-    return fail(std::move(request).error().because_of("AWS_CONTAINER_CREDENTIALS_FULL_URI"));
+    return fail(std::move(request).error().with_context("AWS_CONTAINER_CREDENTIALS_FULL_URI"));
   }
   const http::Endpoint& endpoint = request->endpoint;
   if (endpoint.scheme == http::Scheme::https || stays_here(endpoint.host)) return request;
@@ -93,9 +93,9 @@ Task<std::string> container_token(World& world) {
 
 }  // namespace
 
-Result<TemporaryKeys> parse_keys(std::string_view json) {
+Result<ExpiringCredentials> parse_keys(std::string_view json) {
   const auto answer = nlohmann::json::parse(json, nullptr, false);
-  TemporaryKeys found;
+  ExpiringCredentials found;
   found.keys = {text_of(answer, "AccessKeyId"), text_of(answer, "SecretAccessKey"),
                 text_of(answer, "Token")};
   if (found.keys.access_key.empty() || found.keys.secret_key.empty()) {
@@ -112,8 +112,8 @@ Result<TemporaryKeys> parse_keys(std::string_view json) {
   return found;
 }
 
-Task<std::optional<TemporaryKeys>> keys_of_container(const Context& context,
-                                                     http::Transport& transport) {
+Task<std::optional<ExpiringCredentials>> keys_of_container(const Context& context,
+                                                           http::Transport& transport) {
   World& world = context.world();
   const auto relative = world.environment("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI");
   const auto full = world.environment("AWS_CONTAINER_CREDENTIALS_FULL_URI");
@@ -123,13 +123,13 @@ Task<std::optional<TemporaryKeys>> keys_of_container(const Context& context,
   GODWIT_CO_TRY(std::string token, co_await container_token(world));
   if (!token.empty()) request.headers.add("Authorization", std::move(token));
   GODWIT_CO_TRY(const std::string body, co_await fetch(context, transport, request));
-  GODWIT_CO_TRY(TemporaryKeys keys, parse_keys(body));
+  GODWIT_CO_TRY(ExpiringCredentials keys, parse_keys(body));
   co_return keys;
 }
 
 // IMDSv2 needs a session token first. A missing service means no credentials, not an error.
-Task<std::optional<TemporaryKeys>> keys_of_instance(const Context& context,
-                                                    http::Transport& transport) {
+Task<std::optional<ExpiringCredentials>> keys_of_instance(const Context& context,
+                                                          http::Transport& transport) {
   World& world = context.world();
   if (world.environment("AWS_EC2_METADATA_DISABLED") == "true") co_return std::nullopt;
   const std::string host =
@@ -148,7 +148,7 @@ Task<std::optional<TemporaryKeys>> keys_of_instance(const Context& context,
   GODWIT_CO_TRY(http::Request get, request_to("GET", host + kRolePath + name));
   get.headers.add("X-aws-ec2-metadata-token", *token);
   GODWIT_CO_TRY(const std::string body, co_await fetch(context, transport, get));
-  GODWIT_CO_TRY(TemporaryKeys keys, parse_keys(body));
+  GODWIT_CO_TRY(ExpiringCredentials keys, parse_keys(body));
   co_return keys;
 }
 

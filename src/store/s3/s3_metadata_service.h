@@ -10,7 +10,7 @@
 namespace godwit::s3 {
 
 /// Credentials and their expiry time.
-struct TemporaryKeys {
+struct ExpiringCredentials {
   http::Credentials keys;
   WallTime expires = WallTime::max();
 };
@@ -20,15 +20,15 @@ struct TemporaryKeys {
 /// neither URI is set.
 /// Errors: invalid_argument for a missing token file, or for plain HTTP to another host (which
 /// would expose the token); the service's error.
-[[nodiscard]] Task<std::optional<TemporaryKeys>> keys_of_container(const Context& context,
-                                                                   http::Transport& transport);
+[[nodiscard]] Task<std::optional<ExpiringCredentials>> keys_of_container(
+    const Context& context, http::Transport& transport);
 
 /// Fetches credentials from the EC2 instance metadata service (IMDSv2). Returns nullopt if there is
 /// no such service or AWS_EC2_METADATA_DISABLED is true.
-[[nodiscard]] Task<std::optional<TemporaryKeys>> keys_of_instance(const Context& context,
-                                                                  http::Transport& transport);
+[[nodiscard]] Task<std::optional<ExpiringCredentials>> keys_of_instance(const Context& context,
+                                                                        http::Transport& transport);
 
 /// Parses the response of either service. Errors: permission_denied if there are no credentials.
-[[nodiscard]] Result<TemporaryKeys> parse_keys(std::string_view json);
+[[nodiscard]] Result<ExpiringCredentials> parse_keys(std::string_view json);
 
 }  // namespace godwit::s3

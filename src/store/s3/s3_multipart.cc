@@ -9,7 +9,7 @@
 namespace godwit::s3 {
 namespace {
 
-constexpr std::size_t kMostParts = 10'000;
+constexpr std::size_t kMaxPartCount = 10'000;
 
 std::string part_query(const UploadId& upload, std::uint32_t number) {
   return "partNumber=" + std::to_string(number) + "&uploadId=" + encode_query_value(upload.id);
@@ -41,12 +41,13 @@ Task<UploadId> S3Multipart::create(const Context& context, const std::string& ke
   }
   GODWIT_CO_TRY(const std::string answer, co_await client_.send_for_text(context, call));
   const std::string id = find_text(answer, "UploadId");
-  if (id.empty()) co_return fail(Error(Code::corrupted, "the response has no upload id").at(client_.place(call)));
+  if (id.empty())
+    co_return fail(Error(Code::corrupted, "the response has no upload id").at(client_.place(call)));
   co_return UploadId{key, id, {}};
 }
 
 Task<PartInfo> S3Multipart::put_part(const Context& context, const UploadId& upload,
-                                     PartPlace place, Upload part) {
+                                     PartPosition place, Upload part) {
   Call call;
   call.operation = "put part";
   call.method = "PUT";
@@ -60,7 +61,7 @@ Task<PartInfo> S3Multipart::put_part(const Context& context, const UploadId& upl
 }
 
 Task<PartInfo> S3Multipart::copy_part(const Context& context, const UploadId& upload,
-                                      PartPlace place, const CopySource& source) {
+                                      PartPosition place, const CopySource& source) {
   Call call;
   call.operation = "copy part";
   call.method = "PUT";
@@ -68,7 +69,8 @@ Task<PartInfo> S3Multipart::copy_part(const Context& context, const UploadId& up
   call.query = part_query(upload, place.number);
   const Client* from = client_of(source.store);
   if (from == nullptr) {
-    co_return fail(Error(Code::unsupported, "the source is not an s3: store").at(client_.place(call)));
+    co_return fail(
+        Error(Code::unsupported, "the source is not an s3: store").at(client_.place(call)));
   }
   call.headers.add("x-amz-copy-source", from->copy_source(source.key));
   if (!source.if_match.empty()) call.headers.add("x-amz-copy-source-if-match", source.if_match);
@@ -99,7 +101,7 @@ Task<std::vector<PartInfo>> S3Multipart::parts(const Context& context, const Upl
     if (!page) co_return fail(std::move(page).error().at(client_.place(call)));
     all.insert(all.end(), page->parts.begin(), page->parts.end());
     if (!page->truncated) co_return all;
-    const bool goes_on = !page->parts.empty() && all.size() < kMostParts;
+    const bool goes_on = !page->parts.empty() && all.size() < kMaxPartCount;
     if (!goes_on || page->next_marker == marker) co_return stuck(client_.place(call));
     marker = page->next_marker;
   }

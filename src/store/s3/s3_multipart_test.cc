@@ -9,18 +9,19 @@ namespace godwit::s3 {
 namespace {
 
 using test::Asked;
-using test::Said;
+using test::ScriptedResponse;
 
 const std::string kMultipartUrl = "s3://buck/p/?endpoint=http://h:1";
 
-Said xml(const std::string& root, const std::string& inner) {
+ScriptedResponse xml(const std::string& root, const std::string& inner) {
   return {.body = "<" + root + ">" + inner + "</" + root + ">"};
 }
 
 class MultipartTest : public test::S3Fixture {
  protected:
   /// Returns the responses in order, and then repeats the last response.
-  void serve(std::vector<Result<Said>> answers, const std::string& url = kMultipartUrl) {
+  void serve(std::vector<Result<ScriptedResponse>> answers,
+             const std::string& url = kMultipartUrl) {
     open(url, [answers = std::move(answers), at = std::size_t{0}](const Asked&) mutable {
       const std::size_t now = std::min(at, answers.size() - 1);
       ++at;
@@ -41,7 +42,7 @@ class MultipartTest : public test::S3Fixture {
   const UploadId upload{key, "u/1", {}};
 };
 
-TEST_F(MultipartTest, an_upload_begins_with_its_id_or_not_at_all) {
+TEST_F(MultipartTest, creating_an_upload_requires_an_id_in_the_response) {
   serve({xml("InitiateMultipartUploadResult", "<UploadId>u/1</UploadId>")},
         kMultipartUrl + "&checksum=crc32c");
   const auto begun = run(uploads().create(context, key, {}));
@@ -58,8 +59,8 @@ TEST_F(MultipartTest, an_upload_begins_with_its_id_or_not_at_all) {
   EXPECT_EQ(transport.asked.size(), 1) << "an invalid key causes no request";
 }
 
-TEST_F(MultipartTest, a_part_goes_to_its_number_and_comes_back_with_its_token) {
-  serve({Said{.headers = {{"ETag", "\"e2\""}}, .body = ""}});
+TEST_F(MultipartTest, a_part_is_sent_with_its_number_and_returns_its_etag) {
+  serve({ScriptedResponse{.headers = {{"ETag", "\"e2\""}}, .body = ""}});
   MemoryBody body("bytes");
   const auto part = run(uploads().put_part(context, upload, {2, 0}, {&body, 5}));
   ASSERT_TRUE(part) << part.error().to_string();
@@ -67,7 +68,7 @@ TEST_F(MultipartTest, a_part_goes_to_its_number_and_comes_back_with_its_token) {
   EXPECT_EQ(part->size, 5U);
   EXPECT_EQ(part->etag, "e2");
   EXPECT_EQ(transport.asked[0].line(), "PUT http://h:1/buck/p/k?partNumber=2&uploadId=u%2F1");
-  serve({Said{.status = 404, .body = "<Error><Code>NoSuchUpload</Code></Error>"}});
+  serve({ScriptedResponse{.status = 404, .body = "<Error><Code>NoSuchUpload</Code></Error>"}});
   MemoryBody again("bytes");
   const auto refused = run(uploads().put_part(context, upload, {2, 0}, {&again, 5}));
   ASSERT_FALSE(refused);
@@ -75,7 +76,7 @@ TEST_F(MultipartTest, a_part_goes_to_its_number_and_comes_back_with_its_token) {
   EXPECT_EQ(refused.error().where().operation, "put part");
 }
 
-TEST_F(MultipartTest, a_part_is_copied_by_range_and_only_with_a_token) {
+TEST_F(MultipartTest, a_part_is_copied_by_range_and_requires_an_etag) {
   serve({xml("CopyPartResult", "<ETag>\"e3\"</ETag>")});
   const auto part = copy_part(*store, ByteRange{10, 5});
   ASSERT_TRUE(part) << part.error().to_string();
@@ -93,7 +94,7 @@ TEST_F(MultipartTest, a_part_is_copied_by_range_and_only_with_a_token) {
   EXPECT_EQ(copy_part(*other, std::nullopt).error().code(), Code::unsupported);
 }
 
-TEST_F(MultipartTest, lists_of_parts_go_on_to_their_end) {
+TEST_F(MultipartTest, part_listings_follow_all_pages) {
   const auto page = [](int number, const std::string& rest) {
     return xml("ListPartsResult", "<Part><PartNumber>" + std::to_string(number) +
                                       "</PartNumber><Size>5</Size><ETag>\"e\"</ETag></Part>" +
@@ -109,14 +110,15 @@ TEST_F(MultipartTest, lists_of_parts_go_on_to_their_end) {
   EXPECT_EQ(parts->back().number, 2U);
   EXPECT_TRUE(transport.asked[1].target.ends_with("&part-number-marker=1"));
   // The cases: the marker does not advance; the marker is missing; the body is not a listing.
-  for (const Said& stuck : {page(1, more), xml("ListPartsResult", more), Said{.body = "<html>"}}) {
+  for (const ScriptedResponse& stuck :
+       {page(1, more), xml("ListPartsResult", more), ScriptedResponse{.body = "<html>"}}) {
     serve({stuck});
     EXPECT_EQ(run(uploads().parts(context, upload)).error().code(), Code::corrupted) << stuck.body;
     EXPECT_LE(transport.asked.size(), 2U);
   }
 }
 
-TEST_F(MultipartTest, lists_of_uploads_go_on_to_their_end_and_hold_none_of_others) {
+TEST_F(MultipartTest, upload_listings_follow_all_pages_and_omit_foreign_uploads) {
   const auto page = [](const std::string& name, const std::string& rest) {
     return xml("ListMultipartUploadsResult",
                "<Upload><Key>" + name +
@@ -135,18 +137,19 @@ TEST_F(MultipartTest, lists_of_uploads_go_on_to_their_end_and_hold_none_of_other
   EXPECT_EQ(found->back().key, "ab");
   EXPECT_TRUE(transport.asked[0].target.ends_with("?uploads=&prefix=p%2Fa"));
   EXPECT_TRUE(transport.asked[1].target.ends_with("&key-marker=p%2Fa&upload-id-marker=u"));
-  for (const Said& stuck : {page("p/a", more), page("q/a", end),
-                            xml("ListMultipartUploadsResult", more), Said{.body = "<html>"}}) {
+  for (const ScriptedResponse& stuck :
+       {page("p/a", more), page("q/a", end), xml("ListMultipartUploadsResult", more),
+        ScriptedResponse{.body = "<html>"}}) {
     serve({stuck});
     EXPECT_EQ(run(uploads().list(context, "a")).error().code(), Code::corrupted) << stuck.body;
     EXPECT_LE(transport.asked.size(), 2U);
   }
 }
 
-TEST_F(MultipartTest, completing_asks_for_the_token_where_the_answer_has_none) {
+TEST_F(MultipartTest, completion_fetches_the_etag_if_the_response_has_none) {
   const std::vector<PartInfo> parts = {{1, 5, "e1"}, {2, 5, "e2"}};
-  const Said done = xml("CompleteMultipartUploadResult", "");
-  serve({done, Said{.headers = {{"ETag", "\"whole-2\""}}, .body = ""}});
+  const ScriptedResponse done = xml("CompleteMultipartUploadResult", "");
+  serve({done, ScriptedResponse{.headers = {{"ETag", "\"whole-2\""}}, .body = ""}});
   const auto stored = run(uploads().complete(context, upload, parts, {}));
   ASSERT_TRUE(stored) << stored.error().to_string();
   EXPECT_EQ(stored->etag, "whole-2");
@@ -156,8 +159,8 @@ TEST_F(MultipartTest, completing_asks_for_the_token_where_the_answer_has_none) {
   EXPECT_EQ(transport.asked.size(), 1U);
 }
 
-TEST_F(MultipartTest, completing_refuses_what_is_no_list_of_parts) {
-  serve({Said{.status = 400, .body = "<Error><Code>InvalidPart</Code></Error>"}});
+TEST_F(MultipartTest, completion_rejects_an_invalid_part_list) {
+  serve({ScriptedResponse{.status = 400, .body = "<Error><Code>InvalidPart</Code></Error>"}});
   const std::vector<PartInfo> twice = {{1, 5, "e"}, {1, 5, "e"}};
   EXPECT_EQ(run(uploads().complete(context, upload, twice, {})).error().code(),
             Code::invalid_argument);
@@ -171,27 +174,29 @@ TEST_F(MultipartTest, completing_refuses_what_is_no_list_of_parts) {
   EXPECT_EQ(transport.asked.size(), 1U) << "a definite error needs no HEAD";
 }
 
-TEST_F(MultipartTest, an_upload_that_is_gone_is_aborted) {
-  serve({Said{.status = 204, .body = ""}});
+TEST_F(MultipartTest, aborting_a_missing_upload_succeeds) {
+  serve({ScriptedResponse{.status = 204, .body = ""}});
   EXPECT_TRUE(run(uploads().abort(context, upload)));
-  serve({Said{.status = 404, .body = "<Error><Code>NoSuchUpload</Code></Error>"}});
+  serve({ScriptedResponse{.status = 404, .body = "<Error><Code>NoSuchUpload</Code></Error>"}});
   EXPECT_TRUE(run(uploads().abort(context, upload)));
-  serve({Said{.status = 403, .body = "<Error><Code>AccessDenied</Code></Error>"}});
+  serve({ScriptedResponse{.status = 403, .body = "<Error><Code>AccessDenied</Code></Error>"}});
   EXPECT_EQ(run(uploads().abort(context, upload)).error().code(), Code::permission_denied);
 }
 
-TEST_F(MultipartTest, the_size_of_parts_is_told_only_where_all_have_it) {
+TEST_F(MultipartTest, the_part_size_is_reported_only_if_uniform) {
   Bytes first = 5 * kMiB;
-  open(kMultipartUrl, [&first](const Asked& asked) -> Result<Said> {
+  open(kMultipartUrl, [&first](const Asked& asked) -> Result<ScriptedResponse> {
     const bool part = asked.target.contains("partNumber=1");
-    return Said{.headers = {{"Content-Length", std::to_string(part ? first : 11 * kMiB)},
-                            {"ETag", "\"" + std::string(32, 'a') + "-3\""},
-                            {"Last-Modified", "Thu, 01 Jan 2026 12:00:00 GMT"}},
-                .body = ""};
+    return ScriptedResponse{
+        .headers = {{"Content-Length", std::to_string(part ? first : 11 * kMiB)},
+                    {"ETag", "\"" + std::string(32, 'a') + "-3\""},
+                    {"Last-Modified", "Thu, 01 Jan 2026 12:00:00 GMT"}},
+        .body = ""};
   });
   EXPECT_EQ(run(store->head(Context(world), key))->part_size, 5 * kMiB);
   first = 8 * kMiB;
-  EXPECT_EQ(run(store->head(Context(world), key))->part_size, 0) << "8 MiB parts would give two parts";
+  EXPECT_EQ(run(store->head(Context(world), key))->part_size, 0)
+      << "8 MiB parts would give two parts";
 }
 
 }  // namespace

@@ -38,7 +38,7 @@ Result<std::optional<Settings>> load_section(Disk& disk, const std::string& path
   GODWIT_TRY(const std::optional<std::string> text, read_file_if_there(disk, path, kLargestFile));
   if (!text) return std::nullopt;
   auto settings = parse_section(*text, titles);
-  if (!settings) return fail(std::move(settings).error().because_of(path));
+  if (!settings) return fail(std::move(settings).error().with_context(path));
   return settings;
 }
 

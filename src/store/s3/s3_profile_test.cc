@@ -16,7 +16,7 @@ Settings section(std::string_view text, const std::vector<std::string>& titles =
   return parse_section(text, titles).value().value_or(Settings());
 }
 
-TEST(Section, is_read_by_title_with_what_lies_below_a_setting) {
+TEST(Section, parses_sections_and_nested_settings) {
   constexpr std::string_view kText =
       "# c\n[default]\naws_access_key_id = A\n; c\naws_secret_access_key=B =\n"
       "[profile \"my own\"]\r\nregion=r\r\ns3 =\r\n  endpoint_url = http://x:1\r\n\tb = c\r\n"
@@ -40,7 +40,7 @@ TEST(Section, names_the_line_that_it_cannot_read) {
   EXPECT_NE(message("[default]\na=b\nc\n").find("line 3"), std::string::npos);
 }
 
-TEST(ProfileKeys, a_way_that_is_not_gone_is_refused_with_what_to_do) {
+TEST(ProfileKeys, an_unsupported_credential_source_is_rejected_with_a_hint) {
   const Settings keys = {{"aws_access_key_id", "A"}, {"aws_secret_access_key", "B"}};
   for (const char* way : {"role_arn", "source_profile", "web_identity_token_file", "sso_session",
                           "sso_start_url", "credential_process"}) {
@@ -63,7 +63,7 @@ TEST(ProfileKeys, a_way_that_is_not_gone_is_refused_with_what_to_do) {
   EXPECT_EQ(keys_of(Settings{{"region", "r"}}, "p").value(), std::nullopt);
 }
 
-TEST(ProfileFiles, are_one_and_the_credentials_file_has_the_last_word) {
+TEST(ProfileFiles, are_merged_and_the_credentials_file_wins) {
   FakeWorld world;
   EXPECT_EQ(load_profile(world, "a").value(), std::nullopt);
   world.write(".aws/config",

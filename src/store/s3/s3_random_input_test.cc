@@ -12,7 +12,7 @@ namespace godwit::s3 {
 namespace {
 
 constexpr int kRounds = 20'000;
-constexpr int kMostDamages = 4;
+constexpr int kMaxMutations = 4;
 
 const std::string kValidPage =
     "<?xml version=\"1.0\"?><ListBucketResult><EncodingType>url</EncodingType>"
@@ -31,7 +31,7 @@ const std::string kValidIni =
 class Damager {
  public:
   std::string operator()(std::string text) {
-    for (int left = 1 + below(kMostDamages); left > 0; --left) damage(text);
+    for (int left = 1 + below(kMaxMutations); left > 0; --left) damage(text);
     return text;
   }
 
@@ -86,7 +86,7 @@ TEST(RandomInput, a_damaged_listing_is_refused_or_has_a_key_for_each_entry) {
   expect_both(count);
 }
 
-TEST(RandomInput, a_damaged_answer_to_other_calls_is_read_or_refused_as_corrupted) {
+TEST(RandomInput, other_damaged_responses_are_parsed_or_rejected_as_corrupted) {
   Damager damage;
   for (int round = 0; round < kRounds; ++round) {
     std::string parts = damage(
@@ -94,7 +94,7 @@ TEST(RandomInput, a_damaged_answer_to_other_calls_is_read_or_refused_as_corrupte
         "<PartNumber>1</PartNumber><Size>5</Size></Part></ListPartsResult>");
     std::string removed = damage("<DeleteResult><Error><Key>k</Key></Error></DeleteResult>");
     const Result<PartsPage> page = parse_parts_page(parts);
-    const auto errors = parse_remove_answer(removed);
+    const auto errors = parse_remove_response(removed);
     ASSERT_TRUE(page || page.error().code() == Code::corrupted);
     ASSERT_TRUE(errors || errors.error().code() == Code::corrupted);
   }
@@ -139,7 +139,7 @@ TEST(RandomInput, a_damaged_response_head_is_refused_or_framed_in_one_way) {
   expect_both(count);
 }
 
-TEST(RandomInput, a_damaged_time_is_refused_or_of_four_digit_years) {
+TEST(RandomInput, a_damaged_time_is_rejected_or_has_a_four_digit_year) {
   Damager damage;
   Count count;
   for (int round = 0; round < kRounds; ++round) {

@@ -10,7 +10,7 @@ namespace godwit::s3 {
 
 /// Describes the object that a write with a lost response would have created.
 struct Expected {
-  std::string etag;  ///< ETag of the data sent; if empty, nothing can be confirmed
+  std::string etag;               ///< ETag of the data sent; if empty, nothing can be confirmed
   std::optional<MonoTime> since;  ///< start of the call; nullopt accepts an object of any age
 };
 

@@ -10,7 +10,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using test::Asked;
-using test::Said;
+using test::ScriptedResponse;
 
 const std::string kSettleUrl = "s3://buck/?endpoint=http://h:1";
 const std::string kNow = "Thu, 01 Jan 2026 12:00:00 GMT";
@@ -18,7 +18,7 @@ const std::string kHourAgo = "Thu, 01 Jan 2026 11:00:00 GMT";
 
 std::string md5_of(const std::string& text) { return to_hex(md5(as_bytes(text))); }
 
-Said stored_object(const std::string& etag, const std::string& modified = kNow) {
+ScriptedResponse stored_object(const std::string& etag, const std::string& modified = kNow) {
   return {.headers = {{"Content-Length", "5"},
                       {"ETag", "\"" + etag + "\""},
                       {"Date", kNow},
@@ -26,14 +26,14 @@ Said stored_object(const std::string& etag, const std::string& modified = kNow) 
           .body = ""};
 }
 
-Result<Said> lost() {
+Result<ScriptedResponse> lost() {
   return fail(Error(Code::unavailable, "the connection broke").with(Outcome::unknown));
 }
 
 class SettleTest : public test::S3Fixture {
  protected:
   /// Responds to writes with `write`, and to HEAD requests with `look`.
-  void serve(Result<Said> write, Result<Said> look) {
+  void serve(Result<ScriptedResponse> write, Result<ScriptedResponse> look) {
     open(kSettleUrl, [write = std::move(write), look = std::move(look)](const Asked& asked) {
       return asked.method == "HEAD" ? look : write;
     });
@@ -50,20 +50,22 @@ class SettleTest : public test::S3Fixture {
   }
 };
 
-TEST_F(SettleTest, a_conditional_put_is_done_when_its_bytes_are_there_since) {
+TEST_F(SettleTest, a_conditional_put_succeeds_if_its_data_was_stored_after_the_request) {
   serve(lost(), stored_object(md5_of("bytes")));
   const auto stored = put_absent();
   ASSERT_TRUE(stored) << stored.error().to_string();
   EXPECT_EQ(stored->etag, md5_of("bytes"));
 }
 
-TEST_F(SettleTest, what_is_not_proven_stays_unknown_and_keeps_its_cause) {
-  const std::vector<Result<Said>> looks = {
-      stored_object(md5_of("other")),            // written by another client
-      stored_object(md5_of("bytes"), kHourAgo),  // the same bytes, but older
-      Said{.status = 404, .body = ""},           // the write may still arrive
-      lost(), Said{.headers = {{"Content-Length", "5"}, {"ETag", md5_of("bytes")}}, .body = ""}};
-  for (const Result<Said>& look : looks) {
+TEST_F(SettleTest, an_unverified_write_stays_unknown_and_keeps_its_cause) {
+  const std::vector<Result<ScriptedResponse>> looks = {
+      stored_object(md5_of("other")),               // written by another client
+      stored_object(md5_of("bytes"), kHourAgo),     // the same bytes, but older
+      ScriptedResponse{.status = 404, .body = ""},  // the write may still arrive
+      lost(),
+      ScriptedResponse{.headers = {{"Content-Length", "5"}, {"ETag", md5_of("bytes")}},
+                       .body = ""}};
+  for (const Result<ScriptedResponse>& look : looks) {
     serve(lost(), look);
     const auto stored = put_absent();
     ASSERT_FALSE(stored);
@@ -73,21 +75,21 @@ TEST_F(SettleTest, what_is_not_proven_stays_unknown_and_keeps_its_cause) {
   }
 }
 
-TEST_F(SettleTest, a_refusal_needs_no_look) {
-  serve(Said{.status = 412, .body = "<Error><Code>PreconditionFailed</Code></Error>"},
+TEST_F(SettleTest, a_definite_error_needs_no_head) {
+  serve(ScriptedResponse{.status = 412, .body = "<Error><Code>PreconditionFailed</Code></Error>"},
         stored_object(md5_of("bytes")));
   EXPECT_EQ(put_absent().error().outcome(), Outcome::not_applied);
   EXPECT_EQ(transport.asked.size(), 1);
 }
 
-TEST_F(SettleTest, a_put_without_condition_is_not_looked_after) {
+TEST_F(SettleTest, an_unconditional_put_is_not_verified) {
   serve(lost(), stored_object(md5_of("bytes")));
   EXPECT_EQ(put("bytes").error().outcome(), Outcome::unknown);
   EXPECT_EQ(transport.asked.size(), 1);
 }
 
 // A gateway that drops the body responds with the MD5 of the empty string.
-TEST_F(SettleTest, a_put_is_done_only_when_the_service_has_the_bytes_that_were_sent) {
+TEST_F(SettleTest, a_put_succeeds_only_if_the_stored_etag_matches) {
   PutOptions promised;
   promised.content_etag = md5_of("bytes");
   PutOptions absent;
@@ -106,17 +108,18 @@ TEST_F(SettleTest, a_put_is_done_only_when_the_service_has_the_bytes_that_were_s
   }
 }
 
-TEST_F(SettleTest, an_upload_is_complete_when_the_object_of_its_parts_is_there_since) {
+TEST_F(SettleTest, an_upload_is_complete_if_the_matching_object_exists) {
   const std::string etag = compose_etag(std::vector{md5_of("bytes")}).value();
-  const Said gone{.status = 404, .body = "<Error><Code>NoSuchUpload</Code></Error>"};
-  const Said begun{.body = "  <?xml version=\"1.0\"?>\n<Error><Code>InternalError</Code></Error>"};
-  const Said cut{.body = "<CompleteMultipartUp"};
-  for (const Result<Said>& answer : {lost(), Result<Said>(begun)}) {
+  const ScriptedResponse gone{.status = 404, .body = "<Error><Code>NoSuchUpload</Code></Error>"};
+  const ScriptedResponse begun{
+      .body = "  <?xml version=\"1.0\"?>\n<Error><Code>InternalError</Code></Error>"};
+  const ScriptedResponse cut{.body = "<CompleteMultipartUp"};
+  for (const Result<ScriptedResponse>& answer : {lost(), Result<ScriptedResponse>(begun)}) {
     serve(answer, stored_object(etag));
     const auto stored = complete();
     ASSERT_TRUE(stored) << stored.error().to_string();
     EXPECT_EQ(stored->etag, etag);
-    serve(answer, Said{.status = 404, .body = ""});
+    serve(answer, ScriptedResponse{.status = 404, .body = ""});
     ASSERT_FALSE(complete());
     EXPECT_EQ(complete().error().outcome(), Outcome::unknown);
   }
@@ -130,8 +133,9 @@ TEST_F(SettleTest, an_upload_is_complete_when_the_object_of_its_parts_is_there_s
 }
 
 // Ceph RGW returns no ETag. The upload is complete even if the follow-up HEAD fails.
-TEST_F(SettleTest, a_complete_upload_whose_token_is_not_told_is_never_said_to_be_missing) {
-  const Said done{.body = "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>"};
+TEST_F(SettleTest, a_completed_upload_without_an_etag_is_never_reported_missing) {
+  const ScriptedResponse done{
+      .body = "<CompleteMultipartUploadResult></CompleteMultipartUploadResult>"};
   serve(done, stored_object(md5_of("it")));
   EXPECT_EQ(complete().value().etag, md5_of("it"));
   serve(done, fail(Code::unavailable, "down"));
@@ -139,9 +143,9 @@ TEST_F(SettleTest, a_complete_upload_whose_token_is_not_told_is_never_said_to_be
   EXPECT_EQ(complete().error().outcome(), Outcome::unknown);
 }
 
-TEST_F(SettleTest, an_error_within_a_success_is_an_error) {
+TEST_F(SettleTest, an_error_document_with_status_200_is_an_error) {
   const std::string etag = compose_etag(std::vector{md5_of("bytes")}).value();
-  serve(Said{.body = "<Error><Code>AccessDenied</Code><Message>no</Message></Error>"},
+  serve(ScriptedResponse{.body = "<Error><Code>AccessDenied</Code><Message>no</Message></Error>"},
         stored_object(etag));
   const auto stored = complete();
   ASSERT_FALSE(stored);

@@ -18,7 +18,7 @@ namespace godwit::s3 {
 namespace {
 
 constexpr std::size_t kKeysPerRemove = 1000;
-constexpr const char* kWhereKeysAre =
+constexpr const char* kCredentialSourcesHelp =
     "Credentials are read from: `godwit.toml`; `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`, "
     "`AWS_SESSION_TOKEN`;\n`~/.aws/credentials` and `~/.aws/config`; the container's and the "
     "instance's metadata service. A profile that gets\ncredentials from a role, SSO or a "
@@ -58,9 +58,9 @@ Result<void> check_range(const http::Response& response, const std::optional<Byt
 }
 
 /// Adds the store and key to errors that occur while a response body is read.
-class PlacedBody final : public Body {
+class LocatedErrorBody final : public Body {
  public:
-  PlacedBody(std::unique_ptr<Body> inner, Where place)
+  LocatedErrorBody(std::unique_ptr<Body> inner, Where place)
       : inner_(std::move(inner)), place_(std::move(place)) {}
   Task<std::size_t> read(MutableByteSpan into) override {
     Result<std::size_t> count = co_await inner_->read(into);
@@ -79,7 +79,7 @@ Capabilities capabilities_of(const Config& config) {
       config.conditional_put == Support::yes;
   can.get_if_match = true;
   can.list_has_etag = true;
-  can.etag_is_md5 = can.put_tells_md5 = config.etag == EtagKind::md5;
+  can.etag_is_md5 = can.put_returns_md5 = config.etag == EtagKind::md5;
   can.list_after_write = true;
   can.user_metadata = can.tags = true;
   can.server_side_copy = true;
@@ -155,7 +155,7 @@ class S3Store final : public Store {
     if (sum && response.status == 200 && sum->find('-') == std::string_view::npos) {
       response.body = make_checked_body(std::move(response.body), kind, std::string(*sum));
     }
-    result.body = std::make_unique<PlacedBody>(std::move(response.body), client_.place(call));
+    result.body = std::make_unique<LocatedErrorBody>(std::move(response.body), client_.place(call));
     co_return result;
   }
 
@@ -287,7 +287,7 @@ class S3Store final : public Store {
     call.body_hash = payload_hash(xml);
     call.headers.add("content-md5", to_base64(md5(as_bytes(xml))));
     GODWIT_CO_TRY(std::string answer, co_await client_.send_for_text(context, call));
-    Result<std::vector<RemoveError>> errors = parse_remove_answer(answer);
+    Result<std::vector<RemoveError>> errors = parse_remove_response(answer);
     if (!errors) co_return fail(std::move(errors).error().at(client_.place(call)));
     for (const RemoveError& refused : *errors) {
       for (const std::size_t i : batch) {
@@ -312,7 +312,7 @@ class S3Store final : public Store {
   Task<PutResult> put_and_prove(const Context& context, Call& call, std::string token,
                                 Condition condition) {
     const bool settles = condition != Condition::none && capabilities_.etag_is_md5;
-    const bool hashes = settles || (capabilities_.put_tells_md5 && !checks_bodies());
+    const bool hashes = settles || (capabilities_.put_returns_md5 && !checks_bodies());
     const MonoTime began = context.world().mono_now();
     std::optional<Md5Body> hashed;
     if (hashes && token.empty() && call.body != nullptr) call.body = &hashed.emplace(*call.body);
@@ -320,7 +320,7 @@ class S3Store final : public Store {
     if (hashed) token = hashed->finish();
     if (response) {
       std::string stored = unquote(response->headers.find("ETag").value_or(""));
-      const bool proven = !capabilities_.put_tells_md5 || token.empty() || stored == token;
+      const bool proven = !capabilities_.put_returns_md5 || token.empty() || stored == token;
       if (!proven) co_return fail(other_bytes(token, stored).at(client_.place(call)));
       co_return PutResult{std::move(stored)};
     }
@@ -382,8 +382,8 @@ Client* client_of(Store* store) {
   return s3 == nullptr ? nullptr : &s3->client();
 }
 
-Task<std::string> link_to(const Context& context, Store& store, const std::string& key,
-                          Duration lifetime) {
+Task<std::string> presign_get(const Context& context, Store& store, const std::string& key,
+                              Duration lifetime) {
   constexpr Duration kShortest = std::chrono::seconds(1);
   if (lifetime < kShortest || lifetime > kLongestLink) {
     co_return fail(Code::invalid_argument, "a link must be valid for one second to seven days");
@@ -413,7 +413,7 @@ SchemeInfo s3_scheme(http::Transport& transport) {
           .url = "s3://BUCKET/PREFIX",
           .description = "A bucket of any service that speaks the S3 API.",
           .options = option_table(),
-          .notes = kWhereKeysAre,
+          .notes = kCredentialSourcesHelp,
           .open = open};
 }
 

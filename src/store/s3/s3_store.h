@@ -17,7 +17,7 @@ inline constexpr Duration kLongestLink = std::chrono::days(7);
 /// Returns a presigned GET URL, valid for `lifetime` or until temporary credentials expire.
 /// Errors: invalid_argument for a lifetime under a second or over `kLongestLink`; not_found;
 /// unsupported for a non-S3 store, an anonymous store, or a store that compresses or encrypts.
-[[nodiscard]] Task<std::string> link_to(const Context& context, Store& store,
-                                        const std::string& key, Duration lifetime);
+[[nodiscard]] Task<std::string> presign_get(const Context& context, Store& store,
+                                            const std::string& key, Duration lifetime);
 
 }  // namespace godwit::s3

@@ -32,32 +32,32 @@ TEST(ListPage, reads_keys_sizes_tokens_and_times) {
   EXPECT_EQ(page.entries[1].modified.time_since_epoch(), 1795239070s + 125ms);
 }
 
-TEST(ListPage, every_cut_is_an_error_and_never_a_short_page) {
+TEST(ListPage, a_truncated_page_is_always_an_error) {
   for (std::size_t cut = 0; cut < kPage.size() - 1; ++cut) {
     std::string xml = kPage.substr(0, cut);
     EXPECT_FALSE(parse_list_page(xml)) << "cut at " << cut;
   }
 }
 
-TEST(ListPage, an_error_document_is_no_page) {
+TEST(ListPage, an_error_document_is_not_a_page) {
   std::string xml = "<Error><Code>InternalError</Code></Error>";
   EXPECT_EQ(parse_list_page(xml).error().code(), Code::corrupted);
 }
 
-TEST(Times, both_forms_are_read_and_nonsense_is_not) {
+TEST(Times, parses_both_formats_and_rejects_invalid_input) {
   EXPECT_EQ(parse_http_date("Sat, 21 Nov 2026 05:31:10 GMT")->time_since_epoch(), 1795239070s);
   EXPECT_FALSE(parse_http_date("Sat, 21 Nox 2026 05:31:10 GMT"));
   EXPECT_FALSE(parse_timestamp("2026-13-21T05:31:10Z"));
   EXPECT_FALSE(parse_timestamp(""));
 }
 
-TEST(RemoveRequest, escapes_what_xml_reserves) {
+TEST(RemoveRequest, escapes_reserved_xml_characters) {
   const std::vector<std::string> keys = {"a<b>&\"c\n"};
   EXPECT_NE(remove_request("p/", keys).find("<Key>p/a&lt;b&gt;&amp;&quot;c&#10;</Key>"),
             std::string::npos);
 }
 
-TEST(RemoveRequest, xml_has_no_words_for_most_control_characters) {
+TEST(RemoveRequest, xml_cannot_represent_most_control_characters) {
   EXPECT_TRUE(fits_xml("a b\t\r\n<\x7f\xc3\xbc\xef\xbf\xbd"));
   EXPECT_FALSE(fits_xml("a\x01"));
   EXPECT_FALSE(fits_xml("\x1f"));
@@ -87,7 +87,7 @@ struct ErrorCase {
   Retry retry;
 };
 
-TEST(Errors, are_told_apart_by_what_a_caller_does) {
+TEST(Errors, are_classified_by_the_required_reaction) {
   const http::Headers none;
   const std::vector<ErrorCase> cases = {
       {{404, "NoSuchKey", ""}, Code::not_found, Retry::never},
@@ -110,7 +110,7 @@ TEST(Errors, are_told_apart_by_what_a_caller_does) {
   EXPECT_EQ(to_error({403, "AccessDenied", "no"}, named).message(), "AccessDenied: no [tx01]");
 }
 
-TEST(Errors, keep_the_pause_that_the_service_asks_for) {
+TEST(Errors, keep_the_requested_retry_delay) {
   http::Headers headers;
   headers.add("Retry-After", "3");
   EXPECT_EQ(to_error({503, "SlowDown", ""}, headers).retry_after(), 3s);
@@ -124,7 +124,7 @@ TEST(Errors, keep_the_pause_that_the_service_asks_for) {
   EXPECT_EQ(to_error({503, "SlowDown", ""}, headers).retry_after(), std::nullopt);
 }
 
-TEST(Metadata, survive_the_way_through_headers) {
+TEST(Metadata, round_trip_through_headers) {
   PutOptions options;
   options.metadata.content_type = "text/plain";
   options.metadata.cache_control = "no-cache";
@@ -141,7 +141,7 @@ TEST(Metadata, survive_the_way_through_headers) {
   EXPECT_EQ(info.etag, "x");
 }
 
-TEST(Metadata, encoded_words_are_decoded_and_ranges_tell_the_whole_size) {
+TEST(Metadata, encoded_words_are_decoded_and_ranges_report_the_total_size) {
   http::Headers headers;
   headers.add("x-amz-meta-a", "=?UTF-8?B?Z3LDvG4=?=");
   headers.add("Content-Length", "10");

@@ -14,7 +14,7 @@ namespace {
 using Event = XmlReader::Event;
 
 /// A lower bound on the XML size of an entry, used to reserve enough entries for a page.
-constexpr std::size_t kLeastRow = 250;
+constexpr std::size_t kMinRowSize = 250;
 
 std::unexpected<Error> not_a(const char* what) {
   return fail(Error(Code::corrupted, std::string("the response is not a complete ") + what)
@@ -196,7 +196,7 @@ std::optional<WallTime> parse_http_date(std::string_view text) {
 
 Result<ListPage> parse_list_page(std::string_view xml) {
   ListPage page;
-  page.entries.reserve(xml.size() / kLeastRow + 1);
+  page.entries.reserve(xml.size() / kMinRowSize + 1);
   bool encoded = false;
   bool told = false;
   bool prefixes = false;
@@ -296,7 +296,7 @@ std::string_view root_name(std::string_view xml) {
   return reader.next() == Event::start ? reader.name() : std::string_view();
 }
 
-Result<std::vector<RemoveError>> parse_remove_answer(std::string_view xml) {
+Result<std::vector<RemoveError>> parse_remove_response(std::string_view xml) {
   std::vector<RemoveError> errors;
   const auto take_row = [&errors](XmlReader& reader) {
     if (reader.name() != "Error") return true;

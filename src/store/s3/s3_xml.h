@@ -13,7 +13,7 @@ namespace godwit::s3 {
 struct ListPage {
   std::vector<ListEntry> entries;  ///< objects and common prefixes, in key order
   bool truncated = false;
-  std::string next_token;  ///< V2 only
+  std::string next_token;   ///< V2 only
   std::string next_marker;  ///< V1 with a delimiter only
 };
 
@@ -49,7 +49,7 @@ struct RemoveError {
   std::string message;
 };
 /// Parses a DeleteObjects response and returns the failed keys. Errors: corrupted.
-[[nodiscard]] Result<std::vector<RemoveError>> parse_remove_answer(std::string_view xml);
+[[nodiscard]] Result<std::vector<RemoveError>> parse_remove_response(std::string_view xml);
 
 /// Returns true if XML 1.0 can represent `key`. Most control characters cannot be represented.
 [[nodiscard]] bool fits_xml(std::string_view key);

@@ -44,7 +44,7 @@ class XmlReader {
   std::array<std::string_view, kDeepest> open_{};
   std::size_t depth_ = 0;
   bool at_end_ = false;
-  bool leaf_ = false;  // only text has followed the last start tag
+  bool leaf_ = false;           // only text has followed the last start tag
   bool close_pending_ = false;  // the end event of `<Element/>` is due
   bool seen_root_ = false;
   bool broken_ = false;

@@ -24,14 +24,14 @@ std::string walk(std::string_view xml) {
   return "endless";
 }
 
-TEST(XmlReader, tells_tags_and_the_text_of_leaves) {
+TEST(XmlReader, reports_tags_and_leaf_text) {
   EXPECT_EQ(
       walk("<?xml version=\"1.0\"?>\n<a x=\"1>2\" y='/'><b>t &amp;</b>\n <c/><d >  </d ></a>\n"),
       "<a><b></b=t &amp;><c></c=><d></d=  ></a=>.");
   EXPECT_EQ(walk("\xef\xbb\xbf<a><!-- > --><b><!-- x -->t</b></a><!-- -->"), "<a><b></b=t></a=>.");
 }
 
-TEST(XmlReader, what_is_not_well_formed_is_broken) {
+TEST(XmlReader, malformed_xml_is_rejected) {
   for (const char* xml : {"",
                           " ",
                           "text",
@@ -59,7 +59,7 @@ TEST(XmlReader, what_is_not_well_formed_is_broken) {
   }
 }
 
-TEST(XmlReader, has_a_limit_to_depth) {
+TEST(XmlReader, limits_the_depth) {
   std::string xml;
   for (int i = 0; i < 16; ++i) xml = "<a>" + xml + "</a>";
   EXPECT_TRUE(walk(xml).ends_with("."));

@@ -14,7 +14,7 @@ namespace godwit::table {
 template <class Connection>
 class Connections {
  public:
-  static constexpr std::size_t kMost = 16;
+  static constexpr std::size_t kMaxTableConnections = 16;
 
   explicit Connections(World& world) : in_use_(world) {}
 
@@ -27,8 +27,8 @@ class Connections {
   /// Waits for a slot. Errors: cancelled, timed_out.
   [[nodiscard]] Task<Lease> take(const Context& context) {
     std::size_t place = 0;
-    while (place < kMost && in_use_.held(std::to_string(place))) ++place;
-    if (place == kMost) place = next_++ % kMost;
+    while (place < kMaxTableConnections && in_use_.held(std::to_string(place))) ++place;
+    if (place == kMaxTableConnections) place = next_++ % kMaxTableConnections;
     GODWIT_CO_TRY(auto held, co_await in_use_.acquire(context, std::to_string(place)));
     co_return Lease{std::move(held), &connections_.at(place)};
   }
@@ -36,7 +36,7 @@ class Connections {
 
  private:
   KeyLocks in_use_;
-  std::array<std::unique_ptr<Connection>, kMost> connections_;
+  std::array<std::unique_ptr<Connection>, kMaxTableConnections> connections_;
   std::size_t next_ = 0;  ///< round-robin slot to wait for when all are in use
 };
 

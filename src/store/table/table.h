@@ -16,7 +16,7 @@ namespace godwit::table {
 inline constexpr Bytes kLargestObject = 16 * kMiB;
 /// Timeout for a statement. Shorter than any `late_write_window`, because a statement still running
 /// on the server must end within that window.
-inline constexpr Duration kPatience = std::chrono::seconds(20);
+inline constexpr Duration kCallTimeout = std::chrono::seconds(20);
 
 /// An object's attributes and content.
 struct Row {
@@ -31,7 +31,7 @@ enum class Part : std::uint8_t {
 
 struct KeyRange {
   std::string first;  ///< inclusive
-  std::string end;  ///< exclusive; empty means no upper bound
+  std::string end;    ///< exclusive; empty means no upper bound
   std::size_t most = 1;
 };
 

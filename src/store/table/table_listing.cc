@@ -14,7 +14,7 @@ constexpr char kNext = '\x01';
 
 /// Returns the first string after all strings that start with `prefix`. Returns "" (no bound) if
 /// that string might not be valid UTF-8.
-std::string behind(std::string prefix) {
+std::string prefix_end(std::string prefix) {
   constexpr unsigned char kLastAscii = 0x7f;
   if (prefix.empty() || static_cast<unsigned char>(prefix.back()) >= kLastAscii) return {};
   ++prefix.back();
@@ -31,7 +31,7 @@ class Walk {
         hidden_(options.prefix.empty() ? root + std::string(kOwnKeys) : ""),
         root_size_(root.size()),
         first_(std::max(prefix_, after_)),
-        end_(behind(prefix_)) {
+        end_(prefix_end(prefix_)) {
     if (!options.end_before.empty()) before_ = root + options.end_before;
   }
 
@@ -51,7 +51,7 @@ class Walk {
         is_over_ = true;
         return;
       }
-      first_ = entry.is_prefix ? behind(entry.key) : entry.key + kNext;
+      first_ = entry.is_prefix ? prefix_end(entry.key) : entry.key + kNext;
       if (entry.is_prefix) rows_ = kFewRows;
       if (entry.key <= after_ || entry.key == hidden_) continue;
       entry.key.erase(0, root_size_);

@@ -9,16 +9,16 @@
 namespace godwit::table {
 namespace {
 
-constexpr std::size_t kRemovesAtOnce = 1000;
+constexpr std::size_t kRemoveBatchSize = 1000;
 
 Capabilities capabilities_of_all() {
   Capabilities can;
   can.put_if_absent = can.put_if_match = can.get_if_match = can.remove_if_match = true;
-  can.list_has_etag = can.etag_is_md5 = can.put_tells_md5 = true;
+  can.list_has_etag = can.etag_is_md5 = can.put_returns_md5 = true;
   can.list_after_write = can.list_from_anywhere = true;
   can.user_metadata = can.tags = can.keeps_modified = true;
   can.max_put_size = kLargestObject;
-  can.max_removes = kRemovesAtOnce;
+  can.max_removes = kRemoveBatchSize;
   return can;
 }
 
@@ -57,8 +57,9 @@ class TableStore final : public Driver {
                        const PutOptions& /*options*/) override {
     GODWIT_CO_CHECK(context.check());
     GODWIT_CO_CHECK(placed(check_key(key), "copy", key));
-    co_return placed(Result<PutResult>(fail(Code::unsupported, "the store has no server-side copy")),
-                     "copy", key);
+    co_return placed(
+        Result<PutResult>(fail(Code::unsupported, "the store has no server-side copy")), "copy",
+        key);
   }
 
   Task<std::vector<Result<void>>> remove(const Context& context, std::span<const std::string> keys,

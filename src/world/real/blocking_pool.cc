@@ -5,7 +5,7 @@
 
 namespace godwit {
 
-BlockingPool::BlockingPool(std::size_t most) : most_(most) { begin_worker(); }
+BlockingPool::BlockingPool(std::size_t most) : max_threads_(most) { begin_worker(); }
 
 BlockingPool::~BlockingPool() {
   {
@@ -25,7 +25,7 @@ void BlockingPool::post(Work work) {
       chosen = resting_.back();
       resting_.pop_back();
       chosen->rests = false;
-    } else if (workers_.size() < most_ && !ended_) {
+    } else if (workers_.size() < max_threads_ && !ended_) {
       try {
         begin_worker();
       } catch (const std::system_error&) {

@@ -42,11 +42,11 @@ class BlockingPool {
   void begin_worker();
   void live(Worker& worker);
 
-  const std::size_t most_;
+  const std::size_t max_threads_;
   std::mutex mutex_;
   bool ended_ = false;
   std::deque<Work> waiting_;
-  std::vector<Worker*> resting_;  ///< idle workers, most recently active last
+  std::vector<Worker*> resting_;                  ///< idle workers, most recently active last
   std::vector<std::unique_ptr<Worker>> workers_;  ///< declared last, so destroyed first
 };
 

@@ -24,8 +24,8 @@ class DirectoryWatch {
   /// The changes since the last call to `wait`.
   struct Changes {
     std::vector<std::string> paths;  ///< relative to the root
-    bool rescan = false;  ///< `paths` is incomplete
-    bool gone = false;  ///< the root was removed or unmounted; open a new watch
+    bool rescan = false;             ///< `paths` is incomplete
+    bool gone = false;               ///< the root was removed or unmounted; open a new watch
   };
 
   /// Starts watching `root`, ignoring its subdirectory `own`.
@@ -57,7 +57,7 @@ class DirectoryWatch {
   std::string root_;
   std::string own_;
   bool sees_all_ = true;
-  std::map<int, std::string> paths_;  // watch descriptor to directory; "" is the root
+  std::map<int, std::string> paths_;    // watch descriptor to directory; "" is the root
   std::map<std::string, int> watches_;  // inverse of `paths_`
 };
 

@@ -18,7 +18,7 @@ class EventLoop {
 
   [[nodiscard]] boost::asio::io_context& io() { return io_; }
   /// Returns true if called on the loop's thread.
-  [[nodiscard]] bool is_this() const { return thread_.is_this(); }
+  [[nodiscard]] bool is_current() const { return thread_.is_current(); }
 
  private:
   boost::asio::io_context io_;

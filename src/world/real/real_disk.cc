@@ -281,7 +281,8 @@ class RealFile final : public File {
   static mode_t without_group(mode_t mode) { return mode & (07707U | (mode & 07U) << 3); }
 
   static std::unexpected<Error> ended_early(const std::string& path) {
-    return fail(Code::precondition_failed, "read " + path + ": the file was truncated concurrently");
+    return fail(Code::precondition_failed,
+                "read " + path + ": the file was truncated concurrently");
   }
 
   /// Returns the next data (non-hole) range in [offset, end), or an empty range at `end` if only a

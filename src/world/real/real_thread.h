@@ -19,7 +19,7 @@ class RealThread {
   ~RealThread() { join(); }
 
   /// Returns the number of hardware threads, at least 1.
-  [[nodiscard]] static std::size_t most_at_once() {
+  [[nodiscard]] static std::size_t hardware_threads() {
     return std::max<std::size_t>(std::thread::hardware_concurrency(), 1);
   }
   /// Waits for the work to finish. Must not be called from this thread.
@@ -27,11 +27,11 @@ class RealThread {
     if (thread_.joinable()) thread_.join();
   }
   /// Runs `work` on a detached thread. The work may never finish, so it must own all its data.
-  static void leave_alone(std::move_only_function<void()> work) {
+  static void spawn_detached(std::move_only_function<void()> work) {
     std::thread(std::move(work)).detach();
   }
   /// Returns true if called on this thread.
-  [[nodiscard]] bool is_this() const { return thread_.get_id() == std::this_thread::get_id(); }
+  [[nodiscard]] bool is_current() const { return thread_.get_id() == std::this_thread::get_id(); }
 
  private:
   std::thread thread_;

@@ -95,7 +95,7 @@ MonoTime RealWorld::mono_now() { return real_mono_now(); }
 std::uint64_t RealWorld::random() { return impl_->generator(); }
 
 // Avoids `generator`: with its 32-bit seed, two processes could produce the same values.
-void RealWorld::fill_unguessable(std::span<std::byte> into) {
+void RealWorld::fill_secure_random(std::span<std::byte> into) {
   while (!into.empty()) {
     const ssize_t count = ::getrandom(into.data(), into.size(), 0);
     if (count < 0 && errno != EINTR) std::terminate();

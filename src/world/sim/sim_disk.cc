@@ -21,7 +21,7 @@ using sim_storage::stat_of;
 namespace {
 
 constexpr std::size_t kLongestName = 255;
-constexpr std::size_t kMostLinks = 40;
+constexpr std::size_t kMaxSymlinkDepth = 40;
 
 void split(std::string_view path, std::deque<std::string>& before) {
   std::vector<std::string> names;
@@ -253,7 +253,7 @@ Result<SimDisk::Place> SimDisk::find(const std::string& path, Last last) const {
     if (!there) continue;
     const bool stays = rest.empty() && last == Last::stays;
     if (place.inode->type == FileType::symlink && !stays) {
-      if (links_ == Links::refuse || ++links > kMostLinks) {
+      if (links_ == Links::refuse || ++links > kMaxSymlinkDepth) {
         return failed(Code::not_found, "find", path, "Too many levels of symbolic links");
       }
       if (place.inode->link.starts_with('/')) above = {root_};

@@ -16,14 +16,14 @@ namespace godwit {
 /// 1.
 struct DiskFaults {
   double read_error = 0;       ///< EIO
-  double write_error = 0;  ///< EIO after a partial write
-  double sync_error = 0;  ///< EIO; the unsynced data never becomes durable
+  double write_error = 0;      ///< EIO after a partial write
+  double sync_error = 0;       ///< EIO; the unsynced data never becomes durable
   double list_error = 0;       ///< EIO
   double attribute_error = 0;  ///< EIO when reading an attribute
-  double no_descriptors = 0;  ///< transient EMFILE on open and list
-  double no_space = 0;  ///< ENOSPC after a partial write
-  bool no_unnamed = false;  ///< O_TMPFILE is unsupported
-  Duration longest_delay{};  ///< maximum delay of a job on the blocking pool
+  double no_descriptors = 0;   ///< transient EMFILE on open and list
+  double no_space = 0;         ///< ENOSPC after a partial write
+  bool no_unnamed = false;     ///< O_TMPFILE is unsupported
+  Duration longest_delay{};    ///< maximum delay of a job on the blocking pool
   /// Maximum total size of the files. Writing more fails with ENOSPC.
   Bytes capacity = std::numeric_limits<Bytes>::max();
   bool attributes = true;  ///< whether extended attributes are supported
@@ -32,7 +32,7 @@ struct DiskFaults {
 /// The kind of simulated crash.
 enum class Crash : std::uint8_t {
   process,  ///< kill -9: written data survives in the page cache
-  power  ///< power loss: synced data and a random subset of the unsynced data survive
+  power     ///< power loss: synced data and a random subset of the unsynced data survive
 };
 
 /// A simulated in-memory file system with realistic crash behaviour and fault injection.

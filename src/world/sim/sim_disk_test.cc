@@ -57,7 +57,7 @@ std::set<std::string> outcomes(void (*play)(Drive&), const std::string& path,
 
 using Seen = std::set<std::string>;
 
-TEST(SimDisk, a_file_is_sure_after_it_and_its_directory_were_synced) {
+TEST(SimDisk, a_file_is_durable_after_it_and_its_directory_are_synced) {
   const auto play = [](Drive& drive) {
     ASSERT_TRUE(drive.write("/a", "1")->sync());
     ASSERT_TRUE(drive.disk().sync_directory("/"));
@@ -70,7 +70,7 @@ TEST(SimDisk, without_a_sync_of_the_directory_the_name_may_be_lost) {
   EXPECT_EQ(outcomes(play, "/a"), (Seen{"1", "(none)"}));
 }
 
-TEST(SimDisk, a_directory_that_was_never_synced_is_lost_with_what_was_synced_in_it) {
+TEST(SimDisk, an_unsynced_directory_is_lost_with_its_synced_files) {
   const auto play = [](Drive& drive) {
     ASSERT_TRUE(drive.disk().make_directory("/d/e", Access::shared));
     ASSERT_TRUE(drive.write("/d/e/a", "1")->sync());
@@ -90,7 +90,7 @@ TEST(SimDisk, a_rename_over_a_file_leaves_the_old_or_the_new_one) {
   EXPECT_EQ(outcomes(play, "/a"), (Seen{"old", "new"}));
 }
 
-TEST(SimDisk, a_rename_of_what_was_not_synced_may_leave_less_than_was_written) {
+TEST(SimDisk, renaming_an_unsynced_file_may_lose_data) {
   const auto play = [](Drive& drive) {
     drive.write("/b", std::string(512, 'x') + std::string(512, 'y'));
     ASSERT_TRUE(drive.disk().rename("/b", "/a", OnExisting::replace));
@@ -103,7 +103,7 @@ TEST(SimDisk, a_rename_of_what_was_not_synced_may_leave_less_than_was_written) {
   EXPECT_EQ(outcomes(play, "/a", Losses::in_order), (Seen{"", x, x + y}));
 }
 
-TEST(SimDisk, what_was_moved_out_of_a_directory_is_not_lost_with_it) {
+TEST(SimDisk, a_file_moved_out_of_a_directory_is_not_lost_with_it) {
   const auto play = [](Drive& drive) {
     ASSERT_TRUE(drive.disk().make_directory("/d", Access::shared));
     ASSERT_TRUE(drive.write("/d/a", "1")->sync());
@@ -116,7 +116,7 @@ TEST(SimDisk, what_was_moved_out_of_a_directory_is_not_lost_with_it) {
   EXPECT_EQ(outcomes(play, "/a"), Seen{"1"});
 }
 
-TEST(SimDisk, a_killed_process_loses_nothing_but_its_files_and_locks) {
+TEST(SimDisk, a_killed_process_loses_only_its_open_files_and_locks) {
   Drive drive(1);
   const auto file = drive.write("/a", "1");
   const auto lock = drive.disk().lock("/lock");
@@ -129,7 +129,7 @@ TEST(SimDisk, a_killed_process_loses_nothing_but_its_files_and_locks) {
   EXPECT_TRUE(drive.disk().lock("/lock"));
 }
 
-TEST(SimDisk, what_a_failed_sync_left_is_not_made_durable_by_the_next_one) {
+TEST(SimDisk, data_lost_by_a_failed_sync_is_not_made_durable_by_the_next_sync) {
   const auto play = [](Drive& drive) {
     const auto file = drive.write("/a", "1");
     ASSERT_TRUE(drive.disk().sync_directory("/"));
@@ -141,7 +141,7 @@ TEST(SimDisk, what_a_failed_sync_left_is_not_made_durable_by_the_next_one) {
   EXPECT_EQ(outcomes(play, "/a"), Seen{""});
 }
 
-TEST(SimDisk, faults_strike_below_their_path_and_nobody_who_looks_on) {
+TEST(SimDisk, faults_apply_below_their_path_and_spare_observers) {
   Drive drive(1);
   SimDisk& disk = drive.disk();
   ASSERT_TRUE(disk.make_directory("/d", Access::shared));
@@ -155,7 +155,7 @@ TEST(SimDisk, faults_strike_below_their_path_and_nobody_who_looks_on) {
   EXPECT_TRUE(disk.list("/d"));
 }
 
-TEST(SimDisk, a_full_disk_takes_a_part_and_says_so) {
+TEST(SimDisk, a_full_disk_writes_partially_and_fails) {
   Drive drive(3);
   drive.disk().faults("/").capacity = 1000;
   const auto file = drive.write("/a", std::string(900, 'a'));
@@ -167,7 +167,7 @@ TEST(SimDisk, a_full_disk_takes_a_part_and_says_so) {
   EXPECT_TRUE(file->write_at(0, as_bytes("over what is there")));
 }
 
-TEST(SimDisk, others_may_act_in_the_midst_of_a_call_and_end_its_process) {
+TEST(SimDisk, other_actors_may_run_during_a_call_and_kill_its_process) {
   Drive drive(1);
   int calls = 0;
   drive.disk().on_call([&] {
@@ -188,7 +188,7 @@ asio::awaitable<void> visit(World& world, Duration& took) {
   took = world.mono_now() - start;
 }
 
-TEST(SimWorld, a_slow_disk_takes_time_and_a_seed_repeats_itself) {
+TEST(SimWorld, a_slow_disk_takes_time_and_a_seed_is_reproducible) {
   std::array<std::uint64_t, 2> traces{};
   for (std::uint64_t& trace : traces) {
     SimWorld world(7);
@@ -205,12 +205,12 @@ asio::awaitable<void> spin(World& world) {
   while (true) co_await asio::post(world.executor(), asio::use_awaitable);
 }
 
-TEST(SimWorld, who_spins_is_stopped_though_no_time_passes) {
+TEST(SimWorld, a_busy_loop_is_stopped_although_no_time_passes) {
   SimWorld world(7);
   EXPECT_FALSE(world.run(spin(world), 10'000));
 }
 
-TEST(SimWorld, the_wall_clock_can_be_set_and_time_passes_all_the_same) {
+TEST(SimWorld, setting_the_wall_clock_does_not_affect_monotonic_time) {
   SimWorld world(7);
   const WallTime wall = world.wall_now();
   const MonoTime mono = world.mono_now();

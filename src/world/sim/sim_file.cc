@@ -79,7 +79,8 @@ Result<void> SimFile::copy_range(File& source, ByteRange range, Bytes to) {
              source.read_at(range.offset, std::as_writable_bytes(std::span(buffer))));
   GODWIT_CHECK(write_at(to, as_bytes(buffer).first(got)));
   if (got == range.size) return {};
-  return failed(Code::precondition_failed, "copy to", path_, "the source was truncated concurrently");
+  return failed(Code::precondition_failed, "copy to", path_,
+                "the source was truncated concurrently");
 }
 
 Result<std::optional<std::string>> SimFile::attribute(const std::string& name) {

@@ -22,7 +22,7 @@ using Random = std::function<std::uint64_t()>;
 /// Which unsynced changes can survive a power loss.
 enum class Losses : std::uint8_t {
   any_subset,  ///< each sector, attribute and name independently, as POSIX allows
-  in_order  ///< a prefix of each file's changes, as on journaling file systems
+  in_order     ///< a prefix of each file's changes, as on journaling file systems
 };
 
 struct Contents {
@@ -35,9 +35,9 @@ struct Contents {
 struct FileChange {
   enum class Kind : std::uint8_t { write, truncate, attribute, time };
   Kind kind = Kind::write;
-  Bytes offset = 0;  // write offset, or the new size after a truncation
+  Bytes offset = 0;   // write offset, or the new size after a truncation
   std::string bytes;  // written data, or the attribute value
-  std::string name;  // attribute name
+  std::string name;   // attribute name
   WallTime modified{};
 };
 

@@ -55,15 +55,15 @@ struct SimWorld::Impl {
 SimWorld::SimWorld(std::uint64_t seed) : impl_(std::make_unique<Impl>(seed)) {}
 SimWorld::~SimWorld() = default;
 
-bool SimWorld::run(asio::awaitable<void> main, std::uint64_t most_events) {
+bool SimWorld::run(asio::awaitable<void> main, std::uint64_t max_events) {
   std::exception_ptr bug;
   bool ended = false;
   asio::co_spawn(impl_->io, std::move(main), [&](std::exception_ptr thrown) {
     bug = std::move(thrown);
     ended = true;
   });
-  for (std::uint64_t events = 0; !ended && events < most_events;) {
-    const std::uint64_t done = impl_->run_ready(most_events - events);
+  for (std::uint64_t events = 0; !ended && events < max_events;) {
+    const std::uint64_t done = impl_->run_ready(max_events - events);
     events += done;
     impl_->note(done);
     if (done > 0 || ended) continue;
@@ -84,7 +84,7 @@ MonoTime SimWorld::mono_now() { return impl_->now; }
 
 std::uint64_t SimWorld::random() { return impl_->draw(); }
 
-void SimWorld::fill_unguessable(std::span<std::byte> into) {
+void SimWorld::fill_secure_random(std::span<std::byte> into) {
   for (std::byte& b : into) b = static_cast<std::byte>(impl_->draw());
 }
 

@@ -21,10 +21,10 @@ class SimWorld final : public World {
   SimWorld(SimWorld&&) = delete;
   ~SimWorld() override;
 
-  static constexpr std::uint64_t kMostEvents = 50'000'000;
+  static constexpr std::uint64_t kMaxSimEvents = 50'000'000;
   /// Runs `main` to completion. Returns false on deadlock (no runnable task and no timer) or after
-  /// `most_events` events, which indicates a busy loop.
-  [[nodiscard]] bool run(asio::awaitable<void> main, std::uint64_t most_events = kMostEvents);
+  /// `max_events` events, which indicates a busy loop.
+  [[nodiscard]] bool run(asio::awaitable<void> main, std::uint64_t max_events = kMaxSimEvents);
   /// Returns a hash of all events so far: their order, their times and the random numbers drawn.
   [[nodiscard]] std::uint64_t trace() const;
 
@@ -34,7 +34,7 @@ class SimWorld final : public World {
   [[nodiscard]] WallTime wall_now() override;
   [[nodiscard]] MonoTime mono_now() override;
   [[nodiscard]] std::uint64_t random() override;
-  void fill_unguessable(std::span<std::byte> into) override;
+  void fill_secure_random(std::span<std::byte> into) override;
   [[nodiscard]] asio::any_io_executor executor() override;
   [[nodiscard]] Task<void> sleep_until(MonoTime deadline, CancelToken cancel) override;
   void post_blocking(std::move_only_function<void()> work) override;

@@ -41,7 +41,7 @@ TEST_P(Cancel, calls_that_were_cancelled_before_do_nothing) {
   EXPECT_EQ(get(key).value(), "old");
 }
 
-TEST_P(Cancel, calls_that_are_out_of_time_do_nothing) {
+TEST_P(Cancel, calls_past_their_deadline_do_nothing) {
   ASSERT_TRUE(put("k", "old"));
   const Context late = context().with_deadline(world().mono_now() - std::chrono::seconds(1));
   const std::string key = "k";
@@ -78,14 +78,15 @@ Task<PutResult> put_and_cancel(Context context, Store& store, std::string key, B
   co_return co_await store.put(cancelled, key, upload, options);
 }
 
-TEST_P(Cancel, a_put_that_is_cancelled_on_its_way_leaves_what_was_there) {
+TEST_P(Cancel, a_put_cancelled_in_flight_keeps_the_old_object) {
   const std::string key = "d/k";
   for (const bool old : {false, true}) {
     if (old) {
       ASSERT_TRUE(put(key, "old"));
     }
     for (const Bytes after : {Bytes{0}, Bytes{1'000'000}, Bytes{5'000'000}}) {
-      const auto stored = insist([&] { return put_and_cancel(context(), store(), key, after); });
+      const auto stored =
+          retry_transient([&] { return put_and_cancel(context(), store(), key, after); });
       ASSERT_FALSE(stored) << after;
       EXPECT_EQ(stored.error().code(), Code::cancelled) << stored.error().to_string();
       EXPECT_EQ(get(key).value_or("nothing"), old ? "old" : "nothing");
@@ -107,7 +108,7 @@ Task<std::string> read_and_cancel(Context context, Store& store, std::string key
   co_return first + rest;
 }
 
-TEST_P(Cancel, a_get_that_is_cancelled_on_its_way_is_whole_or_says_so) {
+TEST_P(Cancel, a_get_cancelled_in_flight_completes_or_fails) {
   const std::string bytes = random_bytes(kLarge, 1);
   ASSERT_TRUE(put("k", bytes));
   for (const Bytes after : {Bytes{1}, Bytes{1'000'000}}) {

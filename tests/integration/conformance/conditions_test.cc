@@ -50,7 +50,7 @@ TEST_P(Conditions, put_if_match_replaces_just_that_version) {
   EXPECT_EQ(get("k").value(), "two");
 }
 
-TEST_P(Conditions, put_if_match_makes_nothing_where_nothing_is) {
+TEST_P(Conditions, put_if_match_does_not_create_an_object) {
   const std::string etag = put("k", "one")->etag;
   ASSERT_TRUE(remove("k"));
   const auto refused = put("k", "two", matches(etag));
@@ -88,7 +88,7 @@ struct Race {
 asio::awaitable<void> compete(Context context, Store& store, std::string bytes, PutOptions options,
                               Race& race) {
   Result<PutResult> stored = co_await put_object(context, store, "d/race", bytes, options);
-  while (!stored && is_passing(stored.error())) {
+  while (!stored && is_transient(stored.error())) {
     stored = co_await put_object(context, store, "d/race", bytes, options);
   }
   if (stored) {
@@ -116,7 +116,7 @@ Task<void> hold_race(Context context, Store& store, PutOptions options, Race& ra
   co_return Result<void>();
 }
 
-TEST_P(Conditions, of_many_creators_that_race_one_wins) {
+TEST_P(Conditions, exactly_one_racing_create_wins) {
   for (int round = 0; round < 5; ++round) {
     Race race;
     ASSERT_TRUE(run(hold_race(context(), store(), absent(), race)));
@@ -128,7 +128,7 @@ TEST_P(Conditions, of_many_creators_that_race_one_wins) {
   }
 }
 
-TEST_P(Conditions, of_many_replacers_that_race_one_wins) {
+TEST_P(Conditions, exactly_one_racing_replace_wins) {
   if (!can().put_if_match) return;  // rejection is tested above
   std::string etag = put("d/race", "start")->etag;
   bool all_told = true;

@@ -38,26 +38,26 @@ TEST_P(Copy, keeps_or_replaces_metadata) {
   EXPECT_EQ(head("from")->metadata.user, options.metadata.user);
 }
 
-TEST_P(Copy, has_the_token_of_the_same_bytes_where_tokens_are_md5s) {
+TEST_P(Copy, keeps_the_etag_where_etags_are_md5s) {
   const std::string bytes = random_bytes(300'000, 1);
   const std::string etag = put("from", bytes)->etag;
   const auto copied = copy("from", "to");
   ASSERT_TRUE(copied) << copied.error().to_string();
-  if (can().put_tells_md5) {
+  if (can().put_returns_md5) {
     EXPECT_EQ(copied->etag, etag);
   }
   EXPECT_EQ(head("to")->etag, copied->etag);
   EXPECT_TRUE(get("to").value() == bytes);
 }
 
-TEST_P(Copy, of_what_is_not_there_is_not_found_and_makes_nothing) {
+TEST_P(Copy, a_missing_source_is_not_found_and_creates_nothing) {
   const auto copied = copy("nothing", "to");
   ASSERT_FALSE(copied);
   EXPECT_EQ(copied.error().code(), Code::not_found);
   EXPECT_TRUE(keys().empty());
 }
 
-TEST_P(Copy, replaces_what_was_there) {
+TEST_P(Copy, replaces_an_existing_object) {
   ASSERT_TRUE(put("from", "new"));
   ASSERT_TRUE(put("to", "something longer, of old"));
   ASSERT_TRUE(copy("from", "to"));

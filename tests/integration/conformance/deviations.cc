@@ -30,7 +30,7 @@ constexpr std::array kDeviations = {
         "metadata travel in HTTP headers, whose ends are trimmed on the way"},
     Row{kRgw, Law::metadata_names_keep_underscores, "the service turns '_' into '-'"}};
 
-constexpr std::size_t kLongestElement = 255;
+constexpr std::size_t kMaxComponentLength = 255;
 
 std::string_view refusal_of_file(std::string_view key) {
   for (std::string_view rest = key;;) {
@@ -38,7 +38,7 @@ std::string_view refusal_of_file(std::string_view key) {
     const std::string_view element = rest.substr(0, slash);
     if (element.empty()) return "an empty component is not a valid file name";
     if (element == "." || element == "..") return "they lead elsewhere";
-    if (element.size() > kLongestElement) return "names of files have at most 255 bytes";
+    if (element.size() > kMaxComponentLength) return "names of files have at most 255 bytes";
     if (slash == std::string_view::npos) return {};
     rest.remove_prefix(slash + 1);
   }

@@ -27,7 +27,7 @@ Task<std::vector<ListEntry>> list_objects(Context context, Store& store, ListOpt
   }
 }
 
-Task<PartInfo> put_part_of(Context context, Store& store, UploadId upload, PartPlace place,
+Task<PartInfo> put_part_of(Context context, Store& store, UploadId upload, PartPosition place,
                            std::string bytes) {
   const Bytes size = bytes.size();
   MemoryBody body(std::move(bytes));
@@ -35,7 +35,7 @@ Task<PartInfo> put_part_of(Context context, Store& store, UploadId upload, PartP
   co_return co_await store.multipart()->put_part(context, upload, place, part);
 }
 
-bool is_passing(const Error& error) {
+bool is_transient(const Error& error) {
   return error.retry() == Retry::later && error.outcome() == godwit::Outcome::not_applied;
 }
 
@@ -64,7 +64,7 @@ Task<void> Conformance::close_client() { co_return co_await client_->close(); }
 
 Result<PutResult> Conformance::put(const std::string& key, const std::string& bytes,
                                    const PutOptions& options) {
-  return insist([&] { return put_object(context_, store(), key, bytes, options); });
+  return retry_transient([&] { return put_object(context_, store(), key, bytes, options); });
 }
 
 Result<std::string> Conformance::get(const std::string& key, const GetOptions& options) {
@@ -90,7 +90,7 @@ CopySource Conformance::source(const std::string& key) {
 
 Result<PutResult> Conformance::copy(const CopySource& from, const std::string& to,
                                     const PutOptions& options) {
-  return insist([&] { return store().copy(context_, to, from, options); });
+  return retry_transient([&] { return store().copy(context_, to, from, options); });
 }
 
 Result<PutResult> Conformance::copy(const std::string& from, const std::string& to,

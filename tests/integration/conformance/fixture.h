@@ -28,10 +28,10 @@ namespace godwit::conformance {
 [[nodiscard]] Task<std::vector<ListEntry>> list_objects(Context context, Store& store,
                                                         ListOptions options);
 [[nodiscard]] Task<PartInfo> put_part_of(Context context, Store& store, UploadId upload,
-                                         PartPlace place, std::string bytes);
+                                         PartPosition place, std::string bytes);
 
 /// Returns true if the write certainly had no effect and may be retried.
-[[nodiscard]] bool is_passing(const Error& error);
+[[nodiscard]] bool is_transient(const Error& error);
 
 using test::random_bytes;
 /// Returns a key of `size` bytes whose path components are valid file names.
@@ -49,16 +49,16 @@ class Conformance : public testing::TestWithParam<Kind> {
   }
 
   /// Returns true if the store injects faults.
-  [[nodiscard]] static bool has_bad_days() {
+  [[nodiscard]] static bool injects_faults() {
     return GetParam() == Kind::layers || GetParam() == Kind::sealed_layers;
   }
 
   /// Repeats `call()` while it fails with a transient error. Only the fault-injecting stores need
   /// this, because the retry layer leaves writes to the owner of the body.
   template <class F>
-  auto insist(F call) {
+  auto retry_transient(F call) {
     auto result = run(call());
-    while (has_bad_days() && !result && is_passing(result.error())) {
+    while (injects_faults() && !result && is_transient(result.error())) {
       result = run(call());
     }
     return result;

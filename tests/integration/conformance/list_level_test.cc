@@ -62,7 +62,7 @@ class ListLevel : public Conformance {
 };
 GODWIT_CONFORMANCE(ListLevel);
 
-TEST_P(ListLevel, each_prefix_comes_once_whatever_the_page) {
+TEST_P(ListLevel, each_prefix_appears_once_for_any_page_size) {
   make_tree();
   for (const char* prefix : {"", "a", "a/", "a/2", "a/2/", "b/1/", "c/", "c/d", "none/", "d"}) {
     for (const std::size_t page_size : {1UL, 2UL, 3UL, 1000UL}) {
@@ -136,7 +136,7 @@ TEST_P(ListLevel, an_end_at_a_prefix_leaves_it_out) {
   }
 }
 
-TEST_P(ListLevel, what_was_removed_leaves_no_empty_prefix) {
+TEST_P(ListLevel, deleted_keys_leave_no_empty_prefix) {
   ASSERT_TRUE(put("a/b/c", "x"));
   ASSERT_TRUE(put("d", "x"));
   ASSERT_TRUE(remove("a/b/c"));

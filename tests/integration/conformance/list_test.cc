@@ -11,7 +11,7 @@ using Keys = std::vector<std::string>;
 class List : public Conformance {};
 GODWIT_CONFORMANCE(List);
 
-TEST_P(List, keys_come_in_the_order_of_their_bytes) {
+TEST_P(List, keys_are_in_byte_order) {
   const Keys sorted = {"a!", "a.txt", "a/b", "a/b.c", "a/c/d", "a0", "b", "\xc3\xbc"};
   for (auto key = sorted.rbegin(); key != sorted.rend(); ++key) ASSERT_TRUE(put(*key, "x"));
   for (const std::size_t page_size : {1UL, 2UL, 1000UL}) {
@@ -21,7 +21,7 @@ TEST_P(List, keys_come_in_the_order_of_their_bytes) {
   }
 }
 
-TEST_P(List, what_godwit_keeps_for_itself_is_listed_only_to_who_asks_for_it) {
+TEST_P(List, internal_keys_are_listed_only_on_request) {
   if (store().identity().scheme == "memory") GTEST_SKIP() << "no command can access a memory store";
   const Keys all = {"!", ".godwit/staged/1", ".godwit/staged/2", "a"};
   for (const std::string& key : all) ASSERT_TRUE(put(key, "x"));
@@ -30,7 +30,7 @@ TEST_P(List, what_godwit_keeps_for_itself_is_listed_only_to_who_asks_for_it) {
   EXPECT_EQ(keys({.prefix = ".godwit/staged/"}), (Keys{all[1], all[2]}));
 }
 
-TEST_P(List, an_empty_store_has_an_empty_listing_and_it_stays_at_its_end) {
+TEST_P(List, an_empty_store_has_an_empty_listing_that_stays_finished) {
   EXPECT_TRUE(keys().empty());
   ASSERT_TRUE(put("k", "x"));
   const std::unique_ptr<Listing> listing = store().list({});
@@ -38,7 +38,7 @@ TEST_P(List, an_empty_store_has_an_empty_listing_and_it_stays_at_its_end) {
   for (int again = 0; again < 3; ++again) EXPECT_TRUE(run(listing->next(context()))->empty());
 }
 
-TEST_P(List, sizes_tokens_and_times_are_told) {
+TEST_P(List, reports_sizes_etags_and_times) {
   const std::string etag = put("k", "12345")->etag;
   const ListEntry entry = list().at(0);
   EXPECT_EQ(entry.size, 5);
@@ -49,7 +49,7 @@ TEST_P(List, sizes_tokens_and_times_are_told) {
   EXPECT_GT(entry.modified, world().wall_now() - std::chrono::minutes(10));
 }
 
-TEST_P(List, what_was_put_is_listed_at_once) {
+TEST_P(List, a_put_is_listed_immediately) {
   ASSERT_TRUE(can().list_after_write);
   Keys expected;
   for (int i = 0; i < 20; ++i) {
@@ -79,7 +79,7 @@ class ListBounds : public List {
 };
 GODWIT_CONFORMANCE(ListBounds);
 
-TEST_P(ListBounds, prefix_start_and_end_take_just_what_lies_between) {
+TEST_P(ListBounds, prefix_start_and_end_bound_the_listing) {
   const Keys all = make_tree();
   const Keys bounds = {"", "!", "a", "a/", "a/1", "a/2", "a/25", "ab", "b", "b/", "b0", "d/e", "z"};
   for (const char* prefix : {"", "a", "a/", "a/2", "b", "d/e/f", "none", "d/e/f/g"}) {
@@ -107,20 +107,20 @@ asio::awaitable<void> put_every(Context context, Store& store, const Keys& all, 
   const PutOptions options;
   for (std::size_t i = first; i < all.size(); i += step) {
     Result<PutResult> stored = co_await put_object(context, store, all[i], "x", options);
-    while (!stored && is_passing(stored.error())) {
+    while (!stored && is_transient(stored.error())) {
       stored = co_await put_object(context, store, all[i], "x", options);
     }
     if (!stored) ++failed;
   }
 }
 
-constexpr std::size_t kAtOnce = 8;
+constexpr std::size_t kConcurrency = 8;
 
 Task<void> put_many(Context context, Store& store, const Keys& all) {
   TaskGroup group(context.world().executor());
   int failed = 0;
-  for (std::size_t i = 0; i < kAtOnce; ++i) {
-    group.spawn(put_every(context, store, all, i, kAtOnce, failed));
+  for (std::size_t i = 0; i < kConcurrency; ++i) {
+    group.spawn(put_every(context, store, all, i, kConcurrency, failed));
   }
   co_await group.join();
   if (failed > 0) co_return fail(Code::internal, std::to_string(failed) + " puts failed");
@@ -197,7 +197,7 @@ Task<std::vector<Keys>> list_disturbed(Context context, Store& store, ListOption
   co_return listed;
 }
 
-TEST_P(List, keys_that_nobody_touches_are_all_there_while_others_come_and_go) {
+TEST_P(List, stable_keys_are_listed_during_concurrent_changes) {
   const Keys stay = numbered("k/", 200);
   ASSERT_TRUE(run(put_many(context(), store(), stay)));
   for (const std::size_t page_size : {5UL, 1000UL}) {

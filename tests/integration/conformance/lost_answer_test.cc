@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "base/checksum.h"
-#include "integration/conformance/stores.h"
 #include "http/client.h"
+#include "integration/conformance/stores.h"
 #include "store/etag.h"
 #include "store/s3/s3_store.h"
 #include "support/make_bucket.h"
@@ -67,7 +67,7 @@ class RgwLostAnswer : public testing::Test {
   const std::string key_ = "k";
 };
 
-TEST_F(RgwLostAnswer, to_a_conditional_put_is_settled) {
+TEST_F(RgwLostAnswer, a_conditional_put_is_resolved) {
   transport_.forgets = true;
   const auto stored = put_absent("first");
   ASSERT_TRUE(stored) << stored.error().to_string();
@@ -77,11 +77,11 @@ TEST_F(RgwLostAnswer, to_a_conditional_put_is_settled) {
   EXPECT_EQ(put_absent("second").error().code(), Code::precondition_failed);
 }
 
-TEST_F(RgwLostAnswer, to_a_complete_is_settled_and_may_be_asked_again) {
+TEST_F(RgwLostAnswer, a_completion_is_resolved_and_may_be_repeated) {
   Multipart& multipart = *store_->multipart();
   const UploadId upload = run(multipart.create(context_, key_, {})).value();
   MemoryBody body("bytes");
-  const PartPlace place{1, 0};
+  const PartPosition place{1, 0};
   const std::vector<PartInfo> parts = {
       run(multipart.put_part(context_, upload, place, {&body, 5})).value()};
   transport_.forgets = true;

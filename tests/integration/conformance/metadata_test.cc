@@ -22,7 +22,7 @@ class MetadataOf : public Conformance {
 };
 GODWIT_CONFORMANCE(MetadataOf);
 
-TEST_P(MetadataOf, all_fields_are_kept_and_a_put_without_them_ends_them) {
+TEST_P(MetadataOf, all_fields_are_kept_and_a_put_without_them_clears_them) {
   PutOptions options;
   options.metadata.content_type = "text/x-test; charset=utf-8";
   options.metadata.cache_control = "no-cache, max-age=0";
@@ -48,7 +48,7 @@ TEST_P(MetadataOf, all_fields_are_kept_and_a_put_without_them_ends_them) {
   EXPECT_EQ(after.content_encoding, "");
 }
 
-TEST_P(MetadataOf, get_tells_what_head_tells) {
+TEST_P(MetadataOf, get_and_head_return_the_same_metadata) {
   PutOptions options;
   options.metadata.content_type = "text/plain";
   options.metadata.user = {{"a", "1"}};
@@ -83,7 +83,7 @@ TEST_P(MetadataOf, tags_are_kept_with_odd_characters) {
   expect_kept(metadata);
 }
 
-TEST_P(MetadataOf, as_much_as_s3_takes_is_kept) {
+TEST_P(MetadataOf, metadata_up_to_the_s3_limit_is_kept) {
   // 2 KiB of names and values, and ten tags of maximum length.
   Metadata metadata;
   for (int i = 0; i < 10; ++i) {
@@ -93,7 +93,7 @@ TEST_P(MetadataOf, as_much_as_s3_takes_is_kept) {
   expect_kept(metadata);
 }
 
-TEST_P(MetadataOf, too_much_is_kept_or_refused_and_never_cut) {
+TEST_P(MetadataOf, oversized_metadata_is_kept_or_rejected_but_never_truncated) {
   for (const std::size_t size : {4'000UL, 60'000UL, 400'000UL}) {
     PutOptions options;
     options.metadata.user["large"] = std::string(size, 'v');
@@ -111,16 +111,17 @@ TEST_P(MetadataOf, too_much_is_kept_or_refused_and_never_cut) {
   }
 }
 
-TEST_P(MetadataOf, bytes_that_are_no_utf8_are_kept_or_refused) {
+TEST_P(MetadataOf, invalid_utf8_is_kept_or_rejected) {
   PutOptions options;
   options.metadata.user["latin1"] = "caf\xe9";
   const auto stored = put("k", "x", options);
   const bool kept = stored && head("k")->metadata.user == options.metadata.user;
   const bool refused = !stored && stored.error().code() == Code::invalid_argument;
-  EXPECT_TRUE(kept || refused) << "read back as " << testing::PrintToString(head("k")->metadata.user);
+  EXPECT_TRUE(kept || refused) << "read back as "
+                               << testing::PrintToString(head("k")->metadata.user);
 }
 
-TEST_P(MetadataOf, what_would_break_a_header_is_kept_or_refused) {
+TEST_P(MetadataOf, header_breaking_values_are_kept_or_rejected) {
   for (const char* value : {"a\r\nx-amz-acl: public-read", "a\nb", "tab\tinside", "\x01"}) {
     PutOptions options;
     options.metadata.user["odd"] = value;

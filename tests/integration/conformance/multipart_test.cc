@@ -19,28 +19,28 @@ class Parts : public Conformance {
   [[nodiscard]] Bytes part_size() const { return std::max<Bytes>(can().min_part_size, 1000); }
 
   UploadId create(const std::string& key, const PutOptions& options = {}) {
-    return insist([&] { return parts().create(context(), key, options); }).value();
+    return retry_transient([&] { return parts().create(context(), key, options); }).value();
   }
   Result<PartInfo> part(const UploadId& upload, std::uint32_t number, Bytes offset,
                         const std::string& bytes) {
-    const PartPlace place{number, offset};
-    return insist([&] { return put_part_of(context(), store(), upload, place, bytes); });
+    const PartPosition place{number, offset};
+    return retry_transient([&] { return put_part_of(context(), store(), upload, place, bytes); });
   }
-  Result<PartInfo> copy_part(const UploadId& upload, PartPlace place, const CopySource& from) {
-    return insist([&] { return parts().copy_part(context(), upload, place, from); });
+  Result<PartInfo> copy_part(const UploadId& upload, PartPosition place, const CopySource& from) {
+    return retry_transient([&] { return parts().copy_part(context(), upload, place, from); });
   }
   Result<PutResult> complete(const UploadId& upload, const PartList& wanted,
                              const PutOptions& options = {}) {
-    return insist([&] { return parts().complete(context(), upload, wanted, options); });
+    return retry_transient([&] { return parts().complete(context(), upload, wanted, options); });
   }
   Result<PartList> arrived(const UploadId& upload) {
-    return insist([&] { return parts().parts(context(), upload); });
+    return retry_transient([&] { return parts().parts(context(), upload); });
   }
   Result<void> abort(const UploadId& upload) {
-    return insist([&] { return parts().abort(context(), upload); });
+    return retry_transient([&] { return parts().abort(context(), upload); });
   }
   std::vector<UploadId> uploads(const std::string& prefix) {
-    return insist([&] { return parts().list(context(), prefix); }).value();
+    return retry_transient([&] { return parts().list(context(), prefix); }).value();
   }
   std::size_t open_uploads(const std::string& prefix = "") { return uploads(prefix).size(); }
   /// Uploads two parts, and stores the expected object content in `bytes`.
@@ -63,7 +63,7 @@ class Parts : public Conformance {
 };
 GODWIT_CONFORMANCE(Parts);
 
-TEST_P(Parts, of_a_client_need_no_offsets_and_keep_the_metadata_of_their_upload) {
+TEST_P(Parts, client_uploads_need_no_offsets_and_keep_their_metadata) {
   if (!can().s3_uploads) GTEST_SKIP() << "the store does not accept client uploads";
   PutOptions options{.s3_etag = true};
   options.metadata.user["of"] = "create";
@@ -73,7 +73,7 @@ TEST_P(Parts, of_a_client_need_no_offsets_and_keep_the_metadata_of_their_upload)
                                        random_bytes(part_size() + 7, 3), random_bytes(9, 4)};
   PartList done(bytes.size());
   for (const std::uint32_t number : {1U, 3U, 2U, 4U, 4U}) {
-    done[number - 1] = part(upload, number, PartPlace::kAnyOffset, bytes[number - 1]).value();
+    done[number - 1] = part(upload, number, PartPosition::kAnyOffset, bytes[number - 1]).value();
   }
   const auto stored = complete(upload, done);
   ASSERT_TRUE(stored) << stored.error().to_string();
@@ -83,7 +83,7 @@ TEST_P(Parts, of_a_client_need_no_offsets_and_keep_the_metadata_of_their_upload)
   EXPECT_EQ(open_uploads(), 0U);
 }
 
-TEST_P(Parts, that_come_in_any_order_and_again_become_one_object) {
+TEST_P(Parts, reordered_and_repeated_parts_form_one_object) {
   const Bytes size = part_size();
   const std::string one = random_bytes(size, 1);
   const std::string two = random_bytes(77, 2);
@@ -102,14 +102,14 @@ TEST_P(Parts, that_come_in_any_order_and_again_become_one_object) {
   ASSERT_TRUE(stored) << stored.error().to_string();
   EXPECT_TRUE(get("big").value() == one + two);
   EXPECT_EQ(head("big")->etag, stored->etag);
-  if (can().put_tells_md5) {
+  if (can().put_returns_md5) {
     const std::vector<std::string> md5s = {to_hex(md5(as_bytes(one))), to_hex(md5(as_bytes(two)))};
     EXPECT_EQ(stored->etag, compose_etag(md5s));
   }
   EXPECT_EQ(open_uploads(), 0);
 }
 
-TEST_P(Parts, are_invisible_and_leave_what_was_there_until_they_are_complete) {
+TEST_P(Parts, are_invisible_and_keep_the_old_object_until_completion) {
   ASSERT_TRUE(put("d/k", "old"));
   const UploadId upload = create("d/k");
   std::string bytes;
@@ -121,7 +121,7 @@ TEST_P(Parts, are_invisible_and_leave_what_was_there_until_they_are_complete) {
   EXPECT_EQ(keys(), Keys{"d/k"});
 }
 
-TEST_P(Parts, metadata_are_those_of_the_upload) {
+TEST_P(Parts, metadata_comes_from_the_upload) {
   PutOptions options;
   options.metadata.content_type = "text/plain";
   options.metadata.user["a"] = "1";
@@ -154,7 +154,7 @@ TEST_P(Parts, an_aborted_upload_leaves_nothing) {
   EXPECT_TRUE(keys().empty());
 }
 
-TEST_P(Parts, an_aborted_upload_cannot_be_completed_nor_gone_on_with) {
+TEST_P(Parts, an_aborted_upload_cannot_be_completed_or_resumed) {
   const UploadId upload = create("k");
   const PartList there = {part(upload, 1, 0, "x").value()};
   ASSERT_TRUE(abort(upload));
@@ -176,7 +176,7 @@ TEST_P(Parts, an_unknown_upload_is_not_found_and_aborting_it_is_fine) {
   EXPECT_TRUE(keys().empty());
 }
 
-TEST_P(Parts, that_did_not_arrive_cannot_be_completed) {
+TEST_P(Parts, missing_parts_cannot_be_completed) {
   const UploadId upload = create("big");
   const PartInfo there = part(upload, 1, 0, "x").value();
   expect_refused(complete(upload, {there, {2, 5, std::string(32, 'a')}}), Code::invalid_argument);
@@ -197,7 +197,7 @@ TEST_P(Parts, in_the_wrong_order_are_refused) {
   EXPECT_TRUE(get("k").value() == bytes);
 }
 
-TEST_P(Parts, none_at_all_are_refused) {
+TEST_P(Parts, an_empty_part_list_is_rejected) {
   const UploadId upload = create("k");
   ASSERT_TRUE(part(upload, 1, 0, "x"));
   expect_refused(complete(upload, {}), Code::invalid_argument);
@@ -213,7 +213,7 @@ TEST_P(Parts, a_part_that_was_replaced_does_not_count) {
   EXPECT_EQ(get("k").value(), "again");
 }
 
-TEST_P(Parts, too_small_ones_in_the_middle_are_refused_where_there_is_a_least_size) {
+TEST_P(Parts, undersized_middle_parts_are_rejected_if_there_is_a_minimum_size) {
   if (can().min_part_size == 1) {
     const UploadId upload = create("k");
     ASSERT_TRUE(
@@ -227,11 +227,11 @@ TEST_P(Parts, too_small_ones_in_the_middle_are_refused_where_there_is_a_least_si
   EXPECT_TRUE(keys().empty());
 }
 
-TEST_P(Parts, of_the_wrong_length_do_not_arrive) {
+TEST_P(Parts, a_part_of_the_wrong_length_is_not_stored) {
   const UploadId upload = create("k");
   for (const Bytes announced : {Bytes{4}, Bytes{6}, 300 * kKiB}) {
     MemoryBody body("12345");
-    const auto refused = insist([&] {
+    const auto refused = retry_transient([&] {
       (void)body.rewind();
       return parts().put_part(context(), upload, {1, 0}, {&body, announced});
     });
@@ -257,19 +257,20 @@ TEST_P(Parts, two_uploads_of_one_key_do_not_mix) {
   EXPECT_EQ(open_uploads(), 0);
 }
 
-asio::awaitable<void> upload_part(Context context, Store& store, UploadId upload, PartPlace place,
-                                  const std::string& bytes, PartList& there) {
+asio::awaitable<void> upload_part(Context context, Store& store, UploadId upload,
+                                  PartPosition place, const std::string& bytes, PartList& there) {
   Result<PartInfo> info = co_await put_part_of(context, store, upload, place, bytes);
-  while (!info && is_passing(info.error())) {
+  while (!info && is_transient(info.error())) {
     info = co_await put_part_of(context, store, upload, place, bytes);
   }
   if (info) there[place.number - 1] = *info;
 }
 
-Task<PartList> upload_at_once(Context context, Store& store, UploadId upload, const Keys& pieces) {
+Task<PartList> upload_concurrently(Context context, Store& store, UploadId upload,
+                                   const Keys& pieces) {
   TaskGroup group(context.world().executor());
   PartList there(pieces.size());
-  PartPlace place;
+  PartPosition place;
   for (const std::string& piece : pieces) {
     ++place.number;
     group.spawn(upload_part(context, store, upload, place, piece, there));
@@ -279,7 +280,7 @@ Task<PartList> upload_at_once(Context context, Store& store, UploadId upload, co
   co_return there;
 }
 
-TEST_P(Parts, may_come_at_once) {
+TEST_P(Parts, may_be_uploaded_concurrently) {
   Keys pieces;
   std::string whole;
   for (unsigned i = 0; i < 5; ++i) {
@@ -287,7 +288,7 @@ TEST_P(Parts, may_come_at_once) {
     whole += pieces.back();
   }
   const UploadId upload = create("k");
-  const PartList there = run(upload_at_once(context(), store(), upload, pieces)).value();
+  const PartList there = run(upload_concurrently(context(), store(), upload, pieces)).value();
   EXPECT_EQ(arrived(upload)->size(), pieces.size());
   ASSERT_TRUE(complete(upload, there));
   EXPECT_TRUE(get("k").value() == whole);

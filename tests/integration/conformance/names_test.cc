@@ -66,7 +66,7 @@ class Names : public Conformance {
 };
 GODWIT_CONFORMANCE(Names);
 
-TEST_P(Names, plain_and_not_so_plain_ones) {
+TEST_P(Names, ordinary_and_unusual_keys) {
   live_with({"plain",     "a b",         " leading", "trailing ", "a+b",    "a%20b",  "100%",
              "%",         "%zz",         "%2F",      "&<>\"'",    "&amp;",  "UPPER",  "upper",
              "x/.hidden", ".hidden",     "..hidden", "a..b",      "q?r#s",  "~tilde", "back\\slash",
@@ -120,15 +120,16 @@ TEST_P(Names, too_long_and_empty_ones_are_refused) {
       EXPECT_TRUE(code == Code::invalid_argument || code == Code::not_found) << key.size();
     }
     if (!can().multipart) continue;
-    EXPECT_EQ(
-        insist([&] { return store().multipart()->create(context(), key, none); }).error().code(),
-        Code::invalid_argument)
+    EXPECT_EQ(retry_transient([&] { return store().multipart()->create(context(), key, none); })
+                  .error()
+                  .code(),
+              Code::invalid_argument)
         << key.size();
   }
   EXPECT_TRUE(keys().empty());
 }
 
-TEST_P(Names, what_is_no_utf8_or_has_a_nul_is_refused) {
+TEST_P(Names, invalid_utf8_and_nul_are_rejected) {
   for (const std::string& key :
        {std::string("a\0b", 3), std::string("\xff\xfe"), std::string("caf\xe9"),
         std::string("\xed\xa0\x80"), std::string("\xc0\xaf")}) {
@@ -139,18 +140,20 @@ TEST_P(Names, what_is_no_utf8_or_has_a_nul_is_refused) {
   EXPECT_TRUE(keys().empty());
 }
 
-TEST_P(Names, uploads_in_parts_take_odd_names_too) {
+TEST_P(Names, multipart_uploads_accept_unusual_keys) {
   if (!can().multipart) GTEST_SKIP() << "the store has no multipart uploads";
   const PutOptions none;
   const std::string everything;
   for (const std::string& key : {std::string("a b+c%20d"), std::string("n\nl"),
                                  std::string("gr\xc3\xbcn/&<>"), long_key(longest_key())}) {
-    const auto upload = insist([&] { return store().multipart()->create(context(), key, none); });
+    const auto upload =
+        retry_transient([&] { return store().multipart()->create(context(), key, none); });
     ASSERT_TRUE(upload) << upload.error().to_string();
-    const auto open = insist([&] { return store().multipart()->list(context(), everything); });
+    const auto open =
+        retry_transient([&] { return store().multipart()->list(context(), everything); });
     ASSERT_TRUE(open && open->size() == 1);
     EXPECT_EQ(open->at(0).key, key);
-    EXPECT_TRUE(insist([&] { return store().multipart()->abort(context(), *upload); }));
+    EXPECT_TRUE(retry_transient([&] { return store().multipart()->abort(context(), *upload); }));
   }
 }
 

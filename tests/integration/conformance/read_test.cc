@@ -9,7 +9,7 @@ GODWIT_CONFORMANCE(Read);
 
 constexpr Bytes kLargeRead = 9 * kMiB;
 
-TEST_P(Read, bytes_of_every_size_come_back) {
+TEST_P(Read, bodies_of_every_size_round_trip) {
   for (const std::size_t size :
        {0UL, 1UL, 4095UL, 4096UL, 65'535UL, 65'536UL, 65'537UL, 262'145UL, 9UL * kMiB}) {
     const std::string bytes = random_bytes(size, static_cast<unsigned>(size));
@@ -19,7 +19,7 @@ TEST_P(Read, bytes_of_every_size_come_back) {
     const ObjectInfo info = head("k").value();
     EXPECT_EQ(info.size, size);
     EXPECT_EQ(info.etag, stored->etag);
-    if (can().put_tells_md5) {
+    if (can().put_returns_md5) {
       EXPECT_EQ(stored->etag, to_hex(md5(as_bytes(bytes))));
     }
   }
@@ -36,7 +36,7 @@ TEST_P(Read, errors_name_store_operation_and_key) {
   EXPECT_EQ(head("no/such/place").error().code(), Code::not_found);
 }
 
-TEST_P(Read, ranges_yield_what_they_name) {
+TEST_P(Read, ranges_return_the_requested_bytes) {
   ASSERT_TRUE(put("k", "0123456789"));
   EXPECT_EQ(get_range("k", 0, 1).value(), "0");
   EXPECT_EQ(get_range("k", 3, 4).value(), "3456");
@@ -44,7 +44,7 @@ TEST_P(Read, ranges_yield_what_they_name) {
   EXPECT_EQ(get_range("k", 9, 1).value(), "9");
 }
 
-TEST_P(Read, a_range_reaches_to_the_end_at_most) {
+TEST_P(Read, a_range_is_clamped_to_the_end) {
   ASSERT_TRUE(put("k", "0123456789"));
   EXPECT_EQ(get_range("k", 0, 11).value(), "0123456789");
   EXPECT_EQ(get_range("k", 8, 100).value(), "89");
@@ -52,7 +52,7 @@ TEST_P(Read, a_range_reaches_to_the_end_at_most) {
   EXPECT_EQ(get_range("k", 8, std::numeric_limits<Bytes>::max()).value(), "89");
 }
 
-TEST_P(Read, a_range_that_begins_behind_the_end_is_refused) {
+TEST_P(Read, a_range_that_starts_past_the_end_is_rejected) {
   ASSERT_TRUE(put("k", "0123456789"));
   ASSERT_TRUE(put("empty", ""));
   EXPECT_EQ(get_range("k", 10, 1).error().code(), Code::invalid_argument);
@@ -61,7 +61,7 @@ TEST_P(Read, a_range_that_begins_behind_the_end_is_refused) {
   EXPECT_EQ(get_range("empty", 0, 1).error().code(), Code::invalid_argument);
 }
 
-TEST_P(Read, a_range_tells_the_whole_objects_size) {
+TEST_P(Read, a_range_reports_the_total_object_size) {
   ASSERT_TRUE(put("k", "0123456789"));
   GetOptions options;
   options.range = ByteRange{2, 3};
@@ -103,7 +103,8 @@ TEST_P(Read, an_object_replaced_during_a_get_is_never_a_mix) {
     const Result<std::string> rest = run(read_on(*got.body));
     if (rest) {
       bytes += *rest;
-      EXPECT_TRUE(bytes == before) << "mixed versions, or new data with the old ETag, from " << first;
+      EXPECT_TRUE(bytes == before)
+          << "mixed versions, or new data with the old ETag, from " << first;
     } else {
       EXPECT_TRUE(rest.error().code() == Code::precondition_failed ||
                   rest.error().code() == Code::corrupted)
@@ -127,7 +128,7 @@ TEST_P(Read, an_object_removed_during_a_get_is_whole_or_an_error) {
   EXPECT_EQ(get(key).error().code(), Code::not_found);
 }
 
-TEST_P(Read, a_body_that_is_left_early_harms_nothing) {
+TEST_P(Read, abandoning_a_body_is_harmless) {
   const std::string key = "k";
   const std::string bytes = random_bytes(kLargeRead, 1);
   ASSERT_TRUE(put(key, bytes));
@@ -145,18 +146,18 @@ asio::awaitable<void> read_and_compare(Context context, Store& store, const std:
   if (read && *read == bytes) ++equal;
 }
 
-Task<void> read_at_once(Context context, Store& store, const std::string& bytes, int& equal) {
+Task<void> read_concurrently(Context context, Store& store, const std::string& bytes, int& equal) {
   TaskGroup group(context.world().executor());
   for (int i = 0; i < 16; ++i) group.spawn(read_and_compare(context, store, bytes, equal));
   co_await group.join();
   co_return Result<void>();
 }
 
-TEST_P(Read, many_may_read_one_object_at_once) {
+TEST_P(Read, one_object_can_be_read_concurrently) {
   const std::string bytes = random_bytes(kMiB, 1);
   ASSERT_TRUE(put("k", bytes));
   int equal = 0;
-  ASSERT_TRUE(run(read_at_once(context(), store(), bytes, equal)));
+  ASSERT_TRUE(run(read_concurrently(context(), store(), bytes, equal)));
   EXPECT_EQ(equal, 16);
 }
 

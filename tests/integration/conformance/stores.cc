@@ -27,7 +27,7 @@ constexpr std::size_t kAttempts = 60;
 std::unique_ptr<Store> layered(std::unique_ptr<Store> driver) {
   LayerOptions options;
   options.retry = {.attempts = kAttempts, .first_pause = 10us, .longest_pause = 100us};
-  options.faults = &passing_faults();
+  options.faults = &transient_faults();
   return with_layers(std::move(driver), options);
 }
 
@@ -106,7 +106,7 @@ Task<Opened> open_s3(Context context, http::Transport& transport, Kind kind) {
 Result<Opened> open_database(World& world, const char* variable) {
   const char* const server = std::getenv(variable);
   if (server == nullptr) {
-    return fail(Code::invalid_argument, "run this by tests/support/with_databases.sh");
+    return fail(Code::invalid_argument, "run this test through tests/integration/test_servers.py");
   }
   Opened opened;
   const std::string url = std::string(server) + "/" + std::to_string(world.random()) + "/";
@@ -143,7 +143,7 @@ bool is_on_files(Kind kind) {
   return kind == Kind::file || kind == Kind::coded_file || kind == Kind::sealed_file;
 }
 
-const Faults& passing_faults() {
+const Faults& transient_faults() {
   static const Faults faults{.unavailable = 0.2, .throttled = 0.1, .broken_listing = 0.2};
   return faults;
 }

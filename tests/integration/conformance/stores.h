@@ -23,10 +23,11 @@ enum class Kind {
   coded_file,     ///< gzip over a directory
   sealed_file,    ///< zstd and encryption over a directory
   sealed_layers,  ///< encryption over all layers, with injected faults
-  s3_a,           ///< the services whose endpoints are in GODWIT_TEST_S3_A and _B (tests/support/rgw.sh)
+  s3_a,  ///< the services whose endpoints are in GODWIT_TEST_S3_A and _B (tests/support/rgw.sh)
   s3_b,
   s3_signed,  ///< s3_a with payload=signed: bodies in chunks, each signed
-  postgres,   ///< the servers of GODWIT_TEST_POSTGRES and GODWIT_TEST_REDIS (tests/support/with_databases.sh)
+  postgres,   ///< the servers of GODWIT_TEST_POSTGRES and GODWIT_TEST_REDIS
+              ///< (tests/integration/test_servers.py)
   redis
 };
 
@@ -35,7 +36,7 @@ enum class Kind {
 [[nodiscard]] bool is_on_files(Kind kind);
 /// Returns the faults of Kind::layers. None has an unknown outcome, so the whole contract must
 /// hold.
-[[nodiscard]] const Faults& passing_faults();
+[[nodiscard]] const Faults& transient_faults();
 
 /// An empty store and its location.
 struct Opened {

@@ -21,7 +21,7 @@ TEST_P(Write, a_put_replaces_the_whole_object) {
   EXPECT_EQ(keys(), std::vector<std::string>{"k"});
 }
 
-TEST_P(Write, an_object_without_bytes_is_an_object) {
+TEST_P(Write, an_empty_object_is_an_object) {
   ASSERT_TRUE(put("d/empty", ""));
   EXPECT_EQ(get("d/empty").value(), "");
   EXPECT_EQ(head("d/empty")->size, 0);
@@ -39,7 +39,7 @@ TEST_P(Write, a_body_of_the_wrong_length_leaves_nothing) {
     const std::string key = "k";
     const PutOptions options;
     MemoryBody body("12345");
-    const auto stored = insist([&] {
+    const auto stored = retry_transient([&] {
       (void)body.rewind();
       return store().put(context(), key, {&body, announced}, options);
     });
@@ -64,23 +64,23 @@ class BrokenBody final : public Body {
   Bytes given_ = 0;
 };
 
-TEST_P(Write, a_body_that_breaks_off_leaves_what_was_there) {
+TEST_P(Write, a_failed_body_keeps_the_old_object) {
   const std::string key = "k";
   ASSERT_TRUE(put(key, "old"));
   BrokenBody body;
   const PutOptions options;
   const auto stored = run(store().put(context(), key, {&body, 9 * kMiB}, options));
   ASSERT_FALSE(stored);
-  if (!has_bad_days()) {  // an injected fault could fail the call earlier
+  if (!injects_faults()) {  // an injected fault could fail the call earlier
     EXPECT_EQ(stored.error().code(), Code::unavailable) << stored.error().to_string();
   }
   EXPECT_EQ(get(key).value(), "old");
   EXPECT_EQ(keys(), std::vector<std::string>{key});
 }
 
-TEST_P(Write, wrong_bytes_are_refused_where_the_store_can_tell) {
+TEST_P(Write, wrong_bytes_are_rejected_if_the_store_verifies_them) {
   PutOptions options;
-  if (!can().put_tells_md5) {
+  if (!can().put_returns_md5) {
     // Such a store only records the ETag; the sender verifies the data.
     options.content_etag = to_hex(md5(as_bytes("x")));
     EXPECT_EQ(put("k", "x", options)->etag, options.content_etag);
@@ -88,17 +88,17 @@ TEST_P(Write, wrong_bytes_are_refused_where_the_store_can_tell) {
   }
   ASSERT_TRUE(put("k", "old"));
   options.content_etag = to_hex(md5(as_bytes("other")));
-  // The layers correctly treat this error as transient, so `insist` cannot be used.
+  // The layers correctly treat this error as transient, so `retry_transient` cannot be used.
   for (Code code = Code::unavailable; code != Code::corrupted;) {
     const auto stored = run(put_object(context(), store(), "k", "x", options));
     ASSERT_FALSE(stored);
     code = stored.error().code();
-    ASSERT_TRUE(code == Code::corrupted || has_bad_days());
+    ASSERT_TRUE(code == Code::corrupted || injects_faults());
   }
   EXPECT_EQ(get("k").value(), "old");
 }
 
-TEST_P(Write, removing_is_done_once_and_again) {
+TEST_P(Write, remove_is_idempotent) {
   ASSERT_TRUE(put("a", "1"));
   ASSERT_TRUE(put("d/b<&>", "1"));
   std::vector<std::vector<std::string>> batches = {{"a"}, {"absent"}, {"d/b<&>"}};
@@ -113,7 +113,7 @@ TEST_P(Write, removing_is_done_once_and_again) {
   }
 }
 
-TEST_P(Write, what_is_absent_in_every_way_is_removed) {
+TEST_P(Write, removing_any_absent_key_succeeds) {
   ASSERT_TRUE(put("d/x", "1"));
   for (const char* key : {"absent", "d", "d/y", "d/x/below", "no/such/place"}) {
     EXPECT_TRUE(remove(key)) << key;
@@ -132,7 +132,7 @@ TEST_P(Write, a_removed_key_can_be_put_again) {
   }
 }
 
-TEST_P(Write, the_largest_batch_is_removed_at_once) {
+TEST_P(Write, the_largest_batch_is_removed_in_one_call) {
   const std::size_t most = std::min<std::size_t>(can().max_removes, 1000);
   std::vector<std::string> batch;
   for (std::size_t i = 0; i < most; ++i) batch.push_back("absent/" + std::to_string(i));
@@ -154,7 +154,7 @@ asio::awaitable<void> put_again_and_again(Context context, Store& store, char le
   }
 }
 
-Task<void> put_at_once(Context context, Store& store, int& stored) {
+Task<void> put_concurrently(Context context, Store& store, int& stored) {
   TaskGroup group(context.world().executor());
   for (char letter = 'a'; letter < 'e'; ++letter) {
     group.spawn(put_again_and_again(context, store, letter, stored));
@@ -163,10 +163,10 @@ Task<void> put_at_once(Context context, Store& store, int& stored) {
   co_return Result<void>();
 }
 
-TEST_P(Write, of_writers_of_one_key_the_last_one_wins_whole) {
+TEST_P(Write, concurrent_writers_of_one_key_leave_one_intact_version) {
   int stored = 0;
-  ASSERT_TRUE(run(put_at_once(context(), store(), stored)));
-  if (!has_bad_days()) {
+  ASSERT_TRUE(run(put_concurrently(context(), store(), stored)));
+  if (!injects_faults()) {
     EXPECT_EQ(stored, 40);
   }
   const std::string bytes = get("d/k").value();
@@ -180,7 +180,7 @@ asio::awaitable<void> put_and_remove(Context context, Store& store, std::string 
   const PutOptions options;
   for (int i = 0; i < 30; ++i) {
     const Result<PutResult> put = co_await put_object(context, store, key, "x", options);
-    if (!put && !is_passing(put.error())) errors.push_back(put.error().to_string());
+    if (!put && !is_transient(put.error())) errors.push_back(put.error().to_string());
     const auto removed = co_await store.remove(context, batch);
     if (!removed) errors.push_back(removed.error().to_string());
     if (removed && !removed->at(0)) errors.push_back(removed->at(0).error().to_string());
@@ -196,7 +196,7 @@ Task<void> put_and_remove_at_once(Context context, Store& store, std::vector<std
   co_return Result<void>();
 }
 
-TEST_P(Write, neighbours_that_come_and_go_do_not_disturb_each_other) {
+TEST_P(Write, concurrent_changes_to_neighbouring_keys_do_not_interfere) {
   std::vector<std::string> errors;
   ASSERT_TRUE(run(put_and_remove_at_once(context(), store(), errors)));
   EXPECT_EQ(errors, std::vector<std::string>());
