@@ -4,6 +4,7 @@ Each step leaves its exit code in STEP.exit, and a test runner also leaves a JUn
 STEP.xml. Prints the skipped tests, the end of each failure's output, and the totals. Exits with 1 if
 any step failed.
 """
+import collections
 import dataclasses
 import pathlib
 import re
@@ -28,9 +29,12 @@ class Summary:
             self.failed.append((name, f"{output}\n{details}"))
         elif (skipped := case.find("skipped")) is not None:
             self.skipped.append((name, skipped.get("message", "")))
-        elif totals := re.search(r"^\[  PASSED  \] (\d+) tests?\.(.*)", output, re.M | re.S):
-            self.passed += int(totals[1])
-            self.skipped += [(name, test) for test in re.findall(r"SKIPPED \] (\S+\.\S+)", totals[2])]
+        elif totals := dict(re.findall(r"^\[  (PASSED|SKIPPED) +\] (\d+) test", output, re.M)):
+            passed, skipped = int(totals["PASSED"]), int(totals.get("SKIPPED", 0))
+            self.passed += passed
+            self.skipped += skipped * [(name, "GTEST_SKIP; run the program to see the reasons")]
+            if passed + skipped == 0:
+                self.failed.append((name, "The filter matches no test."))
         else:
             self.passed += 1
 
@@ -53,8 +57,8 @@ def main():
     summary = Summary()
     for exit_file in sorted(pathlib.Path(sys.argv[1]).glob("*.exit")):
         summary.add_step(exit_file)
-    for name, reason in summary.skipped:
-        print(f"SKIPPED {name}: {reason}")
+    for (name, reason), count in collections.Counter(summary.skipped).items():
+        print(f"SKIPPED [{count}] {name}: {reason}")
     for name, output in summary.failed:
         print(f"\nFAILED {name}", *output.strip().splitlines()[-FAILURE_LINES:], sep="\n    ")
     print(f"{summary.passed} passed, {len(summary.failed)} failed, {len(summary.skipped)} skipped")

@@ -69,10 +69,8 @@ def test_second_process_is_refused_with_a_remedy(home, open_store, directory):
                 f"godwit.open('primary', {{'t0': 'copy'}}{options}).save({{'id': 'y'}})",
                 cwd=home,
             )
-            assert (
-                "only one process serves a store; other programs go through that process"
-                in result.stderr
-            )
+            assert "only one process serves a store" in result.stderr
+            assert "`godwit run`" in result.stderr
 
 
 def test_store_reopens_after_its_directories_move(home, open_store, directory):

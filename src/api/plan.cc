@@ -278,7 +278,7 @@ Result<StoreSpec> parse_url(const std::string& url) {
   const bool has_scheme = colon != std::string::npos && colon < url.find('/');
   const auto known = scheme_names();
   if (has_scheme && std::ranges::find(known, scheme) == known.end()) {
-    return fail(Error(Code::invalid_argument, "'" + scheme + ":' is not a kind of store")
+    return fail(Error(Code::invalid_argument, "'" + scheme + ":' is not a known store type")
                     .with_hint(suggest(scheme, known)));
   }
   GODWIT_TRY(const std::string here, absolute("."));

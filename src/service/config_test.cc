@@ -371,7 +371,7 @@ TEST(ServiceConfig, a_group_may_name_its_topology_and_a_target_the_compression_o
   EXPECT_EQ(config->stores.at("nyc3").options.at("compression"), "zstd")
       << "also applies to `nyc3:`";
   EXPECT_TRUE(says(message_of(world, stores + "compression = \"gzip\"\n" + group),
-                   "'compression': [stores.nyc3] says 'gzip'"));
+                   "'compression': [stores.nyc3] already sets 'gzip'"));
   EXPECT_TRUE(says(message_of(world, stores + "[groups.g]\ntopology = \"paxos\"\n"),
                    "'paxos' is not an allowed value"));
 }

@@ -215,7 +215,7 @@ TEST_F(ServiceTest, a_target_that_holds_the_data_dir_is_refused_when_it_is_added
   open();
   const Answered added = ask("POST", kGroup + "/targets", R"({"store": "d"})");
   EXPECT_EQ(added.status, 400U);
-  EXPECT_TRUE(is_refused(added, "is the store 'd'")) << added.body;
+  EXPECT_TRUE(is_refused(added, "is the same directory as the store 'd'")) << added.body;
 }
 
 TEST_F(ServiceTest, the_first_primary_can_be_replaced_by_an_empty_store_and_take_over_again) {

@@ -1,4 +1,6 @@
 godwit_add_program(catalog_trace SOURCES catalog_trace.cc DEPS catalog
                    LINK nlohmann_json::nlohmann_json)
-add_test(NAME catalog_model
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:catalog_trace>)
+set(run ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:catalog_trace>)
+add_test(NAME catalog_model COMMAND ${run} 200)
+add_test(NAME catalog_model_long COMMAND ${run} 1000)
+set_tests_properties(catalog_model_long PROPERTIES LABELS long)
