@@ -6,8 +6,8 @@ if [ -z "${GODWIT:-}" ]; then
   echo "Building godwit without optimisation. The first build takes about 3 minutes on two cores."
   cmake --preset quick -DGODWIT_TESTS=OFF >/dev/null
   NINJA_STATUS='[%p, %es] ' cmake --build build/quick --parallel "$(nproc)" --target godwit
-elif [ ! -x "$godwit" ]; then
-  echo "demo: GODWIT must be the path of a godwit binary, but '$GODWIT' is not executable" >&2
+elif [ ! -f "$godwit" ] || [ ! -x "$godwit" ]; then
+  echo "demo: GODWIT must be the path of a godwit binary, but '$GODWIT' is not an executable file" >&2
   exit 2
 fi
 

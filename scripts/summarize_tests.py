@@ -28,7 +28,9 @@ class Summary:
             details = "\n".join(each.text or each.get("message", "") for each in problems)
             self.failed.append((name, f"{output}\n{details}"))
         elif (skipped := case.find("skipped")) is not None:
-            self.skipped.append((name, skipped.get("message", "")))
+            reason = skipped.get("message", "")
+            # CTest reports a missing program as skipped.
+            (self.failed if reason.startswith("Unable to find") else self.skipped).append((name, reason))
         elif totals := dict(re.findall(r"^\[  (PASSED|SKIPPED) +\] (\d+) test", output, re.M)):
             passed, skipped = int(totals["PASSED"]), int(totals.get("SKIPPED", 0))
             self.passed += passed

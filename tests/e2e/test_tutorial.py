@@ -36,7 +36,7 @@ def test_tutorial(pytestconfig, build, source, target, tmp_path):
     for name in ("docs", "scripts", "tests"):
         (tmp_path / name).symlink_to(pytestconfig.rootpath / name)
     (tmp_path / "build").mkdir()
-    (tmp_path / "build/release").symlink_to(build)
+    (tmp_path / "build/quick").symlink_to(build)
 
     api = f"127.0.0.1:{reserve_port()}"
     script = script_of((tmp_path / "docs/getting-started/tutorial.md").read_text(encoding="utf-8"))

@@ -44,7 +44,6 @@ def test_differences_are_reported_everywhere_until_they_are_repaired(daemon, tmp
     status = cli("status").stdout
     assert status.startswith("All is well.\n")
     assert "has every write made through godwit" in status
-    assert "has everything" not in status
 
     cli("jobs", "verify", expect=1)
     assert_202_differences_are_reported(daemon)

@@ -195,7 +195,7 @@ def test_invalid_calls_are_explained(pg):
         (lambda: pg.cluster.write("selct 1"), "syntax error"),
         (lambda: pg.cluster.write("begin"), "transaction()"),
         (lambda: Cluster(), "no server specified"),
-        (lambda: Cluster("no=such").health(), "invalid connection string.*such"),
+        (lambda: Cluster("no=such").health(), 'invalid connection string.*"no".*for example'),
     ]:
         with pytest.raises(InvalidArgumentError, match=text) as caught:
             call()
