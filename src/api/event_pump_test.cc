@@ -10,10 +10,13 @@ namespace {
 
 Event numbered(std::uint64_t number) { return {.number = number}; }
 
+// Each test declares the pump last, so that its thread is joined before the variables that the
+// handlers use are destroyed.
+
 TEST(EventPumpTest, handlers_receive_events_in_order_on_another_thread) {
-  EventPump pump(null_log());
   std::promise<void> done;
   std::vector<std::uint64_t> heard;
+  EventPump pump(null_log());
   (void)pump.add([&](const Event& event) {
     heard.push_back(event.number);
     if (event.number == 3) done.set_value();
@@ -24,12 +27,12 @@ TEST(EventPumpTest, handlers_receive_events_in_order_on_another_thread) {
 }
 
 TEST(EventPumpTest, a_slow_handler_does_not_block_producers_and_old_events_are_dropped) {
-  EventPump pump(null_log());
   std::promise<void> go_on;
   std::promise<void> begun;
   std::promise<std::uint64_t> next;
   bool first = true;
   bool second = true;
+  EventPump pump(null_log());
   (void)pump.add([&](const Event& event) {
     if (std::exchange(first, false)) {
       begun.set_value();
@@ -47,8 +50,8 @@ TEST(EventPumpTest, a_slow_handler_does_not_block_producers_and_old_events_are_d
 }
 
 TEST(EventPumpTest, a_handler_that_throws_is_counted_and_called_again) {
-  EventPump pump(null_log());
   std::promise<void> done;
+  EventPump pump(null_log());
   (void)pump.add([&](const Event& event) {
     if (event.number == 2) done.set_value();
     throw event.number;
@@ -61,9 +64,10 @@ TEST(EventPumpTest, a_handler_that_throws_is_counted_and_called_again) {
 }
 
 TEST(EventPumpTest, a_handler_that_was_removed_is_not_called_any_more) {
-  EventPump pump(null_log());
   std::atomic<int> calls = 0;
   std::promise<void> begun;
+  std::promise<void> done;
+  EventPump pump(null_log());
   const auto handler = pump.add([&](const Event&) {
     if (++calls == 1) begun.set_value();
   });
@@ -71,7 +75,6 @@ TEST(EventPumpTest, a_handler_that_was_removed_is_not_called_any_more) {
   begun.get_future().wait();
   pump.remove(*handler);
   const int until_now = calls;
-  std::promise<void> done;
   (void)pump.add([&](const Event& event) {
     if (event.number == 5000) done.set_value();
   });
@@ -81,12 +84,12 @@ TEST(EventPumpTest, a_handler_that_was_removed_is_not_called_any_more) {
 }
 
 TEST(EventPumpTest, a_handler_may_remove_itself) {
-  EventPump pump(null_log());
   std::promise<void> done;
   std::uint64_t own = 0;
   std::atomic<int> calls = 0;
   std::promise<void> known;
   std::shared_future<void> is_known = known.get_future().share();
+  EventPump pump(null_log());
   own = *pump.add([&, is_known](const Event&) {
     is_known.wait();
     ++calls;
