@@ -43,7 +43,7 @@ struct Event {
   std::string target;   ///< the store concerned (a target or the primary), or empty
   std::string key;      ///< the key concerned, or empty
   std::string message;  ///< human-readable details
-  bool failed = false;  ///< only for `sync_completed`
+  bool failed = false;  ///< only for `sync_completed`: the sync was aborted
 };
 
 /// See ReplicatedStore::on_event.

@@ -112,7 +112,7 @@ def _modules() -> list[Path]:
     if not (os.environ.get("CXX") or shutil.which("clang++-19") or shutil.which("clang++")):
         missing.append("clang++-19")
     if missing:
-        sys.exit(f"cannot compile godwit: {', '.join(missing)} not found; run scripts/setup --build")
+        sys.exit(f"cannot compile godwit: {', '.join(missing)} not found; run scripts/setup --python")
     build = ROOT / "build" / "wheel"
     options = {
         "GODWIT_TESTS": "OFF",
@@ -126,5 +126,5 @@ def _modules() -> list[Path]:
         ["cmake", "--build", str(build), "--target", "godwit_python", "godwit_python_postgres"],
     ):
         if subprocess.run(command, cwd=ROOT).returncode:
-            sys.exit("cannot compile godwit: if a dependency is missing, run scripts/setup --build")
+            sys.exit("cannot compile godwit: if a dependency is missing, run scripts/setup --python")
     return sorted((build / "python" / "godwit").glob("_*.so"))

@@ -68,7 +68,7 @@ def test_missing_build_tools_are_named(home, variables, missing):
     result = subprocess.run(
         [sys.executable, "-B", "-c", BUILD_WHEEL], cwd=home, env=env, capture_output=True, text=True
     )
-    assert f"cannot compile godwit: {missing} not found; run scripts/setup --build" in result.stderr
+    assert f"cannot compile godwit: {missing} not found; run scripts/setup --python" in result.stderr
 
 
 @pytest.mark.tools

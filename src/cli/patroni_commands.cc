@@ -20,7 +20,7 @@ struct PatroniArguments {
 };
 using SharedPatroni = std::shared_ptr<PatroniArguments>;
 
-/// Prints the candidates for promotion. Fails if `to` (or, if empty, every standby) is ineligible.
+/// Prints the candidates for promotion. Fails if `to` is ineligible, or if no standby is eligible.
 Task<void> show_plan(Session& session, const patroni::MemberApi& api, const PatroniCluster& cluster,
                      std::string to) {
   GODWIT_CO_TRY(const std::vector<patroni::Candidate> candidates,

@@ -159,8 +159,8 @@ asio::awaitable<bool> Failover::hold(const Context& context, const Leader& leade
   const Context limited = context.with_timeout(kProbeTimeout);
   Connected postgres = co_await machines_.connect(limited, leader.member.host, leader.member.port);
   if (postgres.port != Port::open) co_return false;
-  // An idle connection opened during shutdown would delay the shutdown, so hold it only if the
-  // server is still running. A later shutdown closes existing connections first.
+  // Hold the idle connection only if the server is running. A shutdown in progress would wait for
+  // the connection, whereas a shutdown that starts later closes it.
   const Result<MemberReport> report = co_await api_.look(limited, leader.member);
   if (report && report->state == "stopping") watch_.doubt_leader();
   if (!report || report->state != "running") co_return true;

@@ -166,7 +166,7 @@ Task<ExternalChange> Replica::reconcile_locked(const Context& context, const std
   } else {
     done = co_await reconcile_absence(context, key, record, stance);
   }
-  // A reader would take not_found to mean that the object does not exist.
+  // Report an in-doubt write, because not_found would mean that the object does not exist.
   if (is_nowhere(done)) co_return write_in_doubt(*store_, key);
   co_return done;
 }

@@ -35,7 +35,7 @@ class HedgedRead {
   HedgedRead(const Context& context, const std::vector<Member*>& order, const Read& read)
       : context_(context), order_(order), read_(read), tasks_(context.world().executor()) {}
 
-  /// Performs the read; call only once. Errors: the error of the last store.
+  /// Performs the read; call only once. If every store fails, returns the error that arrived last.
   [[nodiscard]] Task<T> run(Duration patience, Hedges& hedges) {
     World& world = context_.world();
     std::size_t first_hedge = order_.size();

@@ -151,7 +151,7 @@ class PrimaryReplica final : public ReplicaGroup {
   std::unique_ptr<PrimaryLease> lease_;  ///< null if this node serves all stores
   Takeover takeover_;
   FailureDetector check_;  ///< checks the primary; with several nodes, this node's store
-  GroupState watched_;     ///< `health_`, `is_lost_`, `hold_` and `refusal_` describe its primary
+  GroupState watched_;     ///< the next four fields describe `watched_.primary`
   HealthTracker health_;
   bool is_lost_ = false;
   std::optional<FailoverHold> hold_;  ///< why a failed primary is not being replaced

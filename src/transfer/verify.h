@@ -42,8 +42,8 @@ struct RepairSummary {
   std::optional<Error> delete_refused;  ///< as in SyncSummary
 };
 
-/// Verifies, and copies the objects that are missing, different, doubtful or unreadable, or whose
-/// metadata differs. Optionally deletes extras (see `Extras`), but never if the source is empty.
+/// Verifies, and copies objects that are missing, unreadable, different in content or metadata, or
+/// suspect after a power loss. Can delete extras (see `Extras`), but never if the source is empty.
 [[nodiscard]] Task<RepairSummary> repair(const Context& context, Store& source, Store& target,
                                          const RepairOptions& options, Observer& observer);
 

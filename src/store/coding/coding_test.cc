@@ -83,8 +83,8 @@ class Watched final : public ForwardingStore {
   Below& below_;
 };
 
-/// Returns compressible text. Only the first frame is generated, which is slow in an unoptimised
-/// build. The rest repeats with an odd period, so no two frames or chunks are equal.
+/// Returns compressible text. Generating text is slow in an unoptimised build, so about one frame
+/// is generated and repeated. The period is odd, so no two frames or chunks are equal.
 std::string text_of(std::size_t size) {
   constexpr std::size_t kPeriod = kFrameSize + 4099;
   std::mt19937 random(static_cast<unsigned>(size));

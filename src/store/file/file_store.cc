@@ -150,7 +150,7 @@ class FileStore final : public Driver, public MountPoint {
     capabilities_.put_if_absent = true;
     capabilities_.get_if_match = true;
     capabilities_.list_has_etag = true;
-    // An MD5-style ETag always comes from a record that is still valid.
+    // An ETag has the form of an MD5 only while the file is unchanged since the MD5 was computed.
     capabilities_.etag_is_md5 = true;
     capabilities_.list_after_write = true;
     capabilities_.user_metadata = capabilities_.tags = true;
