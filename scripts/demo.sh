@@ -3,7 +3,7 @@
 godwit=$(realpath -m "${GODWIT:-build/quick/godwit}")
 if [ -z "${GODWIT:-}" ]; then
   scripts/setup --build
-  echo "Building godwit without optimisation. The first build takes about 3 minutes on two cores."
+  echo "Building godwit without optimisation. The first build takes about 4 minutes on two cores."
   cmake --preset quick -DGODWIT_TESTS=OFF >/dev/null
   NINJA_STATUS='[%p, %es] ' cmake --build build/quick --parallel "$(nproc)" --target godwit
 elif [ ! -f "$godwit" ] || [ ! -x "$godwit" ]; then
