@@ -106,7 +106,14 @@ Task<bool> Jobs::has_arrived(const Context& context, Part& part, std::uint32_t& 
   const Context patient = context.with_timeout(stores_.options().health_check_timeout);
   const auto there = co_await part.target.state_of(patient, key);
   if (!there && there.error().code() == Code::unsupported) co_return fail(Error(there.error()));
-  co_return there && !is_news(part.known.record, there->record);
+  if (!there) co_return false;
+  // The record of a rejected object also lists the version, and the rejection can be recorded at
+  // any moment. A feed entry reads the record and the rejection together.
+  const auto entry = co_await part.target.read_key(patient, key);
+  if (entry && entry->stored.gap == catalog::Gap::refused) {
+    co_return fail(Code::unsupported, "the store cannot hold the object: " + entry->stored.refusal);
+  }
+  co_return entry && !is_news(part.known.record, entry->record);
 }
 
 Result<JobStatus> Jobs::status(std::uint64_t number) const {
