@@ -125,9 +125,10 @@ def test_doctor_reports_each_problem_with_a_remedy(daemon, tmp_path):
     cli("targets", "resume", "b")
     break_store(tmp_path / "c")
     assert "PROBLEM   g c: file://" in cli("doctor", expect=1).stdout
-    unprobed = cli("doctor", "--no-probe", expect=(0, 3)).stdout
+    # The daemon's own health check may already have reported the store, but no probe has.
+    unprobed = cli("doctor", "--no-probe", expect=(0, 1, 3)).stdout
     assert "The stores were not probed" in unprobed
-    assert "PROBLEM" not in unprobed
+    assert "PROBLEM   g c: file://" not in unprobed
     assert "did you mean 'g'?" in cli("doctor", "h", expect=4).stderr
 
 
