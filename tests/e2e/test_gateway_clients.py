@@ -188,7 +188,7 @@ def test_the_examples_in_the_s3_guide_work(recent, gateway, godwit, ceph, tmp_pa
         return re.findall(f"```{language}\n(.*?)```", page, re.DOTALL)
 
     page = (HERE.parents[1] / "docs/guides/s3.md").read_text(encoding="utf-8")
-    page = re.sub("/etc/godwit/|/var/lib/|/srv/", f"{tmp_path}/", page)
+    page = re.sub("/etc/godwit|/var/lib|/srv", str(tmp_path), page)
     page = page.replace(":9000", f":{gateway.port}")
     page = page.replace("s3://backups?endpoint=https://s3.sgp1.example.com",
                         ceph.a.url(ceph.a.new_bucket("guide")))

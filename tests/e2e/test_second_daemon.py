@@ -16,6 +16,13 @@ def configure(daemon, settings):
     return daemon.configure(failover=True, group=settings)
 
 
+def start_and_claim_stores(daemon):
+    """A daemon on new stores is ready before it has written its marker to them."""
+    daemon.start()
+    eventually(lambda: all((daemon.home / store / ".godwit/group").exists() for store in "abc"))
+    return daemon
+
+
 def assert_refuses_to_start(daemon, message):
     assert daemon.launch().wait_exit() == 5
     assert message in daemon.log()
@@ -24,7 +31,7 @@ def assert_refuses_to_start(daemon, message):
 @pytest.mark.slow
 def test_only_one_daemon_serves_a_group(make_daemon):
     first, second = (configure(make_daemon(name), NEVER_TAKE_OVER) for name in ("first", "second"))
-    first.start().put("k", b"1")
+    start_and_claim_stores(first).put("k", b"1")
     assert_refuses_to_start(second, "the group is served by another node")
     first.put("k", b"2")
     assert first.stop() == 0
@@ -37,7 +44,7 @@ def test_only_one_daemon_serves_a_group(make_daemon):
 
 def test_sigterm_ends_the_wait_for_the_previous_daemon(make_daemon):
     first, second = (configure(make_daemon(name), NEVER_TAKE_OVER) for name in ("first", "second"))
-    first.start().kill()
+    start_and_claim_stores(first).kill()
     second.launch()
     eventually(lambda: "waiting to detect whether another node" in second.log())
     second.stop()
@@ -47,7 +54,7 @@ def test_sigterm_ends_the_wait_for_the_previous_daemon(make_daemon):
 def test_replaced_daemon_stops_writing_and_no_acknowledged_write_is_lost(make_daemon):
     settings = TAKE_OVER_SOON + 'late_write_window = "1s"\n'
     first, second = (configure(make_daemon(name), settings) for name in ("first", "second"))
-    first.start().wait_settled()
+    start_and_claim_stores(first).wait_settled()
     with first.frozen():
         second.start().wait_settled()
         second.put("second", b"1")

@@ -33,7 +33,7 @@ class EmptyMachine(Machine):
                 "sh",
                 "-ec",
                 f"""
-                cp -a /etc {own} && mount --bind {own} /etc
+                cp -a /etc {own} && rm -rf {own}/godwit && mount --bind {own} /etc
                 for each in /var/lib /run/postgresql; do mount -t tmpfs tmpfs $each; done
                 mkdir /var/lib/postgresql && chown postgres: /var/lib/postgresql /run/postgresql
                 echo ready && exec sleep infinity""",
