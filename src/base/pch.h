@@ -1,6 +1,8 @@
 #pragma once
 
 // Precompiled once, for every target: what nearly all files need and what is slow to parse.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
