@@ -12,13 +12,13 @@
 #include <string>
 #include <thread>
 
+#include "group/group.h"
 #include "kv/rocks_engine.h"
 #include "store/rocksdb/rocks_store.h"
 #include "support/measure.h"
-#include "topology/multi_primary.h"
 #include "world/real/real_world.h"
 
-namespace godwit::topology {
+namespace godwit::group {
 namespace {
 
 using Clock = std::chrono::steady_clock;
@@ -183,16 +183,15 @@ std::unique_ptr<Store> open_store(World& world, kv::Engine& engine, const std::s
   return must(registry.open(world, spec));
 }
 
-asio::awaitable<std::unique_ptr<MultiPrimary>> open_group(World& world, kv::Engine& engine,
-                                                          const std::string& directory) {
+asio::awaitable<std::unique_ptr<Group>> open_group(World& world, kv::Engine& engine,
+                                                   const std::string& directory) {
   std::vector<ReplicaStore> stores;
   for (const std::string region : kRegions) {
     stores.push_back({region, region, open_store(world, engine, directory + "/" + region)});
   }
   const Context context(world);
-  MultiPrimaryOptions options{.group = "g", .region = kRegions[0], .data_dir = directory + "/data"};
-  co_return must(
-      co_await MultiPrimary::open(context, engine, std::move(options), std::move(stores)));
+  GroupOptions options{.group = "g", .region = kRegions[0], .data_dir = directory + "/data"};
+  co_return must(co_await Group::open(context, engine, std::move(options), std::move(stores)));
 }
 
 class BarePuts final : public Work {
@@ -231,7 +230,7 @@ class GroupPuts final : public Work {
 };
 
 /// Waits until all stores have been contacted and the replicas are in sync.
-asio::awaitable<void> until_equal(World& world, const MultiPrimary& group) {
+asio::awaitable<void> until_equal(World& world, const Group& group) {
   const Context context(world);
   while (true) {
     const GroupStatus status = group.status();
@@ -341,10 +340,10 @@ asio::awaitable<void> measure_repair(World& world, std::string directory, std::u
 }
 
 }  // namespace
-}  // namespace godwit::topology
+}  // namespace godwit::group
 
 int main(int count, char** words) {
-  using namespace godwit::topology;
+  using namespace godwit::group;
   const std::vector<std::string> arguments(words + 1, words + count);
   if (arguments.size() < 2) {
     std::fprintf(stderr, "usage: primaries_bench catalog|commits|put|repair DIR [KEYS]\n");

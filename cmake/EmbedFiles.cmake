@@ -1,5 +1,5 @@
 # cmake -DNAMES=a.js;b.css -DPATHS=/x/a.js;/y/b.css -DGZIP=gzip -DOUT=DIR -P EmbedFiles.cmake
-# Generates DIR/assets.cc, which defines godwit::service::assets(): the plain and gzipped bytes of
+# Generates DIR/assets.cc, which defines godwit::daemon::assets(): the plain and gzipped bytes of
 # each file, and an ETag. The assembler includes the bytes, which is faster than compiling arrays.
 set(blocks "")
 set(symbols "")
@@ -27,7 +27,7 @@ foreach(name path IN ZIP_LISTS NAMES PATHS)
 endforeach()
 
 file(WRITE ${OUT}/assets.cc "// Made by cmake/EmbedFiles.cmake.
-#include \"service/dashboard.h\"
+#include \"daemon/dashboard.h\"
 
 __asm__(R\"(
 .section .rodata.godwit_assets,\"a\",@progbits
@@ -35,7 +35,7 @@ ${blocks}.previous
 )\");
 
 ${symbols}
-namespace godwit::service {
+namespace godwit::daemon {
 
 std::span<const Asset> assets() {
   static const Asset all[] = {
@@ -43,5 +43,5 @@ ${rows}  };
   return all;
 }
 
-}  // namespace godwit::service
+}  // namespace godwit::daemon
 ")

@@ -1,11 +1,11 @@
 # Defines godwit::godwit, the library that applications link: one archive of all layers except
-# postgres, patroni, service and cli. Also installs include/godwit and the find_package(godwit)
+# postgres, patroni, config, daemon and cli. Also installs include/godwit and the find_package(godwit)
 # files.
 include(CMakePackageConfigHelpers)
 include(GNUInstallDirs)
 set(objects)
 foreach(layer ${GODWIT_LAYERS})
-  if(NOT layer MATCHES "^(postgres|patroni|service|cli)$")
+  if(NOT layer MATCHES "^(postgres|patroni|config|daemon|cli)$")
     list(APPEND objects $<TARGET_OBJECTS:godwit_${layer}>)
   endif()
 endforeach()
@@ -19,7 +19,7 @@ target_compile_features(godwit_library INTERFACE cxx_std_23)
 target_link_libraries(godwit_library INTERFACE OpenSSL::SSL OpenSSL::Crypto PkgConfig::XXHASH
                                                PkgConfig::ROCKSDB PkgConfig::ZSTD PkgConfig::ZLIB
                                                PkgConfig::LIBPQ PkgConfig::HIREDIS
-                                               Threads::Threads)
+                                               PkgConfig::FMT Threads::Threads)
 
 # godwit::postgres, the client library for PostgreSQL clusters.
 add_library(godwit_postgres_library STATIC $<TARGET_OBJECTS:godwit_postgres>)

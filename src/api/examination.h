@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "godwit/verification.h"
-#include "topology/comparison.h"
+#include "repair/comparison.h"
 #include "world/context.h"
 #include "world/signal.h"
 
@@ -19,7 +19,7 @@ class BackgroundVerify {
   static constexpr std::size_t kMaxQueued = 1000;
   /// The callbacks through which the work reports findings and progress.
   struct Sinks {
-    topology::FindingSink finding;
+    repair::FindingSink finding;
     ProgressSink progress;
   };
   /// The operation to run. A verify sets only `found` in the report, and a sync sets nothing.

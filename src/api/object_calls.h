@@ -10,7 +10,7 @@
 #include "world/body.h"
 #include "world/context.h"
 
-namespace godwit::topology {
+namespace godwit::group {
 class ReplicaGroup;
 }
 
@@ -18,8 +18,8 @@ namespace godwit::api {
 
 /// Direct access to an open store for coroutines on its own event loop, without thread switches.
 struct GroupOnLoop {
-  topology::ReplicaGroup& group;  ///< valid until the store is closed
-  Context context;                ///< without a deadline
+  group::ReplicaGroup& group;  ///< valid until the store is closed
+  Context context;             ///< without a deadline
 };
 
 /// An object whose body is streamed to the reader.

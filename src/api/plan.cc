@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "base/suggest.h"
+#include "clock/version.h"
 #include "coordination/coordinator.h"
 #include "http/url.h"
 #include "store/schemes/schemes.h"
-#include "version/version.h"
 
 namespace godwit {
 namespace api {

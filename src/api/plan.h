@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "crdt/merge.h"
 #include "godwit/config.h"
 #include "store/spec.h"
-#include "version/merge.h"
 #include "world/disk.h"
 
 namespace godwit::api {

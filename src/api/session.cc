@@ -7,10 +7,10 @@
 #include "api/item_objects.h"
 #include "api/whole_body.h"
 #include "coordination/etcd_coordinator.h"
+#include "repair/versions.h"
 #include "store/coding/coded_store.h"
 #include "store/layers/layers.h"
 #include "store/schemes/schemes.h"
-#include "topology/versions.h"
 #include "world/disk.h"
 
 namespace godwit::api {
@@ -29,7 +29,7 @@ Result<void> take_data_dir(Disk& disk, const Plan& plan) {
   return fail(std::move(taken).error().with_context("data_dir"));
 }
 
-topology::TargetRole role_of(const ReplicaTarget& target) {
+group::TargetRole role_of(const ReplicaTarget& target) {
   return {.priority = target.priority,
           .is_read_replica = target.is_read_replica,
           .sync_timeout = target.sync_timeout,
@@ -146,26 +146,25 @@ Result<void> Session::listen_to_nodes(const ReplicationConfig& config) {
   return {};
 }
 
-Result<topology::MultiPrimaryOptions> Session::group_options(
-    const ReplicationConfig& config) const {
-  topology::MultiPrimaryOptions options{.group = config.name,
-                                        .region = config.region,
-                                        .data_dir = plan_.data_dir,
-                                        .topology = config.topology,
-                                        .mode = config.mode,
-                                        .on_insufficient_acks = config.on_insufficient_acks,
-                                        .min_sync_replicas = config.min_sync_replicas,
-                                        .policy = config.conflict_resolution,
-                                        .late_write_window = config.late_write_window,
-                                        .max_clock_drift = config.max_clock_drift,
-                                        .health_check_interval = config.health_check_interval,
-                                        .health_check_timeout = config.health_check_timeout,
-                                        .alerts = config.alerts,
-                                        .max_replication_lag = config.max_replication_lag,
-                                        .archive_retention = config.conflict_retention,
-                                        .keep_versions = config.keep_versions,
-                                        .detection = config.detection,
-                                        .remote = links_->peers()};
+Result<group::GroupOptions> Session::group_options(const ReplicationConfig& config) const {
+  group::GroupOptions options{.group = config.name,
+                              .region = config.region,
+                              .data_dir = plan_.data_dir,
+                              .topology = config.topology,
+                              .mode = config.mode,
+                              .on_insufficient_acks = config.on_insufficient_acks,
+                              .min_sync_replicas = config.min_sync_replicas,
+                              .policy = config.conflict_resolution,
+                              .late_write_window = config.late_write_window,
+                              .max_clock_drift = config.max_clock_drift,
+                              .health_check_interval = config.health_check_interval,
+                              .health_check_timeout = config.health_check_timeout,
+                              .alerts = config.alerts,
+                              .max_replication_lag = config.max_replication_lag,
+                              .archive_retention = config.conflict_retention,
+                              .keep_versions = config.keep_versions,
+                              .detection = config.detection,
+                              .remote = links_->peers()};
   for (const ReplicaTarget& each : config.targets) options.roles[each.name] = role_of(each);
   if (config.topology == Topology::primary_replica) {
     options.roles[config.primary.name] = role_of(ReplicaTarget());
@@ -224,7 +223,7 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
   const peers::Transports transports{.nodes = *node_client_, .forwarded = *client_};
   links_ =
       std::make_unique<peers::Links>(world_, transports, info_of(config, plan_), std::move(remote));
-  std::vector<topology::ReplicaStore> stores;
+  std::vector<group::ReplicaStore> stores;
   for (const Member& member : plan_.members) {
     GODWIT_CO_TRY(auto store, open_store(member));
     // Create the store only at the first open. Later, a missing store is lost or not mounted.
@@ -233,25 +232,25 @@ Task<void> Session::open_group(const Context& context, const ReplicationConfig& 
     stores.push_back(
         {.name = member.name, .region = region_of(config, member.name), .store = std::move(store)});
   }
-  GODWIT_CO_TRY(topology::MultiPrimaryOptions options, group_options(config));
+  GODWIT_CO_TRY(group::GroupOptions options, group_options(config));
   // With several nodes, the current primary is learned from the other nodes or from etcd.
   if (has_primary && options.remote.empty()) {
     options.primary = known.revision == 0 ? config.primary.name : known.state.primary;
   }
-  GODWIT_CO_TRY(auto all, co_await topology::MultiPrimary::open(
-                              context, engine_, std::move(options), std::move(stores)));
+  GODWIT_CO_TRY(auto all, co_await group::Group::open(context, engine_, std::move(options),
+                                                      std::move(stores)));
   stores_ = all.get();
-  jobs_ = std::make_unique<topology::Jobs>(world_, *stores_);
+  jobs_ = std::make_unique<repair::Jobs>(world_, *stores_);
   if (!has_primary) {
     group_ = std::move(all);
     co_return listen_to_nodes(config);
   }
-  topology::PrimaryReplicaOptions roles{.first = config.primary.name,
-                                        .read_preference = config.read_preference,
-                                        .failover = config.failover,
-                                        .nodes = links_->nodes(),
-                                        .has_etcd = !config.etcd.endpoints.empty()};
-  GODWIT_CO_TRY(auto group, co_await topology::PrimaryReplica::open(
+  primary::PrimaryReplicaOptions roles{.first = config.primary.name,
+                                       .read_preference = config.read_preference,
+                                       .failover = config.failover,
+                                       .nodes = links_->nodes(),
+                                       .has_etcd = !config.etcd.endpoints.empty()};
+  GODWIT_CO_TRY(auto group, co_await primary::PrimaryReplica::open(
                                 context, *coordinator_, std::move(roles), std::move(all)));
   with_primary_ = group.get();
   group_ = std::move(group);
@@ -425,7 +424,7 @@ Task<Head> Session::head(const std::string& key, const ReadOptions& options) {
 Task<OpenBody> Session::open_body(const std::string& key, const ReadOptions& options) {
   const Context context = streaming_context(options.timeout, options.request_id);
   const ReadOptions how = with_default_region(options);
-  GODWIT_CO_TRY(topology::Answer got, co_await group_->get(context, key, how));
+  GODWIT_CO_TRY(group::Answer got, co_await group_->get(context, key, how));
   OpenBody open{.ticket = ++last_ticket_};
   bodies_[open.ticket] = std::move(got.object.body);
   open.head = {.info = std::move(got.object.info),
@@ -493,10 +492,10 @@ Task<void> Session::add_target(const ReplicaTarget& target) {
   };
   GODWIT_CO_CHECK(co_await run_blocking(world_, std::move(check)));
   GODWIT_CO_TRY(auto store, open_store(member));
-  topology::ReplicaStore added{target.name, target.region, std::move(store)};
-  const topology::TargetRole role = role_of(target);
+  group::ReplicaStore added{target.name, target.region, std::move(store)};
+  const group::TargetRole role = role_of(target);
   GODWIT_CO_CHECK(co_await with_primary_->add_target(context, std::move(added), role));
-  GODWIT_CO_TRY(const topology::Member* const joined, stores_->find(target.name));
+  GODWIT_CO_TRY(const group::Member* const joined, stores_->find(target.name));
   // Errors are ignored because the store may be unreachable.
   (void)co_await make_place(context, member, joined->replica->store());
   co_return Result<void>();
@@ -541,12 +540,12 @@ Task<void> Session::resolve(const std::string& id, ReviewAction action) {
 
 Task<std::vector<ObjectVersion>> Session::versions(const std::string& key) {
   const Context context = this->context({}, "versions");
-  co_return co_await topology::versions_of(context, *stores_, key);
+  co_return co_await repair::versions_of(context, *stores_, key);
 }
 
 Task<RestoreReport> Session::restore(const RestoreOptions& options) {
   const Context context = streaming_context({}, "restore");
-  co_return co_await topology::restore(context, *group_, *stores_, options);
+  co_return co_await repair::restore(context, *group_, *stores_, options);
 }
 
 // Switchover and failover.

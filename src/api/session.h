@@ -14,10 +14,10 @@
 #include "http/client.h"
 #include "kv/rocks_engine.h"
 #include "peers/links.h"
+#include "primary/primary_replica.h"
+#include "repair/jobs.h"
 #include "store/layers/slow_calls.h"
 #include "store/registry.h"
-#include "topology/jobs.h"
-#include "topology/primary_replica.h"
 
 namespace godwit::api {
 
@@ -105,7 +105,7 @@ class Session {
 
   // Support for ObjectCalls.
 
-  [[nodiscard]] topology::ReplicaGroup& group() { return *group_; }
+  [[nodiscard]] group::ReplicaGroup& group() { return *group_; }
   /// Returns a context for streaming a body, which has no deadline if `timeout` is 0.
   [[nodiscard]] Context streaming_context(Duration timeout, const std::string& request_id) const;
   /// Returns `options` with the region defaulting to this node's.
@@ -128,8 +128,7 @@ class Session {
   [[nodiscard]] Task<void> open_coordinator(const Context& context,
                                             const ReplicationConfig& config);
   /// Returns the options that all topologies share.
-  [[nodiscard]] Result<topology::MultiPrimaryOptions> group_options(
-      const ReplicationConfig& config) const;
+  [[nodiscard]] Result<group::GroupOptions> group_options(const ReplicationConfig& config) const;
   [[nodiscard]] Result<std::unique_ptr<Store>> open_store(const Member& member);
   [[nodiscard]] Task<void> make_place(const Context& context, const Member& member, Store& store);
   [[nodiscard]] Task<void> let_go();
@@ -151,10 +150,10 @@ class Session {
   kv::RocksEngine engine_;
   StoreRegistry registry_;
   std::unique_ptr<Coordinator> coordinator_;
-  std::unique_ptr<topology::ReplicaGroup> group_;
-  topology::MultiPrimary* stores_ = nullptr;          ///< `group_`, or the stores underneath it
-  topology::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary
-  std::unique_ptr<topology::Jobs> jobs_;
+  std::unique_ptr<group::ReplicaGroup> group_;
+  group::Group* stores_ = nullptr;                   ///< `group_`, or the stores underneath it
+  primary::PrimaryReplica* with_primary_ = nullptr;  ///< `group_`, if it has a primary
+  std::unique_ptr<repair::Jobs> jobs_;
   std::unique_ptr<peers::Links> links_;  ///< connections to other nodes
   Ticket last_ticket_ = 0;
   std::map<Ticket, std::unique_ptr<Body>> bodies_;

@@ -6,10 +6,9 @@
 namespace godwit::api {
 namespace {
 
-Task<RepairReport> sync_into(const Context& context, topology::MultiPrimary& stores,
-                             std::string only, std::shared_ptr<SyncAllReport> report,
-                             const ProgressSink& progress) {
-  GODWIT_CO_TRY(*report, co_await topology::sync(context, stores, std::move(only), progress));
+Task<RepairReport> sync_into(const Context& context, group::Group& stores, std::string only,
+                             std::shared_ptr<SyncAllReport> report, const ProgressSink& progress) {
+  GODWIT_CO_TRY(*report, co_await repair::sync(context, stores, std::move(only), progress));
   co_return RepairReport();
 }
 
@@ -60,7 +59,7 @@ Task<Ticket> Session::open_verify(const std::string& target, const VerifyOptions
                                     const Context& context,
                                     const BackgroundVerify::Sinks& sinks) mutable {
     if (options.progress) options.progress = sinks.progress;
-    return topology::verify(context, *stores_, target, options, sinks.finding);
+    return repair::verify(context, *stores_, target, options, sinks.finding);
   };
   const Context context = this->context(options.timeout, options.request_id);
   co_return co_await open_examination(context, std::move(work));
@@ -71,7 +70,7 @@ Task<Ticket> Session::open_repair(const std::string& target, const RepairOptions
                                     const Context& context,
                                     const BackgroundVerify::Sinks& sinks) mutable {
     if (options.progress) options.progress = sinks.progress;
-    return topology::repair(context, *stores_, target, options, sinks.finding);
+    return repair::repair(context, *stores_, target, options, sinks.finding);
   };
   const Context context = this->context(options.timeout, options.request_id);
   co_return co_await open_examination(context, std::move(work));

@@ -5,7 +5,7 @@ godwit_add_library(cli
           progress_line.cc prune_command.cc reference.cc review_command.cc review_view.cc run_command.cc service_client.cc service_commands.cc
           service_view.cc session.cc setup_command.cc standard_streams.cc sync_commands.cc upkeep_commands.cc version_commands.cc
   DEPS base world http store store_schemes store_s3 store_layers store_coding transfer
-       postgres patroni service
+       postgres patroni config daemon
   LINK CLI11::CLI11 nlohmann_json::nlohmann_json
   TESTS cli_test.cc doctor_view_test.cc job_view_test.cc output_test.cc patroni_view_test.cc postgres_view_test.cc review_view_test.cc service_view_test.cc)
 # Commands in larger batches would collide on private names such as `print`.

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "service/config.h"
-#include "service/request.h"
+#include "config/config.h"
+#include "daemon/request.h"
 #include "world/disk.h"
 
 namespace godwit::cli {
@@ -52,10 +52,10 @@ std::string trim(const std::string& text) {
 }
 
 /// Returns the API's URL, using loopback for a wildcard listen address.
-Result<std::string> api_url(const service::ApiConfig& api) {
-  auto parsed = service::parse_listen(api.listen);
+Result<std::string> api_url(const config::ApiConfig& api) {
+  auto parsed = config::parse_listen(api.listen);
   if (!parsed) return fail(std::move(parsed).error().with_context("'listen' of [api]"));
-  service::ListenAt at = *std::move(parsed);
+  config::ListenAt at = *std::move(parsed);
   if (at.address.empty() || at.address == "0.0.0.0") at.address = "127.0.0.1";
   if (at.address == "::") at.address = "::1";
   const bool is_v6 = at.address.contains(':');
@@ -122,7 +122,7 @@ void add_rclone(Config& config, World& world) {
 
 Result<Config> load_config(World& world, const std::string& named,
                            const std::string& working_directory) {
-  GODWIT_TRY(service::Config read, service::load_config(world, named, working_directory));
+  GODWIT_TRY(config::Config read, config::load_config(world, named, working_directory));
   Config config{.remotes = std::move(read.stores), .file = std::move(read.file)};
   for (const ReplicationConfig& group : read.groups) config.groups.push_back(group.name);
   GODWIT_TRY(config.api, api_url(read.api));

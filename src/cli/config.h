@@ -20,7 +20,7 @@ struct Config {
   std::string api;                  ///< URL of the daemon's API on this machine
 };
 
-/// Loads godwit.toml (see `service::load_config`), then adds the remotes from $RCLONE_CONFIG or
+/// Loads godwit.toml (see `config::load_config`), then adds the remotes from $RCLONE_CONFIG or
 /// ~/.config/rclone/rclone.conf. godwit.toml wins if both define a name. An unreadable or encrypted
 /// rclone.conf is recorded in `unusable` and is not an error.
 [[nodiscard]] Result<Config> load_config(World& world, const std::string& named,

@@ -2,14 +2,14 @@
 #include <memory>
 
 #include "cli/app.h"
-#include "service/config.h"
+#include "config/config.h"
 #include "store/coding/coding_spec.h"
 #include "store/coding/key_file.h"
 
 namespace godwit::cli {
 namespace {
 
-void describe_s3(Session& session, const service::S3Config& s3) {
+void describe_s3(Session& session, const config::S3Config& s3) {
   const gateway::Config& config = s3.gateway;
   const std::string scheme = s3.certificate_file.empty() ? "http://" : "https://";
   session.output().line("s3 on " + scheme + s3.listen + ": " +
@@ -34,10 +34,10 @@ Result<void> check_keys(World& world, const std::string& name, StoreSpec spec) {
 
 Task<int> check_config(Session& session, std::string file) {
   const std::string& named = file.empty() ? session.config().file : file;
-  GODWIT_CO_TRY(service::Config config,
-                service::load_config(session.world(), named, session.streams().working_directory));
-  GODWIT_CO_CHECK(service::add_group_of_environment(session.world(), config));
-  GODWIT_CO_CHECK(service::check_listen_security(config.api));
+  GODWIT_CO_TRY(config::Config config,
+                config::load_config(session.world(), named, session.streams().working_directory));
+  GODWIT_CO_CHECK(config::add_group_of_environment(session.world(), config));
+  GODWIT_CO_CHECK(config::check_listen_security(config.api));
   for (const auto& [name, spec] : config.stores) {
     GODWIT_CO_CHECK(check_keys(session.world(), name, spec));
   }

@@ -3,7 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
-#include "service/config.h"
+#include "config/config.h"
 
 namespace godwit::cli {
 namespace {
@@ -41,8 +41,8 @@ void add_cluster_options(CLI::App& command, ClusterChoice& choice) {
 }
 
 Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session) {
-  GODWIT_TRY(service::Config read, service::load_config(session.world(), session.config().file,
-                                                        session.streams().working_directory));
+  GODWIT_TRY(config::Config read, config::load_config(session.world(), session.config().file,
+                                                      session.streams().working_directory));
   return std::move(read.postgres);
 }
 

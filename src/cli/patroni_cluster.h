@@ -32,7 +32,7 @@ struct PatroniCluster {
 /// Adds the CLUSTER argument and the options for selecting a cluster without godwit.toml.
 void add_cluster_options(CLI::App& command, ClusterChoice& choice);
 
-/// Returns the clusters in godwit.toml. Errors: see `service::load_config`.
+/// Returns the clusters in godwit.toml. Errors: see `config::load_config`.
 [[nodiscard]] Result<std::vector<patroni::ClusterConfig>> known_clusters(Session& session);
 /// Resolves `choice`. Errors: invalid_argument if it is unknown or ambiguous.
 [[nodiscard]] Result<patroni::ClusterConfig> find_cluster(Session& session,

@@ -6,8 +6,8 @@
 
 #include "base/version.h"
 #include "cli/app.h"
-#include "service/api.h"
-#include "service/config.h"
+#include "config/config.h"
+#include "daemon/api.h"
 #include "store/coding/coding_spec.h"
 #include "world/disk.h"
 
@@ -259,10 +259,10 @@ std::string stores_page(const StoreRegistry& registry) {
   return out.str();
 }
 
-void add_section(std::ostream& out, const service::SectionInfo& section) {
+void add_section(std::ostream& out, const config::SectionInfo& section) {
   out << "\n## `[" << section.name << "]`\n\n"
       << "| key | values | default | meaning |\n|---|---|---|---|\n";
-  for (const service::KeyInfo& key : section.keys) {
+  for (const config::KeyInfo& key : section.keys) {
     const std::string fallback = key.fallback.empty() ? "" : "`" + key.fallback + "`";
     out << "| `" << key.name << "` | " << key.values << " | " << fallback << " | " << key.help
         << " |\n";
@@ -274,15 +274,15 @@ std::string config_page() {
   out << heading("godwit.toml", "config")
       << "The file is read from `--config`, otherwise from `$GODWIT_CONFIG`, otherwise from "
          "the first existing path among\n"
-      << listed(service::config_places()) << ".\n"
+      << listed(config::config_places()) << ".\n"
       << "An unknown key is reported with its line and the nearest match. `godwit config "
          "check` validates the file without starting anything.\n\n"
          "Durations are written as `\"250ms\"`, `\"30s\"`, `\"5m\"`, `\"2h\"` or `\"7d\"`, "
          "and sizes as `\"8MiB\"` or `\"100MB\"`. A key of `[node]`,\n"
          "`[api]` or `[log]` that the file omits is read from the environment (`"
-      << service::variable_of("api", "listen")
+      << config::variable_of("api", "listen")
       << "` is `listen` of `[api]`). `godwit run --set api.listen=...` overrides both.\n";
-  for (const service::SectionInfo& section : service::config_sections()) {
+  for (const config::SectionInfo& section : config::config_sections()) {
     add_section(out, section);
   }
   out << "\n`NAME:PREFIX` on the command line refers to that prefix in the store `NAME`. Remotes "
@@ -292,7 +292,7 @@ std::string config_page() {
          "`backups` from these variables:\n\n"
          "| variable | values | default | meaning |\n"
          "|---|---|---|---|\n";
-  for (const service::KeyInfo& variable : service::group_variables()) {
+  for (const config::KeyInfo& variable : config::group_variables()) {
     out << "| `" << variable.name << "` | " << variable.values << " | " << variable.fallback
         << " | " << variable.help << " |\n";
   }
@@ -309,7 +309,7 @@ Pages pages_of(Session& session, const CLI::App& app, const std::string& form) {
   if (form == "markdown") return markdown(app);
   if (form == "stores") return {{"stores.md", stores_page(session.registry())}};
   if (form == "config") return {{"config.md", config_page()}};
-  return {{"openapi.json", service::openapi()}};
+  return {{"openapi.json", daemon::openapi()}};
 }
 
 /// `app` is the root of the command tree.

@@ -1,7 +1,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cli/app.h"
-#include "service/daemon.h"
+#include "daemon/daemon.h"
 
 namespace godwit::cli {
 
@@ -23,8 +23,8 @@ void add_run_command(CLI::App& app, RunRequest& request) {
 }
 
 int run_service(const RunRequest& request, const GlobalOptions& options, const Streams& streams) {
-  service::DaemonOptions daemon{.config_file = options.config_file,
-                                .working_directory = streams.working_directory};
+  daemon::DaemonOptions daemon{.config_file = options.config_file,
+                               .working_directory = streams.working_directory};
   for (const std::string& setting : request.settings) {
     const std::size_t equals = setting.find('=');
     if (equals == std::string::npos) {
@@ -33,11 +33,11 @@ int run_service(const RunRequest& request, const GlobalOptions& options, const S
     }
     daemon.overrides.emplace_back(setting.substr(0, equals), setting.substr(equals + 1));
   }
-  switch (service::run_daemon(daemon, streams.err)) {
-    case service::DaemonEnd::stopped: return kDone;
-    case service::DaemonEnd::bad_config: return kUsage;
-    case service::DaemonEnd::taken: return kTaken;
-    case service::DaemonEnd::failed: return kFatal;
+  switch (daemon::run_daemon(daemon, streams.err)) {
+    case daemon::DaemonEnd::stopped: return kDone;
+    case daemon::DaemonEnd::bad_config: return kUsage;
+    case daemon::DaemonEnd::taken: return kTaken;
+    case daemon::DaemonEnd::failed: return kFatal;
   }
   return kFatal;
 }

@@ -1,6 +1,6 @@
 #include "coordination/coordinator.h"
 
-#include "version/version.h"
+#include "clock/version.h"
 
 namespace godwit {
 namespace {

@@ -43,7 +43,7 @@ struct GroupSnapshot {
 inline constexpr std::size_t kMaxTargets = 64;  ///< maximum size of `fenced`
 
 /// The service through which the nodes of a group agree on the primary, the epoch and the fenced
-/// stores. Which node may write is decided by a lease (topology/primary_lease.h), or by the stores'
+/// stores. Which node may write is decided by a lease (primary/primary_lease.h), or by the stores'
 /// markers if one node serves all stores.
 ///
 /// Changing the primary is a `compare_and_swap` to a higher epoch, made before the new primary

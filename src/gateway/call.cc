@@ -104,7 +104,7 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   bucket.reads.range = range;
   GODWIT_CO_TRY(AdmissionControl::Share stream, call.room.for_download());
   auto read = co_await bucket.group->get(bucket.context, key, bucket.reads);
-  GODWIT_CO_TRY(topology::Answer got, where(std::move(read), Code::not_found, kNoSuchKey));
+  GODWIT_CO_TRY(group::Answer got, where(std::move(read), Code::not_found, kNoSuchKey));
   if (judge_conditions(headers, "x-amz-copy-source-", got.object.info) != Verdict::holds) {
     co_return refuse(kPreconditionFailed, "a precondition on the copy source failed");
   }

@@ -21,7 +21,7 @@ constexpr Bytes kMaxPartSize = 5 * kGiB;
 
 struct OpenUpload {
   Object object;
-  topology::Uploads at;
+  group::Uploads at;
   UploadId id;
 };
 
@@ -43,7 +43,7 @@ S3Task<OpenUpload> upload_of(const Call& call) {
   }
   const Context context = object.bucket.patient();
   const std::string store = id.substr(0, slash);
-  GODWIT_CO_TRY(topology::Uploads at,
+  GODWIT_CO_TRY(group::Uploads at,
                 of_upload(co_await object.bucket.group->uploads(context, store)));
   UploadId upload{object.key, id.substr(slash + 1)};
   co_return OpenUpload{std::move(object), std::move(at), std::move(upload)};
@@ -174,7 +174,7 @@ Reply create_upload(const Call& call) {
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
   const Context context = object.bucket.patient();
   const std::string any;
-  GODWIT_CO_TRY(const topology::Uploads at, co_await object.bucket.group->uploads(context, any));
+  GODWIT_CO_TRY(const group::Uploads at, co_await object.bucket.group->uploads(context, any));
   GODWIT_CO_TRY(const UploadId upload, co_await at.multipart->create(context, object.key, options));
   XmlWriter xml("InitiateMultipartUploadResult");
   xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
@@ -254,7 +254,7 @@ Reply list_uploads(const Call& call) {
                         .most = std::min<std::size_t>(most, kFullPage)};
   const Context context = bucket.patient();
   const std::string any;
-  GODWIT_CO_TRY(const topology::Uploads at, co_await bucket.group->uploads(context, any));
+  GODWIT_CO_TRY(const group::Uploads at, co_await bucket.group->uploads(context, any));
   GODWIT_CO_TRY(auto all, co_await at.multipart->list(context, bucket.prefix + query.prefix));
   XmlWriter xml("ListMultipartUploadsResult");
   xml.add("Bucket", request.bucket).add("Prefix", listed_name(request, query.prefix));

@@ -25,8 +25,8 @@ std::vector<replica::RemoteReplica*> Links::peers() const {
   return peers;
 }
 
-std::vector<topology::OtherNode*> Links::nodes() const {
-  std::vector<topology::OtherNode*> nodes;
+std::vector<primary::OtherNode*> Links::nodes() const {
+  std::vector<primary::OtherNode*> nodes;
   for (const auto& each : nodes_) nodes.push_back(each.get());
   return nodes;
 }

@@ -20,7 +20,7 @@ class Links {
   /// Returns the replicas on other nodes, which are valid for the lifetime of this object.
   [[nodiscard]] std::vector<replica::RemoteReplica*> peers() const;
   /// Returns the other nodes of a primary-replica group, with the same lifetime.
-  [[nodiscard]] std::vector<topology::OtherNode*> nodes() const;
+  [[nodiscard]] std::vector<primary::OtherNode*> nodes() const;
   /// Returns the information about this node and its peers that a PeerServer needs.
   [[nodiscard]] KnownNodes known_nodes() const;
   /// Starts serving the local replicas to other nodes. Errors: as for PeerServer::start.

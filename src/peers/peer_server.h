@@ -7,7 +7,7 @@
 #include "http/server.h"
 #include "peers/remote_peer.h"
 #include "peers/wire.h"
-#include "topology/primary_replica.h"
+#include "primary/primary_replica.h"
 
 namespace godwit::peers {
 
@@ -19,8 +19,8 @@ struct KnownNodes {
 
 /// The group that a PeerServer serves. Must outlive the server.
 struct Served {
-  topology::MultiPrimary& stores;
-  topology::PrimaryReplica* with_primary = nullptr;  ///< built on `stores`; null without a primary
+  group::Group& stores;
+  primary::PrimaryReplica* with_primary = nullptr;  ///< built on `stores`; null without a primary
 };
 
 struct PeerServerOptions {

@@ -11,7 +11,7 @@
 namespace godwit::peers {
 namespace {
 
-using topology::PrimaryReplica;
+using primary::PrimaryReplica;
 
 /// The request body of a forwarded put.
 struct ForwardedBody final : Body {
@@ -37,7 +37,7 @@ constexpr Bytes kLongestUploaded = 2 * kMiB;
 Task<Receipt> write_forwarded(const Context& context, PrimaryReplica& group,
                               const std::string& name, const Forwarded& call,
                               ForwardedBody& bytes) {
-  topology::ClientWrite write{
+  group::ClientWrite write{
       .key = call.key, .body = nullptr, .options = call.write, .replaced = call.replaced};
   if (name == "remove") co_return co_await group.write(context, write);
   transfer::Incoming incoming{&bytes, bytes.exchange.body_size(), call.s3_etag, call.etag};
@@ -73,7 +73,7 @@ Task<std::string> answer_question(const Context& context, PrimaryReplica& group,
 
 Task<std::string> answer_heartbeat(http::Exchange& exchange, PrimaryReplica& group) {
   GODWIT_CO_TRY(const std::string arguments, co_await exchange.read_body(kLongestArguments));
-  GODWIT_CO_TRY(const auto heartbeat, decode<topology::Heartbeat>(arguments));
+  GODWIT_CO_TRY(const auto heartbeat, decode<primary::Heartbeat>(arguments));
   co_return pack(group.receive(heartbeat));
 }
 
@@ -98,7 +98,7 @@ Task<void> answer_forwarded(const Context& context, http::Exchange& exchange, Pr
   GODWIT_CO_CHECK(group.learn(call.state));
   const Context patient = call.timeout > Duration() ? context.with_timeout(call.timeout) : context;
   if (name == "get") {
-    GODWIT_CO_TRY(topology::Answer got, co_await group.get(patient, call.key, call.read));
+    GODWIT_CO_TRY(group::Answer got, co_await group.get(patient, call.key, call.read));
     const std::string head = pack(Head{got.object.info, got.version, got.from});
     const GetOptions part{.range = call.read.range};
     co_return co_await send_object(exchange, head, got.object, part);

@@ -3,14 +3,14 @@
 #include <string>
 
 #include "http/server.h"
-#include "topology/primary_replica.h"
+#include "primary/primary_replica.h"
 
 namespace godwit::peers {
 
 /// Handles a request from a RemoteNode. `call` is a name from wire.h without the "primary/" prefix.
 [[nodiscard]] asio::awaitable<void> answer_primary_call(const Context& context,
                                                         http::Exchange& exchange,
-                                                        topology::PrimaryReplica& group,
+                                                        primary::PrimaryReplica& group,
                                                         const std::string& call);
 
 }  // namespace godwit::peers

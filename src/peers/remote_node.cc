@@ -56,18 +56,18 @@ void RemoteNode::set_token(const std::string& token) {
   calls_.set_token(token);
 }
 
-Task<topology::Heartbeat> RemoteNode::exchange(const Context& context,
-                                               const topology::Heartbeat& own) {
+Task<primary::Heartbeat> RemoteNode::exchange(const Context& context,
+                                              const primary::Heartbeat& own) {
   refuses_ = false;
   if (peer_.refusal()) co_return fail(Error(*peer_.refusal()));
-  auto answer = co_await ask<topology::Heartbeat>(context, heartbeats_, "heartbeat", pack(own));
+  auto answer = co_await ask<primary::Heartbeat>(context, heartbeats_, "heartbeat", pack(own));
   refuses_ = !answer && answer.error().hint() == http::kConnectionRefused;
   if (!answer) peer_.note_refusal(answer.error());
   co_return answer;
 }
 
 Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
-                                const topology::ClientWrite& write) {
+                                const group::ClientWrite& write) {
   const Forwarded call{
       .state = state, .key = write.key, .write = write.options, .replaced = write.replaced};
   GODWIT_CO_TRY(const std::string answer, co_await send_write(context, calls_, call, write.body));
@@ -79,14 +79,14 @@ Task<Receipt> RemoteNode::write(const Context& context, const GroupState& state,
   co_return std::move(result->receipt);
 }
 
-Task<topology::Answer> RemoteNode::get(const Context& context, const GroupState& state,
-                                       const std::string& key, const ReadOptions& options) {
+Task<group::Answer> RemoteNode::get(const Context& context, const GroupState& state,
+                                    const std::string& key, const ReadOptions& options) {
   const std::string arguments =
       with_timeout(context, {.state = state, .key = key, .read = options});
   GODWIT_CO_TRY(http::Response answer, co_await calls_.begin(context, "get", arguments));
   GODWIT_CO_TRY(Head head, decode<Head>(object_head(answer)));
   GetResult object{.info = std::move(head.info), .body = std::move(answer.body)};
-  co_return topology::Answer{std::move(object), std::move(head.version), std::move(head.from)};
+  co_return group::Answer{std::move(object), std::move(head.version), std::move(head.from)};
 }
 
 Task<Head> RemoteNode::head(const Context& context, const GroupState& state, const std::string& key,
@@ -95,10 +95,10 @@ Task<Head> RemoteNode::head(const Context& context, const GroupState& state, con
                    with_timeout(context, {.state = state, .key = key, .read = options}));
 }
 
-Task<topology::NewestRecord> RemoteNode::newest(const Context& context, const GroupState& state,
-                                                const std::string& key) {
-  return ask<topology::NewestRecord>(context, calls_, "newest",
-                                     with_timeout(context, {.state = state, .key = key}));
+Task<primary::NewestRecord> RemoteNode::newest(const Context& context, const GroupState& state,
+                                               const std::string& key) {
+  return ask<primary::NewestRecord>(context, calls_, "newest",
+                                    with_timeout(context, {.state = state, .key = key}));
 }
 
 Task<std::vector<ListEntry>> RemoteNode::list(const Context& context, const GroupState& state,

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "peers/remote_peer.h"
-#include "topology/other_node.h"
+#include "primary/other_node.h"
 
 namespace godwit::peers {
 
@@ -18,7 +18,7 @@ struct Transports {
 };
 
 /// The HTTP client for another node of a primary-replica group; see wire.h.
-class RemoteNode final : public topology::OtherNode {
+class RemoteNode final : public primary::OtherNode {
  public:
   /// `peer`, the replica on that node, must outlive this object.
   RemoteNode(const Transports& transports, const RemoteOptions& options, RemotePeer& peer);
@@ -28,17 +28,17 @@ class RemoteNode final : public topology::OtherNode {
 
   [[nodiscard]] replica::RemoteReplica& replica() override { return peer_; }
   [[nodiscard]] bool refuses_connections() const override { return refuses_; }
-  [[nodiscard]] Task<topology::Heartbeat> exchange(const Context& context,
-                                                   const topology::Heartbeat& own) override;
+  [[nodiscard]] Task<primary::Heartbeat> exchange(const Context& context,
+                                                  const primary::Heartbeat& own) override;
   [[nodiscard]] Task<Receipt> write(const Context& context, const GroupState& state,
-                                    const topology::ClientWrite& write) override;
-  [[nodiscard]] Task<topology::Answer> get(const Context& context, const GroupState& state,
-                                           const std::string& key,
-                                           const ReadOptions& options) override;
+                                    const group::ClientWrite& write) override;
+  [[nodiscard]] Task<group::Answer> get(const Context& context, const GroupState& state,
+                                        const std::string& key,
+                                        const ReadOptions& options) override;
   [[nodiscard]] Task<Head> head(const Context& context, const GroupState& state,
                                 const std::string& key, const ReadOptions& options) override;
-  [[nodiscard]] Task<topology::NewestRecord> newest(const Context& context, const GroupState& state,
-                                                    const std::string& key) override;
+  [[nodiscard]] Task<primary::NewestRecord> newest(const Context& context, const GroupState& state,
+                                                   const std::string& key) override;
   [[nodiscard]] Multipart& uploads() override { return *uploads_; }
   [[nodiscard]] Task<std::vector<ListEntry>> list(const Context& context, const GroupState& state,
                                                   const ListOptions& range) override;

@@ -3,19 +3,19 @@
 #include <memory>
 #include <string>
 
+#include "group/replica_group.h"
 #include "http/calls.h"
-#include "topology/replica_group.h"
 
 /// Client and server for multipart uploads that are forwarded to a remote primary; see wire.h.
 namespace godwit::peers {
 
-/// See topology::OtherNode::uploads. `caller` must outlive the result.
+/// See primary::OtherNode::uploads. `caller` must outlive the result.
 [[nodiscard]] std::unique_ptr<Multipart> make_remote_uploads(const http::RpcClient& caller,
                                                              std::string store);
 
 /// Handles the call "uploads/NAME" and returns the packed response. `part` is the request body.
 [[nodiscard]] Task<std::string> answer_upload_call(const Context& context,
-                                                   topology::ReplicaGroup& group, std::string name,
+                                                   group::ReplicaGroup& group, std::string name,
                                                    std::string arguments, Upload part);
 
 }  // namespace godwit::peers

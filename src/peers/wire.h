@@ -10,9 +10,9 @@
 #include "catalog/tables.h"
 #include "godwit/object.h"
 #include "http/calls.h"
+#include "primary/other_node.h"
 #include "replica/peer.h"
 #include "store/store.h"
-#include "topology/other_node.h"
 
 /// The node-to-node protocol: calls (http/calls.h) to /GROUP/STORE/NAME. Every response is a packed
 /// value, except that `get` streams an object.
@@ -30,7 +30,7 @@
 ///   head     a key                              -> Shown
 ///   get      a key and GetOptions               -> the body, with Shown in kInfoHeader
 ///
-/// A primary-replica group adds the calls of topology::OtherNode. Except for the heartbeat, their
+/// A primary-replica group adds the calls of primary::OtherNode. Except for the heartbeat, their
 /// argument is a `Forwarded`:
 ///
 ///   primary/heartbeat  Heartbeat                   -> Heartbeat
@@ -194,11 +194,11 @@ namespace godwit::transfer {
 BOOST_DESCRIBE_STRUCT(Uploaded, (), (store, upload, parts))
 }  // namespace godwit::transfer
 
-namespace godwit::topology {
+namespace godwit::primary {
 BOOST_DESCRIBE_STRUCT(Heartbeat, (),
                       (store, state, store_is_reachable, coordinator_is_reachable, is_serving,
                        follows, finds_primary_dead, is_stopping))
-}  // namespace godwit::topology
+}  // namespace godwit::primary
 
 namespace godwit {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "crdt/merge.h"
 #include "replica/archive.h"
-#include "version/merge.h"
 
 namespace godwit::replica {
 namespace {

@@ -6,14 +6,14 @@
 #include <unordered_map>
 
 #include "catalog/tables.h"
+#include "clock/hybrid_clock.h"
 #include "coordination/last_markers.h"
+#include "crdt/merge.h"
 #include "godwit/replicated_store.h"
 #include "replica/external_changes.h"
 #include "replica/stamp.h"
 #include "store/store.h"
 #include "transfer/incoming.h"
-#include "version/hybrid_clock.h"
-#include "version/merge.h"
 
 /// Parameter and result types of Replica.
 namespace godwit::replica {

@@ -1,6 +1,6 @@
 #include <cstdint>
 
-#include "service/config.h"
+#include "config/config.h"
 #include "support/must.h"
 #include "world/sim/sim_world.h"
 
@@ -10,7 +10,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace godwit;
   static SimWorld world(1);
   const std::string text(reinterpret_cast<const char*>(data), size);
-  const auto config = service::parse_config(world, text, "godwit.toml");
+  const auto config = config::parse_config(world, text, "godwit.toml");
   if (!config) {
     must(config.error().to_string().find("godwit.toml") != std::string::npos);
     return 0;

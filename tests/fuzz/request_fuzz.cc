@@ -1,17 +1,18 @@
 #include <cstdint>
 
-#include "service/request.h"
+#include "config/config.h"
+#include "daemon/request.h"
 #include "support/must.h"
 
 /// Matches a request target against every route. An accepted body must have the fields of the
 /// route. The first input line is the target, and the rest is the body.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace godwit::service;
+  using namespace godwit::daemon;
   const std::string text(reinterpret_cast<const char*>(data), size);
   const std::size_t line = std::min(text.find('\n'), text.size());
   const std::string body = text.substr(std::min(line + 1, text.size()));
   (void)names_loopback(text);
-  (void)parse_listen(text);
+  (void)godwit::config::parse_listen(text);
   const godwit::WallTime now(std::chrono::days(20'000));
   const auto time = parse_past_time(text, now);
   must(!time || *time <= now);

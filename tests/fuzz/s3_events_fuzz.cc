@@ -1,11 +1,11 @@
 #include <cstdint>
 
-#include "service/s3_events.h"
+#include "daemon/s3_events.h"
 #include "support/must.h"
 
 /// Checks that an accepted event message names a bucket and valid keys.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace godwit::service;
+  using namespace godwit::daemon;
   const std::string text(reinterpret_cast<const char*>(data), size);
   const auto notification = parse_s3_notification(text);
   if (!notification) return 0;

@@ -138,7 +138,7 @@ asio::awaitable<void> Cluster::start(Node& node) {
   node.engine.restart();
   node.reaches_etcd = true;
   node.ended = CancelSource();
-  std::vector<topology::ReplicaStore> own;
+  std::vector<group::ReplicaStore> own;
   std::vector<peers::RemoteOptions> remote;
   for (const std::string& name : kStores) {
     if (&node_of(name) == &node) {
@@ -164,20 +164,19 @@ asio::awaitable<void> Cluster::start(Node& node) {
   const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
   node.links = std::make_unique<peers::Links>(world_, ways, peers::NodeInfo{.store = node.name},
                                               std::move(remote));
-  topology::MultiPrimaryOptions all{.group = "g",
-                                    .region = node.name,
-                                    .data_dir = directory,
-                                    .topology = Topology::primary_replica,
-                                    .primary = kStores.front(),
-                                    .mode = options_.mode,
-                                    .late_write_window = kLateWrites,
-                                    .health_check_interval = 2s,
-                                    .remote = node.links->peers()};
+  group::GroupOptions all{.group = "g",
+                          .region = node.name,
+                          .data_dir = directory,
+                          .topology = Topology::primary_replica,
+                          .primary = kStores.front(),
+                          .mode = options_.mode,
+                          .late_write_window = kLateWrites,
+                          .health_check_interval = 2s,
+                          .remote = node.links->peers()};
   all.keep_versions = options_.keep_versions;
   all.detection = options_.detection;
-  auto stores =
-      co_await topology::MultiPrimary::open(context_, node.engine, std::move(all), std::move(own));
-  topology::PrimaryReplicaOptions roles{
+  auto stores = co_await group::Group::open(context_, node.engine, std::move(all), std::move(own));
+  primary::PrimaryReplicaOptions roles{
       .first = kStores.front(),
       .failover = {.detection_window = 1500ms, .cooldown = 0s, .most_per_day = 1000},
       .nodes = node.links->nodes(),
@@ -188,8 +187,8 @@ asio::awaitable<void> Cluster::start(Node& node) {
                                       ReadPreference::nearest};
     roles.read_preference = kPreferences[world_.random() % kPreferences.size()];
   }
-  auto group = co_await topology::PrimaryReplica::open(context_, *node.coordinator,
-                                                       std::move(roles), std::move(stores).value());
+  auto group = co_await primary::PrimaryReplica::open(context_, *node.coordinator, std::move(roles),
+                                                      std::move(stores).value());
   node.group = std::move(group).value();
   node.group->events().subscribe([this](const Event& event) {
     if (event.type == EventType::primary_moved) moves_.emplace(world_.mono_now(), event.message);

@@ -45,7 +45,7 @@ class Cluster {
     CancelSource ended = {};  ///< cancels those calls
     std::unique_ptr<Coordinator> coordinator = {};
     std::unique_ptr<peers::Links> links = {};
-    std::unique_ptr<topology::PrimaryReplica> group = {};
+    std::unique_ptr<primary::PrimaryReplica> group = {};
     std::unique_ptr<peers::PeerServer> server = {};
     std::unique_ptr<gateway::Gateway> gateway = {};  ///< null without Options::gateway
     std::unique_ptr<test::GatewayClient> s3 = {};    ///< sends requests to `gateway`

@@ -15,13 +15,13 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 CLONE = os.path.join(ROOT, "build", "mutants")
 RULES, STATE = "src/catalog/rules.cc", "src/catalog/tables.cc"
-REPLICA, FOLLOWER = "src/replica/replica.cc", "src/topology/follower.cc"
+REPLICA, FOLLOWER = "src/replica/replica.cc", "src/group/follower.cc"
 RECONCILE, CLASSIFY = "src/replica/reconcile.cc", "src/replica/classify.cc"
 OFFERS, DETAILS = "src/replica/offers.cc", "src/replica/details.h"
 IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
-GROUP, WRITES = "src/topology/multi_primary.cc", "src/topology/multi_primary_writes.cc"
+GROUP, WRITES = "src/group/group.cc", "src/group/group_writes.cc"
 VERSIONS = "src/replica/older_versions.cc"
-QUORUM, VERIFIER = "src/quorum/quorum.cc", "src/replica/verifier.cc"
+QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/verifier.cc"
 LEASE, TAKEOVER, ROLE, PRIMARY, READS, MOVES = OF_PRIMARY = [f"src/topology/{name}.cc" for name in (
     "primary_lease", "takeover", "primary_role", "primary_replica", "primary_reads", "primary_moves")]
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (

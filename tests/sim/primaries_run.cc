@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "group/group.h"
 #include "kv/sim_engine.h"
 #include "peers/links.h"
 #include "replica/archive.h"
@@ -18,7 +19,6 @@
 #include "store/layers/chaos.h"
 #include "store/memory/memory_store.h"
 #include "support/moved_store.h"
-#include "topology/multi_primary.h"
 #include "world/sim/sim_world.h"
 
 namespace godwit::sim {
@@ -63,7 +63,7 @@ struct Node {
   kv::SimEngine engine;
   Process process = {};
   std::unique_ptr<peers::Links> links = {};  ///< to other nodes
-  std::unique_ptr<topology::MultiPrimary> group = {};
+  std::unique_ptr<group::Group> group = {};
   std::unique_ptr<peers::PeerServer> server = {};
   std::optional<kv::SimEngine> saved = {};
   std::string saved_markers = {};
@@ -336,7 +336,7 @@ class PrimariesRun {
 
   asio::awaitable<void> open(Node& node) {
     node.engine.restart();
-    std::vector<topology::ReplicaStore> stores;
+    std::vector<group::ReplicaStore> stores;
     std::vector<peers::RemoteOptions> remote;
     for (Region& region : regions_) {
       if (region.node == &node) {
@@ -352,13 +352,13 @@ class PrimariesRun {
     peers::NodeInfo own{.store = node.name};
     const peers::Transports ways{network_.of(node.name), network_.of(node.name)};
     node.links = std::make_unique<peers::Links>(world_, ways, std::move(own), std::move(remote));
-    topology::MultiPrimaryOptions options{.group = "g",
-                                          .region = node.name,
-                                          .data_dir = node.directory,
-                                          .policy = scenario_.conflicts,
-                                          .late_write_window = kWindow,
-                                          .part_size = kPart,
-                                          .remote = node.links->peers()};
+    group::GroupOptions options{.group = "g",
+                                .region = node.name,
+                                .data_dir = node.directory,
+                                .policy = scenario_.conflicts,
+                                .late_write_window = kWindow,
+                                .part_size = kPart,
+                                .remote = node.links->peers()};
     options.keep_versions = scenario_.keep_versions;
     if (scenario_.leaderless) {
       options.topology = Topology::leaderless;
@@ -366,8 +366,8 @@ class PrimariesRun {
       options.min_sync_replicas = regions_.size() / 2;
       options.read_quorum = regions_.size() / 2 + 1;
     }
-    auto opened = co_await topology::MultiPrimary::open(context_, node.engine, std::move(options),
-                                                        std::move(stores));
+    auto opened =
+        co_await group::Group::open(context_, node.engine, std::move(options), std::move(stores));
     node.group = std::move(opened).value();
     serve(node);
   }

@@ -3,11 +3,11 @@
 #include <optional>
 #include <string>
 
-#include "service/answers.h"
-#include "service/api.h"
-#include "service/request.h"
+#include "daemon/answers.h"
+#include "daemon/api.h"
+#include "daemon/request.h"
 
-namespace godwit::service {
+namespace godwit::daemon {
 
 /// Validates responses against the schemas of the OpenAPI document. Stricter than a client: an
 /// undeclared field is also a violation. Every function returns the first violation.
@@ -100,4 +100,4 @@ class ResponseValidator {
   Json document_ = Json::parse(openapi());
 };
 
-}  // namespace godwit::service
+}  // namespace godwit::daemon

@@ -8,11 +8,11 @@
 #include "coordination/local_coordinator.h"
 #include "gateway/gateway.h"
 #include "kv/sim_engine.h"
+#include "primary/primary_replica.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/gateway_client.h"
 #include "support/run_task.h"
-#include "topology/primary_replica.h"
 #include "world/sim/sim_world.h"
 
 /// A real Gateway over real groups of memory stores, in a simulated world.
@@ -223,23 +223,23 @@ class GatewayTest : public testing::Test {
     return registry_.open(world_, {.scheme = "memory", .name = name}).value();
   }
 
-  std::unique_ptr<topology::PrimaryReplica> open_group(const std::string& name) {
+  std::unique_ptr<primary::PrimaryReplica> open_group(const std::string& name) {
     const std::string primary = name + "-primary";
     const std::string target = name + "-target";
-    std::vector<topology::ReplicaStore> stores;
+    std::vector<group::ReplicaStore> stores;
     stores.push_back({primary, primary,
                       std::make_unique<FaultyStore>(open_store(primary), faults_, open_bodies_)});
     stores.push_back({target, target, open_store(target)});
-    const topology::MultiPrimaryOptions options{.group = name,
-                                                .data_dir = "/" + name,
-                                                .topology = Topology::primary_replica,
-                                                .primary = primary,
-                                                .late_write_window = 1s};
-    auto opened = run(topology::MultiPrimary::open(context_, engine_, options, std::move(stores)));
-    topology::PrimaryReplicaOptions roles{.first = primary};
+    const group::GroupOptions options{.group = name,
+                                      .data_dir = "/" + name,
+                                      .topology = Topology::primary_replica,
+                                      .primary = primary,
+                                      .late_write_window = 1s};
+    auto opened = run(group::Group::open(context_, engine_, options, std::move(stores)));
+    primary::PrimaryReplicaOptions roles{.first = primary};
     roles.failover.automatic = false;
-    return run(topology::PrimaryReplica::open(context_, *coordinator_, roles,
-                                              std::move(opened).value()))
+    return run(primary::PrimaryReplica::open(context_, *coordinator_, roles,
+                                             std::move(opened).value()))
         .value();
   }
 
@@ -254,7 +254,7 @@ class GatewayTest : public testing::Test {
   TaskGroup background_{world_.executor()};
 
  protected:
-  std::map<std::string, std::unique_ptr<topology::PrimaryReplica>> groups_;
+  std::map<std::string, std::unique_ptr<primary::PrimaryReplica>> groups_;
   std::unique_ptr<Gateway> gateway_;
   std::optional<test::GatewayClient> client_;
 };

@@ -5,14 +5,15 @@
 
 #include "coordination/local_coordinator.h"
 #include "kv/sim_engine.h"
+#include "primary/primary_replica.h"
 #include "store/layers/forwarding.h"
 #include "store/memory/memory_store.h"
 #include "support/run_task.h"
-#include "topology/primary_replica.h"
 #include "world/sim/sim_world.h"
 
 /// A primary and two targets in memory, in a simulated world.
-namespace godwit::topology {
+namespace godwit::group {
+using namespace primary;  // TEMPORARY
 
 using namespace std::chrono_literals;
 using testing::ElementsAre;
@@ -111,24 +112,24 @@ class PrimaryReplicaTest : public testing::Test {
   std::unique_ptr<Store> bare(const std::string& name) {
     return registry_.open(world_, {.scheme = "memory", .name = name}).value();
   }
-  Result<std::unique_ptr<MultiPrimary>> open_stores(const std::string& data_dir) {
+  Result<std::unique_ptr<Group>> open_stores(const std::string& data_dir) {
     std::vector<ReplicaStore> stores;
     for (const std::string& name : kStores) stores.push_back(store_of(name));
-    MultiPrimaryOptions all{.group = "g",
-                            .data_dir = data_dir,
-                            .topology = Topology::primary_replica,
-                            .primary = primary_at_start(),
-                            .mode = mode_,
-                            .on_insufficient_acks = on_insufficient_acks_,
-                            .policy = policy_,
-                            .late_write_window = 1s,
-                            .health_check_interval = check_interval_,
-                            .health_check_timeout = 1s,
-                            .keep_versions = keep_versions_,
-                            .detection = detection_,
-                            .roles = roles_,
-                            .other_process_timeout = 4s};
-    return run(MultiPrimary::open(context_, engine_, std::move(all), std::move(stores)));
+    GroupOptions all{.group = "g",
+                     .data_dir = data_dir,
+                     .topology = Topology::primary_replica,
+                     .primary = primary_at_start(),
+                     .mode = mode_,
+                     .on_insufficient_acks = on_insufficient_acks_,
+                     .policy = policy_,
+                     .late_write_window = 1s,
+                     .health_check_interval = check_interval_,
+                     .health_check_timeout = 1s,
+                     .keep_versions = keep_versions_,
+                     .detection = detection_,
+                     .roles = roles_,
+                     .other_process_timeout = 4s};
+    return run(Group::open(context_, engine_, std::move(all), std::move(stores)));
   }
   std::string primary_at_start() {
     const std::string group = "g";
@@ -214,7 +215,7 @@ class PrimaryReplicaTest : public testing::Test {
   std::string held(const std::string& key) {
     return held("sgp1", key) + "|" + held("nyc3", key) + "|" + held("fra1", key);
   }
-  MultiPrimary& stores() { return group_->stores(); }
+  Group& stores() { return group_->stores(); }
   std::vector<ReviewItem> review(const ReviewQuery& query = {}) {
     return run(stores().review(context_, query)).value().items;
   }
@@ -261,4 +262,4 @@ class PrimaryReplicaTest : public testing::Test {
   std::unique_ptr<PrimaryReplica> group_;
 };
 
-}  // namespace godwit::topology
+}  // namespace godwit::group

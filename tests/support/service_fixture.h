@@ -6,15 +6,15 @@
 #include <fstream>
 #include <sstream>
 
+#include "daemon/service.h"
 #include "http/client.h"
-#include "service/service.h"
 #include "support/answer_check.h"
 #include "support/eventually.h"
 #include "support/fake_world.h"
 #include "support/run_task.h"
 #include "world/real/real_world.h"
 
-namespace godwit::service {
+namespace godwit::daemon {
 
 /// The API path of the group that every test service has.
 inline const std::string kGroup = "/api/v1/groups/g";
@@ -155,4 +155,4 @@ class ServiceTest : public testing::Test {
   std::unique_ptr<Service> service_;
 };
 
-}  // namespace godwit::service
+}  // namespace godwit::daemon

@@ -1,0 +1,38 @@
+#include "clock/hybrid_clock.h"
+
+#include <algorithm>
+
+namespace godwit {
+
+HybridTime HybridTime::at(WallTime time) {
+  const auto milliseconds =
+      std::chrono::floor<std::chrono::milliseconds>(time.time_since_epoch()).count();
+  return {static_cast<std::uint64_t>(std::max<std::int64_t>(milliseconds, 0)) << kCounterBits};
+}
+
+WallTime HybridTime::wall() const {
+  return WallTime(std::chrono::milliseconds(value >> kCounterBits));
+}
+
+// A counter overflow carries into the milliseconds.
+HybridTime HybridClock::tick(WallTime now) {
+  last_ = std::max(HybridTime::at(now), HybridTime{last_.value + 1});
+  return last_;
+}
+
+Result<void> HybridClock::observe(HybridTime remote, WallTime now) {
+  // Skip the drift check: this may be a local timestamp from before the wall clock was corrected.
+  if (remote <= last_) return {};
+  if (remote.wall() > now + max_drift_) {
+    return fail(
+        Error(Code::precondition_failed, "a remote timestamp is " +
+                                             format_duration(remote.wall() - now) +
+                                             " ahead of the local clock; at most " +
+                                             format_duration(max_drift_) + " is accepted")
+            .with_hint("synchronize the clocks of both machines, or raise max_clock_drift"));
+  }
+  last_ = remote;
+  return {};
+}
+
+}  // namespace godwit

@@ -1,0 +1,9 @@
+find_package(tomlplusplus REQUIRED)
+godwit_add_library(config
+  SOURCES config.cc environment_group.cc keys.cc value.cc
+  DEPS base world http store store_coding gateway api patroni
+  LINK tomlplusplus::tomlplusplus
+  TESTS config_test.cc)
+if(GODWIT_TESTS)
+  target_compile_definitions(config_test PRIVATE GODWIT_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+endif()

@@ -1,0 +1,128 @@
+#include <algorithm>
+#include <utility>
+
+#include "config/config.h"
+#include "config/value.h"
+
+namespace godwit::config {
+namespace {
+
+/// Applies a variable with `take` and revalidates `group`. Ignores an unset or empty variable.
+template <class Take>
+Result<void> take_variable(World& world, const std::string& name, const ReplicationConfig& group,
+                           Take take) {
+  auto text = world.environment(name);
+  if (!text || text->empty()) return {};
+  Result<void> taken = take(Value{world, *std::move(text), true});
+  if (taken) taken = group.validate();
+  if (!taken) return fail(std::move(taken).error().with_context("$" + name));
+  return {};
+}
+
+struct Side {
+  std::string region;
+  StoreSpec spec;
+};
+
+Result<Side> side_of(World& world, const std::string& prefix) {
+  const auto text = [&world, &prefix](const char* name) {
+    return world.environment(prefix + name).value_or("");
+  };
+  Side side{.region = text("_REGION")};
+  side.spec.scheme = "s3";
+  side.spec.name = text("_BUCKET");
+  const std::string endpoint = text("_ENDPOINT");
+  if (side.spec.name.empty())
+    return fail(Code::invalid_argument, "$" + prefix + "_BUCKET is empty");
+  if (side.region.empty()) return fail(Code::invalid_argument, "$" + prefix + "_REGION is empty");
+  side.spec.options["region"] = side.region;
+  if (!endpoint.empty()) side.spec.options["endpoint"] = endpoint;
+  const std::string access_key = world.environment("DO_SPACES_KEY").value_or("");
+  const std::string secret_key = world.environment("DO_SPACES_SECRET").value_or("");
+  if (access_key.empty() != secret_key.empty()) {
+    return fail(
+        Error(Code::invalid_argument, "only one of $DO_SPACES_KEY and $DO_SPACES_SECRET is set")
+            .with_hint("set both, or neither"));
+  }
+  if (!access_key.empty()) {
+    side.spec.secrets = {{"access_key", access_key}, {"secret_key", secret_key}};
+  }
+  auto legal = parse_store_url(side.spec.to_url(), "/");
+  if (!legal) return fail(std::move(legal).error().with_context("$" + prefix + "_BUCKET"));
+  return side;
+}
+
+/// Backup tools write directly to the primary. A webhook, if configured, reports their writes
+/// immediately, and scans find them well before the lag alert would fire.
+DetectConfig detection_for(const Config& config, Duration most_lag) {
+  return {.webhook = true,
+          .scan = true,
+          .scan_interval = std::max<Duration>(most_lag / 5, std::chrono::seconds(1)),
+          .places = config.stores};
+}
+
+}  // namespace
+
+const std::vector<KeyInfo>& group_variables() {
+  static const std::vector<KeyInfo> variables = {
+      {"PRIMARY_REGION", "text", "", "the region of the primary"},
+      {"PRIMARY_ENDPOINT", "text", "",
+       "the endpoint URL of the primary (default: the AWS endpoint of the region)"},
+      {"PRIMARY_BUCKET", "text", "", "the bucket of the primary"},
+      {"SECONDARY_REGION", "text", "", "the region of the target"},
+      {"SECONDARY_ENDPOINT", "text", "", ""},
+      {"SECONDARY_BUCKET", "text", "", ""},
+      {"DO_SPACES_KEY", "text", "",
+       "the access key for both stores (default: the usual S3 credential lookup)"},
+      {"DO_SPACES_SECRET", "text", "", "the secret key for both stores"},
+      {"REPLICATION_MAX_WORKERS", "number", "5", "maximum number of concurrent copies"},
+      {"REPLICATION_LAG_THRESHOLD", "number", "300",
+       "lag in seconds that triggers an event; the primary is scanned five times per period"},
+      {"REPLICATION_RETRY_MAX", "number", "3", "attempts before a write becomes a dead letter"}};
+  return variables;
+}
+
+Result<void> add_group_of_environment(World& world, Config& config) {
+  const bool set = world.environment("PRIMARY_BUCKET") || world.environment("SECONDARY_BUCKET");
+  if (!config.groups.empty() || !set) return {};
+  GODWIT_TRY(const Side primary, side_of(world, "PRIMARY"));
+  GODWIT_TRY(const Side secondary, side_of(world, "SECONDARY"));
+  config.stores = {{"primary", primary.spec}, {"secondary", secondary.spec}};
+  ReplicationConfig group;
+  group.name = "backups";
+  group.data_dir = config.node.data_dir + "/" + group.name;
+  group.region = config.node.region;
+  group.ca_file = config.node.ca_file;
+  group.primary = {.name = "primary",
+                   .url = primary.spec.to_url(),
+                   .region = primary.region,
+                   .secrets = primary.spec.secrets};
+  group.alerts.lag = std::chrono::seconds(300);
+  group.targets.push_back({.name = "secondary",
+                           .url = secondary.spec.to_url(),
+                           .region = secondary.region,
+                           .max_retry_attempts = 3,
+                           .workers = 5,
+                           .secrets = secondary.spec.secrets});
+  group.detection.others_write = true;
+  auto valid = group.validate();
+  if (!valid)
+    return fail(
+        std::move(valid).error().with_context("the group defined by environment variables"));
+  ReplicaTarget& target = group.targets.front();
+  const auto workers = [&](const Value& value) { return read_value(value, target.workers); };
+  const auto attempts = [&](const Value& value) {
+    return read_value(value, target.max_retry_attempts);
+  };
+  const auto lag = [&](const Value& value) {
+    return read_units(value, std::chrono::seconds(1), *group.alerts.lag);
+  };
+  GODWIT_CHECK(take_variable(world, "REPLICATION_MAX_WORKERS", group, workers));
+  GODWIT_CHECK(take_variable(world, "REPLICATION_RETRY_MAX", group, attempts));
+  GODWIT_CHECK(take_variable(world, "REPLICATION_LAG_THRESHOLD", group, lag));
+  config.detect[group.name] = detection_for(config, *group.alerts.lag);
+  config.groups.push_back(std::move(group));
+  return {};
+}
+
+}  // namespace godwit::config

@@ -1,0 +1,80 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "config/config.h"
+#include "config/value.h"
+
+namespace godwit::config {
+
+/// Defines one key of a godwit.toml table. The same definitions drive parsing, suggestions for
+/// misspelled keys, and the reference documentation.
+template <class T>
+struct Key {
+  KeyInfo info;
+  /// Parses a value into the config. Null for a key that holds nested tables.
+  std::function<Result<void>(T&, const Value&)> take;
+  /// Returns the resolved secret. Null if the key is not a secret.
+  std::function<std::string(T&)> secret;
+};
+template <class T>
+using Keys = std::vector<Key<T>>;
+
+/// A [stores.NAME] table before its URL is parsed.
+struct StoreDraft {
+  std::string url;
+  std::map<std::string, std::string> secrets;
+  std::map<std::string, std::string> coding;  ///< URL options that were given as separate keys
+};
+
+/// A target in [groups.NAME], before its store name is resolved.
+struct TargetDraft {
+  ReplicaTarget target;
+  std::string store;
+  std::string compression;  ///< applied to the store; empty keeps the [stores.NAME] setting
+};
+
+/// A replica in a [groups.NAME] that has no primary.
+struct ReplicaDraft {
+  std::string store;
+  std::string name;
+  std::string region;
+  std::string node;
+};
+
+/// A [groups.NAME] table before its primary's name is resolved.
+struct GroupDraft {
+  ReplicationConfig config;
+  DetectConfig detect;
+  std::string event_webhook;
+  std::string primary;
+  std::string primary_region;
+  std::string primary_node;
+};
+
+[[nodiscard]] const Keys<NodeConfig>& node_keys();
+[[nodiscard]] const Keys<ApiConfig>& api_keys();
+[[nodiscard]] const Keys<S3Config>& s3_keys();
+[[nodiscard]] const Keys<gateway::AccessKey>& access_key_keys();
+[[nodiscard]] const Keys<gateway::BucketPlace>& bucket_keys();
+[[nodiscard]] const Keys<LogConfig>& log_keys();
+[[nodiscard]] const Keys<StoreDraft>& store_keys();
+[[nodiscard]] const Keys<GroupDraft>& group_keys();
+[[nodiscard]] const Keys<TargetDraft>& target_keys();
+[[nodiscard]] const Keys<ReplicaDraft>& replica_keys();
+[[nodiscard]] const Keys<patroni::ClusterConfig>& cluster_keys();
+
+/// Returns migration advice if `name` is a key that has been removed.
+[[nodiscard]] std::optional<std::string> removed_key_hint(const std::string& name);
+
+// Keys of a group that list its stores.
+inline constexpr const char* kTargets = "targets";
+inline constexpr const char* kReplicas = "replicas";
+// Keys of [s3] that hold nested tables.
+inline constexpr const char* kAccessKeys = "keys";
+inline constexpr const char* kBuckets = "buckets";
+
+}  // namespace godwit::config

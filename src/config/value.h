@@ -1,0 +1,93 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <type_traits>
+#include <variant>
+#include <vector>
+
+#include "base/public_enums.h"
+#include "base/result.h"
+#include "config/config.h"
+
+namespace godwit::config {
+
+/// A raw config value. File values are typed; environment and flag values are always strings.
+struct Value {
+  using Any = std::variant<std::string, std::int64_t, double, bool, std::vector<std::string>>;
+  World& world;  ///< for resolving references to variables and files
+  Any any;
+  bool plain_text = false;  ///< from the environment or a flag, so strings may be parsed as numbers
+};
+
+// Each overload parses a value, or fails with invalid_argument describing the expected form. Sizes
+// use `read_size` because `Bytes` is the same type as std::uint64_t.
+[[nodiscard]] Result<void> read_value(const Value& value, std::string& into);
+/// A single string counts as a one-element list.
+[[nodiscard]] Result<void> read_value(const Value& value, std::vector<std::string>& into);
+[[nodiscard]] Result<void> read_value(const Value& value, bool& into);
+[[nodiscard]] Result<void> read_value(const Value& value, Duration& into);
+[[nodiscard]] Result<void> read_value(const Value& value, int& into);
+[[nodiscard]] Result<void> read_value(const Value& value, std::uint32_t& into);
+[[nodiscard]] Result<void> read_value(const Value& value, std::uint64_t& into);
+template <class E>
+  requires std::is_enum_v<E>
+[[nodiscard]] Result<void> read_value(const Value& value, E& into) {
+  const std::string* text = std::get_if<std::string>(&value.any);
+  auto found = parse_enum<E>("value", text == nullptr ? "" : *text);
+  if (!found) {
+    const std::string given = text == nullptr ? std::string("the value") : "'" + *text + "'";
+    return fail(Error(Code::invalid_argument, given + " is not an allowed value")
+                    .with_hint(found.error().hint()));
+  }
+  into = *found;
+  return {};
+}
+/// Parses a size such as "8MiB", or a number of bytes.
+[[nodiscard]] Result<void> read_size(const Value& value, Bytes& into);
+/// Parses a possibly fractional number of `unit`s.
+[[nodiscard]] Result<void> read_units(const Value& value, Duration unit, Duration& into);
+
+/// The location of a secret.
+enum class SecretIn : std::uint8_t { value, variable, file };
+/// Resolves a secret given inline, by variable name or by file name. A relative file name is
+/// resolved against systemd's $CREDENTIALS_DIRECTORY.
+[[nodiscard]] Result<void> read_secret(const Value& value, SecretIn where, std::string& into);
+
+/// Resolves a file name as `read_secret` does and checks that the file exists. An empty name is
+/// allowed. Rejects a private key file that other users can read.
+[[nodiscard]] Result<void> read_path(const Value& value, std::string& into);
+
+/// Formats a value in config syntax, for the defaults in the reference.
+[[nodiscard]] std::string show_value(const std::string& value);
+[[nodiscard]] std::string show_value(const std::vector<std::string>& value);
+[[nodiscard]] std::string show_value(bool value);
+[[nodiscard]] std::string show_value(Duration value);
+[[nodiscard]] std::string show_value(int value);
+[[nodiscard]] std::string show_value(std::uint32_t value);
+[[nodiscard]] std::string show_value(std::uint64_t value);
+template <class E>
+  requires std::is_enum_v<E>
+[[nodiscard]] std::string show_value(E value) {
+  return std::string(enum_name(value));
+}
+[[nodiscard]] std::string show_size(Bytes value);
+[[nodiscard]] std::string show_units(Duration value, Duration unit);
+
+/// Describes the values that a key of this type accepts, for the reference.
+[[nodiscard]] std::string values_of(const std::string& value);
+[[nodiscard]] std::string values_of(const std::vector<std::string>& value);
+[[nodiscard]] std::string values_of(bool value);
+[[nodiscard]] std::string values_of(Duration value);
+[[nodiscard]] std::string values_of(int value);
+[[nodiscard]] std::string values_of(std::uint32_t value);
+[[nodiscard]] std::string values_of(std::uint64_t value);
+template <class E>
+  requires std::is_enum_v<E>
+[[nodiscard]] std::string values_of(E /*value*/) {
+  std::string text;
+  for (const std::string& name : enum_names<E>()) text += (text.empty() ? "`" : ", `") + name + "`";
+  return text;
+}
+
+}  // namespace godwit::config

@@ -1,0 +1,107 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "daemon/json.h"
+#include "http/server.h"
+#include "world/task.h"
+
+namespace godwit::daemon {
+
+class Service;
+
+/// The result of a route handler.
+struct Reply {
+  unsigned status = 200;
+  Json body;
+  http::Headers headers;
+  bool sent = false;     ///< the handler has already sent the response
+  bool follows = false;  ///< an open-ended stream; never logged as slow
+};
+
+/// A request whose path, authorization and arguments have been validated.
+struct Call {
+  Service& service;
+  http::Exchange& exchange;
+  std::string id;                            ///< request ID, for logs and errors
+  std::map<std::string, std::string> path;   ///< values of the {NAME} placeholders
+  std::map<std::string, std::string> query;  ///< decoded; only parameters that the route declares
+  Json body;                                 ///< object with only the route's declared fields
+
+  [[nodiscard]] std::string argument(const std::string& name) const {
+    const auto found = query.find(name);
+    return found == query.end() ? std::string() : found->second;
+  }
+};
+
+enum class Access : std::uint8_t {
+  open,
+  read,
+  operate,
+  hook  ///< needs the group's hook secret or the operate token
+};
+
+enum class Type : std::uint8_t { text, boolean, count };
+
+/// A query parameter or JSON body field of a route.
+struct Argument {
+  std::string name;
+  Type type = Type::text;
+  bool required = false;
+  std::string help;
+};
+
+/// The kind of request body that a route accepts.
+enum class Input : std::uint8_t {
+  nothing,
+  json,  ///< validated against `Route::fields`
+  bytes  ///< read by the handler
+};
+
+using Work = Task<Reply> (*)(Call&);
+
+/// One API operation. Drives dispatch, validation and the OpenAPI document.
+struct Route {
+  std::string method;
+  std::string path;  ///< "/api/v1/groups/{group}"; "{key...}" matches the rest of the path
+  Access access = Access::read;
+  Work work = nullptr;
+  std::string summary;
+  std::string answer;  ///< `Property::type` (answers.h) or media type; "" for no body
+  unsigned error_status_with_body = 0;  ///< error status whose body also has the type `answer`
+  std::vector<Argument> query;
+  Input input = Input::nothing;
+  std::vector<Argument> fields;
+};
+
+/// Returns all routes.
+[[nodiscard]] const std::vector<Route>& routes();
+
+/// Returns the OpenAPI 3.0 document for all routes, indented.
+[[nodiscard]] std::string openapi();
+
+/// Maps an engine error code to an HTTP status.
+[[nodiscard]] unsigned status_of(Code code);
+/// Builds the body of every error response: {"error":{"code","message",...},"request_id"}.
+[[nodiscard]] Json error_json(const Error& error, const std::string& request_id);
+[[nodiscard]] Reply error_reply(const Error& error, const std::string& request_id);
+
+/// Serves one request: routes it, checks authorization and arguments, runs the handler, and logs.
+[[nodiscard]] asio::awaitable<void> serve(Service& service, http::Exchange& exchange);
+
+// Routes by subject.
+[[nodiscard]] std::vector<Route> system_routes();
+[[nodiscard]] std::vector<Route> group_routes();
+[[nodiscard]] std::vector<Route> target_routes();
+[[nodiscard]] std::vector<Route> review_routes();
+[[nodiscard]] std::vector<Route> version_routes();
+[[nodiscard]] std::vector<Route> object_routes();
+[[nodiscard]] std::vector<Route> job_routes();
+[[nodiscard]] std::vector<Route> doctor_routes();
+[[nodiscard]] std::vector<Route> dashboard_routes();
+[[nodiscard]] std::vector<Route> hook_routes();
+[[nodiscard]] std::vector<Route> postgres_routes();
+
+}  // namespace godwit::daemon

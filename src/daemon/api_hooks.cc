@@ -1,0 +1,141 @@
+#include <utility>
+
+#include "daemon/api.h"
+#include "daemon/request.h"
+#include "daemon/s3_events.h"
+#include "daemon/service.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// Maximum notification size. SNS messages have at most 256 KiB.
+constexpr Bytes kMaxNotificationBytes = kMiB;
+
+/// Describes an ignored event.
+Json ignored_event(const S3Event& event, const std::string& why) {
+  return {{"event", event.name}, {"key", event.keys.front()}, {"why", why}};
+}
+
+/// Converts a bucket key to a store key. Returns nullopt if it is outside the store's prefix.
+std::optional<std::string> within(const StoreSpec& store, const std::string& key) {
+  if (!key.starts_with(store.prefix) || key.size() == store.prefix.size()) return std::nullopt;
+  return key.substr(store.prefix.size());
+}
+
+struct ClassifiedEvents {
+  std::vector<Change> changes;  ///< only for stores that accept writes
+  Json ignored = Json::array();
+};
+
+/// A store that contains an event's object, and the object's key in that store.
+struct Holder {
+  std::string name;
+  std::string key;
+};
+
+std::vector<Holder> holders_of(const DetectConfig& detect, const S3Event& event, bool& known) {
+  std::vector<Holder> holders;
+  for (const auto& [name, store] : detect.places) {
+    if (store.scheme != "s3" || store.name != event.bucket) continue;
+    known = true;
+    for (const std::string& key : event.keys) {
+      if (auto inner = within(store, key)) holders.push_back({name, *std::move(inner)});
+    }
+  }
+  return holders;
+}
+
+Change change_of(const S3Event& event, const std::string& key) {
+  if (event.removes) return {.key = key, .absence = Absence::is_removal, .etag = ""};
+  Change change{.key = key, .absence = Absence::never_removal};
+  if (!event.etag.empty()) change.etag = event.etag;
+  return change;
+}
+
+/// Classifies `event` as a change or as ignored. `primary` is empty if all stores accept writes.
+Result<void> sort(const DetectConfig& detect, const std::string& primary, const S3Event& event,
+                  ClassifiedEvents& sorted) {
+  bool known = false;
+  const auto holders = holders_of(detect, event, known);
+  if (!known) {
+    return fail(Error(Code::invalid_argument,
+                      "no store of this group is in the bucket '" + event.bucket + "'")
+                    .with_hint("send the bucket's events to the group that uses the bucket"));
+  }
+  if (!event.changes) {
+    sorted.ignored.push_back(ignored_event(event, "the event changes no object"));
+    return {};
+  }
+  std::string why = "the key is outside the prefix of every store";
+  bool taken = false;
+  for (const Holder& holder : holders) {
+    if (holder.key.starts_with(".godwit/")) {
+      why = "the object is internal to godwit";
+    } else if (!primary.empty() && holder.name != primary) {
+      why = "'" + holder.name + "' is a target: external changes to targets are ignored";
+    } else {
+      sorted.changes.push_back(change_of(event, holder.key));
+      taken = true;
+    }
+  }
+  if (!taken) sorted.ignored.push_back(ignored_event(event, why));
+  return {};
+}
+
+/// Logs an SNS confirmation link for an operator to open. The daemon never fetches received URLs.
+Reply subscription(Call& call, const S3Notification& notification) {
+  const std::array fields{LogField{"topic", notification.topic},
+                          LogField{"link", notification.link}};
+  call.service.log().line(LogLevel::warning,
+                          "SNS requests a subscription confirmation: open the link if you expect "
+                          "the request",
+                          call.path["group"], fields);
+  Reply reply;
+  reply.body = {
+      {"queued", 0},
+      {"subscription",
+       {{"topic", notification.topic},
+        {"confirm", notification.link},
+        {"what_to_do", "open the link to confirm; godwit never requests URLs that it receives"}}}};
+  return reply;
+}
+
+Task<Reply> s3_hook(Call& call) {
+  GODWIT_CO_TRY(ServedGroup * group, call.service.groups().find(call.path["group"]));
+  if (!group->changes || !group->detect.webhook) {
+    co_return fail(Error(Code::precondition_failed, "webhooks are not enabled for this group")
+                       .with_hint("add detect_changes = \"webhook\" to the group"));
+  }
+  GODWIT_CO_TRY(const std::string body, co_await call.exchange.read_body(kMaxNotificationBytes));
+  GODWIT_CO_TRY(const S3Notification notification, parse_s3_notification(body));
+  if (notification.kind == S3Message::subscription) co_return subscription(call, notification);
+  auto ask = [store = group->store.get()] { return store->status(); };
+  const auto status = co_await call.service.calls().quick(std::move(ask));
+  if (!status) co_return std::unexpected(status.error());
+  ClassifiedEvents sorted;
+  // Queue all events or none, because a sender resends the whole message after an error.
+  for (const S3Event& event : notification.events) {
+    GODWIT_CO_CHECK(sort(group->detect, status->primary, event, sorted));
+  }
+  const std::size_t queued = sorted.changes.size();
+  GODWIT_CO_CHECK(group->changes->offer(std::move(sorted.changes)));
+  Reply reply;
+  reply.body = {{"queued", queued}, {"ignored", std::move(sorted.ignored)}};
+  co_return reply;
+}
+
+}  // namespace
+
+std::vector<Route> hook_routes() {
+  return {{.method = "POST",
+           .path = "/api/v1/groups/{group}/hooks/s3",
+           .access = Access::hook,
+           .work = s3_hook,
+           .summary = "Receives S3 event notifications (AWS, SNS, MinIO, Ceph RGW) for the group",
+           .answer = "Heard",
+           .query = {{.name = "secret",
+                      .help = "the group's hook_secret, for senders that cannot set a header"}},
+           .input = Input::bytes}};
+}
+
+}  // namespace godwit::daemon

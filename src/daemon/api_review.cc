@@ -1,0 +1,70 @@
+#include <algorithm>
+#include <utility>
+
+#include "daemon/api.h"
+#include "daemon/service.h"
+#include "daemon/shapes.h"
+
+namespace godwit::daemon {
+namespace {
+
+constexpr std::uint64_t kMaxItems = 1000;
+
+Task<Reply> list_review(Call& call) {
+  ReviewQuery query{
+      .store = call.argument("store"),
+      .start_after = call.argument("start_after"),
+      .most = std::clamp<std::uint64_t>(count_argument(call, "limit", 100), 1, kMaxItems)};
+  if (const std::string kind = call.argument("kind"); !kind.empty()) {
+    GODWIT_CO_TRY(query.kind, parse_review_kind(kind));
+  }
+  auto work = [query](ReplicatedStore& store) { return store.review(query); };
+  GODWIT_CO_TRY(const ReviewPage page, co_await ask_group(call, std::move(work)));
+  Reply reply;
+  reply.body = shape_of(page).json();
+  co_return reply;
+}
+
+Task<Reply> resolve_item(Call& call) {
+  GODWIT_CO_TRY(const ReviewAction action, parse_review_action(field(call, "action")));
+  const std::string id = field(call, "id");
+  auto work = [id, action](ReplicatedStore& store) { return store.resolve(id, action); };
+  GODWIT_CO_CHECK(co_await ask_group(call, std::move(work)));
+  const std::array fields{LogField{"id", id}, LogField{"action", std::string(to_string(action))},
+                          LogField{"request_id", call.id}};
+  call.service.log().line(LogLevel::info, "an operator resolved a review item", call.path["group"],
+                          fields);
+  Reply reply{.status = 204};
+  co_return reply;
+}
+
+}  // namespace
+
+std::vector<Route> review_routes() {
+  const std::string path = "/api/v1/groups/{group}/review";
+  return {
+      {.method = "GET",
+       .path = path,
+       .work = list_review,
+       .summary = "Lists items that need manual review: conflicts, dead letters, held removals",
+       .answer = "ReviewPage",
+       .query = {{.name = "kind", .help = "conflict, dead_letter or removal (default: all)"},
+                 {.name = "store",
+                  .help = "only this store (default: all stores that this daemon serves)"},
+                 {.name = "start_after", .help = "the last id of the previous page"},
+                 {.name = "limit", .type = Type::count, .help = "1 to 1000 (default: 100)"}}},
+      {.method = "POST",
+       .path = path + "/resolve",
+       .access = Access::operate,
+       .work = resolve_item,
+       .summary = "Resolves one review item",
+       .input = Input::json,
+       .fields = {{.name = "id", .required = true, .help = "the item's id in the review list"},
+                  {.name = "action",
+                   .required = true,
+                   .help = "dead letter: retry. Conflict: restore rewrites the losing version, "
+                           "drop deletes it. Removal: restore puts the object back, drop removes "
+                           "it from all stores"}}}};
+}
+
+}  // namespace godwit::daemon

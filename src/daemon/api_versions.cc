@@ -1,0 +1,95 @@
+#include <algorithm>
+#include <utility>
+
+#include "daemon/api.h"
+#include "daemon/request.h"
+#include "daemon/service.h"
+#include "daemon/shapes.h"
+
+namespace godwit::daemon {
+namespace {
+
+constexpr std::uint64_t kMaxSteps = 1000;
+
+Task<Reply> list_versions(Call& call) {
+  auto work = [key = call.argument("key")](ReplicatedStore& store) { return store.versions(key); };
+  GODWIT_CO_TRY(const auto versions, co_await ask_group(call, std::move(work)));
+  Reply reply;
+  reply.body["versions"] = JsonValue(versions).json;
+  co_return reply;
+}
+
+Result<RestoreOptions> restore_options(const Call& call) {
+  const bool is_prefix = call.body.contains("prefix");
+  if (is_prefix == call.body.contains("key")) {
+    return fail(Code::invalid_argument, "specify either 'key' or 'prefix'");
+  }
+  RestoreOptions options{
+      .key = field(call, is_prefix ? "prefix" : "key"),
+      .is_prefix = is_prefix,
+      .version = field(call, "version"),
+      .remove_newer = call.body.value("remove_newer", false),
+      .dry_run = call.body.value("dry_run", true),
+      .start_after = field(call, "start_after"),
+      .most = std::clamp<std::uint64_t>(call.body.value("limit", kMaxSteps), 1, kMaxSteps)};
+  if (call.body.contains("at")) {
+    GODWIT_TRY(options.at, parse_past_time(field(call, "at"), call.service.world().wall_now()));
+  }
+  return options;
+}
+
+Task<Reply> restore_versions(Call& call) {
+  GODWIT_CO_TRY(const RestoreOptions options, restore_options(call));
+  auto work = [options](ReplicatedStore& store) { return store.restore(options); };
+  GODWIT_CO_TRY(const RestoreReport report, co_await ask_group(call, std::move(work)));
+  if (!options.dry_run) {
+    const std::array fields{LogField{options.is_prefix ? "prefix" : "key", options.key},
+                            LogField{"steps", report.steps.size()},
+                            LogField{"request_id", call.id}};
+    call.service.log().line(LogLevel::info, "an operator restored older versions",
+                            call.path["group"], fields);
+  }
+  Reply reply;
+  reply.body = shape_of(report, options).json();
+  co_return reply;
+}
+
+}  // namespace
+
+std::vector<Route> version_routes() {
+  const std::string group = "/api/v1/groups/{group}";
+  return {
+      {.method = "GET",
+       .path = group + "/versions",
+       .work = list_versions,
+       .summary = "Lists the current version of a key and the older versions under keep_versions",
+       .answer = "Versions",
+       .query = {{.name = "key", .required = true, .help = "whose"}}},
+      {.method = "POST",
+       .path = group + "/restore",
+       .access = Access::operate,
+       .work = restore_versions,
+       .summary = "Restores older versions as new writes; repeat until `next` is empty",
+       .answer = "Restored",
+       .input = Input::json,
+       .fields = {
+           {.name = "key", .help = "the key to restore"},
+           {.name = "prefix",
+            .help = "instead of `key`: all keys with this prefix; \"\" for all keys"},
+           {.name = "at",
+            .help =
+                "time to restore to: ISO 8601 (UTC unless a zone is given), or an age such as 2h"},
+           {.name = "version", .help = "instead of `at`, for one key: the version id"},
+           {.name = "remove_newer",
+            .type = Type::boolean,
+            .help = "true: remove keys that did not exist at that time"},
+           {.name = "dry_run",
+            .type = Type::boolean,
+            .help = "true (default): report the plan without changing anything"},
+           {.name = "start_after", .help = "`next` from the previous response"},
+           {.name = "limit",
+            .type = Type::count,
+            .help = "maximum steps per request, 1 to 1000 (default: 1000)"}}}};
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "godwit/config.h"
+#include "godwit/status.h"
+
+// Human-readable descriptions of a group's status, shared by the API, the CLI and the dashboard.
+namespace godwit::daemon {
+
+/// A problem that needs an operator's attention.
+struct Attention {
+  /// Machine-readable kind. For a group: "primary_away", "writes_refused", "failover_paused",
+  /// "etcd", "no_quorum", "one_copy", "scan", "conflicts", "removals_held". For a target: "failed",
+  /// "paused", "away", "full", "dead_letters", "differs", "extra", "lag", "queue", "warning".
+  std::string kind;
+  std::string target;  ///< empty if the problem concerns the whole group
+  std::string message;
+  std::string todo{};  ///< suggested remedy, as a command if possible
+};
+
+/// Returns the problems of the group and its primary, then the worst problem of each target. An
+/// empty result means healthy. `last_scan_error` comes from `Changes::trouble`.
+[[nodiscard]] std::vector<Attention> attention_of(const GroupStatus& status,
+                                                  const ReplicationConfig& config,
+                                                  const std::string& last_scan_error = {});
+
+/// Returns true if the primary or at least one locally served store is reachable.
+[[nodiscard]] bool has_store(const GroupStatus& status);
+
+/// Returns "primary" if `store` accepts writes, "away" if it should but is unreachable, "target" if
+/// it follows a primary, and "" if it is not in the group.
+[[nodiscard]] std::string role_of(const GroupStatus& status, const std::string& store);
+
+/// Summarizes a target's state in a few words. `status` is the status of its group.
+[[nodiscard]] std::string note_of(const TargetStatus& target, const GroupStatus& status = {});
+
+/// Summarizes a target's last comparison with the primary: "3h 02m ago: 202 differ", "never".
+[[nodiscard]] std::string comparison_of(const TargetStatus& target, WallTime now);
+
+}  // namespace godwit::daemon

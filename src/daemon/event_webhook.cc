@@ -1,0 +1,71 @@
+#include "daemon/event_webhook.h"
+
+#include <array>
+#include <utility>
+
+namespace godwit::daemon {
+namespace {
+
+constexpr Duration kRequestTimeout = std::chrono::seconds(10);  // per attempt
+constexpr Duration kFirstPause = std::chrono::seconds(1);
+constexpr int kMaxAttempts = 6;  // 31 s of backoff in total
+constexpr Duration kListening = std::chrono::seconds(15);
+
+/// Formats an event for people: "backups: primary moved: nyc3: from sgp1".
+std::string words_of(const Json& event) {
+  std::string text = event["group"].get<std::string>() + ": ";
+  for (const char c : event["event"].get<std::string>()) text += c == '_' ? ' ' : c;
+  for (const char* const name : {"target", "key", "message"}) {
+    if (event.contains(name)) text += ": " + event[name].get<std::string>();
+  }
+  return text;
+}
+
+Task<void> post(const Context& context, http::Transport& transport, const http::Url& url,
+                const std::string& text) {
+  ViewBody body(as_bytes(text));
+  http::Request request{.method = "POST",
+                        .endpoint = url.endpoint,
+                        .target = url.target,
+                        .body = &body,
+                        .body_size = text.size()};
+  request.headers.set("Content-Type", "application/json");
+  const Context patient = context.with_timeout(kRequestTimeout);
+  GODWIT_CO_TRY(const http::Response response, co_await transport.send(patient, request));
+  if (response.status / 100 == 2) co_return Result<void>();
+  co_return fail(Code::unavailable, "status " + std::to_string(response.status));
+}
+
+Task<void> post_with_retries(const Context& context, http::Transport& transport,
+                             const http::Url& url, const std::string& text) {
+  Duration pause = kFirstPause;
+  for (int tried = 1;; ++tried) {
+    auto posted = co_await post(context, transport, url, text);
+    if (posted || tried == kMaxAttempts) co_return posted;
+    GODWIT_CO_CHECK(co_await context.sleep(pause));
+    pause *= 2;
+  }
+}
+
+}  // namespace
+
+asio::awaitable<void> post_events(Context context, http::Transport& transport, LineLog& log,
+                                  EventWebhook webhook, std::shared_ptr<Subscription> events) {
+  const auto url = http::parse_url(webhook.url);
+  if (!url) co_return;  // already validated with the config
+  while (context.check()) {
+    co_await events->wait(context.world(), kListening, context.cancel());
+    std::deque<Json> news = events->take();
+    for (Json& event : news) {
+      event["text"] = words_of(event);
+      const std::string text = dump(event);
+      const auto posted = co_await post_with_retries(context, transport, *url, text);
+      if (posted || !context.check()) continue;
+      const std::array fields{LogField{"event", event["event"].get<std::string>()},
+                              LogField{"error", posted.error().message()}};
+      log.line(LogLevel::warning, "cannot deliver an event to the webhook", webhook.group, fields);
+    }
+  }
+}
+
+}  // namespace godwit::daemon

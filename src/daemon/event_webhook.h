@@ -1,0 +1,26 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "daemon/event_hub.h"
+#include "daemon/line_log.h"
+#include "http/transport.h"
+#include "world/context.h"
+
+namespace godwit::daemon {
+
+/// The destination for a group's events.
+struct EventWebhook {
+  std::string group;
+  std::string url;  ///< may contain a secret; never logged
+};
+
+/// Posts each event to the URL as a JSON object, until `context` is cancelled. Adds a `text` field
+/// for chat services. Retries a failed post for up to about a minute, then logs it and continues
+/// with the next event. Runs on the World's executor. `transport` and `log` must outlive the task.
+[[nodiscard]] asio::awaitable<void> post_events(Context context, http::Transport& transport,
+                                                LineLog& log, EventWebhook webhook,
+                                                std::shared_ptr<Subscription> events);
+
+}  // namespace godwit::daemon

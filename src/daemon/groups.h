@@ -1,0 +1,93 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/calls.h"
+#include "daemon/changes.h"
+#include "daemon/drill.h"
+#include "daemon/event_hub.h"
+#include "daemon/event_record.h"
+#include "daemon/history.h"
+#include "daemon/line_log.h"
+#include "godwit/replicated_store.h"
+#include "world/signal.h"
+
+namespace godwit::daemon {
+
+/// The daemon's state for one group.
+struct ServedGroup {
+  std::shared_ptr<const ReplicationConfig> config;  ///< immutable; replaced on every change
+  DetectConfig detect;
+  std::unique_ptr<ReplicatedStore> store;  ///< null until the group is open
+  std::optional<Error> failure;            ///< why opening failed; cleared only by a restart
+  std::unique_ptr<Changes> changes;        ///< null if change detection is off
+  History history;
+  std::unique_ptr<DrillRecord> drills;
+  std::shared_ptr<EventRecord> record;
+
+  /// See `Changes::trouble`.
+  [[nodiscard]] std::string last_scan_error() const {
+    return changes ? changes->trouble() : std::string();
+  }
+};
+
+/// The result of closing one group.
+struct GroupClosing {
+  std::string name;
+  Result<CloseReport> report;
+};
+
+/// Opens and owns all configured groups. Use only on the World's executor. Calls into the stores
+/// run on the blocking pool.
+class Groups {
+ public:
+  /// The referenced objects must outlive this object.
+  Groups(World& world, LineLog& log, Calls& calls, std::shared_ptr<EventHub> events)
+      : world_(world), log_(log), calls_(calls), events_(std::move(events)) {}
+
+  /// Opens all groups concurrently. Logs the groups that fail and serves the rest.
+  /// Errors: those of `check_places`; if no group opens, the error of the first group by name.
+  [[nodiscard]] Task<void> open(const Config& config);
+  /// Closes all open groups concurrently (see `ReplicatedStore::close`). The objects stay valid
+  /// until `destroy_groups`, because requests and jobs may still refer to them.
+  [[nodiscard]] asio::awaitable<std::vector<GroupClosing>> close(Duration drain);
+  /// Adds a sample to the history of each open group. Must not overlap with `close`.
+  [[nodiscard]] asio::awaitable<void> sample_history();
+  void destroy_groups() { groups_.clear(); }
+
+  // These methods change an open group. They return the errors of ReplicatedStore and
+  // ReplicationManager; `add_target` also those of `check_places`.
+  [[nodiscard]] Task<void> add_target(ServedGroup& group, ReplicaTarget target);
+  [[nodiscard]] Task<void> remove_target(ServedGroup& group, const std::string& target);
+  [[nodiscard]] Task<void> set_workers(ServedGroup& group, const std::string& target,
+                                       std::size_t workers);
+  [[nodiscard]] Task<void> renew_nodes(ServedGroup& group, const NodeLink& nodes);
+  [[nodiscard]] Task<void> set_alerts(ServedGroup& group, const AlertLimits& alerts);
+
+  /// Returns an open group. Errors: not_found (with a suggestion); unavailable if it is not open.
+  [[nodiscard]] Result<ServedGroup*> find(const std::string& name);
+  [[nodiscard]] const std::map<std::string, ServedGroup>& all() const { return groups_; }
+  [[nodiscard]] bool all_open() const;
+
+ private:
+  void prepare(const Config& config);
+  [[nodiscard]] asio::awaitable<void> make_data_dir_private();
+  [[nodiscard]] Result<void> check_place_of(const ServedGroup& group,
+                                            const ReplicaTarget& target) const;
+  static asio::awaitable<void> open_one(Groups& groups, ServedGroup& group);
+  static asio::awaitable<void> close_one(Groups& groups, ServedGroup& group, Duration drain,
+                                         GroupClosing& closing);
+
+  World& world_;
+  LineLog& log_;
+  Calls& calls_;
+  std::shared_ptr<EventHub> events_;
+  std::map<std::string, ServedGroup> groups_;
+  std::string data_dir_;  ///< parent of the groups' data directories
+};
+
+}  // namespace godwit::daemon

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "daemon/json.h"
+#include "godwit/status.h"
+#include "world/world.h"
+
+namespace godwit::daemon {
+
+/// The last hour of per-target statistics for one group, for the dashboard's charts. Kept only in
+/// memory, at 16 bytes per target and sample; scrape `/metrics` for longer retention.
+/// Use only on the World's executor.
+class History {
+ public:
+  static constexpr Duration kInterval = std::chrono::seconds(5);
+  static constexpr std::size_t kMaxSamples = 720;
+  /// Includes targets that were removed within the last hour.
+  static constexpr std::size_t kMaxTargets = 100;
+
+  /// Adds a sample. Drops the oldest sample beyond `kMaxSamples`.
+  void note(MonoTime now, const GroupStatus& status);
+
+  /// Returns the samples numbered above `after`, oldest first, as {"interval_ms", "last", "at_ms":
+  /// [...], "targets": [{"name", "lag_ms": [...], ...}]}.
+  ///
+  /// A value is null if it was unknown or the store was not a target. A rate is also null for a
+  /// target's first sample and after a counter reset. Timestamps are derived from `wall_now`, so
+  /// they stay ordered and evenly spaced even if the clock was adjusted.
+  [[nodiscard]] Json tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const;
+
+ private:
+  struct Sample {
+    float lag_ms;
+    float tasks;
+    float bytes_per_second;
+    float writes_per_second;
+  };
+  struct Series {
+    std::vector<Sample> samples;  ///< same indexes as `times_`
+    std::uint64_t seen = 0;       ///< number of the latest sample with this target
+    TargetCounts counts;          ///< counters at that sample
+  };
+
+  /// Returns a sample's index in the ring buffer.
+  static std::size_t place(std::uint64_t number) { return (number - 1) % kMaxSamples; }
+  [[nodiscard]] Sample sample(const Series& series, const TargetStatus& target,
+                              Duration since) const;
+  [[nodiscard]] Json tell(const std::string& name, const Series& series, std::uint64_t first) const;
+  void forget();
+
+  std::uint64_t last_ = 0;  ///< number of the latest sample, counting from 1
+  std::vector<MonoTime> times_;
+  std::map<std::string, Series> series_;
+};
+
+}  // namespace godwit::daemon

@@ -1,0 +1,51 @@
+#include "daemon/line_log.h"
+
+#include "base/timestamp.h"
+#include "config/value.h"
+#include "daemon/json.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// Quotes `value` if it contains spaces or special characters.
+std::string quoted(const std::string& value) {
+  const bool plain = std::ranges::all_of(value, [](unsigned char c) {
+    return c > 0x20 && c < 0x7f && c != '"' && c != '=' && c != '\\';
+  });
+  return plain ? value : dump(Json(value));
+}
+
+}  // namespace
+
+void LineLog::configure(const LogConfig& config) {
+  level_ = config.level;
+  format_ = config.format;
+}
+
+void LineLog::line(LogLevel level, std::string_view message, std::string_view group,
+                   std::span<const LogField> fields) {
+  if (!wants(level)) return;
+  std::string text;
+  const std::string at = timestamp(world_.wall_now());
+  if (format_ == LogFormat::json) {
+    Json json{{"at", at}, {"level", show_value(level)}, {"message", message}};
+    if (!group.empty()) json["group"] = group;
+    for (const LogField& field : fields) {
+      if (field.value.empty()) continue;
+      json[std::string(field.name)] =
+          field.is_number ? Json::parse(field.value) : Json(field.value);
+    }
+    text = dump(json);
+  } else {
+    text = at + " " + show_value(level) + " " + std::string(message);
+    if (!group.empty()) text += " group=" + quoted(std::string(group));
+    for (const LogField& field : fields) {
+      if (!field.value.empty()) text += " " + std::string(field.name) + "=" + quoted(field.value);
+    }
+  }
+  const std::lock_guard lock(mutex_);
+  out_ << text << "\n";
+  out_.flush();
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,181 @@
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <cstring>
+#include <thread>
+#include <vector>
+
+#include "support/service_fixture.h"
+#include "world/signal.h"
+
+namespace godwit::daemon {
+namespace {
+
+class ObjectsTest : public ServiceTest {
+ protected:
+  /// Returns the store operations that a request caused, one word per call.
+  [[nodiscard]] std::string asked_by(const std::string& id) const {
+    std::istringstream lines(log_.str());
+    std::string found;
+    for (std::string line; std::getline(lines, line);) {
+      const bool is_call = line.find("slow store call") != std::string::npos;
+      if (!is_call || line.find("request_id=" + id + " ") == std::string::npos) continue;
+      const std::size_t word = line.find("operation=") + 10;
+      found += (found.empty() ? "" : " ") + line.substr(word, line.find(' ', word) - word);
+    }
+    return found;
+  }
+  std::string read(const std::string& id, const std::string& range = "") {
+    std::vector<http::Headers::Field> headers{{"X-Request-Id", id}};
+    if (!range.empty()) headers.emplace_back("Range", range);
+    return ask("GET", kGroup + "/objects/k", "", headers).body;
+  }
+};
+
+TEST_F(ObjectsTest, a_read_costs_one_read_of_a_store) {
+  slow = "1ns";
+  open();
+  const std::string large(5'000'000, 'x');
+  ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", "0123456789").status, 200U);
+  EXPECT_EQ(read("whole"), "0123456789");
+  EXPECT_EQ(asked_by("whole"), "get");
+  EXPECT_EQ(read("part", "bytes=3-"), "3456789");
+  EXPECT_EQ(asked_by("part"), "get");
+  EXPECT_EQ(read("end", "bytes=-2"), "89");
+  EXPECT_EQ(asked_by("end"), "head get") << "a suffix range needs the size";
+  ASSERT_EQ(ask("PUT", kGroup + "/objects/k?mode=sync", large).status, 200U);
+  EXPECT_TRUE(read("large") == large);
+  EXPECT_EQ(asked_by("large"), "get");
+}
+
+/// A body that delivers its first byte only after all such bodies are being read.
+class CommonBody final : public Body {
+ public:
+  struct Start {
+    std::size_t awaited;
+    Signal all;
+  };
+  CommonBody(Start& start, Bytes size) : start_(start), left_(size) {}
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    if (!begun_) {
+      begun_ = true;
+      if (--start_.awaited == 0) start_.all.notify_all();
+      while (start_.awaited > 0) co_await start_.all.wait();
+    }
+    const std::size_t count = std::min<Bytes>(into.size(), left_);
+    std::memset(into.data(), 'x', count);
+    left_ -= count;
+    co_return count;
+  }
+
+ private:
+  Start& start_;
+  bool begun_ = false;
+  Bytes left_;
+};
+
+asio::awaitable<void> upload(http::Client& client, Context context, http::Request request,
+                             CommonBody::Start& start, unsigned& status) {
+  constexpr Bytes kSize = 4'500'000;
+  CommonBody body(start, kSize);
+  request.body = &body;
+  request.body_size = kSize;
+  const auto response = co_await client.send(context, request);
+  status = response ? response->status : 0;
+}
+
+TEST_F(ObjectsTest, concurrent_uploads_can_outnumber_threads) {
+  constexpr std::size_t kUploads = Calls::kThreads + 4;
+  open();
+  client_ = http::make_client(world_);
+  const Context context = Context(world_).with_timeout(test::kHangLimit);
+  CommonBody::Start start{.awaited = kUploads, .all = Signal(world_.executor())};
+  std::vector<unsigned> statuses(kUploads);
+  TaskGroup uploads(world_.executor());
+  for (std::size_t i = 0; i < kUploads; ++i) {
+    http::Request request{.method = "PUT",
+                          .endpoint = service_->endpoint(),
+                          .target = kGroup + "/objects/" + std::to_string(i)};
+    uploads.spawn(upload(*client_, context, std::move(request), start, statuses[i]));
+  }
+  world_.run(uploads.join());
+  EXPECT_EQ(statuses, std::vector<unsigned>(kUploads, 200));
+}
+
+/// A body that pauses near its end and continues once `store` is closed.
+class PausedBody final : public Body {
+ public:
+  PausedBody(World& world, ReplicatedStore& store) : world_(world), store_(store) {}
+  ~PausedBody() override { closing_.join(); }
+
+  Task<std::size_t> read(MutableByteSpan into) override {
+    if (left_ < kSize / 4 && !closing_.joinable()) {
+      closing_ = std::thread([this] {
+        EXPECT_TRUE(store_.close(std::chrono::milliseconds(1)));
+        is_closed_ = true;
+      });
+    }
+    if (closing_.joinable()) {
+      EXPECT_TRUE(co_await test::co_eventually(world_, [this] { return is_closed_.load(); }));
+    }
+    const std::size_t count = std::min<Bytes>(into.size(), left_);
+    std::memset(into.data(), 'x', count);
+    left_ -= count;
+    co_return count;
+  }
+
+  static constexpr Bytes kSize = 24'000'000;
+
+ private:
+  World& world_;
+  ReplicatedStore& store_;
+  std::thread closing_;
+  std::atomic<bool> is_closed_ = false;
+  Bytes left_ = kSize;
+};
+
+TEST_F(ObjectsTest, an_upload_in_flight_gets_an_error_when_the_group_closes) {
+  open();
+  client_ = http::make_client(world_);
+  PausedBody body(world_, *service_->groups().find("g").value()->store);
+  http::Request request{.method = "PUT",
+                        .endpoint = service_->endpoint(),
+                        .target = kGroup + "/objects/k",
+                        .body = &body,
+                        .body_size = PausedBody::kSize};
+  const Context context = Context(world_).with_timeout(test::kHangLimit);
+  const auto got = test::run_task(world_, fetch(*client_, context, request));
+  ASSERT_TRUE(got) << got.error().to_string();
+  EXPECT_EQ(got->status, 503U) << got->body;
+}
+
+Task<std::vector<http::Response>> begin_reads(http::Client& client, Context context,
+                                              std::size_t count, http::Request& request) {
+  std::vector<http::Response> answers;
+  for (std::size_t i = 0; i < count; ++i) {
+    GODWIT_CO_TRY(http::Response answer, co_await client.send(context, request));
+    answers.push_back(std::move(answer));
+  }
+  co_return answers;
+}
+
+TEST_F(ObjectsTest, a_slow_reader_does_not_block_other_clients) {
+  open();
+  // Larger than the socket buffers of a connection.
+  std::string large;
+  large.resize(20'000'000, 'x');
+  ASSERT_EQ(ask("PUT", kGroup + "/objects/large", large).status, 200U);
+  ASSERT_EQ(ask("PUT", kGroup + "/objects/small", "1").status, 200U);
+  http::Request request{
+      .method = "GET", .endpoint = service_->endpoint(), .target = kGroup + "/objects/large"};
+  const Context context = Context(world_).with_timeout(test::kHangLimit);
+  const auto slow_ones =
+      test::run_task(world_, begin_reads(*client_, context, Calls::kThreads + 4, request));
+  ASSERT_TRUE(slow_ones) << slow_ones.error().to_string();
+  EXPECT_EQ(ask("GET", kGroup + "/objects/small").body, "1");
+  EXPECT_EQ(ask("GET", kGroup + "/objects").json()["objects"].size(), 2U);
+}
+
+}  // namespace
+}  // namespace godwit::daemon

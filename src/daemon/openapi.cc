@@ -1,0 +1,125 @@
+#include "base/text.h"
+#include "base/version.h"
+#include "daemon/answers.h"
+#include "daemon/api.h"
+
+namespace godwit::daemon {
+namespace {
+
+const char* name_of(Type type) {
+  switch (type) {
+    case Type::text: return "string";
+    case Type::boolean: return "boolean";
+    case Type::count: return "integer";
+  }
+  return "";
+}
+
+/// Converts "{key...}" to "{key}", since OpenAPI has no wildcard path parameters.
+std::string plain_path(std::string path) {
+  const std::size_t dots = path.find("...}");
+  if (dots != std::string::npos) path.erase(dots, 3);
+  return path;
+}
+
+Json parameters_of(const Route& route) {
+  Json parameters = Json::array();
+  for (std::size_t at = route.path.find('{'); at != std::string::npos;
+       at = route.path.find('{', at + 1)) {
+    std::string name = route.path.substr(at + 1, route.path.find('}', at) - at - 1);
+    const bool rest = name.ends_with("...");
+    if (rest) name.resize(name.size() - 3);
+    parameters.push_back(
+        {{"name", name},
+         {"in", "path"},
+         {"required", true},
+         {"description", rest ? "the rest of the path; '/' need not be escaped" : name},
+         {"schema", {{"type", "string"}}}});
+  }
+  for (const Argument& argument : route.query) {
+    parameters.push_back({{"name", argument.name},
+                          {"in", "query"},
+                          {"required", argument.required},
+                          {"description", argument.help},
+                          {"schema", {{"type", name_of(argument.type)}}}});
+  }
+  return parameters;
+}
+
+/// `type` is a media type or a `Property::type`.
+Json content_of(const std::string& type) {
+  if (type.find('/') == std::string::npos) {
+    return {{"application/json", {{"schema", schema_of(type)}}}};
+  }
+  return {{type, {{"schema", {{"type", "string"}, {"format", "binary"}}}}}};
+}
+
+Json body_of(const Route& route) {
+  if (route.input == Input::bytes) {
+    return {{"content", content_of("application/octet-stream")}};
+  }
+  Json properties = Json::object();
+  Json required = Json::array();
+  for (const Argument& argument : route.fields) {
+    properties[argument.name] = {{"type", name_of(argument.type)}, {"description", argument.help}};
+    if (argument.required) required.push_back(argument.name);
+  }
+  Json schema{{"type", "object"}, {"additionalProperties", false}, {"properties", properties}};
+  if (!required.empty()) schema["required"] = required;
+  return {{"required", !required.empty()},
+          {"content", {{"application/json", {{"schema", std::move(schema)}}}}}};
+}
+
+Json answer_of(const Route& route, const char* description) {
+  Json answer{{"description", description}};
+  if (!route.answer.empty()) answer["content"] = content_of(route.answer);
+  return answer;
+}
+
+Json operation_of(const Route& route) {
+  const char* role = route.access == Access::open   ? "No token required."
+                     : route.access == Access::read ? "Role: read."
+                     : route.access == Access::hook ? "Role: operate, or the group's hook secret."
+                                                    : "Role: operate.";
+  Json operation{{"summary", route.summary}, {"description", role}};
+  Json parameters = parameters_of(route);
+  if (!parameters.empty()) operation["parameters"] = std::move(parameters);
+  if (route.input != Input::nothing) operation["requestBody"] = body_of(route);
+  if (route.access != Access::open) {
+    operation["security"] = Json::array({{{"token", Json::array()}}});
+  }
+  Json& responses = operation["responses"];
+  responses["2XX"] = answer_of(route, "Done.");
+  if (route.error_status_with_body != 0) {
+    responses[std::to_string(route.error_status_with_body)] =
+        answer_of(route, "Currently unavailable.");
+  }
+  responses["default"] = {{"$ref", "#/components/responses/Error"}};
+  return operation;
+}
+
+Json components() {
+  Json known = Json::object();
+  for (const Schema& schema : schemas()) known[std::string(schema.name)] = schema_of(schema);
+  return {
+      {"securitySchemes", {{"token", {{"type", "http"}, {"scheme", "bearer"}}}}},
+      {"schemas", std::move(known)},
+      {"responses",
+       {{"Error", {{"description", "The request failed."}, {"content", content_of("Error")}}}}}};
+}
+
+}  // namespace
+
+std::string openapi() {
+  Json paths = Json::object();
+  for (const Route& route : routes()) {
+    paths[plain_path(route.path)][lower(route.method)] = operation_of(route);
+  }
+  const Json document{{"openapi", "3.0.3"},
+                      {"info", {{"title", "godwit"}, {"version", kVersion}}},
+                      {"paths", std::move(paths)},
+                      {"components", components()}};
+  return document.dump(2) + "\n";
+}
+
+}  // namespace godwit::daemon

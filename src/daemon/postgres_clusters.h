@@ -1,0 +1,51 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "daemon/event_hub.h"
+#include "daemon/event_record.h"
+#include "daemon/line_log.h"
+#include "http/client.h"
+#include "patroni/managed_cluster.h"
+
+namespace godwit::daemon {
+
+/// The daemon's state for one PostgreSQL cluster.
+struct ServedCluster {
+  std::unique_ptr<patroni::ManagedCluster> cluster;  ///< null until the cluster is open
+  std::optional<Error> failure;  ///< why opening failed; cleared only by a restart
+  std::unique_ptr<EventRecord> record;
+  std::uint64_t last_event = 0;  ///< number of the latest event
+};
+
+/// Opens and owns the clusters in [postgres]. Use only on the World's executor.
+class PostgresClusters {
+ public:
+  /// The referenced objects must outlive this object.
+  PostgresClusters(World& world, LineLog& log, std::shared_ptr<EventHub> events)
+      : world_(world), log_(log), events_(std::move(events)) {}
+
+  /// Opens each cluster in turn, without waiting for its servers. Logs the clusters that fail.
+  [[nodiscard]] asio::awaitable<void> open(const Config& config);
+  /// Closes all clusters and their client sessions.
+  [[nodiscard]] asio::awaitable<void> close();
+
+  /// Returns an open cluster. Errors: not_found (with a suggestion); unavailable if it is not open.
+  [[nodiscard]] Result<ServedCluster*> find(const std::string& name);
+  [[nodiscard]] const std::map<std::string, ServedCluster>& all() const { return clusters_; }
+
+ private:
+  asio::awaitable<void> open_one(const patroni::ClusterConfig& config, ServedCluster& served);
+  void take_event(const std::string& name, ServedCluster& served, Event event);
+
+  World& world_;
+  LineLog& log_;
+  std::shared_ptr<EventHub> events_;
+  std::unique_ptr<http::Client> client_;  ///< null where there is no cluster
+  std::map<std::string, ServedCluster> clusters_;
+};
+
+}  // namespace godwit::daemon

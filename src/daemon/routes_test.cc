@@ -1,0 +1,327 @@
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "daemon/api.h"
+#include "support/service_fixture.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// An invalid value of an argument or path parameter, and the expected rejection.
+struct Wrong {
+  Json value;
+  unsigned status;
+};
+
+/// Invalid values by name, whether in a path, a query or a body. Every new parameter must be
+/// listed here or in kFree.
+const std::map<std::string, Wrong> kWrong = {{"after", {"x", 400}},
+                                             {"action", {"x", 400}},
+                                             {"at", {"x", 400}},
+                                             {"at_least", {"x", 400}},
+                                             {"cluster", {"nobody", 404}},
+                                             {"dry_run", {"x", 400}},
+                                             {"expected", {"x", 400}},
+                                             {"extra", {"x", 400}},
+                                             {"file", {"nothing", 404}},
+                                             {"id", {"dead_letter/b/nothing", 404}},
+                                             {"from", {"nobody", 400}},
+                                             {"group", {"nobody", 404}},
+                                             {"is_read_replica", {"x", 400}},
+                                             {"job", {"99", 404}},
+                                             {"merge", {"x", 400}},
+                                             {"key", {"nothing", 404}},
+                                             {"kind", {"x", 400}},
+                                             {"level", {"x", 400}},
+                                             {"limit", {"x", 400}},
+                                             {"max_delete", {"x", 400}},
+                                             {"mode", {"x", 400}},
+                                             {"patience", {"x", 400}},
+                                             {"preference", {"x", 400}},
+                                             {"priority", {"x", 400}},
+                                             {"remove_newer", {"x", 400}},
+                                             {"store", {"x", 400}},
+                                             {"target", {"nobody", 404}},
+                                             {"timeout", {"x", 400}},
+                                             {"to", {"nobody", 404}},
+                                             {"workers", {"x", 400}},
+                                             {"writes", {"x", 400}}};
+/// Parameters that accept any string.
+const std::set<std::string> kFree = {"name",   "prefix",      "region",
+                                     "secret", "start_after", "version"};
+/// Valid values for the other parameters, so that a request has exactly one error.
+const Json kRight = {{"cluster", "p"}, {"file", "index.html"}, {"group", "g"},
+                     {"job", "1"},     {"action", "retry"},    {"id", "dead_letter/b/k"},
+                     {"key", "k"},     {"kind", "sync"},       {"workers", 1},
+                     {"store", "c"},   {"target", "b"}};
+
+const char* code_of(unsigned status) {
+  switch (status) {
+    case 401:
+    case 403: return "permission_denied";
+    case 404: return "not_found";
+    case 413: return "limit_exceeded";
+    default: return "invalid_argument";
+  }
+}
+
+/// One operation of the OpenAPI document.
+struct Operation {
+  std::string method;
+  std::string path;
+  Json about;
+
+  [[nodiscard]] std::string role() const { return about["description"]; }
+  [[nodiscard]] Json parameters(const std::string& in) const {
+    Json found = Json::array();
+    for (const Json& each : about.value("parameters", Json::array())) {
+      if (each["in"] == in) found.push_back(each["name"]);
+    }
+    return found;
+  }
+  /// The schema of the JSON body; null if the operation takes no JSON body.
+  [[nodiscard]] Json schema() const {
+    const Json::json_pointer at("/requestBody/content/application~1json/schema");
+    return about.contains(at) ? about[at] : Json();
+  }
+  /// Uses valid values for all parameters but one.
+  [[nodiscard]] std::string target(const std::string& but = "",
+                                   const std::string& value = "") const {
+    std::string filled = path;
+    for (const std::string name : parameters("path")) {
+      const std::string braced = "{" + name + "}";
+      filled.replace(filled.find(braced), braced.size(),
+                     name == but ? value : kRight[name].get<std::string>());
+    }
+    return filled;
+  }
+  [[nodiscard]] std::string body() const {
+    const Json known = schema();
+    if (known.is_null()) return "";
+    Json right = Json::object();
+    for (const std::string name : known.value("required", Json::array()))
+      right[name] = kRight[name];
+    // Each of these fields, or an alternative to it, is required.
+    if (known["properties"].contains("at")) right.update({{"key", "k"}, {"at", "0s"}});
+    return right.dump();
+  }
+};
+
+/// A request that must be rejected.
+struct Refused {
+  std::string why;
+  std::string target;
+  std::string body;
+  unsigned status = 400;
+  std::string token = "act";
+};
+using Table = std::vector<Refused>;
+
+void add_callers(const Operation& operation, Table& table) {
+  if (operation.role() == "No token required.") return;
+  const std::string target = operation.target();
+  table.push_back({"no token", target, operation.body(), 401, ""});
+  table.push_back({"a wrong token", target, operation.body(), 401, "wrong"});
+  if (operation.role() == "Role: read.") return;
+  table.push_back({"a read-only token", target, operation.body(), 403, "look"});
+}
+
+void add_names(const Operation& operation, Table& table) {
+  for (const std::string name : operation.parameters("path")) {
+    table.push_back({"bad escape in " + name, operation.target(name, "%zz"), operation.body()});
+    // A PUT creates a missing key, and a DELETE of a missing key succeeds.
+    if (name == "key" && (operation.method == "PUT" || operation.method == "DELETE")) continue;
+    const Wrong& wrong = kWrong.at(name);
+    const std::string query = operation.parameters("query") == Json::array({"key"}) ? "?key=k" : "";
+    table.push_back({"unknown " + name, operation.target(name, wrong.value) + query,
+                     operation.body(), wrong.status});
+  }
+}
+
+void add_queries(const Operation& operation, Table& table) {
+  table.push_back({"unknown argument", operation.target() + "?no_such=1", operation.body()});
+  for (const std::string name : operation.parameters("query")) {
+    if (kFree.contains(name)) continue;
+    // An unknown key has an empty version list.
+    if (name == "key") continue;
+    Wrong wrong = kWrong.at(name);
+    // Here the name refers to a store of the group, not of the config.
+    if (name == "store") wrong.status = 404;
+    table.push_back({"wrong " + name,
+                     operation.target() + "?" + name + "=" + wrong.value.get<std::string>(),
+                     operation.body(), wrong.status});
+  }
+}
+
+void add_bodies(const Operation& operation, Table& table) {
+  if (!operation.about.contains("requestBody")) return;
+  const std::string target = operation.target();
+  table.push_back({"huge body", target, std::string((1 << 20) + 1, 'x'), 413});
+  const Json schema = operation.schema();
+  if (schema.is_null()) return;
+  table.push_back({"half a body", target, "{\"a\":"});
+  table.push_back({"a list", target, "[]"});
+  table.push_back({"unknown field", target, "{\"no_such\":1}"});
+  const Json right = Json::parse(operation.body());
+  for (const std::string name : schema.value("required", Json::array())) {
+    Json less = right;
+    less.erase(name);
+    table.push_back({"missing " + name, target, less.dump()});
+  }
+  for (const auto& [name, property] : schema["properties"].items()) {
+    Json other = right;
+    other[name] = Json::array();
+    table.push_back({"a list as " + name, target, other.dump()});
+    if (kFree.contains(name)) continue;
+    const Wrong& wrong = kWrong.at(name);
+    other = right;
+    other[name] = wrong.value;
+    table.push_back({"wrong " + name, target, other.dump(), wrong.status});
+  }
+}
+
+class RoutesTest : public ServiceTest {
+ protected:
+  void expect_refusal(const Operation& operation, const Refused& refused) {
+    token = refused.token;
+    const Answered got = ask(operation.method, refused.target, refused.body);
+    const std::string where =
+        operation.method + " " + refused.target + ": " + refused.why + "\n" + got.body;
+    EXPECT_EQ(got.status, refused.status) << where;
+    if (operation.method == "HEAD") return;
+    const Json json = got.json();
+    ASSERT_TRUE(json.is_object() && json.contains("error")) << where;
+    EXPECT_EQ(json["error"]["code"], code_of(refused.status)) << where;
+    EXPECT_FALSE(json["error"]["message"].get<std::string>().empty()) << where;
+    EXPECT_FALSE(json["request_id"].get<std::string>().empty()) << where;
+  }
+};
+
+TEST_F(RoutesTest, every_route_of_the_document_refuses_wrong_callers_names_arguments_and_bodies) {
+  api = "read_token = \"look\"\noperate_token = \"act\"\nmax_body = \"1MiB\"\n";
+  group = "detect_changes = \"webhook\"\nkeep_versions = \"1h\"\n";
+  open();
+  token = "act";
+  ASSERT_EQ(ask("PUT", "/api/v1/groups/g/objects/k?mode=sync", "1").status, 200U);
+  const Json document = ask("GET", "/api/v1/openapi.json").json();
+  std::size_t operations = 0;
+  for (const auto& [path, methods] : document["paths"].items()) {
+    for (const auto& [method, about] : methods.items()) {
+      ++operations;
+      Operation operation{.method = method, .path = path, .about = about};
+      std::ranges::transform(method, operation.method.begin(),
+                             [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+      Table table;
+      for (const auto add : {add_callers, add_names, add_queries, add_bodies}) {
+        add(operation, table);
+      }
+      for (const Refused& refused : table) expect_refusal(operation, refused);
+    }
+    const Operation any{.method = "PATCH", .path = path, .about = methods.begin().value()};
+    expect_refusal(any, {"unknown method", any.target(), "", 405});
+  }
+  EXPECT_EQ(operations, routes().size());
+  EXPECT_EQ(ask("GET", "/api/v1/jobs").json()["jobs"].size(), 0U) << "no job was started";
+}
+
+/// Sends valid requests. ServiceTest validates each response against the OpenAPI document.
+class AnswersTest : public ServiceTest {
+ protected:
+  Answered succeed(const std::string& method, const std::string& path,
+                   const std::string& body = "") {
+    Answered got = ask(method, path, body);
+    EXPECT_EQ(got.status / 100, 2U) << method << " " << path << ": " << got.body;
+    for (const Route& route : routes()) {
+      const auto names = match(route.path, path.substr(0, path.find('?')));
+      if (route.method == method && names && *names) succeeded_.insert(&route);
+    }
+    return got;
+  }
+  void refuse_clients(const std::string& port) {
+    EXPECT_EQ(ask("GET", "/api/v1/postgres/p/" + port).status, 503U);
+    const auto& all = routes();
+    succeeded_.insert(&*std::ranges::find(all, "/api/v1/postgres/{cluster}/" + port, &Route::path));
+  }
+  void look(const std::string& below, const std::vector<std::string>& paths) {
+    for (const std::string& path : paths) succeed("GET", below + path);
+  }
+  /// Runs one job of each kind to completion.
+  void do_jobs() {
+    const auto ended = [](const Json& json) { return json["state"] != "running"; };
+    const std::vector<std::string> orders = {
+        R"({"kind": "verify", "target": "b"})", R"({"kind": "repair", "target": "b"})",
+        R"({"kind": "sync", "target": "b"})", R"({"kind": "sync"})", R"({"kind": "drill"})"};
+    for (const std::string& order : orders) {
+      const Answered begun = succeed("POST", at + "/jobs", order);
+      ASSERT_TRUE(
+          eventually_responds(std::string(begun.headers.find("Location").value_or("")), ended))
+          << order;
+    }
+    look("/api/v1/jobs", {"", "/1"});
+  }
+  /// Uses a job that cannot finish because a store is unreachable.
+  void cancel_job() {
+    lose("b");
+    const Answered begun = succeed("POST", at + "/jobs", R"({"kind": "drill", "timeout": "1h"})");
+    succeed("DELETE", std::string(begun.headers.find("Location").value_or("")));
+  }
+
+  const std::string at = "/api/v1/groups/g";
+  std::set<const Route*> succeeded_;
+};
+
+TEST_F(AnswersTest, every_response_matches_the_openapi_document) {
+  group =
+      "detect_changes = \"webhook\"\nconflict_resolution = \"manual\"\nkeep_versions = \"1h\"\n";
+  more = "[postgres.p]\nservers = \"127.0.0.1:1\"\netcd = \"http://127.0.0.1:1\"\n";
+  open();
+  look("", {"/", "/dashboard/app.js", "/healthz", "/readyz", "/metrics"});
+  look("/api/v1", {"/openapi.json", "/role", "/doctor", "/groups"});
+  succeed("POST", "/api/v1/doctor");
+  succeed("POST", "/api/v1/reload");
+  write("b/k", "theirs");
+  succeed("PUT", at + "/objects/k", "ours");
+  const Json conflicts = review_items(1);
+  look(at, {"", "/metrics", "/replication", "/kpis", "/history", "/events", "/objects",
+            "/objects/k", "/review"});
+  succeed("HEAD", at + "/objects/k");
+  const Json order{{"id", conflicts.at(0)["id"]}, {"action", "restore"}};
+  succeed("POST", at + "/review/resolve", order.dump());
+  succeed("GET", at + "/versions?key=k");
+  succeed("POST", at + "/restore", R"({"prefix": "", "at": "1m", "remove_newer": true})");
+  succeed("POST", at + "/replicate", R"({"key": "k"})");
+  succeed("POST", at + "/hooks/s3", R"({"Event": "s3:TestEvent"})");
+  succeed("DELETE", at + "/objects/k");
+  succeed("POST", at + "/targets/b/pause");
+  succeed("POST", at + "/targets/b/resume");
+  succeed("PUT", at + "/targets/b/workers", R"({"workers": 3})");
+  succeed("DELETE", at + "/targets/c");
+  succeed("POST", at + "/targets", R"({"store": "c"})");
+  ASSERT_TRUE(settled());
+  do_jobs();
+  look("/primary/g", {"/a"});
+  look("/api/v1/postgres", {"", "/p", "/p/events"});
+  // No server listens at this address.
+  for (const std::string port : {"read-write", "read-only"}) refuse_clients(port);
+  succeed("POST", at + "/failover/pause");
+  succeed("POST", at + "/failover/resume");
+  succeed("POST", at + "/failover");
+  succeed("POST", at + "/switchover", R"({"to": "b", "dry_run": false})");
+  succeed("POST", at + "/failback", R"({"dry_run": false})");
+  cancel_job();
+  for (const Route& route : routes()) {
+    // The endless event stream has its own test.
+    const bool streams = route.answer == "text/event-stream";
+    EXPECT_TRUE(streams || succeeded_.contains(&route)) << route.method << " " << route.path;
+  }
+  const std::string document = openapi();
+  for (const Schema& schema : schemas()) {
+    const std::string named = "/schemas/" + std::string(schema.name) + "\"";
+    EXPECT_NE(document.find(named), std::string::npos)
+        << "no route returns the schema " << schema.name;
+  }
+}
+
+}  // namespace
+}  // namespace godwit::daemon

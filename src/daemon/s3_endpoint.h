@@ -1,0 +1,35 @@
+#pragma once
+
+#include <memory>
+
+#include "config/config.h"
+#include "daemon/groups.h"
+#include "http/transport.h"
+
+namespace godwit::daemon {
+
+/// Runs the S3 gateway (src/gateway) on the event loop of the groups that have buckets.
+/// Use only on the service's executor.
+class S3Endpoint {
+ public:
+  /// Does not listen yet. `groups` must be open, and must be closed after this endpoint.
+  S3Endpoint(const S3Config& config, const Groups& groups, LogSink& log);
+  S3Endpoint(S3Endpoint&&) = delete;
+  /// REQUIRES: `close` has completed.
+  ~S3Endpoint();
+
+  /// Starts listening. Errors: see `http::listen`.
+  [[nodiscard]] Task<http::Endpoint> listen(const S3Config& config);
+  /// Replaces the access keys for subsequent requests.
+  [[nodiscard]] Task<void> set_keys(const std::vector<gateway::AccessKey>& keys);
+  /// See `http::Server::renew_certificate`.
+  [[nodiscard]] Task<void> renew_certificate(const http::TlsOptions& own);
+  /// Stops the gateway, giving in-flight requests `grace` to finish.
+  [[nodiscard]] asio::awaitable<void> close(Duration grace);
+
+ private:
+  struct Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace godwit::daemon

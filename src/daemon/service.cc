@@ -1,0 +1,203 @@
+#include "daemon/service.h"
+
+#include <cstdio>
+#include <utility>
+
+#include "daemon/event_webhook.h"
+#include "daemon/request.h"
+#include "world/context.h"
+#include "world/signal.h"
+
+namespace godwit::daemon {
+namespace {
+
+/// Time allowed for in-flight requests at shutdown.
+constexpr Duration kGrace = std::chrono::seconds(3);
+constexpr Duration kPollInterval = std::chrono::milliseconds(10);
+
+/// Allows for typos but slows down token guessing.
+constexpr Rate kWrongTokens{.per_second = 10, .burst = 100};
+
+void log_closing(LineLog& log, const GroupClosing& closing) {
+  if (!closing.report) {
+    const std::array fields{LogField{"error", closing.report.error().to_string()}};
+    log.line(LogLevel::error, "group did not close cleanly", closing.name, fields);
+    return;
+  }
+  const CloseReport& report = *closing.report;
+  if (report.drained) {
+    log.line(LogLevel::info, "group is closed; all targets are caught up", closing.name, {});
+    return;
+  }
+  for (const TargetBacklog& backlog : report.backlogs) {
+    const std::array fields{LogField{"target", backlog.target}, LogField{"tasks", backlog.tasks},
+                            LogField{"dead_letters", backlog.dead_letters}};
+    log.line(LogLevel::warning, "undelivered writes remain; replication resumes at the next start",
+             closing.name, fields);
+  }
+  if (report.in_doubt == 0) return;
+  const std::array fields{LogField{"writes", report.in_doubt}};
+  log.line(LogLevel::warning, "in-doubt writes remain and are resolved at the next start",
+           closing.name, fields);
+}
+
+}  // namespace
+
+Service::Service(World& world, Config config, Reader reader, std::ostream& log)
+    : world_(world),
+      config_(std::move(config)),
+      reader_(std::move(reader)),
+      log_(world, log, config_.log),
+      events_(std::make_shared<EventHub>(world)),
+      calls_(world),
+      groups_(world, log_, calls_, events_),
+      postgres_(world, log_, events_),
+      jobs_(world),
+      rate_limit_(rate_of(config_.api)),
+      wrong_tokens_(kWrongTokens),
+      helpers_(world.executor()),
+      began_(world.mono_now()) {}
+
+std::string Service::new_request_id() {
+  char text[20];
+  std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(world_.random()));
+  return text;
+}
+
+Result<void> Service::listen() {
+  const ApiConfig& api = config_.api;
+  GODWIT_CHECK(check_listen_security(api));
+  GODWIT_TRY(const ListenAt at, parse_listen(api.listen));
+  if (!at.is_loopback() && api.certificate_file.empty()) {
+    log_.line(LogLevel::warning, "tokens are sent unencrypted: no certificate_file is set", {}, {});
+  }
+  http::ServerOptions options{.address = at.address,
+                              .port = at.port,
+                              .max_connections = api.max_connections,
+                              .certificate_file = api.certificate_file,
+                              .key_file = api.key_file};
+  options.refuse = [this](unsigned status, const std::string& why) {
+    const Code code = status == 500   ? Code::internal
+                      : status == 501 ? Code::unsupported
+                      : status == 503 ? Code::throttled
+                                      : Code::invalid_argument;
+    http::Answer answer{.status = status,
+                        .body = dump(error_json(Error(code, why), new_request_id())) + "\n"};
+    answer.headers.set("Content-Type", "application/json");
+    return answer;
+  };
+  GODWIT_TRY(server_, http::listen(world_, std::move(options), [this](http::Exchange& exchange) {
+               return serve(*this, exchange);
+             }));
+  return {};
+}
+
+Task<void> Service::open() {
+  auto listening = listen();
+  if (!listening) co_return listening;
+  const std::array fields{LogField{"address", server_->endpoint().to_string()},
+                          LogField{"node", config_.node.name}};
+  log_.line(LogLevel::info, "listening", {}, fields);
+  start_webhooks();
+  GODWIT_CO_CHECK(co_await groups_.open(config_));
+  if (config_.s3) GODWIT_CO_CHECK(co_await open_s3());
+  co_await postgres_.open(config_);
+  ready_ = true;
+  helpers_.spawn(keep_history(*this));
+  co_return Result<void>();
+}
+
+Task<void> Service::open_s3() {
+  const S3Config& config = *config_.s3;
+  s3_ = std::make_unique<S3Endpoint>(config, groups_, log_);
+  auto at = co_await s3_->listen(config);
+  if (!at) co_return fail(std::move(at).error().with_context("[s3]"));
+  const std::array fields{LogField{"address", at->to_string()}};
+  log_.line(LogLevel::info, "listening for S3 clients", {}, fields);
+  co_return Result<void>();
+}
+
+void Service::start_webhooks() {
+  if (config_.event_webhooks.empty()) return;
+  http::ClientOptions options;
+  options.tls.ca_file = config_.node.ca_file;
+  webhook_client_ = http::make_client(world_, options);
+  const Context context = Context(world_).with_cancel(closing_.token());
+  for (const auto& [group, url] : config_.event_webhooks) {
+    auto events = events_->subscribe({.group = group, .writes = Writes::none});
+    EventWebhook webhook{.group = group, .url = url};
+    helpers_.spawn(
+        post_events(context, *webhook_client_, log_, std::move(webhook), std::move(events)));
+  }
+}
+
+asio::awaitable<void> Service::keep_history(Service& service) {
+  const Context context = Context(service.world_).with_cancel(service.closing_.token());
+  for (bool going = true; going;) {
+    co_await service.groups_.sample_history();
+    const Result<void> slept =
+        co_await context.sleep(until_next(service.world_, History::kInterval));
+    going = slept.has_value();
+  }
+}
+
+asio::awaitable<void> Service::stop_server(http::Server& server, Duration grace) {
+  co_await server.stop(grace);
+}
+
+asio::awaitable<void> Service::close() {
+  ready_ = false;
+  closing_.cancel();
+  co_await helpers_.join();
+  co_await postgres_.close();
+  if (webhook_client_) (void)co_await webhook_client_->close();
+  TaskGroup stopping(world_.executor());
+  // Outlast the drain, so that clients waiting for a store still receive their result.
+  if (server_) stopping.spawn(stop_server(*server_, config_.node.drain + 2 * kGrace));
+  const Context patient = Context(world_).with_timeout(kGrace);
+  if (s3_) co_await s3_->close(kGrace);
+  while (stopping.running() > 0) {
+    const Result<void> slept = co_await patient.sleep(kPollInterval);
+    if (!slept) break;
+  }
+  jobs_.cancel_all();
+  // Closing the groups also ends the calls that wait for stores, and thus their requests.
+  const std::vector<GroupClosing> closings = co_await groups_.close(config_.node.drain);
+  co_await stopping.join();
+  for (const GroupClosing& closing : closings) log_closing(log_, closing);
+  auto join = [this] {
+    jobs_.join();
+    return Result<void>();
+  };
+  (void)co_await run_blocking(world_, std::move(join));
+  s3_.reset();
+  groups_.destroy_groups();
+}
+
+Task<Config> Service::read_config() {
+  Reader reader = reader_;
+  co_return co_await run_blocking(world_, std::move(reader));
+}
+
+Task<ReloadReport> Service::reload() {
+  GODWIT_CO_TRY(const Config fresh, co_await read_config());
+  Reload taking({.config = config_,
+                 .log = log_,
+                 .rate_limit = rate_limit_,
+                 .groups = groups_,
+                 .server = *server_,
+                 .s3 = s3_.get()},
+                fresh);
+  ReloadReport report = co_await taking.run();
+  for (const std::string& key : report.applied) {
+    const std::array fields{LogField{"key", key}};
+    log_.line(LogLevel::info, "reloaded", {}, fields);
+  }
+  for (const ReloadReport::Refused& refused : report.refused) {
+    const std::array fields{LogField{"key", refused.key}, LogField{"why", refused.why}};
+    log_.line(LogLevel::warning, "not reloaded", {}, fields);
+  }
+  co_return report;
+}
+
+}  // namespace godwit::daemon

@@ -1,0 +1,50 @@
+#pragma once
+
+#include "api/json_shapes.h"
+#include "base/public_enums.h"
+#include "daemon/api.h"
+#include "daemon/attention.h"
+#include "daemon/json.h"
+#include "patroni/managed_cluster.h"
+
+// JSON response shapes that extend the library's (api/json.h), and helpers for request arguments.
+namespace godwit::daemon {
+
+[[nodiscard]] Shape shape_of(const Attention& attention);
+/// Extends the library's target shape with human-readable summaries.
+[[nodiscard]] Shape shape_of(const TargetStatus& target, const GroupStatus& status);
+/// Returns the shape of an open group. `last_drill` comes from `DrillRecord::last`.
+[[nodiscard]] Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
+                             const std::string& last_scan_error, const Json& last_drill);
+[[nodiscard]] Shape shape_of(const patroni::Promotion& promotion);
+[[nodiscard]] Shape shape_of(const patroni::ProxyCounts& counts);
+/// Combines godwit's observations of the servers with Patroni's cluster state.
+[[nodiscard]] Shape shape_of(const std::string& name, const patroni::Status& status);
+/// Returns the shape of a group or cluster that is still opening, or that failed with `failure`.
+[[nodiscard]] Shape shape_of_closed(const std::string& name, const std::optional<Error>& failure);
+[[nodiscard]] Shape shape_of_error(const Error& error);
+
+// These functions parse an argument. Empty text yields nullopt. Errors: invalid_argument.
+[[nodiscard]] Result<std::optional<Duration>> duration_argument(const std::string& name,
+                                                                const std::string& text);
+[[nodiscard]] Result<std::optional<Version>> version_argument(const std::string& name,
+                                                              const std::string& text);
+/// Returns a numeric query parameter that `check_query` has validated, or `fallback` if absent.
+[[nodiscard]] std::uint64_t count_argument(const Call& call, const std::string& name,
+                                           std::uint64_t fallback);
+
+/// Returns a string field of the JSON body, or "" if absent.
+[[nodiscard]] std::string field(const Call& call, const std::string& name);
+/// Parses a body field as an enumerator, or returns `fallback` if absent.
+/// Errors: invalid_argument, listing the valid names.
+template <class E>
+[[nodiscard]] Result<E> word_field(const Call& call, const std::string& name, E fallback) {
+  const std::string text = field(call, name);
+  if (text.empty()) return fallback;
+  if (const auto found = parse_enum<E>(name, text)) return *found;
+  std::string known;
+  for (const std::string& word : enum_names<E>()) known += (known.empty() ? "" : ", ") + word;
+  return fail(Code::invalid_argument, "'" + name + "' must be one of " + known);
+}
+
+}  // namespace godwit::daemon

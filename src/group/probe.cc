@@ -1,0 +1,56 @@
+#include "group/probe.h"
+
+#include <cstdio>
+#include <utility>
+
+#include "store/objects.h"
+
+namespace godwit {
+namespace {
+
+/// Stores report times in whole seconds.
+constexpr Duration kGrain = std::chrono::seconds(1);
+
+/// Returns how far the reported time `told` lies outside [before, after], or 0 if it is inside.
+Duration offset_of(WallTime told, WallTime before, WallTime after) {
+  if (told > after) return told - after;
+  return told < before - kGrain ? told - before : Duration::zero();
+}
+
+Task<Duration> clock_offset(const Context& context, Store& store, const std::string& key) {
+  ViewBody body(as_bytes(key));
+  const Upload upload{.body = &body, .size = key.size()};
+  const PutOptions options;
+  const WallTime before = context.world().wall_now();
+  GODWIT_CO_CHECK(co_await store.put(context, key, upload, options));
+  const WallTime after = context.world().wall_now();
+  GODWIT_CO_TRY(const ObjectInfo info, co_await store.head(context, key));
+  co_return offset_of(info.modified, before, after);
+}
+
+}  // namespace
+
+std::string probe_key(World& world) {
+  char text[40];
+  std::snprintf(text, sizeof text, "probes/%016llx",
+                static_cast<unsigned long long>(world.random()));
+  return std::string(kOwnKeys) + text;
+}
+
+/// Always deletes the test object, even if the put timed out.
+asio::awaitable<void> probe_store(const Context& context, Duration patience, Store& store,
+                                  StoreProbe& probe) {
+  const std::string key = probe_key(context.world());
+  const Context writing = context.with_timeout(patience);
+  auto offset = co_await clock_offset(writing, store, key);
+  if (offset) {
+    probe.clock_offset = *offset;
+  } else {
+    probe.error = std::move(offset).error();
+  }
+  const Context removing = context.with_timeout(patience);
+  auto removed = co_await remove_one(removing, store, key);
+  if (!removed && !probe.error) probe.error = std::move(removed).error();
+}
+
+}  // namespace godwit

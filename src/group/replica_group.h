@@ -1,0 +1,85 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "catalog/rules.h"
+#include "godwit/replicated_store.h"
+#include "group/events.h"
+#include "store/store.h"
+#include "transfer/incoming.h"
+
+/// How the stores of a group work together. All topologies implement ReplicaGroup.
+namespace godwit::group {
+
+/// The result of a read, with the name of the store that served it.
+struct Answer {
+  GetResult object;
+  Version version;
+  std::string from;
+};
+
+/// A client's put or delete, while it is being routed to a store.
+struct ClientWrite {
+  const std::string& key;
+  transfer::BegunBody* body = nullptr;  ///< null for a delete
+  const WriteOptions& options;
+  /// Versions to replace in addition to the store's own, such as those of earlier attempts.
+  catalog::Clock replaced = {};
+
+  /// Returns true if the body is streamed rather than buffered, and so can be sent only once.
+  [[nodiscard]] bool is_large() const { return body != nullptr && !body->is_whole; }
+};
+
+/// The store to which clients upload the parts of multipart objects.
+struct Uploads {
+  std::string store;
+  /// Valid for the lifetime of the group. To complete an upload, `put` a transfer::Uploaded.
+  Multipart* multipart = nullptr;
+};
+
+/// A set of stores that hold the same objects.
+///
+/// `WriteOptions` and `ReadOptions` are as for ReplicatedStore, except that timeouts come from the
+/// context.
+/// Errors of all calls: as for ReplicatedStore; unsupported for options of other topologies.
+/// Thread safety: engine executor only; calls may run concurrently.
+class ReplicaGroup {
+ public:
+  virtual ~ReplicaGroup() = default;
+
+  [[nodiscard]] virtual Task<Receipt> put(const Context& context, const std::string& key,
+                                          const transfer::Incoming& body,
+                                          const WriteOptions& options) = 0;
+  [[nodiscard]] virtual Task<Receipt> remove(const Context& context, const std::string& key,
+                                             const WriteOptions& options) = 0;
+  [[nodiscard]] virtual Task<Answer> get(const Context& context, const std::string& key,
+                                         const ReadOptions& options) = 0;
+  [[nodiscard]] virtual Task<Head> head(const Context& context, const std::string& key,
+                                        const ReadOptions& options) = 0;
+  /// Creates a listing without performing I/O. The listing must not outlive the group.
+  [[nodiscard]] virtual std::unique_ptr<Listing> list(const ListOptions& range,
+                                                      const ReadOptions& options) = 0;
+  /// Returns the multipart uploads of `store`, or of the current writable store if `store` is
+  /// empty. Errors: not_found if the store no longer accepts writes through this node; unsupported
+  /// if it has no multipart uploads.
+  [[nodiscard]] virtual Task<Uploads> uploads(const Context& context, const std::string& store) = 0;
+
+  /// Returns the status, except for the fields that ReplicatedStore adds.
+  [[nodiscard]] virtual GroupStatus status() const = 0;
+  [[nodiscard]] virtual ReplicationMetrics metrics() const = 0;
+  [[nodiscard]] virtual Events& events() = 0;
+  /// Writes, HEADs and deletes a test object in each store.
+  [[nodiscard]] virtual asio::awaitable<std::vector<StoreProbe>> probe(const Context& context) = 0;
+  /// Stops background work. Outstanding replication resumes at the next open.
+  [[nodiscard]] virtual Task<void> close() = 0;
+};
+
+/// Returns the error for an upload that was started at `store`, which no longer accepts it.
+[[nodiscard]] inline std::unexpected<Error> upload_elsewhere(const std::string& store) {
+  return fail(Error(Code::not_found, "the upload is at " + store +
+                                         ", which does not accept writes through this node")
+                  .with_hint("restart the upload"));
+}
+
+}  // namespace godwit::group

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "godwit/types.h"
+#include "group/follower.h"
+#include "store/store.h"
+#include "world/signal.h"
+
+namespace godwit::group {
+
+/// Sends one HEAD request to check a store and measure its latency. Also responds to another
+/// process's `is_served` challenge.
+[[nodiscard]] Task<void> ping(const Context& context, Member& member, Duration timeout);
+
+/// Returns true if a running process pings any of `stores`. Writes `.godwit/candidate` to each
+/// store and waits up to `patience` for a ping to delete it. Stores that fail are ignored.
+/// Errors: cancelled, timed_out.
+[[nodiscard]] Task<bool> is_served(const Context& context, const std::vector<Store*>& stores,
+                                   Duration patience);
+
+/// A fast failure detector for one store. The store is declared down after at least three
+/// consecutive failed checks that span the detection window. Checks overlap, so a hung store is
+/// detected as quickly as one that refuses connections. A check that fails long after its timeout
+/// is ignored, because it indicates that this process stalled.
+/// Thread safety: engine executor only. Await `join` before destruction.
+class FailureDetector {
+ public:
+  FailureDetector(World& world, const FailoverConfig& config)
+      : world_(world), config_(config), checks_(world.executor()) {}
+
+  /// Call several times per `check_interval`. Starts a check on every call while the store is in
+  /// use or failing, and otherwise once per interval. Passing a different store resets the state.
+  void tick(const Context& context, Member& store);
+  void note_use() { is_used_ = true; }
+  /// Returns the result of the last check, or nullopt if none has finished.
+  [[nodiscard]] const std::optional<Result<void>>& answer() const { return answer_; }
+  /// Returns the start time of the last successful check.
+  [[nodiscard]] MonoTime answered() const { return answered_; }
+  [[nodiscard]] bool is_lost() const;
+  [[nodiscard]] asio::awaitable<void> join() { return checks_.join(); }
+
+ private:
+  [[nodiscard]] asio::awaitable<void> check(Context context, Member& store);
+
+  World& world_;
+  FailoverConfig config_;
+  Member* store_ = nullptr;
+  bool is_used_ = false;
+  std::optional<Result<void>> answer_;
+  MonoTime answered_{};
+  MonoTime first_failure_{};
+  int failures_ = 0;  ///< consecutive
+  TaskGroup checks_;
+};
+
+}  // namespace godwit::group

@@ -1,0 +1,158 @@
+#include "group/window.h"
+
+#include <algorithm>
+
+namespace godwit::group {
+namespace {
+
+/// Retry delay while a store is unreachable.
+constexpr Duration kUnreachablePause = std::chrono::seconds(1);
+/// Number of consecutive failures after which the store is assumed to be unreachable.
+constexpr std::size_t kMaxMisses = 64;
+
+}  // namespace
+
+void ReplicationQueue::add(catalog::FeedEntry offer) {
+  const catalog::FeedPosition since = offer.position;
+  add(since, std::move(offer));
+}
+
+/// `since` is the position of the key's oldest unapplied change.
+void ReplicationQueue::add(catalog::FeedPosition since, catalog::FeedEntry offer) {
+  const auto [known, is_new] = positions_.try_emplace(offer.key, since);
+  const auto item = items_.try_emplace(known->second).first;
+  if (!is_new) stop_waiting(item);
+  if (item->second.is_active && item->second.next == 0) item->second.next = offer.position;
+  item->second.offer = std::move(offer);
+  if (!item->second.is_active) wait(item, {});
+}
+
+const ReplicationQueue::Lane* ReplicationQueue::next_lane(MonoTime now) const {
+  const bool is_full = active() >= limits_.workers;
+  if (is_full || now < pause_until_) return nullptr;
+  if (small_.is_due(now)) return &small_;
+  return large_.is_due(now) && large_.active < kMaxLargeCopies ? &large_ : nullptr;
+}
+
+std::optional<ReplicationQueue::Turn> ReplicationQueue::begin(MonoTime now) {
+  const Lane* const lane = next_lane(now);
+  if (lane == nullptr) return std::nullopt;
+  const auto item = items_.find(lane->waiting.begin()->second);
+  stop_waiting(item);
+  item->second.is_active = true;
+  item->second.next = 0;
+  ++lane_of(item->second.offer).active;
+  return Turn{.offer = item->second.offer, .has_failed = item->second.failure != nullptr};
+}
+
+void ReplicationQueue::end(const Turn& turn) {
+  --lane_of(turn.offer).active;
+  misses_ = 0;
+  const auto known = positions_.find(turn.offer.key);
+  if (known == positions_.end()) return;
+  const auto item = items_.find(known->second);
+  stop_waiting(item);
+  if (const auto& failure = item->second.failure) {
+    --failing_;
+    dead_ -= failure->dead_since ? 1 : 0;
+  }
+  const catalog::FeedPosition next = item->second.next;
+  catalog::FeedEntry offer = std::move(item->second.offer);
+  items_.erase(item);
+  positions_.erase(known);
+  // The key changed again during the attempt. Queue it at the position of the first such change.
+  if (next != 0) add(next, std::move(offer));
+}
+
+void ReplicationQueue::fail(const Turn& turn, const Error& error, Fault fault, MonoTime now) {
+  --lane_of(turn.offer).active;
+  // If every key fails, the store is unreachable, so pause the whole window.
+  if (fault != Fault::of_key && ++misses_ >= kMaxMisses) pause_until_ = now + kUnreachablePause;
+  const auto known = positions_.find(turn.offer.key);
+  if (known == positions_.end()) return;
+  const auto item = items_.find(known->second);
+  stop_waiting(item);
+  item->second.is_active = false;
+  std::unique_ptr<Failure>& failure = item->second.failure;
+  if (!failure) {
+    failure = std::make_unique<Failure>(error);
+    ++failing_;
+  }
+  ++failure->tries;
+  if (fault != Fault::of_store || !failure->dead_since) failure->error = error;
+  if (fault != Fault::of_store) ++failure->counted;
+  const bool is_dead = fault == Fault::lasting || failure->counted >= limits_.attempts;
+  if (is_dead && !failure->dead_since) {
+    failure->dead_since = now;
+    ++dead_;
+  }
+  wait(item, now + pause_after(item->second, fault));
+}
+
+Duration ReplicationQueue::pause_after(const Item& item, Fault fault) const {
+  if (fault == Fault::of_store) return kUnreachablePause;
+  constexpr std::uint32_t kMaxDoublings = 20;
+  const std::uint32_t counted = item.failure->counted;
+  if (counted >= limits_.attempts) return limits_.longest_retry_delay;
+  const Duration pause =
+      std::min(limits_.retry_delay * (1U << std::min(counted - 1, kMaxDoublings)),
+               limits_.longest_retry_delay);
+  // Subtract up to 25% as jitter, so that keys that failed together do not retry together.
+  return pause - pause / 64 * static_cast<int>(std::hash<std::string>()(item.offer.key) % 16);
+}
+
+void ReplicationQueue::retry(const std::string& key) {
+  const auto known = positions_.find(key);
+  if (known == positions_.end()) return;
+  const auto item = items_.find(known->second);
+  if (const auto& failure = item->second.failure; failure && failure->dead_since) {
+    failure->dead_since.reset();
+    --dead_;
+  }
+  if (item->second.is_active) return;
+  stop_waiting(item);
+  wait(item, {});
+}
+
+std::vector<ReplicationQueue::DeadLetter> ReplicationQueue::dead_letters() const {
+  std::vector<DeadLetter> all;
+  for (const auto& [position, item] : items_) {
+    const bool is_dead = item.failure && item.failure->dead_since;
+    if (is_dead) all.push_back({item.offer, *item.failure, item.due});
+  }
+  return all;
+}
+
+const ReplicationQueue::Failure* ReplicationQueue::failure_of(const std::string& key) const {
+  const auto found = positions_.find(key);
+  return found == positions_.end() ? nullptr : items_.at(found->second).failure.get();
+}
+
+bool ReplicationQueue::has_tried_up_to(catalog::FeedPosition end) const {
+  return std::all_of(items_.begin(), items_.upper_bound(end), [](const auto& each) {
+    return each.second.failure && each.second.failure->dead_since;
+  });
+}
+
+void ReplicationQueue::clear() {
+  items_.clear();
+  positions_.clear();
+  small_.waiting.clear();
+  large_.waiting.clear();
+  failing_ = dead_ = 0;
+}
+
+std::optional<catalog::FeedPosition> ReplicationQueue::oldest() const {
+  return items_.empty() ? std::nullopt : std::optional(items_.begin()->first);
+}
+
+void ReplicationQueue::wait(Items::iterator item, MonoTime due) {
+  item->second.due = due;
+  lane_of(item->second.offer).waiting.emplace(due, item->first);
+}
+
+void ReplicationQueue::stop_waiting(Items::iterator item) {
+  lane_of(item->second.offer).waiting.erase({item->second.due, item->first});
+}
+
+}  // namespace godwit::group

@@ -1,0 +1,141 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "catalog/tables.h"
+#include "world/time.h"
+
+namespace godwit::group {
+
+/// Concurrency and retry limits for copies to a store. See ReplicaTarget.
+struct CopyLimits {
+  std::size_t workers = 64;
+  std::uint32_t attempts = 8;
+  Duration retry_delay = std::chrono::seconds(1);
+  Duration longest_retry_delay = std::chrono::minutes(1);
+};
+
+/// Why applying a key failed, which determines how it is retried.
+enum class Fault : std::uint8_t {
+  of_store,  ///< a store is unreachable, throttling or full: retry after one second
+  of_key,    ///< the stores respond: retry with backoff, and eventually make a dead letter
+  lasting    ///< a permanent error: make a dead letter immediately
+};
+
+/// The work queue of a Follower: the keys that were read from a peer's feed and are queued, in
+/// flight, or waiting for a retry.
+///
+/// The follower keeps reading the feed, so one slow key does not block others. Only a few large
+/// objects are copied concurrently, and small objects overtake them.
+/// Thread safety: use from a single executor. No call blocks.
+class ReplicationQueue {
+ public:
+  /// Maximum number of keys. The follower stops reading the feed when the window is full.
+  static constexpr std::size_t kMaxEntries = 10'000;
+  /// Maximum number of large objects in flight.
+  static constexpr std::size_t kMaxLargeCopies = 16;
+
+  /// Objects of more than `large` bytes count as large. `limits` must outlive this, and may change.
+  ReplicationQueue(Bytes large, const CopyLimits& limits) : large_from_(large), limits_(limits) {}
+
+  /// Returns true if the window has room and no small object is ready to start.
+  [[nodiscard]] bool wants_more(MonoTime now) const {
+    return items_.size() < kMaxEntries && !small_.is_due(now);
+  }
+  /// Adds a feed row. If the key is already in the window, the new row replaces the old one.
+  void add(catalog::FeedEntry offer);
+  /// One attempt to apply a key.
+  struct Turn {
+    catalog::FeedEntry offer;
+    bool has_failed = false;  ///< this is a retry, so the peer may have a newer version by now
+  };
+  [[nodiscard]] bool may_begin(MonoTime now) const { return next_lane(now) != nullptr; }
+  /// Starts an attempt for the oldest key that is due, or returns nullopt if none may start. Every
+  /// attempt must be finished with `end` or `fail`, even after `clear`.
+  [[nodiscard]] std::optional<Turn> begin(MonoTime now);
+  void end(const Turn& turn);
+  /// Records a failed attempt and schedules a retry. Dead letters are retried too.
+  void fail(const Turn& turn, const Error& error, Fault fault, MonoTime now);
+  /// Makes `key` due immediately, and clears its dead-letter state until it fails again.
+  void retry(const std::string& key);
+  void clear();
+
+  /// The failure state of a key whose last attempt failed.
+  struct Failure {
+    Error error;
+    std::uint32_t tries = 0;
+    std::uint32_t counted = 0;  ///< attempts other than Fault::of_store
+    std::optional<MonoTime> dead_since = {};
+  };
+  struct DeadLetter {
+    const catalog::FeedEntry& offer;
+    const Failure& failure;
+    MonoTime next_try;
+  };
+  /// Returns the dead letters. The references are valid until the window is next modified.
+  [[nodiscard]] std::vector<DeadLetter> dead_letters() const;
+  [[nodiscard]] std::size_t dead() const { return dead_; }
+  /// Returns the failure state of `key`, or null if it has not failed.
+  [[nodiscard]] const Failure* failure_of(const std::string& key) const;
+  /// Returns true if every change up to `end` is applied or is a dead letter.
+  [[nodiscard]] bool has_tried_up_to(catalog::FeedPosition end) const;
+  [[nodiscard]] std::size_t active() const { return small_.active + large_.active; }
+
+  /// Returns the newest feed row of `key`, or null if the key is not in the window.
+  [[nodiscard]] const catalog::FeedEntry* find(const std::string& key) const {
+    const auto found = positions_.find(key);
+    return found == positions_.end() ? nullptr : &items_.at(found->second).offer;
+  }
+  [[nodiscard]] std::size_t size() const { return items_.size(); }
+  [[nodiscard]] bool empty() const { return items_.empty(); }
+  [[nodiscard]] bool has_failures() const { return failing_ > 0; }
+  /// Returns the position of the oldest unapplied change.
+  [[nodiscard]] std::optional<catalog::FeedPosition> oldest() const;
+
+ private:
+  struct Item {
+    catalog::FeedEntry offer;
+    std::unique_ptr<Failure> failure;
+    bool is_active = false;
+    /// The position of the first change that arrived during the current attempt; 0 if none did.
+    catalog::FeedPosition next = 0;
+    MonoTime due = {};
+  };
+  using Items = std::map<catalog::FeedPosition, Item>;
+  struct Lane {
+    std::set<std::pair<MonoTime, catalog::FeedPosition>> waiting;
+    std::size_t active = 0;
+    [[nodiscard]] bool is_due(MonoTime now) const {
+      return !waiting.empty() && waiting.begin()->first <= now;
+    }
+  };
+  void add(catalog::FeedPosition since, catalog::FeedEntry offer);
+  [[nodiscard]] const Lane* next_lane(MonoTime now) const;
+  [[nodiscard]] Lane& lane_of(const catalog::FeedEntry& offer) {
+    return offer.stored.size > large_from_ ? large_ : small_;
+  }
+  void wait(Items::iterator item, MonoTime due);
+  void stop_waiting(Items::iterator item);
+
+  [[nodiscard]] Duration pause_after(const Item& item, Fault fault) const;
+
+  const Bytes large_from_;
+  const CopyLimits& limits_;
+  Items items_;  ///< keyed by the position of the key's oldest unapplied change
+  std::unordered_map<std::string, catalog::FeedPosition> positions_;  ///< index into `items_`
+  Lane small_;
+  Lane large_;
+  std::size_t failing_ = 0;  ///< keys whose last attempt failed
+  std::size_t dead_ = 0;     ///< how many of those keys are dead letters
+  std::size_t misses_ = 0;   ///< failures since the last success
+  MonoTime pause_until_{};
+};
+
+}  // namespace godwit::group

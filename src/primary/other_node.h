@@ -1,0 +1,68 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "coordination/coordinator.h"
+#include "group/replica_group.h"
+#include "replica/peer.h"
+
+namespace godwit::group {}
+namespace godwit::primary {
+using namespace group;  // TEMPORARY
+
+/// The message that the nodes of a primary-replica group exchange several times per second.
+struct Heartbeat {
+  std::string store;  ///< the store that the sender serves
+  GroupState state;   ///< the newest state that the sender knows
+  bool store_is_reachable = false;
+  bool coordinator_is_reachable = false;
+  bool is_serving = false;  ///< the sender is the primary and may accept writes
+  /// In a response to the primary: a promise not to start a failover for one lease period.
+  bool follows = false;
+  bool finds_primary_dead = false;  ///< the primary refuses connections and sends no heartbeats
+  bool is_stopping = false;
+};
+
+/// The primary's record of a key, which a target must have applied in order to serve a read. Absent
+/// while the key is being written, in which case only the primary can serve the read.
+using NewestRecord = std::optional<catalog::Record>;
+
+/// The interface to another node of a primary-replica group. Implemented in src/peers.
+///
+/// Errors of all calls: those of the remote PrimaryReplica; unavailable or timed_out if the node
+/// does not respond, with Outcome::unknown if it may have received a write.
+/// Thread safety: engine executor only.
+class OtherNode {
+ public:
+  virtual ~OtherNode() = default;
+
+  [[nodiscard]] virtual replica::RemoteReplica& replica() = 0;
+  [[nodiscard]] virtual Task<Heartbeat> exchange(const Context& context, const Heartbeat& own) = 0;
+  /// Returns true if the last exchange was refused: the machine is up, but no process is listening.
+  [[nodiscard]] virtual bool refuses_connections() const = 0;
+
+  // PrimaryReplica calls that are forwarded to the primary named in `state`. The receiver learns
+  // `state` first, so it forwards a call again only to a newer primary, and calls cannot loop.
+
+  [[nodiscard]] virtual Task<Receipt> write(const Context& context, const GroupState& state,
+                                            const ClientWrite& write) = 0;
+  [[nodiscard]] virtual Task<Answer> get(const Context& context, const GroupState& state,
+                                         const std::string& key, const ReadOptions& options) = 0;
+  [[nodiscard]] virtual Task<Head> head(const Context& context, const GroupState& state,
+                                        const std::string& key, const ReadOptions& options) = 0;
+  [[nodiscard]] virtual Task<NewestRecord> newest(const Context& context, const GroupState& state,
+                                                  const std::string& key) = 0;
+  /// Returns the multipart uploads of the node's store, usable while that store is the primary.
+  /// Completing an upload and copying parts are not supported.
+  [[nodiscard]] virtual Multipart& uploads() = 0;
+  /// Returns the first page of a listing.
+  [[nodiscard]] virtual Task<std::vector<ListEntry>> list(const Context& context,
+                                                          const GroupState& state,
+                                                          const ListOptions& range) = 0;
+  [[nodiscard]] virtual Task<MoveReport> move_primary(const Context& context,
+                                                      const GroupState& state,
+                                                      const MoveOptions& options) = 0;
+};
+
+}  // namespace godwit::primary

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "godwit/verification.h"
+#include "group/group.h"
+
+namespace godwit::group {}
+namespace godwit::repair {
+using namespace group;  // TEMPORARY
+
+/// Tracks the jobs of ReplicationManager::replicate. The feed replicates a job's key like any
+/// other; the job only observes the progress.
+/// Thread safety: engine executor only. Await `stop` before closing the stores.
+class Jobs {
+ public:
+  /// Maximum number of jobs kept. The oldest finished job is evicted first.
+  static constexpr std::size_t kMaxJobs = 10'000;
+
+  /// `stores` must outlive this object.
+  Jobs(World& world, Group& stores) : world_(world), stores_(stores), tasks_(world.executor()) {}
+
+  /// Imports the key durably, starts a job and returns its number.
+  /// Errors: not_found if the primary has no such object; the primary's errors; precondition_failed
+  /// if another node serves the primary; limit_exceeded.
+  [[nodiscard]] Task<std::uint64_t> begin(const Context& context, const std::string& key,
+                                          Priority priority);
+  /// Returns a job's status. Errors: not_found if the job was evicted.
+  [[nodiscard]] Result<JobStatus> status(std::uint64_t number) const;
+  /// Waits until the job has finished at every target.
+  /// Errors: a target's error; timed_out or cancelled, in which case the job continues.
+  [[nodiscard]] Task<JobStatus> wait(const Context& context, std::uint64_t number) const;
+  [[nodiscard]] asio::awaitable<void> stop();
+
+ private:
+  /// The part of a job that concerns one target.
+  struct Part {
+    JobStatus& job;
+    TargetJob& state;
+    replica::Peer& source;
+    replica::Peer& target;
+    catalog::FeedEntry known;
+    Priority priority = {};
+  };
+  [[nodiscard]] Result<void> make_room();
+  [[nodiscard]] asio::awaitable<void> watch(Part part);
+  [[nodiscard]] Task<bool> has_arrived(const Context& context, Part& part, std::uint32_t& failures);
+
+  World& world_;
+  Group& stores_;
+  std::map<std::uint64_t, JobStatus> jobs_;
+  std::uint64_t last_ = 0;
+  CancelSource stopped_;
+  TaskGroup tasks_;
+};
+
+}  // namespace godwit::repair

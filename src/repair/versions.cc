@@ -1,0 +1,339 @@
+#include "repair/versions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/duration.h"
+#include "base/timestamp.h"
+#include "repair/comparison.h"
+#include "replica/version_key.h"
+#include "store/etag.h"
+#include "transfer/content_check.h"
+
+namespace godwit::repair {
+namespace {
+
+/// Number of keys that are restored concurrently.
+constexpr std::size_t kRestorers = 8;
+/// Maximum number of catalog rows that a call reads per allowed step.
+constexpr std::size_t kRowsPerStep = 100;
+
+/// Returns the retained version in `row`, or nullopt if there is none or it has expired.
+std::optional<ObjectVersion> older_version(const catalog::Row& row) {
+  auto name = replica::parse_version_key(row.key);
+  // If several stores retained the version, the earliest has the most accurate replacement time.
+  const auto* const kept = chosen(ConflictPolicy::first_write_wins, row.entry.record.versions);
+  if (!name || kept == nullptr) return std::nullopt;
+  return ObjectVersion{.key = std::move(name->key),
+                       .id = std::move(name->id),
+                       .size = row.entry.stored.size,
+                       .written = name->written.wall(),
+                       .replaced = kept->time.wall()};
+}
+
+Result<void> check_restore(const RestoreOptions& options, Duration keep, WallTime now) {
+  const auto wrong = [](const std::string& what) { return fail(Code::invalid_argument, what); };
+  if (keep == Duration::zero()) {
+    return fail(
+        Error(Code::unsupported, "the group keeps no older versions")
+            .with_hint("set keep_versions = \"30d\"; only versions replaced after that are kept"));
+  }
+  if (options.at.has_value() == !options.version.empty())
+    return wrong("specify either a time or a version");
+  if (options.is_prefix && !options.at) return wrong("restoring a prefix requires a time");
+  if (!options.is_prefix) GODWIT_CHECK(check_user_key(options.key));
+  if (options.start_after.find_first_of("skv") > 0 && !options.start_after.empty()) {
+    return wrong("start_after must be the `next` value of the previous call");
+  }
+  if (options.most == 0) return wrong("most must be at least 1");
+  if (!options.at) return {};
+  if (*options.at > now) return wrong(timestamp(*options.at) + " is in the future");
+  if (!(options.remove_newer || options.is_prefix) || *options.at >= now - keep) return {};
+  return wrong("versions are kept for " + format_duration(keep) + ": the group has no record of " +
+               "which keys existed before " + timestamp(now - keep));
+}
+
+/// Waits until `peer` and the home store have read each other's feeds. If a version was overwritten
+/// externally in the home store, only a peer can have retained it.
+Task<void> until_exchanged(const Context& context, Group& stores, replica::Peer& peer) {
+  constexpr Duration kPollInterval = std::chrono::milliseconds(5);
+  const Member& home = stores.home();
+  const catalog::FeedPosition own_end = home.replica->self().last;
+  while (catalog::position_of(home.replica->self().read_by, peer.self().id) < own_end) {
+    GODWIT_CO_CHECK(co_await context.sleep(kPollInterval));
+  }
+  GODWIT_CO_TRY(const auto feed, co_await peer.read_feed(context, catalog::kEndOfFeed, 1));
+  while (!stores.follower(home, peer).has_tried_up_to(feed.end)) {
+    GODWIT_CO_CHECK(co_await context.sleep(kPollInterval));
+  }
+  co_return Result<void>();
+}
+
+/// The state of one `restore` call.
+class Restore {
+ public:
+  /// All arguments must outlive this object.
+  Restore(const Context& context, ReplicaGroup& group, Group& stores, const RestoreOptions& options)
+      : context_(context),
+        group_(group),
+        stores_(stores),
+        home_(*stores.home().replica),
+        options_(options) {}
+
+  Task<RestoreReport> run() {
+    if (options_.is_prefix) {
+      GODWIT_CO_CHECK(co_await plan_prefix());
+    } else {
+      GODWIT_CO_CHECK(co_await plan_key());
+    }
+    TaskGroup restorers(context_.world().executor());
+    for (std::size_t i = 0; i < kRestorers && !options_.dry_run; ++i) restorers.spawn(carry_out());
+    co_await restorers.join();
+    co_return std::move(report_);
+  }
+
+ private:
+  /// The phases of a prefix restore, in order. The letter is the first character of `next`. Deletes
+  /// come first, because a file system may now have a directory where a file has to be restored.
+  enum Phase : char {
+    kStore = 's',    ///< import external changes from the store
+    kKeys = 'k',     ///< examine the current keys
+    kVersions = 'v'  ///< examine the retained versions
+  };
+
+  Task<void> plan_key() {
+    const std::string& key = options_.key;
+    if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconcile(context_, key));
+    co_await hear_from_others();
+    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, key));
+    const auto named = std::ranges::find(all, options_.version, &ObjectVersion::id);
+    const ObjectVersion* wanted = named == all.end() ? nullptr : &*named;
+    if (options_.at) wanted = version_at(all, *options_.at);
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(key));
+    if (wanted != nullptr && !wanted->replaced && entry.stored.is_removed()) {
+      report_.steps.push_back({key, *wanted});
+    }
+    if (wanted != nullptr) co_return co_await plan_step(*wanted, all.front());
+    if (options_.at && options_.remove_newer) {
+      plan_unknown(key, entry);
+      co_return Result<void>();
+    }
+    const std::string which = options_.at ? "of " + timestamp(*options_.at) : options_.version;
+    co_return fail(Error(Code::not_found, "'" + key + "' has no version " + which)
+                       .with_hint("`godwit versions` lists the retained versions"));
+  }
+
+  /// Exchanges feeds with each reachable peer, for at most `health_check_timeout` in total.
+  asio::awaitable<void> hear_from_others() {
+    const Context patient = context_.with_timeout(stores_.options().health_check_timeout);
+    (void)co_await home_.entry_of(options_.key);  // waits until imports are in the feed
+    const std::vector<replica::Peer*> peers = stores_.peers();
+    for (replica::Peer* const peer : peers) {
+      if (peer == &home_ || stores_.is_away(*peer)) continue;
+      (void)co_await until_exchanged(patient, stores_, *peer);
+    }
+  }
+
+  /// Plans the next steps of a prefix restore. `next` is a phase letter and the last key processed.
+  Task<void> plan_prefix() {
+    std::string& next = report_.next;
+    next = options_.start_after.empty() ? std::string(1, kStore) : options_.start_after;
+    if (next.front() == kStore) GODWIT_CO_CHECK(co_await import_some());
+    if (next.front() == kKeys) GODWIT_CO_CHECK(co_await plan_rows(kKeys));
+    const bool makes_room = !report_.steps.empty() && !options_.dry_run;
+    if (next.front() == kVersions && !makes_room) GODWIT_CO_CHECK(co_await plan_rows(kVersions));
+    co_return Result<void>();
+  }
+
+  Task<void> import_some() {
+    std::string last;
+    if (!home_.is_target()) {
+      const std::string after = report_.next.substr(1);
+      GODWIT_CO_TRY(last, co_await home_.reconcile_some(context_, options_.key, after));
+    }
+    report_.next = static_cast<char>(last.empty() ? kKeys : kStore) + last;
+    if (last.empty()) co_await hear_from_others();
+    co_return Result<void>();
+  }
+
+  Task<void> plan_rows(Phase phase) {
+    const std::string prefix =
+        std::string(phase == kKeys ? "" : replica::kVersionKeys) + options_.key;
+    std::string after = report_.next.substr(1);
+    while (true) {
+      GODWIT_CO_TRY(const auto rows, co_await home_.rows(prefix, after));
+      if (rows.empty()) break;
+      for (const catalog::Row& row : rows) {
+        if (report_.steps.size() >= options_.most || ++rows_ > kRowsPerStep * options_.most) {
+          report_.next = static_cast<char>(phase) + after;
+          co_return Result<void>();
+        }
+        if (phase == kKeys) GODWIT_CO_CHECK(co_await plan_current(row));
+        if (phase == kVersions) GODWIT_CO_CHECK(co_await plan_older(row));
+        after = row.key;
+      }
+    }
+    report_.next = phase == kKeys ? std::string(1, kVersions) : "";
+    co_return Result<void>();
+  }
+
+  /// Plans the step for a current key that has no retained version from the restore time.
+  Task<void> plan_current(const catalog::Row& row) {
+    const catalog::Entry& entry = row.entry;
+    const auto* const current = chosen(stores_.options().policy, entry.record.versions);
+    if (current == nullptr || row.key.starts_with(kOwnKeys)) co_return Result<void>();
+    const bool may_be_newer = current->time.wall() > *options_.at;
+    if (!may_be_newer && !entry.stored.is_removed()) co_return Result<void>();
+    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, row.key));
+    const ObjectVersion* const wanted = version_at(all, *options_.at);
+    if (wanted == nullptr) plan_unknown(row.key, entry);
+    const bool is_lacking = wanted != nullptr && !wanted->replaced && entry.stored.is_removed();
+    if (is_lacking) report_.steps.push_back({row.key, *wanted});
+    co_return Result<void>();
+  }
+
+  /// Plans for a key with no known version at the restore time, though it may have had one.
+  void plan_unknown(const std::string& key, const catalog::Entry& entry) {
+    const auto is_since = [this](catalog::FeedPosition position) {
+      return HybridTime{position}.wall() > *options_.at;
+    };
+    // Use the feed position, because a file's modification time can be in the future.
+    if (entry.record.versions.empty() || !is_since(entry.position)) return;
+    if (!is_since(entry.exists_since)) {
+      report_.steps.push_back({key, ObjectVersion{.key = key},
+                               Error(Code::not_found, "the version from that time was not kept")});
+    } else if (options_.remove_newer) {
+      report_.steps.push_back({key, std::nullopt});
+    }
+  }
+
+  Task<void> plan_older(const catalog::Row& row) {
+    const WallTime at = *options_.at;
+    const auto version = older_version(row);
+    const bool may_be_it = version && version->key.starts_with(options_.key) &&
+                           version->written <= at && at < *version->replaced;
+    if (!may_be_it) co_return Result<void>();
+    GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, version->key));
+    const ObjectVersion* const wanted = version_at(all, at);
+    if (wanted == nullptr || wanted->id != version->id) co_return Result<void>();
+    co_return co_await plan_step(*wanted, all.front());
+  }
+
+  /// Plans restoring `wanted`, unless the key has that content, as after an aborted restore.
+  Task<void> plan_step(const ObjectVersion& wanted, const ObjectVersion& newest) {
+    if (!wanted.replaced) co_return Result<void>();
+    Result<bool> is_same = false;
+    if (!newest.replaced && newest.size == wanted.size) is_same = co_await equals_current(wanted);
+    if (!is_same.value_or(false)) report_.steps.push_back({wanted.key, wanted});
+    co_return context_.check();
+  }
+
+  Task<bool> equals_current(const ObjectVersion& version) {
+    // A target may lag, so its copy proves nothing.
+    if (home_.is_target()) co_return false;
+    const std::string name = replica::version_key(version.key, version.id);
+    GODWIT_CO_TRY(const Head kept, co_await home_.head(context_, name));
+    GODWIT_CO_TRY(const Head current, co_await home_.head(context_, version.key));
+    const bool may_be =
+        kept.info.size == current.info.size &&
+        replica::without_stamp(kept.info.metadata) == replica::without_stamp(current.info.metadata);
+    if (!may_be) co_return false;
+    co_return co_await transfer::same_content(context_, home_.store(), kept.info, current.info);
+  }
+
+  /// One of several concurrent workers that execute the planned steps.
+  asio::awaitable<void> carry_out() {
+    while (begun_ < report_.steps.size()) {
+      RestoreStep& step = report_.steps[begun_++];
+      if (step.error) continue;
+      const Result<void> written = co_await write(step);
+      if (!written) step.error = written.error();
+    }
+  }
+
+  Task<void> write(const RestoreStep& step) {
+    WriteOptions how;
+    if (!step.version) {
+      GODWIT_CO_CHECK(co_await group_.remove(context_, step.key, how));
+      co_return Result<void>();
+    }
+    if (!step.version->replaced) {
+      // The object was deleted externally here, and the other stores still hold it.
+      GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(step.key));
+      if (!entry.stored.is_removed()) co_return Result<void>();
+      co_return co_await home_.fill_gap(context_, step.key, entry.stored.gap);
+    }
+    const std::string kept = replica::version_key(step.key, step.version->id);
+    const ReadOptions whole{.preference = ReadPreference::primary};
+    GODWIT_CO_TRY(const Answer got, co_await group_.get(context_, kept, whole));
+    how.metadata = got.object.info.metadata;
+    // Keep an MD5 ETag, because S3 clients use it to verify downloads.
+    const bool had_md5 = ContentEtag::parse(got.object.info.etag).has_value();
+    const transfer::Incoming body{got.object.body.get(), got.object.info.size, had_md5};
+    GODWIT_CO_CHECK(co_await group_.put(context_, step.key, body, how));
+    co_return Result<void>();
+  }
+
+  const Context& context_;
+  ReplicaGroup& group_;
+  Group& stores_;
+  replica::Replica& home_;
+  const RestoreOptions& options_;
+  RestoreReport report_;
+  std::size_t rows_ = 0;   ///< catalog rows read by this call
+  std::size_t begun_ = 0;  ///< steps started
+};
+
+}  // namespace
+
+Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group& stores,
+                                             const std::string& key) {
+  GODWIT_CO_CHECK(check_user_key(key));
+  replica::Replica& replica = *stores.home().replica;
+  GODWIT_CO_CHECK(co_await replica.verifier().until_known(context));
+  GODWIT_CO_TRY(const catalog::Entry now, co_await replica.entry_of(key));
+  std::vector<ObjectVersion> all;
+  const std::string prefix = replica::version_key(key, "");
+  for (std::string after; true;) {
+    GODWIT_CO_TRY(const std::vector<catalog::Row> rows, co_await replica.rows(prefix, after));
+    if (rows.empty()) break;
+    after = rows.back().key;
+    for (const catalog::Row& row : rows) {
+      auto version = older_version(row);
+      if (version && version->key == key) all.push_back(*std::move(version));
+    }
+  }
+  if (const auto* const current = chosen(stores.options().policy, now.record.versions)) {
+    const std::string id = replica::version_id(*current);
+    // The current version may have been retained for a write that then failed.
+    std::erase_if(all, [&id](const ObjectVersion& each) { return each.id == id; });
+    all.push_back({key, id, now.stored.size, current->time.wall(), std::nullopt});
+  }
+  std::ranges::reverse(all);
+  co_return all;
+}
+
+/// Orders versions by replacement time, because external writers choose their own write times.
+const ObjectVersion* version_at(const std::vector<ObjectVersion>& versions, WallTime time) {
+  const auto order = [](const ObjectVersion& each) {
+    return std::pair(each.replaced.value_or(WallTime::max()), std::string_view(each.id));
+  };
+  const ObjectVersion* first = nullptr;
+  for (const ObjectVersion& each : versions) {
+    const bool was_there = each.written <= time && order(each).first > time;
+    if (was_there && (first == nullptr || order(each) < order(*first))) first = &each;
+  }
+  return first;
+}
+
+Task<RestoreReport> restore(const Context& context, ReplicaGroup& group, Group& stores,
+                            const RestoreOptions& options) {
+  const Duration keep = stores.options().keep_versions;
+  GODWIT_CO_CHECK(check_restore(options, keep, context.world().wall_now()));
+  GODWIT_CO_CHECK(check_takes_copies(stores.home()));
+  GODWIT_CO_CHECK(co_await stores.home().replica->verifier().until_known(context));
+  Restore restore(context, group, stores, options);
+  co_return co_await restore.run();
+}
+
+}  // namespace godwit::repair
