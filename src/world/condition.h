@@ -12,7 +12,7 @@ namespace godwit {
 /// A condition variable for coroutines whose waits respect a Context. Unlike with Signal, a wait
 /// also ends at the context's deadline or cancellation.
 /// Thread safety: engine executor only.
-class Condition {
+class ConditionVariable {
  public:
   /// Wakes all waiters, which run later, not inside this call. Costs nothing without waiters.
   void notify_all() {

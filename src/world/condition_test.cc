@@ -35,7 +35,7 @@ class ConditionTest : public testing::Test {
   }
 
   SimWorld world_{1};
-  Condition condition_;
+  ConditionVariable condition_;
   int count_ = 0;
 };
 
