@@ -193,7 +193,7 @@ def test_the_examples_in_the_s3_guide_work(recent, gateway, godwit, ceph, tmp_pa
     page = page.replace("s3://backups?endpoint=https://s3.sgp1.example.com",
                         ceph.a.url(ceph.a.new_bucket("guide")))
     daemon = gateway.daemon
-    subprocess.run(["bash", "-c", blocks("console")[0].removeprefix("$ ")], check=True)
+    subprocess.run(["bash", "-ec", blocks("console")[0].replace("$ ", "")], check=True)
     daemon.write_config(f'{blocks("toml")[0]}[api]\nlisten = "127.0.0.1:{daemon.port}"\n')
     assert "backups = group backups" in godwit("config", "check").stdout
     daemon.start().cli("failover", "--pause")
