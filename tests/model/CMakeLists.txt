@@ -4,3 +4,8 @@ set(run ${CMAKE_CURRENT_SOURCE_DIR}/run.sh $<TARGET_FILE:catalog_trace>)
 add_test(NAME catalog_model COMMAND ${run} 200)
 add_test(NAME catalog_model_long COMMAND ${run} 1000)
 set_tests_properties(catalog_model_long PROPERTIES LABELS long)
+
+set(write_path python3 ${CMAKE_CURRENT_SOURCE_DIR}/write_path)
+add_test(NAME write_path_model COMMAND ${write_path})
+add_test(NAME write_path_model_long COMMAND ${write_path} 300)
+set_tests_properties(write_path_model_long PROPERTIES LABELS long)
