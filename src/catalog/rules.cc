@@ -34,6 +34,10 @@ void Clock::join(const Clock& other) {
   for (const Dot& dot : other.dots_) raise(dot);
 }
 
+bool holds(std::span<const Version> versions, const Dot& dot) {
+  return std::ranges::find(versions, dot, &Version::dot) != versions.end();
+}
+
 Clock seen(const Record& record, const Clock& clock) {
   Clock all = clock;
   all.join(record.context);
@@ -54,9 +58,6 @@ Record after_write(const Record& old, const Dot& dot, std::optional<HybridTime> 
 }
 
 Merged merge(const Record& old, const Clock& known, const Record& offer) {
-  const auto holds = [](const std::vector<Version>& versions, const Dot& dot) {
-    return std::ranges::find(versions, dot, &Version::dot) != versions.end();
-  };
   Merged merged;
   for (const Version& each : old.versions) {
     const bool is_replaced = !holds(offer.versions, each.dot) && offer.context.covers(each.dot);

@@ -54,7 +54,7 @@ class Clock {
 struct Version {
   Dot dot;
   HybridTime time;
-  std::uint32_t epoch = 1;  ///< 1, except under primary_wins: see Replica::epoch_of_writes
+  std::uint32_t epoch = 1;  ///< 1, except under primary_wins: see IntentLog::epoch
   auto operator<=>(const Version&) const = default;
 };
 
@@ -65,6 +65,9 @@ struct Record {
   Clock context;
   bool operator==(const Record&) const = default;
 };
+
+/// Returns true if one of `versions` has the ID `dot`.
+[[nodiscard]] bool holds(std::span<const Version> versions, const Dot& dot);
 
 /// Returns all dots of the key, current or replaced, that a replica with `clock` has seen.
 [[nodiscard]] Clock seen(const Record& record, const Clock& clock);

@@ -262,8 +262,8 @@ Task<void> Follower::read_on(const Context& context) {
   GODWIT_CO_TRY(catalog::Page page, co_await peer_.read_feed(context, read_, kFeedPageSize));
   if (page.is_last) next_page_ = begun + kBetweenPages;
   for (catalog::FeedEntry& each : page.offers) each.record.context = seen(each.record, page.clock);
-  GODWIT_CO_TRY(page.offers,
-                co_await member_.replica->apply_metadata_only(context, std::move(page.offers)));
+  GODWIT_CO_TRY(page.offers, co_await member_.replica->applier().apply_metadata_only(
+                                 context, std::move(page.offers)));
   if (peer != peer_.self().id || peer != of_) co_return Result<void>();
   for (catalog::FeedEntry& each : page.offers) window_.add(std::move(each));
   read_ = page.end;
@@ -284,7 +284,7 @@ Task<void> Follower::save(const Context& context) {
     const catalog::Clock* const clock = is_end ? &end_->clock : nullptr;
     const replica::FeedProgress progress{
         .reader = now.first, .feed = peer, .position = now.second, .clock = clock};
-    GODWIT_CO_CHECK(co_await member_.replica->save_progress(progress));
+    GODWIT_CO_CHECK(co_await member_.replica->applier().save_progress(progress));
     if (is_end) applied_end_ = std::exchange(end_, std::nullopt)->position;
   }
   GODWIT_CO_CHECK(co_await peer_.note_read(context, now.first, now.second));
@@ -322,7 +322,7 @@ Task<void> Follower::apply(const Context& context, const catalog::FeedEntry& off
   }
   const auto moving = std::chrono::seconds(offer.stored.size / kMinBytesPerSecond);
   const Context patient = context.with_timeout(kKeyTimeout + moving);
-  const auto applied = co_await member_.replica->apply(patient, peer_, offer);
+  const auto applied = co_await member_.replica->applier().apply(patient, peer_, offer);
   // Do not count retained versions, or keys that another follower has already copied.
   const bool is_of_client = !offer.key.starts_with(kOwnKeys);
   const bool was_tried = !applied || applied->is_shown || !applied->refusal.empty();

@@ -179,7 +179,7 @@ Task<void> Group::forget_others() {
   for (Member* const member : members) {
     if (was_unreachable(*member))
       GODWIT_CO_CHECK(co_await member->replica->verifier().stop_voting());
-    GODWIT_CO_CHECK(co_await member->replica->forget_former_peers());
+    GODWIT_CO_CHECK(co_await member->replica->applier().forget_former_peers());
   }
   co_return Result<void>();
 }
@@ -335,7 +335,7 @@ std::vector<replica::Peer*> Group::peers() const {
 
 void Group::set_primary(const std::string& store, std::uint32_t epoch) {
   const auto former = find(roles_.primary);
-  if (former && roles_.primary != store) (*former)->replica->note_demotion();
+  if (former && roles_.primary != store) (*former)->replica->importer().record_demotion();
   roles_.primary = store;
   roles_.epoch = epoch;
 }

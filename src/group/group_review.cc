@@ -39,7 +39,7 @@ Task<void> add_gaps(const Member& member, ReviewKind kind, const ReviewQuery& qu
   if (!after) co_return Result<void>();
   const bool is_removal = kind == ReviewKind::removal;
   const catalog::Gap gap = is_removal ? catalog::Gap::held : catalog::Gap::refused;
-  GODWIT_CO_TRY(const auto rows, co_await member.replica->gaps(gap, *after, query.most));
+  GODWIT_CO_TRY(const auto rows, co_await member.replica->catalog().gaps(gap, *after, query.most));
   for (const catalog::Row& row : rows) {
     const catalog::Entry& entry = row.entry;
     ReviewItem item = item_of(kind, member, {row.key, entry.record, entry.position, entry.stored});
@@ -194,11 +194,11 @@ Task<void> Group::resolve(const Context& context, const std::string& id, ReviewA
   replica::Replica& replica = *member->replica;
   if (is_retried) co_return co_await retry(context, *member, key);
   if (action == ReviewAction::restore) {
-    co_return co_await replica.fill_gap(context, key, catalog::Gap::held);
+    co_return co_await replica.reconciler().fill_gap(context, key, catalog::Gap::held);
   }
   GODWIT_CO_TRY(const catalog::FeedEntry known, co_await replica.read_key(context, key));
   if (known.stored.gap != catalog::Gap::held) co_return not_listed(id);
-  co_return co_await replica.accept_removal(context, key);
+  co_return co_await replica.reconciler().accept_removal(context, key);
 }
 
 Task<void> Group::retry(const Context& context, Member& member, const std::string& key) {
@@ -210,7 +210,7 @@ Task<void> Group::retry(const Context& context, Member& member, const std::strin
     GODWIT_CO_CHECK(co_await follower->retry(context, key));
   }
   if (has_failed) co_return Result<void>();
-  co_return co_await member.replica->fill_gap(context, key, catalog::Gap::refused);
+  co_return co_await member.replica->reconciler().fill_gap(context, key, catalog::Gap::refused);
 }
 
 Task<void> Group::resolve_conflict(const Context& context, const std::string& name,

@@ -43,7 +43,7 @@ Task<ExternalChange> Group::import_change(const Context& context, const std::str
     // not stop the import at the other stores.
     const ChangeHint own{.may_be_removed = hint.may_be_removed,
                          .etag = roles_.has_primary ? hint.etag : std::nullopt};
-    auto change = co_await member->replica->import_change(context, key, own);
+    auto change = co_await member->replica->reconciler().import_change(context, key, own);
     if (most && (!change || *change != ExternalChange::none)) most = std::move(change);
   }
   co_return most;
@@ -67,7 +67,7 @@ asio::awaitable<ScanReport> Group::scan(const Context& context) {
 }
 
 asio::awaitable<void> Group::scan(const Context& context, Member& member, ScanReport& report) {
-  const auto scanned = co_await member.replica->scan(context);
+  const auto scanned = co_await member.replica->scanner().scan(context);
   if (scanned) {
     report.total = std::max(report.total, scanned->total);
     report.written += scanned->written;
@@ -99,8 +99,8 @@ asio::awaitable<void> Group::maintenance_loop(Context context, Member& member) {
     if (is_due) next_probe = world_.mono_now() + rest;
     (void)co_await forget_others();
     (void)co_await replica.run_maintenance(context);
-    if (world_.mono_now() >= next_scan || (is_well && replica.needs_scan())) {
-      (void)co_await replica.scan(context);
+    if (world_.mono_now() >= next_scan || (is_well && replica.importer().needs_scan())) {
+      (void)co_await replica.scanner().scan(context);
       next_scan = world_.mono_now() + kScan;
     }
     // Wake up early if a request to a healthy store fails.
@@ -183,7 +183,8 @@ asio::awaitable<void> Group::expire_versions(Context context) {
     const std::vector<Member*> members = members_;
     for (Member* const member : members) {
       // A store that fails is retried in the next run.
-      if (!member->replica->is_target()) (void)co_await member->replica->expire_versions(context);
+      if (!member->replica->is_target())
+        (void)co_await member->replica->version_keeper().expire_versions(context);
     }
     slept = co_await context.sleep(pause);
   }

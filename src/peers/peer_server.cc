@@ -193,7 +193,7 @@ Task<Known> PeerServer::wait_for_news(const Context& context, replica::Replica& 
   GODWIT_CO_TRY(const Known known, decode_known(arguments));
   const MonoTime until = world_.mono_now() + kWait;
   while (known_of(replica) == known && context.check() && world_.mono_now() < until) {
-    const CancelScope until_changed(context, replica.next_change());
+    const CancelScope until_changed(context, replica.catalog().next_change());
     (void)co_await until_changed.context().sleep(kPollInterval);
   }
   co_return known_of(replica);

@@ -28,7 +28,7 @@ PrimaryRole::Options role_options(const PrimaryReplicaOptions& options, Group& s
   role.on_change = [&stores](const GroupState& state) {
     stores.set_primary(state.primary, state.epoch);
     for (const std::string& former : state.fenced) {
-      if (const auto member = stores.find(former)) (*member)->replica->note_demotion();
+      if (const auto member = stores.find(former)) (*member)->replica->importer().record_demotion();
     }
   };
   for (const replica::Peer* const each : stores.peers()) role.stores.insert(each->name());

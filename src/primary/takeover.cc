@@ -62,7 +62,7 @@ Task<void> Takeover::until_compared(const Context& context, const Member& primar
   replica::StoreTrust& verifier = member->replica->verifier();
   if (!verifier.is_renewed() || member->health.health() != Health::unknown)
     co_return Result<void>();
-  auto known = co_await member->replica->reconcile(context, key);
+  auto known = co_await member->replica->reconciler().reconcile(context, key);
   // Skip a store that turned out to be unreachable.
   if (member->health.health() != Health::unknown) co_return Result<void>();
   co_return known;

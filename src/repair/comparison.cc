@@ -245,7 +245,7 @@ Task<void> VerifyRun::mend(const Difference& one) {
   GODWIT_CO_TRY(const catalog::FeedEntry known, co_await source_.read_key(context_, one.key));
   GODWIT_CO_CHECK(co_await stores_.follower(target_, source_).replicate_now(context_, known));
   if (one.is_hidden) co_return co_await replace_damaged(one);
-  GODWIT_CO_CHECK(co_await target_.replica->reconcile(context_, one.key));
+  GODWIT_CO_CHECK(co_await target_.replica->reconciler().reconcile(context_, one.key));
   GODWIT_CO_CHECK(co_await target_.replica->read_key(context_, one.key));  // waits for the commit
   co_return Result<void>();
 }
@@ -261,9 +261,9 @@ Task<void> VerifyRun::replace_damaged(const Difference& one) {
                                                        report_.found.bytes_read);
     if (!pair || *pair == transfer::PairClass::different) continue;
     GODWIT_CO_TRY(Member* const outvoted, stores_.find(source_.name()));
-    co_return co_await outvoted->replica->repair_object(context_, one.key, target);
+    co_return co_await outvoted->replica->reconciler().repair_object(context_, one.key, target);
   }
-  co_return co_await target.repair_object(context_, one.key, source_);
+  co_return co_await target.reconciler().repair_object(context_, one.key, source_);
 }
 
 Task<void> VerifyRun::count(Difference one) {
@@ -316,11 +316,11 @@ Task<void> VerifyRun::remove_extra(const std::string& key) {
   GODWIT_CO_CHECK(co_await recheck_key(now));
   if (now.kind != FindingKind::extra) co_return Result<void>();
   if (now.is_unmanaged) {
-    GODWIT_CO_CHECK(co_await target_.replica->repair_object(context_, key, source_));
+    GODWIT_CO_CHECK(co_await target_.replica->reconciler().repair_object(context_, key, source_));
     left_.extra -= std::min<std::uint64_t>(left_.extra, 1);
   } else {
     GODWIT_CO_TRY(Member* const primary, stores_.find(source_.name()));
-    GODWIT_CO_CHECK(co_await primary->replica->accept_removal(context_, key));
+    GODWIT_CO_CHECK(co_await primary->replica->reconciler().accept_removal(context_, key));
     GODWIT_CO_TRY(const catalog::FeedEntry known, co_await source_.read_key(context_, key));
     GODWIT_CO_CHECK(co_await stores_.follower(target_, source_).replicate_now(context_, known));
     if (!stores_.options().detection.others_write) {

@@ -47,7 +47,7 @@ class Sync {
     // Import the primary's external writes once, for all targets.
     replica::Replica& home = *stores_.home().replica;
     Result<ScanReport> imported;
-    if (!home.is_target()) imported = co_await home.scan(context_, ComparedBy::sync);
+    if (!home.is_target()) imported = co_await home.scanner().scan(context_, ComparedBy::sync);
     if (imported) total_ = imported->total;
     TaskGroup targets(context_.world().executor());
     for (SyncPart& part : parts_) {
@@ -105,7 +105,7 @@ class Sync {
       GODWIT_CO_CHECK(co_await context_.sleep(kFeedPollInterval));
     }
     GODWIT_CO_TRY(const ScanReport scanned,
-                  co_await target.replica->scan(context_, ComparedBy::sync, &watch));
+                  co_await target.replica->scanner().scan(context_, ComparedBy::sync, &watch));
     if (scanned.failed == 0) co_return Result<void>();
     co_return fail(Code::unavailable,
                    std::to_string(scanned.failed) + " objects could not be compared or copied");

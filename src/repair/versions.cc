@@ -103,13 +103,13 @@ class Restore {
 
   Task<void> plan_key() {
     const std::string& key = options_.key;
-    if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconcile(context_, key));
+    if (!home_.is_target()) GODWIT_CO_CHECK(co_await home_.reconciler().reconcile(context_, key));
     co_await hear_from_others();
     GODWIT_CO_TRY(const auto all, co_await versions_of(context_, stores_, key));
     const auto named = std::ranges::find(all, options_.version, &ObjectVersion::id);
     const ObjectVersion* wanted = named == all.end() ? nullptr : &*named;
     if (options_.at) wanted = version_at(all, *options_.at);
-    GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(key));
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.catalog().find_latest(key));
     if (wanted != nullptr && !wanted->replaced && entry.stored.is_removed()) {
       report_.steps.push_back({key, *wanted});
     }
@@ -126,7 +126,8 @@ class Restore {
   /// Exchanges feeds with each reachable peer, for at most `health_check_timeout` in total.
   asio::awaitable<void> hear_from_others() {
     const Context patient = context_.with_timeout(stores_.options().health_check_timeout);
-    (void)co_await home_.entry_of(options_.key);  // waits until imports are in the feed
+    (void)co_await home_.catalog().find_latest(
+        options_.key);  // waits until imports are in the feed
     const std::vector<replica::Peer*> peers = stores_.peers();
     for (replica::Peer* const peer : peers) {
       if (peer == &home_ || stores_.is_away(*peer)) continue;
@@ -149,7 +150,7 @@ class Restore {
     std::string last;
     if (!home_.is_target()) {
       const std::string after = report_.next.substr(1);
-      GODWIT_CO_TRY(last, co_await home_.reconcile_some(context_, options_.key, after));
+      GODWIT_CO_TRY(last, co_await home_.scanner().reconcile_some(context_, options_.key, after));
     }
     report_.next = static_cast<char>(last.empty() ? kKeys : kStore) + last;
     if (last.empty()) co_await hear_from_others();
@@ -161,7 +162,7 @@ class Restore {
         std::string(phase == kKeys ? "" : replica::kVersionKeys) + options_.key;
     std::string after = report_.next.substr(1);
     while (true) {
-      GODWIT_CO_TRY(const auto rows, co_await home_.rows(prefix, after));
+      GODWIT_CO_TRY(const auto rows, co_await home_.catalog().rows(prefix, after));
       if (rows.empty()) break;
       for (const catalog::Row& row : rows) {
         if (report_.steps.size() >= options_.most || ++rows_ > kRowsPerStep * options_.most) {
@@ -259,9 +260,9 @@ class Restore {
     }
     if (!step.version->replaced) {
       // The object was deleted externally here, and the other stores still hold it.
-      GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.entry_of(step.key));
+      GODWIT_CO_TRY(const catalog::Entry entry, co_await home_.catalog().find_latest(step.key));
       if (!entry.stored.is_removed()) co_return Result<void>();
-      co_return co_await home_.fill_gap(context_, step.key, entry.stored.gap);
+      co_return co_await home_.reconciler().fill_gap(context_, step.key, entry.stored.gap);
     }
     const std::string kept = replica::version_key(step.key, step.version->id);
     const ReadOptions whole{.preference = ReadPreference::primary};
@@ -291,11 +292,12 @@ Task<std::vector<ObjectVersion>> versions_of(const Context& context, const Group
   GODWIT_CO_CHECK(check_user_key(key));
   replica::Replica& replica = *stores.home().replica;
   GODWIT_CO_CHECK(co_await replica.verifier().until_known(context));
-  GODWIT_CO_TRY(const catalog::Entry now, co_await replica.entry_of(key));
+  GODWIT_CO_TRY(const catalog::Entry now, co_await replica.catalog().find_latest(key));
   std::vector<ObjectVersion> all;
   const std::string prefix = replica::version_key(key, "");
   for (std::string after; true;) {
-    GODWIT_CO_TRY(const std::vector<catalog::Row> rows, co_await replica.rows(prefix, after));
+    GODWIT_CO_TRY(const std::vector<catalog::Row> rows,
+                  co_await replica.catalog().rows(prefix, after));
     if (rows.empty()) break;
     after = rows.back().key;
     for (const catalog::Row& row : rows) {

@@ -1,6 +1,10 @@
 #include "replica/archive.h"
 
+#include <fmt/format.h>
+
 #include <utility>
+
+#include "replica/replica.h"
 
 namespace godwit::replica {
 namespace {
@@ -10,79 +14,79 @@ constexpr std::string_view kResolved = "-resolved";
 /// The user metadata key that holds the full key of an entry whose name was truncated.
 constexpr const char* kKeyMetadata = "godwit-key";
 
-std::string place_of_name(const std::string& name) { return std::string(kFolder) + name; }
+std::string entry_key(const std::string& name) { return std::string(kFolder) + name; }
 
-bool is_cut(const std::string& key) {
+bool is_truncated(const std::string& key) {
   constexpr std::size_t kMaxDotLength = 50;
   return kFolder.size() + kMaxDotLength + key.size() > kLongestKey;
 }
 
-std::string key_of(const ObjectInfo& kept) {
-  const auto whole = kept.metadata.user.find(kKeyMetadata);
-  if (whole != kept.metadata.user.end()) return whole->second;
-  return kept.key.substr(kept.key.find('/', kFolder.size()) + 1);
+std::string original_key(const ObjectInfo& object) {
+  const auto full_key = object.metadata.user.find(kKeyMetadata);
+  if (full_key != object.metadata.user.end()) return full_key->second;
+  return object.key.substr(object.key.find('/', kFolder.size()) + 1);
 }
 
-Task<ObjectInfo> find(const Context& context, Store& store, const std::string& name) {
-  const std::string place = place_of_name(name);
-  GODWIT_CO_TRY(auto kept, co_await look(context, store, place));
-  if (kept) co_return *std::move(kept);
-  co_return fail(Code::not_found, "the archive has no entry '" + name + "'");
+Task<ObjectInfo> find_entry(const Context& context, Store& store, const std::string& name) {
+  const std::string store_key = entry_key(name);
+  GODWIT_CO_TRY(auto object, co_await look(context, store, store_key));
+  if (object) co_return *std::move(object);
+  co_return fail(Code::not_found, fmt::format("the archive has no entry '{}'", name));
 }
 
-Archived shown(const ObjectInfo& kept) {
-  Archived object{.name = kept.key.substr(kFolder.size()),
-                  .key = key_of(kept),
-                  .size = kept.size,
-                  .kept_since = kept.modified};
-  const auto version = kept.metadata.user.find(kVersionMetadata);
-  if (version != kept.metadata.user.end()) {
-    object.version = Version::parse(version->second).value_or(Version());
+Archived describe(const ObjectInfo& object) {
+  Archived entry{.name = object.key.substr(kFolder.size()),
+                 .key = original_key(object),
+                 .size = object.size,
+                 .kept_since = object.modified};
+  const auto version = object.metadata.user.find(kVersionMetadata);
+  if (version != object.metadata.user.end()) {
+    entry.version = Version::parse(version->second).value_or(Version());
   }
-  return object;
+  return entry;
 }
 
-std::string place_of(const catalog::Dot& dot, std::string_view mark, const std::string& key) {
-  const std::string folder = std::to_string(dot.replica) + "." + std::to_string(dot.counter);
-  std::string place = place_of_name(folder + std::string(mark) + "/" + key);
-  if (place.size() <= kLongestKey) return place;
-  place.resize(kLongestKey);
+std::string entry_key(const catalog::Dot& dot, std::string_view suffix, const std::string& key) {
+  std::string store_key =
+      fmt::format("{}{}.{}{}/{}", kFolder, dot.replica, dot.counter, suffix, key);
+  if (store_key.size() <= kLongestKey) return store_key;
+  store_key.resize(kLongestKey);
   // Do not end in the middle of a UTF-8 character.
-  while ((static_cast<unsigned char>(place.back()) & 0x80U) != 0) place.pop_back();
-  return place;
+  while ((static_cast<unsigned char>(store_key.back()) & 0x80U) != 0) store_key.pop_back();
+  return store_key;
 }
 
 }  // namespace
 
 std::string archive_key(const catalog::Dot& dot, const std::string& key) {
-  return place_of(dot, "", key);
+  return entry_key(dot, "", key);
 }
 
 std::string resolved_key(const catalog::Dot& dot, const std::string& key) {
-  return place_of(dot, kResolved, key);
+  return entry_key(dot, kResolved, key);
 }
 
 bool is_resolved(std::string_view name) {
   return name.substr(0, name.find('/')).ends_with(kResolved);
 }
 
-void note_key(const std::string& key, PutOptions& copy) {
+void prepare_archive_copy(const std::string& key, PutOptions& copy) {
   copy.modified.reset();  // so that listings show when the entry was archived
-  if (is_cut(key)) copy.metadata.user[kKeyMetadata] = key;
+  if (is_truncated(key)) copy.metadata.user[kKeyMetadata] = key;
 }
 
 Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
-                                         const std::string& start_after, std::size_t most) {
-  const std::string after = start_after.empty() ? "" : place_of_name(start_after);
+                                         const std::string& start_after, std::size_t limit) {
+  const std::string after = start_after.empty() ? "" : entry_key(start_after);
   const auto listing = store.list({.prefix = std::string(kFolder), .start_after = after});
   std::vector<Archived> found;
   while (true) {
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return found;
     for (const ListEntry& entry : page) {
-      if (found.size() >= most) co_return found;
-      GODWIT_CO_TRY(const auto kept, co_await look(context, store, entry.key));
-      if (kept) found.push_back(shown(*kept));
+      if (found.size() >= limit) co_return found;
+      GODWIT_CO_TRY(const auto object, co_await look(context, store, entry.key));
+      if (object) found.push_back(describe(*object));
     }
   }
 }
@@ -97,29 +101,29 @@ Task<std::vector<std::string>> archived_names(const Context& context, Store& sto
 }
 
 Task<std::string> archived_key(const Context& context, Store& store, const std::string& name) {
-  GODWIT_CO_TRY(const ObjectInfo kept, co_await find(context, store, name));
-  co_return key_of(kept);
+  GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
+  co_return original_key(object);
 }
 
 Task<Written> restore_archived(const Context& context, Store& store, Replica& writer,
                                const std::string& name, const catalog::Clock& replaced) {
-  GODWIT_CO_TRY(const ObjectInfo kept, co_await find(context, store, name));
+  GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
   const GetOptions options{.range = {}, .if_match = {}};
-  GODWIT_CO_TRY(const GetResult got, co_await store.get(context, kept.key, options));
+  GODWIT_CO_TRY(const GetResult got, co_await store.get(context, object.key, options));
   const transfer::Incoming incoming{.body = got.body.get(), .size = got.info.size};
   GODWIT_CO_TRY(transfer::BegunBody body, co_await transfer::begin_body(incoming));
   PutRequest request{
       .body = body, .metadata = got.info.metadata, .replaced = replaced, .keeps_replaced = true};
   request.metadata.user.erase(kKeyMetadata);
-  const std::string key = key_of(kept);
+  const std::string key = original_key(object);
   GODWIT_CO_TRY(Written written, co_await writer.put(context, key, request));
-  GODWIT_CO_CHECK(co_await remove_one(context, store, kept.key));
+  GODWIT_CO_CHECK(co_await remove_one(context, store, object.key));
   co_return written;
 }
 
 Task<void> drop_archived(const Context& context, Store& store, const std::string& name) {
-  GODWIT_CO_TRY(const ObjectInfo kept, co_await find(context, store, name));
-  co_return co_await remove_one(context, store, kept.key);
+  GODWIT_CO_TRY(const ObjectInfo object, co_await find_entry(context, store, name));
+  co_return co_await remove_one(context, store, object.key);
 }
 
 Task<void> drop_archived_before(const Context& context, Store& store, WallTime oldest,
@@ -129,9 +133,9 @@ Task<void> drop_archived_before(const Context& context, Store& store, WallTime o
     GODWIT_CO_TRY(const auto page, co_await listing->next(context));
     if (page.empty()) co_return Result<void>();
     for (const ListEntry& entry : page) {
-      const bool waits =
+      const bool awaits_review =
           policy == ConflictPolicy::manual && !is_resolved(entry.key.substr(kFolder.size()));
-      if (entry.modified < oldest && !waits)
+      if (entry.modified < oldest && !awaits_review)
         GODWIT_CO_CHECK(co_await remove_one(context, store, entry.key));
     }
   }

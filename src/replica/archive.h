@@ -5,11 +5,13 @@
 
 #include "catalog/rules.h"
 #include "godwit/types.h"
-#include "replica/replica.h"
+#include "replica/types.h"
 
 /// The conflict archive. A store keeps each version that lost a conflict under
 /// `.godwit/conflicts/DOT/KEY` until the version is restored or dropped.
 namespace godwit::replica {
+
+class Replica;
 
 /// An entry of the conflict archive.
 struct Archived {
@@ -26,13 +28,13 @@ struct Archived {
 [[nodiscard]] std::string resolved_key(const catalog::Dot& dot, const std::string& key);
 [[nodiscard]] bool is_resolved(std::string_view name);
 /// Prepares the options of an archive copy. Saves `key` in the metadata if the name is truncated.
-void note_key(const std::string& key, PutOptions& copy);
+void prepare_archive_copy(const std::string& key, PutOptions& copy);
 
-/// Returns up to `most` archive entries after the name `start_after`, in name order.
+/// Returns up to `limit` archive entries after the name `start_after`, in name order.
 /// Cost: a listing, and a HEAD per entry.
 [[nodiscard]] Task<std::vector<Archived>> list_archive(const Context& context, Store& store,
                                                        const std::string& start_after,
-                                                       std::size_t most);
+                                                       std::size_t limit);
 /// Returns the names of the unresolved entries on the first page of the archive. Cost: one LIST.
 [[nodiscard]] Task<std::vector<std::string>> archived_names(const Context& context, Store& store);
 /// Returns the original key of the entry `name`. Errors: not_found.

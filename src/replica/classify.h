@@ -7,7 +7,7 @@
 #include "godwit/units.h"
 #include "replica/stamp.h"
 
-/// Classifies an object that does not match the catalog. Pure; reconcile.cc acts on the result.
+/// Classifies an object that does not match the catalog. Pure; Reconciler acts on the result.
 namespace godwit::replica {
 
 enum class Finding : std::uint8_t {

@@ -1,11 +1,11 @@
 #include "replica/fetcher.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "replica/archive.h"
-#include "replica/details.h"
-#include "replica/version_key.h"
 #include "store/etag.h"
 #include "transfer/comparison.h"
 #include "transfer/content_check.h"
@@ -15,7 +15,7 @@ namespace {
 
 /// Objects up to this size are streamed even if a server-side copy is possible, because one GET and
 /// one conditional PUT suffice.
-constexpr Bytes kStreamed = kMiB;
+constexpr Bytes kMaxStreamedSize = kMiB;
 
 bool can_check(const Store& store, Condition condition) {
   const Capabilities& can = store.capabilities();
@@ -23,23 +23,32 @@ bool can_check(const Store& store, Condition condition) {
 }
 
 /// Converts a peer's error to unavailable, so that it is not mistaken for a missing object.
-Error not_heard(const Peer& peer, const Error& why) {
-  return Error(Code::unavailable,
-               peer.name() + " may hold the object but is unreachable: " + why.message());
+Error unreachable_error(const Peer& peer, const Error& error) {
+  return Error(Code::unavailable, fmt::format("{} may hold the object but is unreachable: {}",
+                                              peer.name(), error.message()));
 }
 
 /// Checks a precondition with a HEAD, for stores without conditional writes.
 Task<void> check_replaced(const Context& context, Store& store, const std::string& key,
                           const transfer::Precondition& replaced) {
   if (replaced.condition == Condition::none) co_return Result<void>();
-  GODWIT_CO_TRY(const auto there, co_await look(context, store, key));
-  const std::string etag = there ? there->etag : "";
+  GODWIT_CO_TRY(const auto object, co_await look(context, store, key));
+  const std::string etag = object ? object->etag : "";
   if (etag == replaced.etag) co_return Result<void>();
   co_return fail(Error(Code::precondition_failed, "the object changed before it could be replaced")
                      .at(location_of(store, "put", key)));
 }
 
 }  // namespace
+
+transfer::Precondition unchanged(const std::optional<std::string>& etag) {
+  if (!etag) return {.condition = Condition::absent, .etag = {}};
+  return {.condition = etag->empty() ? Condition::none : Condition::matches, .etag = *etag};
+}
+
+bool is_refused(const Store& store, const Error& error) {
+  return error.code() == Code::invalid_argument && error.where().store == store.identity().url;
+}
 
 Task<void> remove_replaced(const Context& context, Store& store, const std::string& key,
                            const transfer::Precondition& replaced) {
@@ -52,57 +61,57 @@ Task<void> remove_replaced(const Context& context, Store& store, const std::stri
   co_return co_await remove_one(context, store, key, options);
 }
 
-Task<std::vector<catalog::Record>> Fetcher::ask_all(const Context& context,
-                                                    const std::string& key) const {
-  std::vector<catalog::Record> answers;
+Task<std::vector<catalog::Record>> Fetcher::peer_records(const Context& context,
+                                                         const std::string& key) const {
+  std::vector<catalog::Record> records;
   const std::vector<Peer*> peers = peers_;
   for (Peer* const peer : peers) {
-    auto known = co_await peer->read_key(context, key);
-    if (!known) co_return fail(not_heard(*peer, known.error()));
-    answers.push_back(std::move(known->record));
+    auto offer = co_await peer->read_key(context, key);
+    if (!offer) co_return fail(unreachable_error(*peer, offer.error()));
+    records.push_back(std::move(offer->record));
   }
-  co_return answers;
+  co_return records;
 }
 
-Fetcher::Fetcher(World& world, const Parts& parts, Peer& own, const StoreTrust& verifier)
-    : store_(parts.store),
-      options_(parts.options),
-      peers_(parts.peers),
-      own_(own),
-      verifier_(verifier),
-      copies_(world, {.multipart_threshold = options_.part_size,
-                      .part_size = options_.part_size,
-                      .state_directory = options_.state_directory}) {}
+Fetcher::Fetcher(const ReplicaCore& core, Peer& self, const StoreTrust& trust)
+    : store_(core.store),
+      options_(core.options),
+      peers_(core.peers),
+      self_(self),
+      trust_(trust),
+      copies_(core.world, {.multipart_threshold = options_.part_size,
+                           .part_size = options_.part_size,
+                           .state_directory = options_.state_directory}) {}
 
 /// Lists a version's sources: replicas where it is current, then the conflict archives.
-Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyRequest& wanted) {
-  const bool is_for_archive = wanted.target_key != wanted.key;
-  std::vector<Peer*> held_by = peers_;
-  if (is_for_archive) held_by.insert(held_by.begin(), &own_);
+Task<Fetcher::Sources> Fetcher::sources(const Context& context, const CopyRequest& request) {
+  const bool is_for_archive = request.target_key != request.key;
+  std::vector<Peer*> replicas = peers_;
+  if (is_for_archive) replicas.insert(replicas.begin(), &self_);
   Sources sources;
-  for (Peer* const replica : held_by) {
-    const auto known = co_await replica->read_key(context, wanted.key);
-    if (!known) {
-      sources.unheard = not_heard(*replica, known.error());
+  for (Peer* const replica : replicas) {
+    const auto offer = co_await replica->read_key(context, request.key);
+    if (!offer) {
+      sources.unreachable = unreachable_error(*replica, offer.error());
       continue;  // another replica may hold the version
     }
-    const auto* const shown = chosen(options_.policy, known->record.versions);
-    if (shown == nullptr || shown->dot != wanted.version.dot) continue;
-    sources.all.push_back(Source::of(*replica, *known));
+    const auto* const current = chosen(options_.policy, offer->record.versions);
+    if (current == nullptr || current->dot != request.version.dot) continue;
+    sources.all.push_back(Source::of(*replica, *offer));
   }
   // An outdated catalog may not know that the key was deleted. Do not resurrect a conflict's loser
   // from the archives in that case, unless the loser is part of a merged value.
   const bool may_be_removed =
-      verifier_.is_renewed() && wanted.replaced.condition == Condition::absent;
+      trust_.is_renewed() && request.replaced.condition == Condition::absent;
   if (may_be_removed && !is_for_archive && !options_.joiner) co_return sources;
   std::vector<Peer*> archives = peers_;
-  if (!is_for_archive) archives.insert(archives.begin(), &own_);
-  const std::string archived = archive_key(wanted.version.dot, wanted.key);
+  if (!is_for_archive) archives.insert(archives.begin(), &self_);
+  const std::string archived = archive_key(request.version.dot, request.key);
   for (Peer* const replica : archives) sources.all.push_back({replica, {.key = archived}});
   co_return sources;
 }
 
-Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyRequest& wanted,
+Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyRequest& request,
                                            const Source& first) {
   std::vector<Source> all;
   if (first.replica != nullptr) all.push_back(first);
@@ -110,84 +119,86 @@ Task<catalog::StoredObject> Fetcher::fetch(const Context& context, const CopyReq
   Error last(Code::not_found, "no store has this version of the object");
   for (std::size_t i = 0; i < all.size() || !is_complete; ++i) {
     if (i == all.size()) {
-      GODWIT_CO_TRY(Sources others, co_await sources(context, wanted));
+      GODWIT_CO_TRY(Sources others, co_await sources(context, request));
       std::ranges::move(others.all, std::back_inserter(all));
-      if (others.unheard) last = *std::move(others.unheard);
+      if (others.unreachable) last = *std::move(others.unreachable);
       is_complete = true;
       if (i == all.size()) break;
     }
     const Source& source = all[i];
-    auto copied = co_await copy(context, source, wanted);
+    auto copied = co_await copy(context, source, request);
     if (copied) co_return copied;
     if (copied.error().code() == Code::not_found) {
       // The source's store contradicts its catalog, so it was changed externally.
-      if (source.row.key == wanted.key) source.replica->recheck(wanted.key);
+      if (source.row.key == request.key) source.replica->recheck(request.key);
       continue;
     }
     last = std::move(copied).error();
     // If our store refuses the key, no source helps, and its error would hide the refusal.
-    const bool is_over = last.code() == Code::precondition_failed || is_refused(store_, last);
-    if (is_over || last.outcome() != Outcome::not_applied) break;
+    const bool is_final = last.code() == Code::precondition_failed || is_refused(store_, last);
+    if (is_final || last.outcome() != Outcome::not_applied) break;
   }
-  co_return fail(std::move(last).at(location_of(store_, "copy", wanted.key)));
+  co_return fail(std::move(last).at(location_of(store_, "copy", request.key)));
 }
 
-Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const CopyRequest& wanted,
+Task<catalog::StoredObject> Fetcher::copy_own(const Context& context, const CopyRequest& request,
                                               const std::string& etag) {
-  GODWIT_CO_TRY(const ObjectInfo there, co_await store_.head(context, wanted.key));
-  const auto stamp = stamp_of(there.metadata, options_.owner_of(wanted.key));
-  const bool is_stamped = stamp && stamp->dot == wanted.version.dot;
+  GODWIT_CO_TRY(const ObjectInfo object, co_await store_.head(context, request.key));
+  const auto stamp = stamp_of(object.metadata, options_.owner_of(request.key));
+  const bool is_stamped = stamp && stamp->dot == request.version.dot;
   // If the ETag is unknown or unreliable, fall back to the stamp.
-  const bool is_it = etag.empty() || is_doubtful(there.etag) ? is_stamped : there.etag == etag;
-  if (!is_it) co_return fail(Code::not_found, "the store holds a different version");
-  const Source own{&own_, row_of(there)};
-  co_return co_await copy(context, own, wanted);
+  const bool is_same = etag.empty() || is_doubtful(object.etag) ? is_stamped : object.etag == etag;
+  if (!is_same) co_return fail(Code::not_found, "the store holds a different version");
+  const Source own{&self_, row_of(object)};
+  co_return co_await copy(context, own, request);
 }
 
 /// Copies from one source. Errors: also not_found if the source does not hold the version.
 Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& source,
-                                          const CopyRequest& wanted) {
+                                          const CopyRequest& request) {
   Store& from = source.replica->store();
   ListEntry row = source.row;
   if (row.etag.empty()) {
-    GODWIT_CO_TRY(const auto there, co_await look(context, from, row.key));
-    if (!there) co_return no_such_object();
-    row = row_of(*there);
+    GODWIT_CO_TRY(const auto object, co_await look(context, from, row.key));
+    if (!object) co_return no_such_object();
+    row = row_of(*object);
   }
-  const Owner owner = options_.owner_of(wanted.key);
+  const Owner owner = options_.owner_of(request.key);
   const auto is_stamped = [&](const ObjectInfo& info) {
     const auto stamp = stamp_of(info.metadata, owner);
-    return stamp && stamp->dot == wanted.version.dot;
+    return stamp && stamp->dot == request.version.dot;
   };
   bool is_other = false;
   const transfer::SourcePredicate fits = [&](const ObjectInfo& info) {
     is_other = !is_stamped(info) && info.etag != source.row.etag;
     return !is_other;
   };
-  const bool is_older_version = is_version_key(wanted.target_key);
+  const bool is_retained_version = is_version_key(request.target_key);
   const transfer::Annotate annotate = [&](const ObjectInfo& info, PutOptions& copy) {
-    if (wanted.target_key != wanted.key && !is_older_version) note_key(wanted.key, copy);
+    if (request.target_key != request.key && !is_retained_version)
+      prepare_archive_copy(request.key, copy);
     if (!fits(info)) return;
-    const Owner of_copy = options_.owner_of(wanted.target_key);
-    if (wanted.as) return put_stamp(copy.metadata, of_copy, *wanted.as);
+    const Owner of_copy = options_.owner_of(request.target_key);
+    if (request.stamp) return put_stamp(copy.metadata, of_copy, *request.stamp);
     if (is_stamped(info)) return;
-    const Version version = public_version(wanted.version, source.replica->region());
-    put_stamp(copy.metadata, owner, {.dot = wanted.version.dot, .version = version, .context = {}});
+    const Version version = public_version(request.version, source.replica->region());
+    put_stamp(copy.metadata, owner,
+              {.dot = request.version.dot, .version = version, .context = {}});
   };
   const transfer::StorePair stores{from, store_};
   auto copier = copies_.between(stores, &annotate);
-  const bool is_small = row.size <= std::min(kStreamed, options_.part_size);
-  const bool is_moved = is_older_version && source.replica == &own_;
-  const bool is_in_service = (!is_small || is_moved) && transfer::same_service(stores);
+  const bool is_small = row.size <= std::min(kMaxStreamedSize, options_.part_size);
+  const bool is_local_retention = is_retained_version && source.replica == &self_;
+  const bool is_in_service = (!is_small || is_local_retention) && transfer::same_service(stores);
   // Clearing the ETag forces a multipart copy, so that a failure loses only one part.
   if (row.size > options_.part_size && !is_in_service && source.cuts.empty()) row.etag.clear();
   copier.keep_etag(source.cuts);
-  const transfer::CopyGuard guard{.target = wanted.replaced, .fits = fits};
+  const transfer::CopyGuard guard{.target = request.replaced, .fits = fits};
   Result<catalog::StoredObject> copied;
   if (is_in_service) {
-    copied = co_await copy_in_service(context, copier, row, wanted.target_key, guard);
+    copied = co_await copy_in_service(context, copier, row, request.target_key, guard);
   } else {
-    copied = co_await copy_with(context, copier, row, wanted.target_key, guard);
+    copied = co_await copy_streamed(context, copier, row, request.target_key, guard);
   }
   if (copied && copied->etag == source.row.etag) copied->cuts = source.cuts;
   if (!is_other) co_return copied;
@@ -199,9 +210,9 @@ Task<catalog::StoredObject> Fetcher::copy(const Context& context, const Source& 
 }
 
 /// Streams a copy, checking both the source version and the precondition on the destination.
-Task<catalog::StoredObject> Fetcher::copy_with(const Context& context, transfer::Copier& copier,
-                                               const ListEntry& row, const std::string& key,
-                                               transfer::CopyGuard guard) {
+Task<catalog::StoredObject> Fetcher::copy_streamed(const Context& context, transfer::Copier& copier,
+                                                   const ListEntry& row, const std::string& key,
+                                                   transfer::CopyGuard guard) {
   if (!can_check(store_, guard.target.condition)) {
     GODWIT_CO_CHECK(co_await check_replaced(context, store_, key, guard.target));
     guard.target = {};
@@ -217,75 +228,74 @@ Task<catalog::StoredObject> Fetcher::copy_in_service(const Context& context,
                                                      const transfer::CopyGuard& guard) {
   GODWIT_CO_CHECK(co_await check_replaced(context, store_, key, guard.target));
   GODWIT_CO_CHECK(co_await copier.copy_in_service(context, row, key, guard.fits));
-  auto there = co_await store_.head(context, key);
-  if (!there) co_return fail(std::move(there).error().with(Outcome::applied));
-  co_return catalog::StoredObject{there->size, there->etag};
+  auto object = co_await store_.head(context, key);
+  if (!object) co_return fail(std::move(object).error().with(Outcome::applied));
+  co_return catalog::StoredObject{object->size, object->etag};
 }
 
-Task<void> Fetcher::archive(const Context& context, const std::string& key,
-                            const catalog::Version& loser) {
-  const std::string kept = archive_key(loser.dot, key);
-  GODWIT_CO_TRY(const auto there, co_await look(context, store_, kept));
-  const auto stamp = there ? stamp_of(there->metadata, options_.owner_of(key)) : std::nullopt;
+Task<void> Fetcher::archive_version(const Context& context, const std::string& key,
+                                    const catalog::Version& loser) {
+  const std::string entry_key = archive_key(loser.dot, key);
+  GODWIT_CO_TRY(const auto object, co_await look(context, store_, entry_key));
+  const auto stamp = object ? stamp_of(object->metadata, options_.owner_of(key)) : std::nullopt;
   if (stamp && stamp->dot == loser.dot) co_return Result<void>();
   context.world().mark("a version that loses a conflict is kept");
-  const CopyRequest wanted{key, loser, kept, {}};
-  const Source anybody;
-  const auto fetched = co_await fetch(context, wanted, anybody);
-  const bool is_gone = !fetched && fetched.error().code() == Code::not_found;
-  if (!fetched && !is_gone) co_return std::unexpected(fetched.error());
+  const CopyRequest request{key, loser, entry_key, {}};
+  const auto fetched = co_await fetch(context, request, kAnySource);
+  if (!fetched && !is_not_found(fetched)) co_return std::unexpected(fetched.error());
   ++archived_;
   co_return Result<void>();
 }
 
-Task<void> Fetcher::keep(const Context& context, const ObjectInfo& there, std::string archived) {
+Task<void> Fetcher::archive_object(const Context& context, const ObjectInfo& object,
+                                   std::string archived) {
   const transfer::Annotate annotate = [&](const ObjectInfo& /*source*/, PutOptions& copy) {
-    note_key(there.key, copy);
+    prepare_archive_copy(object.key, copy);
     // A file that was edited in place still has its stamp, which no longer describes it.
-    const auto stamp = stamp_of(copy.metadata, options_.owner_of(there.key));
-    const bool is_that_write = stamp && (archived == archive_key(stamp->dot, there.key) ||
-                                         archived == resolved_key(stamp->dot, there.key));
+    const auto stamp = stamp_of(copy.metadata, options_.owner_of(object.key));
+    const bool is_that_write = stamp && (archived == archive_key(stamp->dot, object.key) ||
+                                         archived == resolved_key(stamp->dot, object.key));
     if (!is_that_write) copy.metadata = without_stamp(std::move(copy.metadata));
   };
   auto copier = copies_.between({store_, store_}, &annotate);
-  const ListEntry row = row_of(there);
+  const ListEntry row = row_of(object);
   GODWIT_CO_CHECK(co_await copier.copy(context, row, archived));
   ++archived_;
   co_return Result<void>();
 }
 
-Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& there,
+Task<bool> Fetcher::is_equal(const Context& context, const ObjectInfo& object,
                              const Source& source) {
   Store& peer = source.replica->store();
-  Store& own = store_;
-  GODWIT_CO_TRY(const auto theirs, co_await look(context, peer, there.key));
-  const bool is_it = theirs && theirs->etag == source.row.etag && theirs->size == there.size;
+  GODWIT_CO_TRY(const auto remote, co_await look(context, peer, object.key));
+  const bool is_same = remote && remote->etag == source.row.etag && remote->size == object.size;
   const Capabilities& from = peer.capabilities();
-  const Capabilities& to = own.capabilities();
-  const bool may_be = is_it && transfer::same_metadata(from, to, without_stamp(theirs->metadata),
-                                                       without_stamp(there.metadata));
-  if (!may_be) co_return false;
+  const Capabilities& to = store_.capabilities();
+  const bool may_be_equal =
+      is_same && transfer::same_metadata(from, to, without_stamp(remote->metadata),
+                                         without_stamp(object.metadata));
+  if (!may_be_equal) co_return false;
   auto verdict = transfer::Verdict::unproven;
   if (from.etag_is_md5 && to.etag_is_md5) {
-    verdict = transfer::compare_tokens(theirs->etag, there.etag, there.size);
+    verdict = transfer::compare_tokens(remote->etag, object.etag, object.size);
   }
   if (verdict != transfer::Verdict::unproven) co_return verdict == transfer::Verdict::same;
-  const ListEntry theirs_row = row_of(*theirs);
-  const ListEntry own_row = row_of(there);
-  const transfer::StorePair stores{peer, own};
-  co_return co_await transfer::same_content(context, stores, theirs_row, own_row);
+  const ListEntry remote_row = row_of(*remote);
+  const ListEntry own_row = row_of(object);
+  const transfer::StorePair stores{peer, store_};
+  co_return co_await transfer::same_content(context, stores, remote_row, own_row);
 }
 
-Task<bool> Fetcher::is_held_by_peer(const Context& context, const ObjectInfo& there,
+Task<bool> Fetcher::is_held_by_peer(const Context& context, const ObjectInfo& object,
                                     const catalog::Version& version) {
-  const CopyRequest wanted{there.key, version, there.key, {}};
-  GODWIT_CO_TRY(Sources found, co_await sources(context, wanted));
+  const CopyRequest request{object.key, version, object.key, {}};
+  GODWIT_CO_TRY(Sources found, co_await sources(context, request));
   for (const Source& source : found.all) {
-    if (source.row.key != there.key) break;
-    GODWIT_CO_TRY(const bool is_it, co_await is_equal(context, there, source));
-    if (is_it) co_return true;
+    if (source.row.key != object.key) break;
+    GODWIT_CO_TRY(const bool is_same, co_await is_equal(context, object, source));
+    if (is_same) co_return true;
   }
-  if (found.unheard) co_return fail(*std::move(found.unheard));
+  if (found.unreachable) co_return fail(*std::move(found.unreachable));
   co_return false;
 }
 

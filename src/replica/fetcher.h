@@ -1,11 +1,10 @@
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "replica/verifier.h"
+#include "replica/store_trust.h"
 #include "store/objects.h"
 #include "transfer/copies.h"
 
@@ -15,12 +14,12 @@ namespace godwit::replica {
 /// Thread safety: engine executor only; calls may run concurrently.
 class Fetcher {
  public:
-  /// `own` is this replica. `own` and `verifier` must outlive this object.
-  Fetcher(World& world, const Parts& parts, Peer& own, const StoreTrust& verifier);
+  /// `self` is this replica. All arguments must outlive this object.
+  Fetcher(const ReplicaCore& core, Peer& self, const StoreTrust& trust);
 
   /// Returns every peer's record of `key`. Errors: unavailable if any peer does not respond.
-  [[nodiscard]] Task<std::vector<catalog::Record>> ask_all(const Context& context,
-                                                           const std::string& key) const;
+  [[nodiscard]] Task<std::vector<catalog::Record>> peer_records(const Context& context,
+                                                                const std::string& key) const;
 
   /// A location that is expected to hold a version.
   struct Source {
@@ -40,50 +39,51 @@ class Fetcher {
     catalog::Version version;
     std::string target_key;
     transfer::Precondition replaced;  ///< the precondition on the object at `target_key`
-    std::optional<Stamp> as = {};     ///< the stamp for the copy; default: the version's own stamp
+    std::optional<Stamp> stamp = {};  ///< the stamp for the copy; default: the version's own stamp
   };
 
   /// Copies a version into this replica's store from any replica that holds it, either as the
   /// current object or in the conflict archive. Tries `first` first, unless its `replica` is null.
   /// Errors: not_found if all peers responded and none holds the version; unavailable if a peer
-  /// that may hold it did not respond; precondition_failed if `wanted.replaced` fails; store
+  /// that may hold it did not respond; precondition_failed if `request.replaced` fails; store
   /// errors.
-  [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context, const CopyRequest& wanted,
-                                                  const Source& first);
+  [[nodiscard]] Task<catalog::StoredObject> fetch(const Context& context,
+                                                  const CopyRequest& request, const Source& first);
   /// Copies the current version of a key, identified by `etag`, within this replica's store.
   /// Errors: as for `fetch`; not_found if the store holds a different version.
   [[nodiscard]] Task<catalog::StoredObject> copy_own(const Context& context,
-                                                     const CopyRequest& wanted,
+                                                     const CopyRequest& request,
                                                      const std::string& etag);
   /// Copies `loser` to the conflict archive from any replica that holds it. Succeeds without a copy
   /// if no replica does.
-  [[nodiscard]] Task<void> archive(const Context& context, const std::string& key,
-                                   const catalog::Version& loser);
-  /// Copies `there`, an object of this replica's store, to the key `archived` (see `archive_key`).
-  [[nodiscard]] Task<void> keep(const Context& context, const ObjectInfo& there,
-                                std::string archived);
-  /// Returns true if `source` has the same bytes and metadata as the local object `there`.
-  [[nodiscard]] Task<bool> is_equal(const Context& context, const ObjectInfo& there,
+  [[nodiscard]] Task<void> archive_version(const Context& context, const std::string& key,
+                                           const catalog::Version& loser);
+  /// Copies `object`, an object of this replica's store, to the key `archived` (see `archive_key`).
+  [[nodiscard]] Task<void> archive_object(const Context& context, const ObjectInfo& object,
+                                          std::string archived);
+  /// Returns true if `source` has the same bytes and metadata as the local object `object`.
+  [[nodiscard]] Task<bool> is_equal(const Context& context, const ObjectInfo& object,
                                     const Source& source);
   /// Like `is_equal`, for any peer that holds `version`.
   /// Errors: unavailable if no responding peer has an equal object and some peer did not respond.
-  [[nodiscard]] Task<bool> is_held_by_peer(const Context& context, const ObjectInfo& there,
+  [[nodiscard]] Task<bool> is_held_by_peer(const Context& context, const ObjectInfo& object,
                                            const catalog::Version& version);
-  /// Returns the number of objects that `archive` and `keep` have archived.
+  /// Returns the number of objects that `archive_version` and `archive_object` have archived.
   [[nodiscard]] std::uint64_t archived() const { return archived_; }
 
  private:
   struct Sources {
     std::vector<Source> all;
-    std::optional<Error> unheard;  ///< set if an unreachable peer may also hold the version
+    std::optional<Error> unreachable;  ///< set if an unreachable peer may also hold the version
   };
-  [[nodiscard]] Task<Sources> sources(const Context& context, const CopyRequest& wanted);
+  [[nodiscard]] Task<Sources> sources(const Context& context, const CopyRequest& request);
   [[nodiscard]] Task<catalog::StoredObject> copy(const Context& context, const Source& source,
-                                                 const CopyRequest& wanted);
-  [[nodiscard]] Task<catalog::StoredObject> copy_with(const Context& context,
-                                                      transfer::Copier& copier,
-                                                      const ListEntry& row, const std::string& key,
-                                                      transfer::CopyGuard guard);
+                                                 const CopyRequest& request);
+  [[nodiscard]] Task<catalog::StoredObject> copy_streamed(const Context& context,
+                                                          transfer::Copier& copier,
+                                                          const ListEntry& row,
+                                                          const std::string& key,
+                                                          transfer::CopyGuard guard);
   [[nodiscard]] Task<catalog::StoredObject> copy_in_service(const Context& context,
                                                             transfer::Copier& copier,
                                                             const ListEntry& row,
@@ -93,12 +93,20 @@ class Fetcher {
   Store& store_;
   const ReplicaOptions& options_;
   const std::vector<Peer*>& peers_;
-  Peer& own_;
-  const StoreTrust& verifier_;
+  Peer& self_;
+  const StoreTrust& trust_;
   transfer::Copies copies_;
   std::uint64_t archived_ = 0;
 };
 
+/// The source for `Fetcher::fetch` if no replica is preferred.
+inline const Fetcher::Source kAnySource{};
+
+/// Returns the precondition that the object still has `etag`, or is still absent if `etag` is
+/// nullopt. An empty `etag` is unknown, and gives no precondition.
+[[nodiscard]] transfer::Precondition unchanged(const std::optional<std::string>& etag);
+/// Returns true if `error` means that `store` can never hold the object under its key.
+[[nodiscard]] bool is_refused(const Store& store, const Error& error);
 /// Deletes an object if the precondition `replaced` holds. Succeeds if the object is absent.
 /// Errors: precondition_failed.
 [[nodiscard]] Task<void> remove_replaced(const Context& context, Store& store,

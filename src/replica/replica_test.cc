@@ -154,7 +154,7 @@ class ReplicaTest : public testing::Test {
   /// Applies the record of `key` from `source` to `region`.
   void follow(Region& region, Region& source, const std::string& key) {
     const catalog::FeedEntry offer = run(source.replica->read_key(context_, key)).value();
-    EXPECT_TRUE(run(region.replica->apply(context_, *source.peer, offer)));
+    EXPECT_TRUE(run(region.replica->applier().apply(context_, *source.peer, offer)));
   }
   void put_everywhere(const std::string& key, const std::string& text) {
     put(a_, key, text);
@@ -285,7 +285,7 @@ TEST_F(ReplicaTest, a_superseded_feed_entry_copies_the_newer_version) {
   put(a_, "k", "1");
   const catalog::FeedEntry offer = run(a_.replica->read_key(context_, "k")).value();
   put(a_, "k", "2");
-  EXPECT_TRUE(run(b_.replica->apply(context_, *a_.peer, offer)));
+  EXPECT_TRUE(run(b_.replica->applier().apply(context_, *a_.peer, offer)));
   EXPECT_EQ(shown("k"), "2|2");
 }
 

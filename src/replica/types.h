@@ -80,7 +80,7 @@ struct Applied {
 /// Receives the number of keys that a scan has processed. An error aborts the scan.
 using ScanWatch = std::function<Result<void>(std::uint64_t keys)>;
 
-/// The arguments of `Replica::put`.
+/// The arguments of `Writer::put`.
 struct PutRequest {
   transfer::BegunBody& body;
   Metadata metadata;

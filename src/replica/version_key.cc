@@ -1,8 +1,8 @@
 #include "replica/version_key.h"
 
-#include <array>
+#include <fmt/format.h>
+
 #include <charconv>
-#include <cstdio>
 
 namespace godwit::replica {
 namespace {
@@ -13,11 +13,7 @@ constexpr std::size_t kTimeDigits = 16;
 }  // namespace
 
 std::string version_id(const catalog::Version& version) {
-  std::array<char, 40> id{};
-  std::snprintf(id.data(), id.size(), "%016llx-%012llx",
-                static_cast<unsigned long long>(version.time.value),
-                static_cast<unsigned long long>(version.dot.replica));
-  return id.data();
+  return fmt::format("{:016x}-{:012x}", version.time.value, version.dot.replica);
 }
 
 std::string version_key(std::string_view key, std::string_view id) {

@@ -25,6 +25,7 @@ class KeyLocks {
     ~Held() {
       if (locks_ != nullptr) locks_->release(key_);
     }
+    [[nodiscard]] const std::string& key() const { return key_; }
 
    private:
     KeyLocks* locks_;

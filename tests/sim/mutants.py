@@ -15,13 +15,13 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 CLONE = os.path.join(ROOT, "build", "mutants")
 RULES, STATE = "src/catalog/rules.cc", "src/catalog/tables.cc"
-REPLICA, FOLLOWER = "src/replica/replica.cc", "src/group/follower.cc"
-RECONCILE, CLASSIFY = "src/replica/reconcile.cc", "src/replica/classify.cc"
-OFFERS, DETAILS = "src/replica/offers.cc", "src/replica/details.h"
+INTENTS, FOLLOWER = "src/replica/intent_log.cc", "src/group/follower.cc"
+RECONCILE, CLASSIFY = "src/replica/reconciler.cc", "src/replica/classify.cc"
+APPLIER, INSTALLER = "src/replica/applier.cc", "src/replica/installer.cc"
 IDENTITY, FETCHER = "src/replica/identity.cc", "src/replica/fetcher.cc"
 GROUP, WRITES = "src/group/group.cc", "src/group/group_writes.cc"
-VERSIONS = "src/replica/older_versions.cc"
-QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/verifier.cc"
+VERSIONS = "src/replica/version_keeper.cc"
+QUORUM, VERIFIER = "src/group/quorum.cc", "src/replica/store_trust.cc"
 LEASE, TAKEOVER, ROLE, PRIMARY, READS, MOVES = OF_PRIMARY = [f"src/topology/{name}.cc" for name in (
     "primary_lease", "takeover", "primary_role", "primary_replica", "primary_reads", "primary_moves")]
 TREE, UPLOADS, LISTING, RECORDS, UNFLUSHED, FILES = [f"src/store/file/file_{name}.cc" for name in (
@@ -44,24 +44,24 @@ MUTANTS = [
      "if (BUG) { for (const Version& each : offer.versions) know(each.dot); } Merged merged = merge("),
     ("removals_collected_early", STATE, "passed = std::min(passed,", "if (!BUG) passed = std::min(passed,"),
     ("clock_with_each_page", STATE, "page.is_last = rows.size() < most;", "page.is_last = BUG || rows.size() < most;"),
-    ("no_intent", REPLICA, "auto begun = co_await catalog_->write(step, kv::Durability::now);",
+    ("no_intent", INTENTS, "auto begun = co_await core_.catalog.write(step, kv::Durability::now);",
      "const auto durability = BUG ? kv::Durability::later : kv::Durability::now;"
-     " auto begun = co_await catalog_->write(step, durability);"),
-    ("unknown_is_failed", REPLICA, "if (sent || sent.error()", "if (BUG || sent || sent.error()"),
-    ("no_window", REPLICA, "const bool is_over =", "const bool is_over = BUG ||"),
-    ("absence_proves_removal", REPLICA, "(wanted != kNothing ||", "(BUG || wanted != kNothing ||"),
+     " auto begun = co_await core_.catalog.write(step, durability);"),
+    ("unknown_is_failed", INTENTS, "if (!response && response.error()", "if (!BUG && !response && response.error()"),
+    ("no_window", INTENTS, "const bool is_over =", "const bool is_over = BUG ||"),
+    ("absence_proves_removal", INTENTS, "(intended != kNoObject ||", "(BUG || intended != kNoObject ||"),
     ("answers_unchecked", RECONCILE, "if (!is_as_recorded && (", "if (!BUG && !is_as_recorded && ("),
-    ("losers_dropped", OFFERS, "GODWIT_CO_CHECK(co_await fetcher_.archive(",
-     "if (!BUG) GODWIT_CO_CHECK(co_await fetcher_.archive("),
+    ("losers_dropped", APPLIER, "GODWIT_CO_CHECK(co_await fetcher_.archive_version(",
+     "if (!BUG) GODWIT_CO_CHECK(co_await fetcher_.archive_version("),
     ("late_write_believed", CLASSIFY, "if (!record.seen.covers(object.stamp->dot))",
      "if (BUG || !record.seen.covers(object.stamp->dot))"),
-    ("lost_is_removed", RECONCILE, "while (!left.empty()) {", "while (!BUG && !left.empty()) {"),
+    ("lost_is_removed", INSTALLER, "while (!survivors.empty()) {", "while (!BUG && !survivors.empty()) {"),
     ("one_look_suffices", VERIFIER, "if (continuity != Continuity::same || !copy_) co_return !is_rolled_back;",
      "if (BUG || continuity != Continuity::same || !copy_) co_return BUG || !is_rolled_back;"),
     ("tokens_of_another_disk_trusted", VERIFIER, "copy_ = RestoredStore();", "if (!BUG) copy_ = RestoredStore();"),
     ("restored_without_stamps_is_new", CLASSIFY, "return object.modified <= copy->made ?",
      "return !BUG && object.modified <= copy->made ?"),
-    ("unseen_is_replaced", DETAILS, "if (!is_there) return {", "if (BUG) return {}; if (!is_there) return {"),
+    ("unseen_is_replaced", FETCHER, "if (!etag) return {", "if (BUG) return {}; if (!etag) return {"),
     ("any_version_copied", FETCHER, "is_other = !is_stamped(info)", "is_other = !BUG && !is_stamped(info)"),
     ("positions_over_failures", FOLLOWER, "return oldest ? *oldest - 1 : read_;",
      "return oldest && !BUG ? *oldest - 1 : read_;"),
@@ -86,10 +86,11 @@ MUTANTS = [
      "if (BUG || !expected) co_return co_await turns_"),
     ("empty_node_votes", VERIFIER, "if (catalog_.self().may_vote) co_return Result<void>();",
      "if (BUG || catalog_.self().may_vote) co_return Result<void>();"),
-    ("replaced_is_not_kept", VERSIONS, "return options_.keep_versions > Duration::zero() &&",
-     "return !BUG && options_.keep_versions > Duration::zero() &&"),
-    ("versions_expire_early", VERSIONS, "return replaced.wall() +", "return BUG || replaced.wall() +"),
-    ("versions_never_expire", VERSIONS, "if (rows.empty() || is_target())", "if (BUG || rows.empty() || is_target())"),
+    ("replaced_is_not_kept", "src/replica/replica_core.h", "return options.keep_versions > Duration::zero() &&",
+     "return !BUG && options.keep_versions > Duration::zero() &&"),
+    ("versions_expire_early", "src/replica/version_keeper.h", "return replaced.wall() +",
+     "return BUG || replaced.wall() +"),
+    ("versions_never_expire", VERSIONS, "if (rows.empty() ||", "if (BUG || rows.empty() ||"),
     ("serves_without_lease", LEASE, "has_lease() && now < lease_until_",
      "has_lease() && (BUG || now < lease_until_)"),
     ("followed_for_ever", LEASE, "now < other.follows_until",

@@ -6,7 +6,8 @@
 
 #include "replica/identity.h"
 #include "replica/newcomer.h"
-#include "replica/parts.h"
+#include "replica/replica_core.h"
+#include "world/condition.h"
 
 namespace godwit::replica {
 
@@ -29,11 +30,11 @@ struct ComparisonCoverage {
   bool is_whole = true;  ///< every key under the comparison's prefix was checked
 };
 
-/// Combines the previous result `known` with a new comparison `found`. The new comparison clears
+/// Combines the previous result `previous` with a new comparison `found`. The new comparison clears
 /// only the differences that it could have detected. Pure.
-[[nodiscard]] std::optional<LastComparison> after_comparison(std::optional<LastComparison> known,
+[[nodiscard]] std::optional<LastComparison> after_comparison(std::optional<LastComparison> previous,
                                                              const LastComparison& found,
-                                                             const ComparisonCoverage& reach);
+                                                             const ComparisonCoverage& coverage);
 
 /// Tracks whether a replica can be trusted. The store matches its catalog as long as it holds the
 /// latest marker (identity.h). Otherwise the two are compared in full, and only then is the store
@@ -44,7 +45,7 @@ struct ComparisonCoverage {
 class StoreTrust {
  public:
   using Compare = std::function<Task<Comparison>(const Context&)>;
-  StoreTrust(World& world, const Parts& parts, const Shared& shared, Compare compare);
+  StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare);
 
   /// Returns true if the store's marker is newer than the catalog. `data_dir` is then an old copy,
   /// so the catalogs of all other stores are outdated too.
@@ -72,7 +73,7 @@ class StoreTrust {
   [[nodiscard]] Task<bool> is_whole(const Context& context);
   /// Returns why this replica must not serve the store, if there is a reason.
   [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
-  /// Set while the store's contents are not the files that the catalog describes. See StoreCopy.
+  /// Set while the store's contents are not the files that the catalog describes.
   [[nodiscard]] const std::optional<RestoredStore>& copy() const { return copy_; }
   /// Returns why the store may lack objects that the catalog lists. Empty if the store is complete.
   [[nodiscard]] const std::string& incomplete() const { return incomplete_; }
@@ -85,7 +86,7 @@ class StoreTrust {
 
   /// Returns the result of the last comparison, which persists across restarts. Call `load` first.
   [[nodiscard]] const std::optional<LastComparison>& last_comparison() const { return last_; }
-  [[nodiscard]] Task<void> note_comparison(LastComparison found, ComparisonCoverage reach);
+  [[nodiscard]] Task<void> note_comparison(LastComparison found, ComparisonCoverage coverage);
   [[nodiscard]] Task<void> load();
 
   /// Returns why the replica may not vote yet, or an empty string if it may.
@@ -100,7 +101,8 @@ class StoreTrust {
  private:
   [[nodiscard]] bool is_outdated(Continuity continuity) const;
   [[nodiscard]] Task<void> until(const Context& context, const bool& is_ready);
-  [[nodiscard]] Task<bool> compare_copy(const Context& context, Continuity continuity);
+  void set_known();
+  [[nodiscard]] Task<bool> compare_store(const Context& context, Continuity continuity);
 
   World& world_;
   Store& store_;
@@ -112,8 +114,9 @@ class StoreTrust {
   Identity identity_;
   Newcomer newcomer_;
   bool is_known_ = false;  ///< the catalog knows what the store holds, or held before a restore
-  bool is_open_ = false;
+  bool is_open_ = false;   ///< see `until_open`
   std::optional<Error> refusal_;
+  ConditionVariable readiness_changed_;  ///< for `is_known_`, `is_open_` and `refusal_`
   std::optional<LastComparison> last_;
   catalog::FeedPosition marked_ = 0;  ///< the feed's end when the last marker was written
   std::optional<MonoTime> renewed_;   ///< when the catalog got a new replica ID
@@ -121,7 +124,7 @@ class StoreTrust {
   std::string incomplete_;
   bool lacks_objects_ = false;
   CancelSource has_failed_;
-  std::optional<Error> unanswered_;  ///< why the last read of the marker failed
+  std::optional<Error> marker_error_;  ///< why the last read of the marker failed
 };
 
 }  // namespace godwit::replica

@@ -1,4 +1,6 @@
-#include "replica/verifier.h"
+#include "replica/store_trust.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
@@ -10,22 +12,20 @@ using catalog::CatalogTables;
 using catalog::Changes;
 using catalog::ReplicaState;
 
-/// Interval at which a call polls whether the store is ready. The wait is usually short.
-constexpr Duration kMeeting = std::chrono::milliseconds(20);
 /// How long a new replica waits to become a voter before it responds as a non-voter.
-constexpr Duration kFirstVote = std::chrono::milliseconds(200);
+constexpr Duration kVoteTimeout = std::chrono::milliseconds(200);
 
 }  // namespace
 
-StoreTrust::StoreTrust(World& world, const Parts& parts, const Shared& shared, Compare compare)
-    : world_(world),
-      store_(parts.store),
-      catalog_(parts.catalog),
-      options_(parts.options),
-      peers_(parts.peers),
-      roles_(shared.roles),
+StoreTrust::StoreTrust(const ReplicaCore& core, LastMarkers& markers, Compare compare)
+    : world_(core.world),
+      store_(core.store),
+      catalog_(core.catalog),
+      options_(core.options),
+      peers_(core.peers),
+      roles_(core.roles),
       compare_(std::move(compare)),
-      identity_(store_, shared.markers, options_.group, options_.name) {}
+      identity_(store_, markers, options_.group, options_.name) {}
 
 bool StoreTrust::is_outdated(Continuity continuity) const {
   // A catalog with writes must have a record of its markers, unless it is a copy. An empty catalog
@@ -37,8 +37,8 @@ bool StoreTrust::is_outdated(Continuity continuity) const {
 }
 
 Task<bool> StoreTrust::is_outdated(const Context& context) {
-  const Context looking = context.with_timeout(options_.probe_timeout);
-  GODWIT_CO_TRY(const Continuity continuity, co_await identity_.check(looking));
+  const Context probe = context.with_timeout(options_.probe_timeout);
+  GODWIT_CO_TRY(const Continuity continuity, co_await identity_.check(probe));
   co_return is_outdated(continuity);
 }
 
@@ -58,11 +58,12 @@ Task<void> StoreTrust::renew(Outdated outdated) {
 
 Task<void> StoreTrust::verify(const Context& context) {
   if (has_failed_.token().cancelled()) has_failed_ = CancelSource();
-  const Context looking = context.with_timeout(options_.probe_timeout);
-  const auto checked = co_await identity_.check(looking);
+  const Context probe = context.with_timeout(options_.probe_timeout);
+  const auto checked = co_await identity_.check(probe);
   refusal_.reset();
-  unanswered_ = checked ? std::nullopt : std::optional(checked.error());
+  marker_error_ = checked ? std::nullopt : std::optional(checked.error());
   if (!checked && checked.error().code() == Code::precondition_failed) refusal_ = checked.error();
+  if (refusal_) readiness_changed_.notify_all();
   if (!checked) co_return std::unexpected(checked.error());
   const Continuity continuity = *checked;
   // Write a new marker whenever the catalog has changed. Markers are what distinguishes an old
@@ -78,20 +79,22 @@ Task<void> StoreTrust::verify(const Context& context) {
     if (!renewed_) GODWIT_CO_CHECK(co_await renew(Outdated::yes));
   }
   const bool is_same = continuity == Continuity::same && catalog_.self().is_complete;
-  const bool is_itself = is_same && !copy_;
-  if (is_itself && is_known_ && last == marked_) co_return Result<void>();
+  const bool is_intact = is_same && !copy_;
+  if (is_intact && is_known_ && last == marked_) co_return Result<void>();
   // A restored store can serve requests, because every response is reconciled with the catalog.
   is_known_ = is_known_ || is_same || continuity == Continuity::rolled_back;
   is_open_ = roles_.has_primary;
-  if (!is_itself) {
-    GODWIT_CO_TRY(const bool is_whole, co_await compare_copy(context, continuity));
+  readiness_changed_.notify_all();
+  if (!is_intact) {
+    GODWIT_CO_TRY(const bool is_whole, co_await compare_store(context, continuity));
     if (!is_whole) co_return Result<void>();
   }
   newcomer_.note_compared(catalog_.self());
-  is_known_ = true;
+  set_known();
   // Writes that the outdated catalog forgot may still arrive. Keep comparing until they cannot.
-  const bool may_land = renewed_ && world_.mono_now() < *renewed_ + options_.late_write_window;
-  if (may_land) co_return Result<void>();
+  const bool expects_late_writes =
+      renewed_ && world_.mono_now() < *renewed_ + options_.late_write_window;
+  if (expects_late_writes) co_return Result<void>();
   GODWIT_CO_CHECK(co_await catalog_.set(&ReplicaState::is_complete, true, kv::Durability::now));
   const Context marking = context.with_timeout(options_.probe_timeout);
   GODWIT_CO_CHECK(co_await identity_.mark(marking, std::nullopt));
@@ -106,17 +109,17 @@ Task<void> StoreTrust::verify(const Context& context) {
 /// have deleted the marker and still be emptying the store. A restored or emptied store therefore
 /// counts as complete only if its new marker is intact both before and after a comparison that
 /// finds nothing to repair.
-Task<bool> StoreTrust::compare_copy(const Context& context, Continuity continuity) {
+Task<bool> StoreTrust::compare_store(const Context& context, Continuity continuity) {
   const bool is_rolled_back = continuity == Continuity::rolled_back;
   if (is_rolled_back) {
     incomplete_ = "the store was emptied or rolled back, and is being compared with its catalog";
     lacks_objects_ = true;
-    const Context marking = context.with_timeout(options_.probe_timeout);
+    const Context probe = context.with_timeout(options_.probe_timeout);
     const std::optional<RestoredStore> copy = copy_;
-    GODWIT_CO_CHECK(co_await identity_.mark(marking, copy));
+    GODWIT_CO_CHECK(co_await identity_.mark(probe, copy));
   }
   GODWIT_CO_TRY(Comparison compared, co_await compare_(context));
-  is_known_ = true;
+  set_known();
   if (!compared.lacks.empty()) {
     incomplete_ = std::move(compared.lacks);
     lacks_objects_ = true;
@@ -124,8 +127,8 @@ Task<bool> StoreTrust::compare_copy(const Context& context, Continuity continuit
   }
   lacks_objects_ = false;
   if (continuity != Continuity::same || !copy_) co_return !is_rolled_back;
-  const Context looking = context.with_timeout(options_.probe_timeout);
-  GODWIT_CO_TRY(const Continuity now, co_await identity_.check(looking));
+  const Context probe = context.with_timeout(options_.probe_timeout);
+  GODWIT_CO_TRY(const Continuity now, co_await identity_.check(probe));
   const bool is_whole = now == Continuity::same && compared.restored == 0;
   co_return is_whole;
 }
@@ -135,21 +138,25 @@ Task<void> StoreTrust::until_known(const Context& context) { return until(contex
 Task<void> StoreTrust::until_open(const Context& context) { return until(context, is_open_); }
 
 Task<void> StoreTrust::until(const Context& context, const bool& is_ready) {
-  const Context patient = context.with_timeout(options_.probe_timeout);
-  while (!(is_known_ || is_ready) || refusal_) {
-    if (refusal_) co_return fail(Error(*refusal_));
-    const auto waited = co_await patient.sleep(kMeeting);
-    if (waited) continue;
-    if (unanswered_) {
-      co_return fail(Error(Code::unavailable, unanswered_->message())
-                         .with_hint(unanswered_->hint())
-                         .at(location_of(store_, "open", "")));
+  const auto is_decided = [&] { return is_known_ || is_ready || refusal_; };
+  if (!is_decided()) {
+    const Context bounded = context.with_timeout(options_.probe_timeout);
+    if (!co_await readiness_changed_.wait_until(bounded, is_decided)) {
+      Error error(Code::unavailable,
+                  "the store has not responded yet, or is being compared with its catalog");
+      if (marker_error_) {
+        error = Error(Code::unavailable, marker_error_->message()).with_hint(marker_error_->hint());
+      }
+      co_return fail(std::move(error).at(location_of(store_, "open", "")));
     }
-    co_return fail(Error(Code::unavailable,
-                         "the store has not responded yet, or is being compared with its catalog")
-                       .at(location_of(store_, "open", "")));
   }
+  if (refusal_) co_return fail(Error(*refusal_));
   co_return Result<void>();
+}
+
+void StoreTrust::set_known() {
+  is_known_ = true;
+  readiness_changed_.notify_all();
 }
 
 Task<bool> StoreTrust::is_whole(const Context& context) {
@@ -161,22 +168,22 @@ Task<bool> StoreTrust::is_whole(const Context& context) {
 
 // Comparison results.
 
-std::optional<LastComparison> after_comparison(std::optional<LastComparison> known,
+std::optional<LastComparison> after_comparison(std::optional<LastComparison> previous,
                                                const LastComparison& found,
-                                               const ComparisonCoverage& reach) {
-  if (!reach.is_whole && found.found_nothing()) return known;
-  if (!known) return found;
-  const bool sees_all =
-      reach.is_whole && reach.level >= known->level && known->prefix.starts_with(found.prefix);
-  if (sees_all) return found;
-  if (found.found_nothing()) return known;
-  if (known->found_nothing()) return found;
+                                               const ComparisonCoverage& coverage) {
+  if (!coverage.is_whole && found.found_nothing()) return previous;
+  if (!previous) return found;
+  const bool covers_previous = coverage.is_whole && coverage.level >= previous->level &&
+                               previous->prefix.starts_with(found.prefix);
+  if (covers_previous) return found;
+  if (found.found_nothing()) return previous;
+  if (previous->found_nothing()) return found;
   // The two results may overlap, so take the maximum. Widen the level and prefix to cover both.
   LastComparison both = found;
-  both.differ = std::max(known->differ, found.differ);
-  both.extra = std::max(known->extra, found.extra);
-  both.level = std::max(known->level, found.level);
-  both.prefix.erase(std::ranges::mismatch(both.prefix, known->prefix).in1, both.prefix.end());
+  both.differ = std::max(previous->differ, found.differ);
+  both.extra = std::max(previous->extra, found.extra);
+  both.level = std::max(previous->level, found.level);
+  both.prefix.erase(std::ranges::mismatch(both.prefix, previous->prefix).in1, both.prefix.end());
   return both;
 }
 
@@ -185,9 +192,9 @@ Task<void> StoreTrust::load() {
   co_return Result<void>();
 }
 
-Task<void> StoreTrust::note_comparison(LastComparison found, ComparisonCoverage reach) {
+Task<void> StoreTrust::note_comparison(LastComparison found, ComparisonCoverage coverage) {
   found.when = world_.wall_now();
-  last_ = after_comparison(std::move(last_), found, reach);
+  last_ = after_comparison(std::move(last_), found, coverage);
   if (!last_) co_return Result<void>();
   auto step = [row = catalog::encode(*last_)](CatalogTables& /*tables*/, Changes& changes) {
     changes.put(catalog::kComparisonKey, row);
@@ -206,8 +213,8 @@ Task<void> StoreTrust::begin_to_vote() {
   if (catalog_.self().may_vote) co_return Result<void>();
   const std::string missing = missing_for_vote();
   if (!missing.empty()) {
-    co_return fail(Code::unavailable,
-                   options_.name + " is in initial sync and does not vote yet: " + missing);
+    co_return fail(Code::unavailable, fmt::format("{} is in initial sync and does not vote yet: {}",
+                                                  options_.name, missing));
   }
   co_return co_await catalog_.set(&ReplicaState::may_vote, true, kv::Durability::now);
 }
@@ -216,14 +223,14 @@ Task<void> StoreTrust::stop_voting() {
   return catalog_.set(&ReplicaState::may_vote, false, kv::Durability::later);
 }
 
-/// A short wait suffices for replicas that start together, because their feeds are short.
+/// A short wait suffices for replicas that start together, because their feeds are short. The
+/// wait polls, because the conditions depend on the reports of all peers.
 Task<void> StoreTrust::until_voting(const Context& context) {
-  const Context patient = context.with_timeout(kFirstVote);
+  const Context bounded = context.with_timeout(kVoteTimeout);
   while (true) {
     auto votes = co_await begin_to_vote();
     if (votes) co_return votes;
-    const auto slept = co_await patient.sleep(kFirstVote / 20);
-    if (!slept) co_return votes;
+    if (!co_await bounded.sleep(kVoteTimeout / 20)) co_return votes;
   }
 }
 

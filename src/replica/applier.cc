@@ -1,0 +1,226 @@
+#include "replica/applier.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace godwit::replica {
+
+using catalog::CatalogTables;
+using catalog::Changes;
+using catalog::FeedEntry;
+using catalog::Record;
+using catalog::StoredObject;
+
+/// The effect that applying an offer would have on a key.
+struct Applier::Effect {
+  std::optional<catalog::Version> before;  ///< the version that the store holds now
+  std::optional<catalog::Version> after;   ///< the version that the store should hold
+  /// A concurrent version, local or offered, that loses the conflict and must be archived.
+  std::optional<catalog::Version> loser;
+  StoredObject stored;         ///< the recorded attributes of `before`
+  bool is_peer_loser = false;  ///< a peer wrote `loser`, so that peer reports the conflict
+};
+
+Applier::Effect Applier::effect_of(const Record& offer, const catalog::Entry& old,
+                                   const catalog::Clock& clock) const {
+  const auto contains = [](const std::vector<catalog::Version>& versions, const auto& version) {
+    return version && std::ranges::find(versions, *version) != versions.end();
+  };
+  const auto merged = merge(old.record, seen(old.record, clock), offer).versions;
+  Effect effect{core_.winner(old.record.versions), core_.winner(merged), std::nullopt, old.stored};
+  if (effect.before != effect.after && contains(merged, effect.before)) {
+    effect.loser = effect.before;
+  }
+  const auto offered = core_.winner(offer.versions);
+  const bool is_new = contains(merged, offered) && !contains(old.record.versions, offered);
+  if (is_new && offered != effect.after) effect.loser = offered;
+  return effect;
+}
+
+Task<std::vector<FeedEntry>> Applier::apply_metadata_only(const Context& context,
+                                                          std::vector<FeedEntry> offers) {
+  GODWIT_CO_CHECK(co_await trust_.until_known(context));
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<std::vector<FeedEntry>> {
+    std::vector<FeedEntry> remaining;
+    for (FeedEntry& offer : offers) {
+      GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, offer.key));
+      const Effect effect = effect_of(offer.record, old, tables.self().clock);
+      if (effect.before == effect.after && !effect.loser && !tables.intents().contains(offer.key)) {
+        GODWIT_CHECK(tables.take(changes, offer.key, offer.record));
+      } else {
+        remaining.push_back(std::move(offer));
+      }
+    }
+    return remaining;
+  };
+  co_return co_await core_.catalog.write(step, kv::Durability::later);
+}
+
+/// A version that was replaced while its offer was queued can no longer be copied. In that case,
+/// apply its successor under the same lock: on a busy key, a requeued offer would be stale again.
+Task<Applied> Applier::apply(const Context& context, Peer& peer, const FeedEntry& offer) {
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, offer.key));
+  GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_offer(context, held, offer.record));
+  std::optional<FeedEntry> successor;
+  for (int attempt = 1;; ++attempt) {
+    const FeedEntry& tried = successor ? *successor : offer;
+    auto applied = co_await apply_once(context, held, peer, tried);
+    if (applied || attempt == kMaxAttempts || !peer.trouble().empty()) co_return applied;
+    auto latest = co_await peer.read_key(context, offer.key);
+    if (!latest || !latest->record.context.covers(tried.record.context)) co_return applied;
+    if (latest->record.versions == tried.record.versions) co_return applied;
+    successor = *std::move(latest);
+  }
+}
+
+Task<Applied> Applier::apply_once(const Context& context, const Held& held, Peer& peer,
+                                  const FeedEntry& offer) {
+  GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
+  for (const catalog::Version& version : offer.record.versions) {
+    // A version from a clock that is too far ahead is applied without advancing the local clock.
+    (void)core_.clock.observe(version.time, core_.world.wall_now());
+  }
+  Applied applied;
+  std::optional<catalog::Version> archived;
+  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    GODWIT_CO_TRY(const Effect effect, co_await begin_apply(held, offer.record, archived));
+    if (effect.loser && effect.loser != archived) {
+      GODWIT_CO_TRY(const bool is_adopted, co_await adopt_if_equal(context, effect, peer, offer));
+      if (is_adopted) co_return applied;
+      GODWIT_CO_CHECK(co_await fetcher_.archive_version(context, offer.key, *effect.loser));
+      archived = effect.loser;
+      applied.has_lost = applied.has_lost || (!effect.is_peer_loser && !core_.options.joiner);
+      continue;
+    }
+    if (effect.before == effect.after) co_return applied;
+    const auto stored = co_await update_store(context, held, effect, peer, offer);
+    if (stored) {
+      applied.refusal = stored->refusal;
+      applied.is_shown = applied.refusal.empty();
+      applied.bytes = effect.after ? offer.stored.size : 0;
+      co_return applied;
+    }
+    if (stored.error().code() != Code::precondition_failed) co_return fail(Error(stored.error()));
+    // The store holds an external write. Import it, so that it takes part in conflict resolution.
+    const ReconcileOptions options{.imports_unmanaged = true};
+    GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held, options));
+  }
+  co_return core_.in_doubt_error(offer.key);
+}
+
+/// Records the offer, or the intent to copy it, and returns its effect. Records nothing if the
+/// effect has a loser other than `archived`, the version that the caller has already archived.
+Task<Applier::Effect> Applier::begin_apply(const Held& held, const Record& offer,
+                                           const std::optional<catalog::Version>& archived) {
+  const std::string& key = held.key();
+  const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<Effect> {
+    GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
+    Effect effect = effect_of(offer, old, tables.self().clock);
+    if (effect.loser && effect.loser != archived) {
+      effect.is_peer_loser = std::ranges::count(peers, effect.loser->dot.replica) > 0;
+    } else if (effect.before == effect.after) {
+      GODWIT_CHECK(tables.take(changes, key, offer));
+    } else {
+      tables.begin_copy(changes, key, offer, effect.after ? effect.after->dot : kNoObject);
+    }
+    return effect;
+  };
+  co_return co_await core_.catalog.write(step, kv::Durability::now);
+}
+
+/// If the local and offered objects are identical, which is not a conflict, records the offer
+/// without a copy and returns true.
+Task<bool> Applier::adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
+                                   const FeedEntry& offer) {
+  if (!effect.before) co_return false;
+  // The key of a retained version determines its content, whichever store created it.
+  if (!is_version_key(offer.key)) {
+    if (offer.stored.etag.empty() || offer.stored.size != effect.stored.size) co_return false;
+    GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, offer.key));
+    if (!object || object->etag != effect.stored.etag) co_return false;
+    const Fetcher::Source source = Fetcher::Source::of(peer, offer);
+    GODWIT_CO_TRY(const bool is_equal, co_await fetcher_.is_equal(context, *object, source));
+    if (!is_equal) co_return false;
+  }
+  core_.world.mark("what is equal is not copied");
+  auto step = [&](CatalogTables& tables, Changes& changes) {
+    return tables.take(changes, offer.key, offer.record);
+  };
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+  co_return true;
+}
+
+/// Applies `effect` to the store. REQUIRES: `begin_apply` has written the intent.
+Task<StoredObject> Applier::update_store(const Context& context, const Held& held,
+                                         const Effect& effect, Peer& peer, const FeedEntry& offer) {
+  const bool has_object = effect.before && !effect.stored.is_removed();
+  if (has_object && core_.keeps_versions_of(offer.key)) {
+    const HybridTime replaced{offer.position};
+    auto kept = co_await retain_replaced(context, held, effect, peer, replaced);
+    if (!kept) {
+      const Result<StoredObject> unsent = fail(std::move(kept).error().with(Outcome::not_applied));
+      intents_.end(held, unsent);
+      co_return unsent;
+    }
+  }
+  const bool is_offered = effect.after == core_.winner(offer.record.versions);
+  const Fetcher::Source source = is_offered ? Fetcher::Source::of(peer, offer) : kAnySource;
+  const auto replaced = unchanged(has_object ? std::optional(effect.stored.etag) : std::nullopt);
+  co_return co_await installer_.install(context, held, effect.after, replaced, source);
+}
+
+/// Retains the current version, which an offer replaced at the time `replaced`. Usually the peer
+/// has retained the version already, except after an external overwrite.
+Task<void> Applier::retain_replaced(const Context& context, const Held& held, const Effect& effect,
+                                    Peer& peer, HybridTime replaced) {
+  const catalog::Version& version = *effect.before;
+  const std::string copy_key = version_key(held.key(), version_id(version));
+  if (copy_key.size() > kLongestKey) co_return Result<void>();
+  GODWIT_CO_TRY(const catalog::Entry own_copy, co_await core_.catalog.find_latest(copy_key));
+  if (!own_copy.record.versions.empty()) co_return Result<void>();
+  GODWIT_CO_TRY(const FeedEntry peer_copy, co_await peer.read_key(context, copy_key));
+  if (!peer_copy.record.versions.empty()) {
+    GODWIT_CO_CHECK(co_await apply(context, peer, peer_copy));
+    co_return Result<void>();
+  }
+  // An unmanaged object was never a version of the group. It is in the conflict archive instead.
+  const bool is_unmanaged = version.time == kUnmanagedObjectTime;
+  if (is_unmanaged || version_keeper_.has_expired(replaced)) co_return Result<void>();
+  auto kept = co_await version_keeper_.retain(context, held, version, effect.stored.etag, replaced);
+  // If the store lost the version or cannot hold the name, do not block the key forever.
+  const bool is_impossible = !kept && (is_not_found(kept) || is_refused(core_.store, kept.error()));
+  co_return is_impossible ? Result<void>() : kept;
+}
+
+asio::awaitable<void> Applier::catch_up(const Context& context, const std::string& key) {
+  const std::vector<Peer*> peers = core_.peers;
+  for (Peer* const peer : peers) {
+    const auto offer = co_await peer->read_key(context, key);
+    if (offer) (void)co_await apply(context, *peer, *offer);
+  }
+}
+
+Task<void> Applier::save_progress(const FeedProgress& progress) {
+  auto step = [&progress](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    if (tables.self().id != progress.reader) return {};
+    tables.advance(progress.feed, progress.position, progress.clock);
+    return {};
+  };
+  co_return co_await core_.catalog.write(step, kv::Durability::now);
+}
+
+Task<void> Applier::forget_former_peers() {
+  const std::vector<catalog::ReplicaId> peers = core_.peer_ids();
+  auto step = [&peers](CatalogTables& tables, Changes& /*changes*/) -> Result<void> {
+    const auto read_from = tables.self().read_from;
+    for (const auto& [peer, position] : read_from) {
+      if (std::ranges::count(peers, peer) == 0) tables.forget(peer);
+    }
+    return {};
+  };
+  co_return co_await core_.catalog.write(step, kv::Durability::later);
+}
+
+}  // namespace godwit::replica

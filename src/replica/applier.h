@@ -1,0 +1,63 @@
+#pragma once
+
+#include "replica/reconciler.h"
+#include "replica/version_keeper.h"
+
+namespace godwit::replica {
+
+/// Applies the offers (change feed entries) of peers, and records how far each feed is applied.
+class Applier {
+ public:
+  Applier(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
+          Installer& installer, Reconciler& reconciler, VersionKeeper& version_keeper)
+      : core_(core),
+        trust_(trust),
+        intents_(intents),
+        fetcher_(fetcher),
+        installer_(installer),
+        reconciler_(reconciler),
+        version_keeper_(version_keeper) {}
+
+  /// Applies the offers that change only the catalog, and returns the rest, which need `apply`.
+  /// REQUIRES: each `record.context` is complete.
+  [[nodiscard]] Task<std::vector<catalog::FeedEntry>> apply_metadata_only(
+      const Context& context, std::vector<catalog::FeedEntry> offers);
+  /// Applies an offer from `peer` to the store and then to the catalog. A version that loses a
+  /// conflict is archived first.
+  [[nodiscard]] Task<Applied> apply(const Context& context, Peer& peer,
+                                    const catalog::FeedEntry& offer);
+  /// Applies the state of `key` from every reachable peer, ahead of their feeds. Best effort.
+  [[nodiscard]] asio::awaitable<void> catch_up(const Context& context, const std::string& key);
+  /// Durably records how far a peer's feed has been applied.
+  [[nodiscard]] Task<void> save_progress(const FeedProgress& progress);
+  /// Forgets peers that left the group. If such a peer returns, its feed is read from the start.
+  /// REQUIRES: all current peers have reported their IDs.
+  [[nodiscard]] Task<void> forget_former_peers();
+
+ private:
+  struct Effect;
+
+  [[nodiscard]] Effect effect_of(const catalog::Record& offer, const catalog::Entry& old,
+                                 const catalog::Clock& clock) const;
+  [[nodiscard]] Task<Applied> apply_once(const Context& context, const Held& held, Peer& peer,
+                                         const catalog::FeedEntry& offer);
+  [[nodiscard]] Task<Effect> begin_apply(const Held& held, const catalog::Record& offer,
+                                         const std::optional<catalog::Version>& archived);
+  [[nodiscard]] Task<bool> adopt_if_equal(const Context& context, const Effect& effect, Peer& peer,
+                                          const catalog::FeedEntry& offer);
+  [[nodiscard]] Task<catalog::StoredObject> update_store(const Context& context, const Held& held,
+                                                         const Effect& effect, Peer& peer,
+                                                         const catalog::FeedEntry& offer);
+  [[nodiscard]] Task<void> retain_replaced(const Context& context, const Held& held,
+                                           const Effect& effect, Peer& peer, HybridTime replaced);
+
+  ReplicaCore& core_;
+  StoreTrust& trust_;
+  IntentLog& intents_;
+  Fetcher& fetcher_;
+  Installer& installer_;
+  Reconciler& reconciler_;
+  VersionKeeper& version_keeper_;
+};
+
+}  // namespace godwit::replica

@@ -1,0 +1,97 @@
+#include "replica/importer.h"
+
+#include "replica/archive.h"
+
+namespace godwit::replica {
+
+using catalog::CatalogTables;
+using catalog::Changes;
+using catalog::StoredObject;
+
+Task<void> Importer::import_write(const Held& held, const ObjectInfo& object, HybridTime time) {
+  core_.world.mark("what others have written is taken in");
+  const StoredObject stored{object.size, object.etag};
+  GODWIT_CO_CHECK(co_await intents_.record_applied(held, time, stored));
+  throttle_.forget(held.key());
+  co_return Result<void>();
+}
+
+Task<void> Importer::import_object(const Held& held, const ObjectInfo& object, Finding finding) {
+  HybridTime time = HybridTime::at(object.modified);
+  if (!accepts_writes()) {
+    // Lose against every version of the primary, because the store may have been filled from an old
+    // backup whose files have recent modification times.
+    const bool first_wins = core_.options.policy == ConflictPolicy::first_write_wins;
+    time = first_wins ? HybridTime::at(core_.world.wall_now()) : kUnmanagedObjectTime;
+  }
+  GODWIT_CO_CHECK(co_await import_write(held, object, time));
+  if (finding == Finding::unmanaged) {
+    ++imported_;
+    is_count_stale_ = has_unmanaged_;
+  }
+  co_return Result<void>();
+}
+
+Task<void> Importer::import_removal(const Held& held) {
+  core_.world.mark("what others have removed is removed everywhere");
+  const StoredObject no_object;
+  GODWIT_CO_CHECK(co_await intents_.record_applied(held, std::nullopt, no_object));
+  throttle_.forget(held.key());
+  co_return Result<void>();
+}
+
+Task<void> Importer::import_version(const Context& context, const Held& held,
+                                    const ObjectInfo& object, const Stamp& stamp) {
+  const std::string& key = held.key();
+  const catalog::Version version{stamp.dot, stamp.version.time, stamp.version.epoch};
+  catalog::Record offer{.versions = {version}, .context = stamp.context};
+  offer.context.raise(stamp.dot);
+  bool is_archived = false;
+  auto step = [&](CatalogTables& tables, Changes& changes) -> Result<bool> {
+    GODWIT_TRY(const catalog::Entry old, CatalogTables::find(changes, key));
+    const auto merged = merge(old.record, seen(old.record, tables.self().clock), offer);
+    const bool wins = core_.winner(merged.versions) == version;
+    if (!wins && !is_archived) return false;
+    GODWIT_CHECK(tables.take(changes, key, offer));
+    if (wins) GODWIT_CHECK(tables.note_stored(changes, key, {object.size, object.etag}));
+    return true;
+  };
+  GODWIT_CO_TRY(const bool is_recorded, co_await core_.catalog.write(step, kv::Durability::later));
+  if (is_recorded) co_return Result<void>();
+  // The version loses a conflict and will be overwritten, so archive it first.
+  GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archive_key(stamp.dot, key)));
+  is_archived = true;
+  GODWIT_CO_CHECK(co_await core_.catalog.write(step, kv::Durability::later));
+  co_return Result<void>();
+}
+
+Task<void> Importer::record_stored(const Held& held, StoredObject stored) {
+  auto step = [&](CatalogTables& tables, Changes& changes) {
+    return tables.note_stored(changes, held.key(), stored);
+  };
+  co_return co_await core_.catalog.write(step, kv::Durability::later);
+}
+
+void Importer::skip_unmanaged() {
+  has_unmanaged_ = true;
+  ++skipped_;
+}
+
+Importer::ScanStart Importer::begin_scan() const {
+  return {core_.world.mono_now(), core_.is_target(), skipped_, imported_};
+}
+
+std::uint64_t Importer::end_scan(const ScanStart& start, const ScanReport& report) {
+  has_unmanaged_ = skipped_ > start.skipped;
+  is_count_stale_ = has_unmanaged_ && imported_ > start.imported;
+  if (start.was_target && report.failed == 0) is_former_primary_ = false;
+  throttle_.forget_before(start.time);
+  return skipped_ - start.skipped;
+}
+
+bool Importer::needs_scan() const {
+  if (!core_.is_target()) return has_unmanaged_;
+  return is_former_primary_ || (has_unmanaged_ && is_count_stale_ && core_.catalog.self().may_vote);
+}
+
+}  // namespace godwit::replica

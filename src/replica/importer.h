@@ -1,0 +1,75 @@
+#pragma once
+
+#include "replica/external_changes.h"
+#include "replica/fetcher.h"
+#include "replica/intent_log.h"
+
+namespace godwit::replica {
+
+/// The timestamp of imported unmanaged objects: earlier than any real write.
+inline constexpr HybridTime kUnmanagedObjectTime{1};
+
+/// Updates the catalog to match the store, and tracks the unmanaged objects (Finding::unmanaged)
+/// that are not imported. Never writes the key, because an external program may be writing it too.
+class Importer {
+ public:
+  Importer(ReplicaCore& core, IntentLog& intents, Fetcher& fetcher)
+      : core_(core), intents_(intents), fetcher_(fetcher), throttle_(core.options.detection) {}
+
+  /// Records an external write as a local write at `time`.
+  [[nodiscard]] Task<void> import_write(const Held& held, const ObjectInfo& object,
+                                        HybridTime time);
+  /// Like `import_write`, for an object that was classified as external or unmanaged.
+  [[nodiscard]] Task<void> import_object(const Held& held, const ObjectInfo& object,
+                                         Finding finding);
+  /// Records an external delete as a local delete.
+  [[nodiscard]] Task<void> import_removal(const Held& held);
+  /// Records a write of the group that the catalog has lost or never had, from the object's stamp.
+  [[nodiscard]] Task<void> import_version(const Context& context, const Held& held,
+                                          const ObjectInfo& object, const Stamp& stamp);
+  /// Records the attributes of the expected version, or a gap, without changing the key's versions.
+  [[nodiscard]] Task<void> record_stored(const Held& held, catalog::StoredObject stored);
+  /// Records that an unmanaged object was found and not imported.
+  void skip_unmanaged();
+  /// Records that this replica is no longer the primary. If external writes are expected, they are
+  /// still imported until the next scan completes.
+  void record_demotion() { is_former_primary_ = core_.options.detection.others_write; }
+
+  /// The state at the start of a scan.
+  struct ScanStart {
+    MonoTime time;
+    bool was_target = false;
+    std::uint64_t skipped = 0;
+    std::uint64_t imported = 0;
+  };
+  [[nodiscard]] ScanStart begin_scan() const;
+  /// Records a completed scan, and returns the number of unmanaged objects that the scan found.
+  [[nodiscard]] std::uint64_t end_scan(const ScanStart& start, const ScanReport& report);
+  /// Returns true if a full scan is due: after a demotion, after a promotion with unmanaged
+  /// objects, or to recount those objects.
+  [[nodiscard]] bool needs_scan() const;
+  /// Returns true if the last comparison's count of unmanaged objects is current. In a store that
+  /// was filled before it joined the group, every object is unmanaged until the feed delivers its
+  /// key.
+  [[nodiscard]] bool knows_unmanaged() const {
+    return core_.catalog.self().may_vote && !is_count_stale_;
+  }
+  [[nodiscard]] bool has_unmanaged() const { return has_unmanaged_; }
+  /// Returns true if external writes become versions. Otherwise they are unmanaged objects.
+  [[nodiscard]] bool accepts_writes() const { return !core_.is_target() || is_former_primary_; }
+  [[nodiscard]] ExternalChanges& throttle() { return throttle_; }
+  [[nodiscard]] const ExternalChanges& throttle() const { return throttle_; }
+
+ private:
+  ReplicaCore& core_;
+  IntentLog& intents_;
+  Fetcher& fetcher_;
+  ExternalChanges throttle_;
+  bool is_former_primary_ = false;  ///< see `record_demotion`
+  bool has_unmanaged_ = false;
+  bool is_count_stale_ = false;  ///< unmanaged objects were imported since the last scan began
+  std::uint64_t skipped_ = 0;    ///< number of times that an unmanaged object was skipped
+  std::uint64_t imported_ = 0;   ///< number of unmanaged objects imported
+};
+
+}  // namespace godwit::replica

@@ -1,0 +1,226 @@
+#include "replica/installer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "replica/archive.h"
+
+namespace godwit::replica {
+namespace {
+
+using catalog::Dot;
+using catalog::Record;
+using catalog::StoredObject;
+
+/// Returns the precondition that the store still holds `object`, or no object if `object` is null.
+transfer::Precondition precondition_of(const ObjectInfo* object) {
+  return unchanged(object == nullptr ? std::nullopt : std::optional(object->etag));
+}
+
+/// Returns true if `record` has seen version `dot` and has replaced it.
+bool has_replaced(const Record& record, const Dot& dot) {
+  return record.context.covers(dot) && !holds(record.versions, dot);
+}
+
+/// Returns true if a write other than `lost` replaced version `dot`, which then cannot survive.
+bool is_replaced(const std::vector<Record>& records, const Dot& lost, const Dot& dot) {
+  return std::ranges::any_of(records, [&](const Record& record) {
+    return !record.context.covers(lost) && has_replaced(record, dot);
+  });
+}
+
+/// Returns the versions of `own` and `records` that could succeed the version `lost`.
+std::vector<catalog::Version> survivors_of(const std::vector<Record>& records, const Record& own,
+                                           const Dot& lost) {
+  std::vector<catalog::Version> all = own.versions;
+  for (const Record& record : records) std::ranges::copy(record.versions, std::back_inserter(all));
+  std::erase_if(all, [&](const auto& version) { return is_replaced(records, lost, version.dot); });
+  return all;
+}
+
+}  // namespace
+
+Task<StoredObject> Installer::install(const Context& context, const Held& held,
+                                      const std::optional<catalog::Version>& version,
+                                      const transfer::Precondition& replaced,
+                                      const Fetcher::Source& source) {
+  const std::string& key = held.key();
+  Store& store = core_.store;
+  Result<StoredObject> stored;
+  if (version) {
+    const Fetcher::CopyRequest request{key, *version, key, replaced};
+    const bool may_be_local = is_version_key(key);
+    if (may_be_local) stored = co_await copy_from_current(context, request);
+    if (!may_be_local || (!stored && stored.error().outcome() == Outcome::not_applied)) {
+      stored = co_await fetcher_.fetch(context, request, source);
+    }
+    if (!stored && is_refused(store, stored.error())) {
+      Error refusal = stored.error();
+      stored = co_await handle_refusal(context, request, source, std::move(refusal));
+    }
+  } else {
+    const auto removed = co_await remove_replaced(context, store, key, replaced);
+    // A key that the store cannot hold has no object to delete.
+    if (!removed && !is_refused(store, removed.error())) stored = std::unexpected(removed.error());
+  }
+  intents_.end(held, stored);
+  if (stored) co_return stored;
+  // A client write that depends on this copy has not started, so report it as not applied.
+  co_return fail(std::move(stored).error().with(Outcome::not_applied));
+}
+
+Task<void> Installer::restore(const Context& context, const Held& held,
+                              const std::optional<catalog::Version>& expected,
+                              const ObjectInfo* object, const Fetcher::Source& source) {
+  core_.world.mark("a store is given what it should have");
+  ++restored_;
+  GODWIT_CO_TRY(catalog::Entry old, co_await core_.catalog.find_latest(held.key()));
+  const Record same_versions{.versions = std::move(old.record.versions), .context = {}};
+  GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, expected));
+  const transfer::Precondition replaced = precondition_of(object);
+  const auto stored = co_await install(context, held, expected, replaced, source);
+  if (expected && is_not_found(stored)) {
+    co_return co_await replace_lost(context, held, expected->dot, object);
+  }
+  GODWIT_CO_CHECK(stored);
+  if (expected && object == nullptr && old.stored.gap == catalog::Gap::none) ++put_back_;
+  co_return Result<void>();
+}
+
+/// Handles a version that no store holds any more. Requires a response from every peer. Data loss
+/// must not turn into a delete while any version survives, so the first applicable rule is used:
+/// 1. A peer knows the write that replaced the version: apply that write.
+/// 2. Some store holds an older or concurrent version: the newest of them becomes current.
+/// 3. No version of the key exists anywhere: record a delete.
+Task<void> Installer::replace_lost(const Context& context, const Held& held, const Dot& lost,
+                                   const ObjectInfo* object) {
+  const std::string& key = held.key();
+  GODWIT_CO_TRY(const std::vector<Record> records, co_await fetcher_.peer_records(context, key));
+  const transfer::Precondition replaced = precondition_of(object);
+  for (const Record& record : records) {
+    if (!has_replaced(record, lost)) continue;
+    const auto replacement = core_.winner(record.versions);
+    GODWIT_CO_CHECK(co_await intents_.begin_copy(held, record, replacement));
+    GODWIT_CO_CHECK(co_await install(context, held, replacement, replaced, kAnySource));
+    co_return Result<void>();
+  }
+  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  std::vector<catalog::Version> survivors = survivors_of(records, state.record, lost);
+  const auto stamp = object ? core_.stamp(*object, key) : std::nullopt;
+  const bool object_survives = object && !(stamp && is_replaced(records, lost, stamp->dot));
+  const HybridTime modified = object ? HybridTime::at(object->modified) : HybridTime();
+  while (!survivors.empty()) {
+    const catalog::Version newest = *core_.winner(survivors);
+    if (object_survives && newest.time <= (stamp ? stamp->version.time : modified)) break;
+    std::erase(survivors, newest);
+    const auto restored = co_await restore_survivor(context, held, newest, lost, object);
+    if (!is_not_found(restored)) co_return restored;
+  }
+  if (object_survives) co_return co_await importer_.import_write(held, *object, modified);
+  core_.world.mark("what no store has any more is taken for removed");
+  const LocalWrite removal;
+  GODWIT_CO_CHECK(co_await intents_.begin_write(context, held, removal));
+  const auto removed = co_await remove_replaced(context, core_.store, key, replaced);
+  intents_.end_removal(held, removed);
+  co_return removed;
+}
+
+/// Writes a surviving version again as a new local write. With its old dot, peers that know it as
+/// replaced would delete it. The write replaces only the lost version and the survivor's old dot.
+Task<void> Installer::restore_survivor(const Context& context, const Held& held,
+                                       const catalog::Version& survivor, const Dot& lost,
+                                       const ObjectInfo* object) {
+  const std::string& key = held.key();
+  catalog::Clock replaced;
+  replaced.raise(survivor.dot);
+  replaced.raise(lost);
+  auto step = [&](catalog::CatalogTables& tables,
+                  catalog::Changes& changes) -> Result<std::optional<catalog::Intent>> {
+    if (tables.intents().contains(key)) return std::nullopt;
+    return tables.begin(changes, key, survivor.time, replaced, survivor.epoch);
+  };
+  GODWIT_CO_TRY(const auto intent, co_await core_.catalog.write(step, kv::Durability::now));
+  if (!intent) co_return core_.in_doubt_error(key);
+  const Fetcher::CopyRequest request{key, survivor, key, precondition_of(object),
+                                     intents_.stamp(*intent)};
+  const auto stored = co_await fetcher_.fetch(context, request, kAnySource);
+  intents_.end(held, stored);
+  if (!stored) co_return fail(Error(stored.error()).with(Outcome::not_applied));
+  core_.world.mark("the newest that is left takes the place of what was lost");
+  co_return Result<void>();
+}
+
+/// Creates a retained version by a local copy of the key's current object, which avoids a transfer
+/// between stores. Errors: also not_found if the current object is a different version.
+Task<StoredObject> Installer::copy_from_current(const Context& context,
+                                                const Fetcher::CopyRequest& retained) {
+  const auto name = parse_version_key(retained.key);
+  if (!name) co_return no_such_object();
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(name->key));
+  const auto current = core_.winner(entry.record.versions);
+  if (!current || version_id(*current) != name->id) co_return no_such_object();
+  const Stamp stamp{retained.version.dot, public_version(retained.version, core_.options.region)};
+  const Fetcher::CopyRequest request{name->key, *current, retained.key, retained.replaced, stamp};
+  co_return co_await fetcher_.copy_own(context, request, entry.stored.etag);
+}
+
+/// Handles a version that the store rejected. In a file system, a file yields to keys below its
+/// name ("a" to "a/b"), but a directory never yields to a file. If the store still cannot hold the
+/// version, archives the version and returns a gap for the catalog to record.
+Task<StoredObject> Installer::handle_refusal(const Context& context,
+                                             const Fetcher::CopyRequest& request,
+                                             const Fetcher::Source& source, Error refusal) {
+  Store& store = core_.store;
+  GODWIT_CO_TRY(const bool has_evicted, co_await evict_parent_file(context, request.key));
+  if (has_evicted) {
+    auto stored = co_await fetcher_.fetch(context, request, source);
+    if (stored || !is_refused(store, stored.error())) co_return stored;
+    refusal = std::move(stored).error();
+  }
+  core_.world.mark("a store cannot hold an object");
+  const auto archived = co_await fetcher_.archive_version(context, request.key, request.version);
+  // An invalid file name is invalid in the archive too. The other stores still hold the object.
+  if (!archived && !is_refused(store, archived.error())) co_return fail(Error(archived.error()));
+  if (request.replaced.condition != Condition::absent) {
+    const auto removed = co_await remove_replaced(context, store, request.key, request.replaced);
+    if (!removed && !is_refused(store, removed.error())) co_return fail(Error(removed.error()));
+  }
+  co_return StoredObject{
+      .size = source.row.size, .gap = catalog::Gap::refused, .refusal = refusal.message()};
+}
+
+/// Evicts the file whose name is a parent directory of `key`. Returns false if there is none.
+Task<bool> Installer::evict_parent_file(const Context& context, const std::string& key) {
+  if (core_.store.capabilities().check_path == nullptr) co_return false;
+  for (std::size_t end = key.find('/'); end != std::string::npos; end = key.find('/', end + 1)) {
+    const std::string parent = key.substr(0, end);
+    if (parent.empty()) co_return false;
+    const auto file = co_await look(context, core_.store, parent);
+    if (!file && is_refused(core_.store, file.error())) co_return false;
+    GODWIT_CO_CHECK(file);
+    if (!*file) continue;
+    GODWIT_CO_CHECK(co_await evict(context, parent));
+    co_return true;
+  }
+  co_return false;
+}
+
+/// Moves an object to the conflict archive, so that the store can hold keys below its name.
+Task<void> Installer::evict(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await intents_.reconcile(context, held));
+  GODWIT_CO_TRY(const auto file, co_await look(context, core_.store, key));
+  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  const auto current = core_.winner(state.record.versions);
+  if (!file || !current) co_return Result<void>();
+  GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, *file, archive_key(current->dot, key)));
+  const Record same_versions{.versions = state.record.versions, .context = {}};
+  const std::optional<catalog::Version> no_version;
+  GODWIT_CO_CHECK(co_await intents_.begin_copy(held, same_versions, no_version));
+  const auto removed = co_await remove_one(context, core_.store, key);
+  intents_.end_removal(
+      held, removed, {.gap = catalog::Gap::refused, .refusal = "there are objects below its name"});
+  co_return removed;
+}
+
+}  // namespace godwit::replica

@@ -1,0 +1,54 @@
+#pragma once
+
+#include "replica/importer.h"
+
+namespace godwit::replica {
+
+/// Updates the store to hold a version that the catalog names, including when the store rejects the
+/// key or when no store holds the version any more.
+class Installer {
+ public:
+  Installer(ReplicaCore& core, IntentLog& intents, Fetcher& fetcher, Importer& importer)
+      : core_(core), intents_(intents), fetcher_(fetcher), importer_(importer) {}
+
+  /// Writes `version` to the store, or deletes the object if `version` is absent, and ends the
+  /// intent. Returns the stored object's attributes, or a gap if the store rejects the key.
+  /// REQUIRES: the key has a durable intent for `version`.
+  [[nodiscard]] Task<catalog::StoredObject> install(const Context& context, const Held& held,
+                                                    const std::optional<catalog::Version>& version,
+                                                    const transfer::Precondition& replaced,
+                                                    const Fetcher::Source& source);
+  /// Replaces `object` (null: no object) with the `expected` version, or with no object.
+  [[nodiscard]] Task<void> restore(const Context& context, const Held& held,
+                                   const std::optional<catalog::Version>& expected,
+                                   const ObjectInfo* object, const Fetcher::Source& source);
+
+  /// Returns the number of objects repaired because they were missing or unexpected.
+  [[nodiscard]] std::uint64_t restored() const { return restored_; }
+  /// Returns how many of the `restored` objects were missing.
+  [[nodiscard]] std::uint64_t put_back() const { return put_back_; }
+
+ private:
+  [[nodiscard]] Task<void> replace_lost(const Context& context, const Held& held,
+                                        const catalog::Dot& lost, const ObjectInfo* object);
+  [[nodiscard]] Task<void> restore_survivor(const Context& context, const Held& held,
+                                            const catalog::Version& survivor,
+                                            const catalog::Dot& lost, const ObjectInfo* object);
+  [[nodiscard]] Task<catalog::StoredObject> copy_from_current(const Context& context,
+                                                              const Fetcher::CopyRequest& retained);
+  [[nodiscard]] Task<catalog::StoredObject> handle_refusal(const Context& context,
+                                                           const Fetcher::CopyRequest& request,
+                                                           const Fetcher::Source& source,
+                                                           Error refusal);
+  [[nodiscard]] Task<bool> evict_parent_file(const Context& context, const std::string& key);
+  [[nodiscard]] Task<void> evict(const Context& context, const std::string& key);
+
+  ReplicaCore& core_;
+  IntentLog& intents_;
+  Fetcher& fetcher_;
+  Importer& importer_;
+  std::uint64_t restored_ = 0;
+  std::uint64_t put_back_ = 0;
+};
+
+}  // namespace godwit::replica

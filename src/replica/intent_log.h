@@ -1,0 +1,88 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+
+#include "replica/replica_core.h"
+
+namespace godwit::replica {
+
+/// A write that originates at this replica.
+struct LocalWrite {
+  std::optional<HybridTime> time = {};  ///< absent for a delete
+  catalog::Clock replaced = {};         ///< also replace these versions, even if not seen here
+  /// If set, replace exactly these versions instead of all known versions.
+  std::optional<catalog::Clock> merged = {};
+  catalog::StoredObject expected_object = {};  ///< see catalog::Intent
+};
+
+/// Brackets every write to the store with an intent in the catalog: a `begin_` function before the
+/// request, and `end` with the response. Tracks the writes whose outcome is unknown (in doubt).
+class IntentLog {
+ public:
+  using Reconcile = std::function<Task<ExternalChange>(const Context&, const Held&)>;
+  /// Marks the intents that a previous process left open as in doubt.
+  IntentLog(ReplicaCore& core, Reconcile reconcile);
+
+  /// Durably writes the intent of a local write, after waiting for any in-doubt write of the key.
+  [[nodiscard]] Task<catalog::Intent> begin_write(const Context& context, const Held& held,
+                                                  const LocalWrite& write);
+  /// Durably writes the intent to store `version` of `offer`, or to delete the object if `version`
+  /// is absent.
+  [[nodiscard]] Task<void> begin_copy(const Held& held, const catalog::Record& offer,
+                                      const std::optional<catalog::Version>& version);
+  /// Ends the key's intent with the store's response, or marks the write as in doubt if the outcome
+  /// is unknown. Does not wait for the commit: after a crash, the store reveals the outcome.
+  void end(const Held& held, const Result<catalog::StoredObject>& response);
+  /// Like `end`, for a delete. `gap` gives the reason if the record keeps a version.
+  void end_removal(const Held& held, const Result<void>& response,
+                   const catalog::StoredObject& gap = {});
+  /// Deletes the object as a local write, from intent to end. For `write`, see `begin_write`.
+  [[nodiscard]] Task<catalog::Intent> remove(const Context& context, const Held& held,
+                                             const LocalWrite& write);
+  /// Records a change that the store has already applied as a local write. `time` is absent for a
+  /// delete.
+  [[nodiscard]] Task<void> record_applied(const Held& held, std::optional<HybridTime> time,
+                                          catalog::StoredObject stored);
+  /// Returns the stamp of the local write `intent`. `removal_time` is used only for a delete.
+  [[nodiscard]] Stamp stamp(const catalog::Intent& intent, HybridTime removal_time = {}) const;
+
+  /// Tries once to determine the outcome of the key's in-doubt write, if there is one.
+  /// Errors: also unavailable if the write is still in doubt.
+  [[nodiscard]] Task<void> resolve(const Context& context, const Held& held);
+  /// Like `resolve`, but polls the store until `context` ends.
+  [[nodiscard]] Task<void> until_resolved(const Context& context, const Held& held);
+  /// Tries once to resolve each in-doubt write. Call this periodically.
+  [[nodiscard]] Task<void> resolve_all(const Context& context);
+  /// Reconciles the key with the callback that the constructor received.
+  [[nodiscard]] Task<ExternalChange> reconcile(const Context& context, const Held& held) const {
+    return reconcile_(context, held);
+  }
+
+  [[nodiscard]] bool is_in_doubt(const std::string& key) const { return in_doubt_.contains(key); }
+  [[nodiscard]] std::size_t in_doubt_count() const { return in_doubt_.size(); }
+  /// Returns true if an in-doubt write of `key` was recently abandoned. An object with an old stamp
+  /// may then be that write arriving late, and must not be treated as an external change.
+  [[nodiscard]] bool was_abandoned(const std::string& key) const {
+    return abandoned_.contains(key);
+  }
+  /// Returns the number of finished writes whose result is not yet in the feed.
+  [[nodiscard]] std::size_t uncommitted() const { return committing_ + uncommitted_.size(); }
+
+ private:
+  [[nodiscard]] std::uint32_t epoch() const;
+  /// Marks the key's write as in doubt. The store may still apply the write during `window`.
+  void mark_in_doubt(const std::string& key, Duration window);
+  /// Returns true if the key has no in-doubt write any more.
+  [[nodiscard]] Task<bool> try_resolve(const Context& context, const Held& held);
+
+  ReplicaCore& core_;
+  Reconcile reconcile_;
+  std::map<std::string, MonoTime> in_doubt_;   ///< until when the store may apply each key's write
+  std::map<std::string, MonoTime> abandoned_;  ///< when each key's in-doubt write was abandoned
+  std::size_t committing_ = 0;                 ///< finished writes whose result is being committed
+  std::set<std::string> uncommitted_;          ///< keys whose write result could not be committed
+};
+
+}  // namespace godwit::replica

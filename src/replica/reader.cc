@@ -1,0 +1,99 @@
+#include "replica/reader.h"
+
+#include <utility>
+
+namespace godwit::replica {
+
+/// Initial delay before a merged read is retried, to let peers' writes arrive. Doubles each time.
+constexpr Duration kMergeRetryDelay = std::chrono::milliseconds(5);
+
+Task<Got> Reader::get(const Context& context, const std::string& key, const GetOptions& options) {
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
+  const GetOptions without_range{.range = {}, .if_match = options.if_match};
+  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    auto response = co_await core_.store.get(context, key, merges ? without_range : options);
+    if (!response && !can_hold(core_.store, key)) response = no_such_object();
+    if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
+    const ObjectInfo* const object = response ? &response->info : nullptr;
+    GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, object));
+    if (!version) {
+      if (response) response->body.reset();  // releases the connection
+      GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
+      continue;
+    }
+    if (!response) {
+      GODWIT_CO_CHECK(co_await reconciler_.check_refusal(key));
+      co_return std::unexpected(response.error());
+    }
+    Got current{*std::move(response), *std::move(version)};
+    if (!merges) co_return current;
+    const auto missing = attempt + 1 == kMaxAttempts ? IfMissing::skip : IfMissing::fail;
+    auto merged = co_await merger_.read_merged(context, key, options, std::move(current), missing);
+    if (!is_not_found(merged)) co_return merged;
+    co_await applier_.catch_up(context, key);
+    (void)co_await context.sleep(kMergeRetryDelay * (1 << attempt));
+  }
+  co_return core_.in_doubt_error(key);
+}
+
+Task<Head> Reader::head(const Context& context, const std::string& key) {
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_TRY(const bool merges, co_await needs_merge(key));
+  if (!merges) co_return co_await head_stored(context, key);
+  const GetOptions options;
+  GODWIT_CO_TRY(Got merged, co_await get(context, key, options));
+  co_return Head{std::move(merged.object.info), std::move(merged.version), core_.options.name};
+}
+
+Task<Head> Reader::head_stored(const Context& context, const std::string& key) {
+  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    auto response = co_await core_.store.head(context, key);
+    if (!response && !can_hold(core_.store, key)) response = no_such_object();
+    if (!response && !is_not_found(response)) co_return std::unexpected(response.error());
+    const ObjectInfo* const object = response ? &*response : nullptr;
+    GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, object));
+    if (version && !response) {
+      GODWIT_CO_CHECK(co_await reconciler_.check_refusal(key));
+      co_return std::unexpected(response.error());
+    }
+    if (version) co_return Head{*std::move(response), *std::move(version), core_.options.name};
+    GODWIT_CO_CHECK(co_await reconciler_.reconcile_for_read(context, key, object));
+  }
+  co_return core_.in_doubt_error(key);
+}
+
+/// Returns true if a read of `key` may have to merge several versions.
+Task<bool> Reader::needs_merge(const std::string& key) {
+  if (!core_.options.joiner) co_return false;
+  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  // A pending write may add a version.
+  co_return state.record.versions.size() > 1 || state.pending.has_value();
+}
+
+Task<catalog::Record> Reader::record_of(const std::string& key, Pending pending) const {
+  // Read the clock before the record. A concurrent delete may then be missed, but an existing
+  // version is never reported as deleted.
+  const catalog::Clock clock = core_.catalog.self().clock;
+  GODWIT_CO_TRY(catalog::Known state, co_await core_.catalog.find(key));
+  state.record.context = seen(state.record, clock);
+  if (state.pending && pending == Pending::included) co_return join(state.record, state.change);
+  co_return std::move(state.record);
+}
+
+Task<Vote> Reader::vote(const Context& context, const std::string& key) {
+  const auto is_voter = co_await trust_.until_voting(context);
+  const std::string missing = is_voter ? "" : is_voter.error().message();
+  // Read the clock before the record, as in `record_of`.
+  const catalog::Clock clock = core_.catalog.self().clock;
+  const auto current = co_await head(context, key);
+  if (!current && !is_not_found(current)) co_return std::unexpected(current.error());
+  GODWIT_CO_TRY(catalog::Known state, co_await core_.catalog.find(key));
+  state.record.context = seen(state.record, clock);
+  // The store may have applied a pending write without having responded yet.
+  const auto stamp = current ? core_.stamp(current->info, key) : Stamp{.dot = kNoObject};
+  if (stamp && stamp->dot == state.pending) state.record = join(state.record, state.change);
+  co_return Vote{.record = std::move(state.record), .missing = missing};
+}
+
+}  // namespace godwit::replica

@@ -1,0 +1,40 @@
+#pragma once
+
+#include "replica/applier.h"
+#include "replica/version_merger.h"
+
+namespace godwit::replica {
+
+/// Serves reads. Checks each response of the store against the catalog, and on a mismatch
+/// reconciles the key and reads again. Takes no lock unless there is a mismatch.
+class Reader {
+ public:
+  Reader(ReplicaCore& core, StoreTrust& trust, VersionMerger& merger, Reconciler& reconciler,
+         Applier& applier)
+      : core_(core), trust_(trust), merger_(merger), reconciler_(reconciler), applier_(applier) {}
+
+  /// Reads the version that the conflict policy selects. Errors: also not_found.
+  [[nodiscard]] Task<Got> get(const Context& context, const std::string& key,
+                              const GetOptions& options);
+  /// Like `get`, without the body.
+  [[nodiscard]] Task<Head> head(const Context& context, const std::string& key);
+  /// Like `head`, but describes the stored object even if `get` would merge several versions, and
+  /// does not wait for StoreTrust.
+  [[nodiscard]] Task<Head> head_stored(const Context& context, const std::string& key);
+  /// Returns the record of `key`, with the replica's clock joined into its context. Reads only the
+  /// catalog.
+  [[nodiscard]] Task<catalog::Record> record_of(const std::string& key, Pending pending) const;
+  /// See Peer::state_of.
+  [[nodiscard]] Task<Vote> vote(const Context& context, const std::string& key);
+
+ private:
+  [[nodiscard]] Task<bool> needs_merge(const std::string& key);
+
+  ReplicaCore& core_;
+  StoreTrust& trust_;
+  VersionMerger& merger_;
+  Reconciler& reconciler_;
+  Applier& applier_;
+};
+
+}  // namespace godwit::replica

@@ -1,0 +1,313 @@
+#include "replica/reconciler.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "replica/archive.h"
+#include "store/etag.h"
+
+namespace godwit::replica {
+namespace {
+
+using catalog::Dot;
+using catalog::StoredObject;
+using Absence = ReconcileOptions::Absence;
+
+/// Delay before a key is reconciled at a peer's request.
+constexpr Duration kRecheckDelay = std::chrono::milliseconds(500);
+
+/// Returns a synthetic dot that names an external object in the conflict archive.
+Dot dot_of_external(const catalog::Catalog& catalog, const ObjectInfo& object) {
+  return {.replica = catalog.self().id, .counter = HybridTime::at(object.modified).value};
+}
+
+}  // namespace
+
+Task<std::optional<Version>> Reconciler::match(const std::string& key, const ObjectInfo* object) {
+  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  const auto expected = core_.winner(state.record.versions);
+  if (object == nullptr) {
+    const bool stays_removed = state.stored.is_removed() && !core_.is_target() && !trust_.copy();
+    const bool is_refused = state.stored.gap == catalog::Gap::refused;
+    const bool matches = state.pending == kNoObject || stays_removed || is_refused || !expected;
+    co_return matches ? std::optional(Version()) : std::nullopt;
+  }
+  const auto stamp = core_.stamp(*object, key);
+  if (stamp && state.pending == stamp->dot) co_return stamp->version;
+  if (!expected || state.stored.is_removed()) co_return std::nullopt;
+  const bool is_stamped = stamp && stamp->dot == expected->dot;
+  const bool is_etag_reliable = !state.stored.etag.empty() && !is_doubtful(object->etag);
+  const bool is_as_recorded = is_etag_reliable && object->etag == state.stored.etag;
+  // A file that was edited in place still has its stamp, but has a different ETag.
+  if (!is_as_recorded && (is_etag_reliable || !is_stamped)) co_return std::nullopt;
+  if (is_stamped) co_return stamp->version;
+  // No matching stamp: this is an imported external write, or it equals a peer's version.
+  co_return public_version(*expected, core_.options.region);
+}
+
+Task<KeyRecord> Reconciler::key_record(const std::string& key) const {
+  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  const auto expected = core_.winner(state.record.versions);
+  // Treat any change to a retained version as damage, never as an external write.
+  const bool is_of_target = !importer_.accepts_writes() || (expected && is_version_key(key));
+  const bool may_be_external = !is_version_key(key) && !intents_.was_abandoned(key);
+  co_return KeyRecord{
+      .expected = expected,
+      .stored = state.stored,
+      .seen = seen(state.record, core_.catalog.self().clock),
+      .is_of_target = is_of_target,
+      .others_write = core_.options.detection.others_write && may_be_external,
+      .has_late_writes = !core_.store.capabilities().no_late_writes || !may_be_external};
+}
+
+Task<ExternalChange> Reconciler::reconcile(const Context& context, const Held& held,
+                                           ReconcileOptions options) {
+  const std::string& key = held.key();
+  GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
+  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  // The previous write may have finished, with its result still queued for commit.
+  const bool is_pending = core_.catalog.pending().contains(key);
+  if (is_pending) GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));
+  GODWIT_CO_TRY(const auto version, co_await match(key, object ? &*object : nullptr));
+  if (version) co_return ExternalChange::none;
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  Result<ExternalChange> change;
+  if (object) {
+    change = co_await reconcile_object(context, held, *object, record, options);
+  } else {
+    change = co_await reconcile_absence(context, held, record, options);
+  }
+  // Report an in-doubt write, because not_found would mean that the object does not exist.
+  if (is_not_found(change)) co_return core_.in_doubt_error(key);
+  co_return change;
+}
+
+/// Handles a missing object. Restores the object if the store lost it, or records an external
+/// delete if Detection allows external deletes.
+Task<ExternalChange> Reconciler::reconcile_absence(const Context& context, const Held& held,
+                                                   const KeyRecord& record,
+                                                   ReconcileOptions options) {
+  const Detection& detection = core_.options.detection;
+  const bool is_user_key = !is_version_key(held.key());
+  if (options.absence == Absence::ignore && is_user_key) co_return ExternalChange::kept;
+  bool is_removal =
+      !core_.is_target() && is_user_key &&
+      (detection.propagate_removals || (detection.others_write && core_.roles.has_primary));
+  if (is_removal) {
+    GODWIT_CO_TRY(is_removal, co_await trust_.is_whole(context));
+  }
+  if (!is_removal) {
+    GODWIT_CO_CHECK(
+        co_await installer_.restore(context, held, record.expected, nullptr, kAnySource));
+    co_return ExternalChange::none;
+  }
+  const bool may_propagate = detection.propagate_removals && options.absence == Absence::import;
+  if (may_propagate && importer_.throttle().take_removal(core_.world.mono_now())) {
+    GODWIT_CO_CHECK(co_await importer_.import_removal(held));
+    co_return ExternalChange::removed;
+  }
+  const bool is_held = detection.propagate_removals;
+  const StoredObject gap{.size = record.stored.size,
+                         .gap = is_held ? catalog::Gap::held : catalog::Gap::kept};
+  GODWIT_CO_CHECK(co_await importer_.record_stored(held, gap));
+  co_return is_held ? ExternalChange::held : ExternalChange::kept;
+}
+
+/// Handles an unexpected object according to the result of `classify`.
+Task<ExternalChange> Reconciler::reconcile_object(const Context& context, const Held& held,
+                                                  const ObjectInfo& object, const KeyRecord& record,
+                                                  ReconcileOptions options) {
+  const std::string& key = held.key();
+  const std::optional<Stamp> stamp = core_.stamp(object, key);
+  Finding finding = classify({stamp, object.size, object.modified}, record, trust_.copy());
+  if (finding == Finding::reused_stamp) {
+    // This is an external write, unless the whole store was restored and that is not yet detected.
+    GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_whole(context));
+    finding = is_intact ? Finding::external : Finding::replaced_write;
+  }
+  if (finding == Finding::unmanaged && !options.imports_unmanaged) {
+    importer_.skip_unmanaged();
+    co_return ExternalChange::none;
+  }
+  if (finding == Finding::external || finding == Finding::unmanaged) {
+    const Duration age = core_.world.wall_now() - object.modified;
+    const MonoTime now = core_.world.mono_now();
+    if (options.wait_until_stable && !importer_.throttle().is_ready(key, age, now)) {
+      co_return fail(Error(Code::unavailable, "the object was modified too recently to import")
+                         .at(location_of(core_.store, "head", key)));
+    }
+    GODWIT_CO_CHECK(co_await importer_.import_object(held, object, finding));
+    co_return ExternalChange::written;
+  }
+  if (finding == Finding::unheard_write) {
+    GODWIT_CO_CHECK(co_await importer_.import_version(context, held, object, *stamp));
+    co_return ExternalChange::none;
+  }
+  bool matches = finding == Finding::recorded;
+  if (finding == Finding::possibly_recorded) {
+    GODWIT_CO_TRY(matches, co_await fetcher_.is_held_by_peer(context, object, *record.expected));
+  }
+  if (matches) {
+    const StoredObject stored{object.size, object.etag};
+    GODWIT_CO_CHECK(co_await importer_.record_stored(held, stored));
+    co_return ExternalChange::none;
+  }
+  // The object is stale, or appears to be, so replace it. Archive it first unless it is certainly
+  // stale, because someone may have written it deliberately.
+  const bool is_replaced = finding == Finding::replaced_write;
+  if (!is_replaced || !(trust_.copy() || is_version_key(key))) {
+    const Dot dot = is_replaced ? stamp->dot : dot_of_external(core_.catalog, object);
+    GODWIT_CO_CHECK(co_await fetcher_.archive_object(context, object, archive_key(dot, key)));
+  }
+  GODWIT_CO_CHECK(co_await installer_.restore(context, held, record.expected, &object, kAnySource));
+  co_return ExternalChange::none;
+}
+
+Task<void> Reconciler::reconcile(const Context& context, const std::string& key) {
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await reconcile(context, held));
+  co_return Result<void>();
+}
+
+Task<void> Reconciler::reconcile_for_read(const Context& context, const std::string& key,
+                                          const ObjectInfo* object) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await reconcile(context, held));
+  const bool is_pending = core_.catalog.pending().contains(key);
+  if (object == nullptr || importer_.accepts_writes() || is_pending) co_return Result<void>();
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  if (!record.expected) co_return no_such_object();
+  co_return Result<void>();
+}
+
+Task<void> Reconciler::reconcile_for_offer(const Context& context, const Held& held,
+                                           const catalog::Record& offer) {
+  if (trust_.is_known() && !importer_.has_unmanaged()) co_return Result<void>();
+  // An unmanaged object may be identical to the offered object, which saves the copy.
+  const ReconcileOptions options{.imports_unmanaged = !offer.versions.empty()};
+  GODWIT_CO_CHECK(co_await reconcile(context, held, options));
+  co_return Result<void>();
+}
+
+Task<ExternalChange> Reconciler::import_change(const Context& context, const std::string& key,
+                                               const ChangeHint& hint) {
+  GODWIT_CO_CHECK(check_user_key(key));
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  const Context lock_context = context.with_timeout(core_.options.probe_timeout);
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(lock_context, key));
+  if (hint.etag) {
+    GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+    const bool is_recorded =
+        hint.etag->empty() ? entry.record.versions.empty() : *hint.etag == entry.stored.etag;
+    if (is_recorded) co_return ExternalChange::own_write;
+  }
+  ReconcileOptions options{.wait_until_stable = true};
+  if (!hint.may_be_removed) options.absence = Absence::ignore;
+  GODWIT_CO_TRY(const ExternalChange change, co_await reconcile(context, held, options));
+  importer_.throttle().forget(key);
+  // `read_key` syncs the catalog, which makes the import durable.
+  if (change != ExternalChange::none) GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));
+  co_return change;
+}
+
+Task<void> Reconciler::check_refusal(const std::string& key) const {
+  if (core_.catalog.self().refused == 0) co_return Result<void>();
+  GODWIT_CO_TRY(const catalog::Known state, co_await core_.catalog.find(key));
+  if (state.stored.gap != catalog::Gap::refused) co_return Result<void>();
+  co_return fail(
+      Error(Code::unsupported, "the store cannot hold the object: " + state.stored.refusal)
+          .with_hint("read the object in another region, or write it under another key")
+          .at(location_of(core_.store, "get", key)));
+}
+
+Task<void> Reconciler::fill_gap(const Context& context, const std::string& key, catalog::Gap gap) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await intents_.resolve(context, held));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  if (entry.stored.gap != gap) {
+    co_return fail(Code::not_found, fmt::format("'{}' is not awaiting review", key));
+  }
+  const auto expected = core_.winner(entry.record.versions);
+  GODWIT_CO_CHECK(co_await installer_.restore(context, held, expected, nullptr, kAnySource));
+  GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for the restore's commit
+  GODWIT_CO_CHECK(co_await check_refusal(key));
+  if (expected && gap == catalog::Gap::refused) {
+    const std::string archived = archive_key(expected->dot, key);
+    (void)co_await remove_one(context, core_.store, archived);  // a leftover entry is harmless
+  }
+  co_return Result<void>();
+}
+
+Task<void> Reconciler::accept_removal(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  if (object) co_return fail(Code::precondition_failed, fmt::format("'{}' was written again", key));
+  GODWIT_CO_TRY(const bool is_intact, co_await trust_.is_whole(context));
+  if (!is_intact) {
+    co_return fail(Code::precondition_failed,
+                   core_.options.name + " was emptied or rolled back, and is being refilled");
+  }
+  GODWIT_CO_CHECK(co_await importer_.import_removal(held));
+  GODWIT_CO_CHECK(co_await core_.catalog.read_key(key));  // syncs the catalog
+  co_return Result<void>();
+}
+
+Task<void> Reconciler::repair_object(const Context& context, const std::string& key, Peer& source) {
+  GODWIT_CO_TRY(const catalog::FeedEntry offer, co_await source.read_key(context, key));
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+  GODWIT_CO_CHECK(co_await core_.catalog.find_latest(key));  // waits for queued commits
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  if (!object) {
+    GODWIT_CO_CHECK(co_await reconcile(context, held));
+    co_return Result<void>();
+  }
+  const Dot dot = dot_of_external(core_.catalog, *object);
+  const auto archived = co_await fetcher_.archive_object(context, *object, resolved_key(dot, key));
+  // An unreadable object is not worth archiving, so continue with the repair.
+  if (!archived && archived.error().code() != Code::corrupted) co_return archived;
+  const bool source_holds_it = core_.winner(offer.record.versions) == record.expected;
+  const Fetcher::Source first = source_holds_it ? Fetcher::Source::of(source, offer) : kAnySource;
+  co_return co_await installer_.restore(context, held, record.expected, &*object, first);
+}
+
+void Reconciler::recheck(const std::string& key) {
+  if (stopped_.token().cancelled()) return;
+  if (rechecking_.insert(key).second) rechecks_.spawn(run_recheck(key));
+}
+
+asio::awaitable<void> Reconciler::stop() {
+  stopped_.cancel();
+  co_await rechecks_.join();
+}
+
+/// Runs in the background, because the requesting peer holds its lock on the key and reconciling
+/// may query that peer. The delay keeps two replicas from triggering each other's rechecks in a
+/// tight loop. Errors are dropped, because the peer asks again when it retries its copy.
+asio::awaitable<void> Reconciler::run_recheck(std::string key) {
+  const Context context =
+      Context(core_.world).with_cancel(stopped_.token()).with_timeout(core_.options.probe_timeout);
+  (void)co_await context.sleep(kRecheckDelay);
+  (void)co_await reconcile(context, key);
+  (void)co_await remove_if_unreplicated(context, key);
+  rechecking_.erase(key);
+}
+
+/// Records a delete if an externally deleted version reached no peer, so no peer waits for it.
+Task<void> Reconciler::remove_if_unreplicated(const Context& context, const std::string& key) {
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  GODWIT_CO_TRY(const KeyRecord record, co_await key_record(key));
+  if (!record.stored.is_removed() || !record.expected) co_return Result<void>();
+  GODWIT_CO_TRY(const auto peer_records, co_await fetcher_.peer_records(context, key));
+  for (const catalog::Record& peer_record : peer_records) {
+    if (holds(peer_record.versions, record.expected->dot)) co_return Result<void>();
+  }
+  co_return co_await importer_.import_removal(held);
+}
+
+}  // namespace godwit::replica

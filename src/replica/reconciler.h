@@ -1,0 +1,94 @@
+#pragma once
+
+#include <set>
+
+#include "replica/installer.h"
+
+namespace godwit::replica {
+
+struct ReconcileOptions {
+  bool wait_until_stable = false;  ///< postpone importing an object that may still be changing
+  bool imports_unmanaged = false;  ///< import an unmanaged object, because a write will replace it
+  /// How to treat a missing object: as a delete (`import`), by reporting ExternalChange::kept and
+  /// changing nothing (`ignore`), or by holding the delete for review (`hold`).
+  enum class Absence : std::uint8_t { import, ignore, hold } absence = Absence::import;
+};
+
+/// Makes the store and the catalog agree on one key. They can differ after an external change, a
+/// late write or a restore from a backup, or if the catalog is new. The reconciler decides which
+/// side is right; Importer then updates the catalog, or Installer updates the store.
+class Reconciler {
+ public:
+  Reconciler(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
+             Importer& importer, Installer& installer)
+      : core_(core),
+        trust_(trust),
+        intents_(intents),
+        fetcher_(fetcher),
+        importer_(importer),
+        installer_(installer) {}
+
+  /// Checks the store's response `object` (null: no object) against the catalog and any pending
+  /// write. On a match, returns the object's version, or an empty Version if there is no object.
+  /// Returns nullopt on a mismatch.
+  [[nodiscard]] Task<std::optional<Version>> match(const std::string& key,
+                                                   const ObjectInfo* object);
+  /// Reconciles one key, and returns the external change that was found, if any.
+  [[nodiscard]] Task<ExternalChange> reconcile(const Context& context, const Held& held,
+                                               ReconcileOptions options = {});
+  /// Locks and reconciles one key, ignoring `Detection::settle`.
+  [[nodiscard]] Task<void> reconcile(const Context& context, const std::string& key);
+  /// Reconciles a key after a read found `object` (null: no object), which did not `match`.
+  /// Errors: also not_found for an unmanaged object.
+  [[nodiscard]] Task<void> reconcile_for_read(const Context& context, const std::string& key,
+                                              const ObjectInfo* object);
+  /// Reconciles a key that an offer is about to write, unless the catalog is known to be accurate.
+  [[nodiscard]] Task<void> reconcile_for_offer(const Context& context, const Held& held,
+                                               const catalog::Record& offer);
+  /// See ReplicatedStore::import_change.
+  [[nodiscard]] Task<ExternalChange> import_change(const Context& context, const std::string& key,
+                                                   const ChangeHint& hint);
+  /// Fails with unsupported if `key` has no object because the store rejected the object.
+  [[nodiscard]] Task<void> check_refusal(const std::string& key) const;
+
+  /// Copies the missing object of a key that has `gap` into the store. Errors: also not_found if
+  /// the key has no such gap; unsupported if the store rejects the object again.
+  [[nodiscard]] Task<void> fill_gap(const Context& context, const std::string& key,
+                                    catalog::Gap gap);
+  /// Turns an object's absence from the store into a delete for the whole group.
+  /// Errors: also precondition_failed if the object exists or the store may have lost it.
+  [[nodiscard]] Task<void> accept_removal(const Context& context, const std::string& key);
+  /// Repairs a damaged or unmanaged object: archives it, and restores the state that the catalog
+  /// expects, copying from `source` if possible.
+  [[nodiscard]] Task<void> repair_object(const Context& context, const std::string& key,
+                                         Peer& source);
+
+  /// Reconciles `key` soon, in the background. See Peer::recheck.
+  void recheck(const std::string& key);
+  /// Cancels and joins the background rechecks. Later calls of `recheck` do nothing.
+  [[nodiscard]] asio::awaitable<void> stop();
+
+ private:
+  [[nodiscard]] Task<KeyRecord> key_record(const std::string& key) const;
+  [[nodiscard]] Task<ExternalChange> reconcile_absence(const Context& context, const Held& held,
+                                                       const KeyRecord& record,
+                                                       ReconcileOptions options);
+  [[nodiscard]] Task<ExternalChange> reconcile_object(const Context& context, const Held& held,
+                                                      const ObjectInfo& object,
+                                                      const KeyRecord& record,
+                                                      ReconcileOptions options);
+  [[nodiscard]] asio::awaitable<void> run_recheck(std::string key);
+  [[nodiscard]] Task<void> remove_if_unreplicated(const Context& context, const std::string& key);
+
+  ReplicaCore& core_;
+  StoreTrust& trust_;
+  IntentLog& intents_;
+  Fetcher& fetcher_;
+  Importer& importer_;
+  Installer& installer_;
+  std::set<std::string> rechecking_;  ///< keys with a `recheck` in progress
+  CancelSource stopped_;
+  TaskGroup rechecks_{core_.world.executor()};
+};
+
+}  // namespace godwit::replica

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "catalog/catalog.h"
+#include "replica/peer.h"
+#include "replica/types.h"
+#include "replica/version_key.h"
+#include "world/key_locks.h"
+
+namespace godwit::replica {
+
+/// Maximum number of attempts when a key keeps changing.
+inline constexpr int kMaxAttempts = 8;
+/// The dot that stands for "no object", as the result of a delete.
+inline constexpr catalog::Dot kNoObject{};
+
+/// Proof that the caller holds the lock of the key `held.key()`.
+using Held = KeyLocks::Held;
+
+/// The resources that all components of one Replica use. The core outlives the components.
+struct ReplicaCore {
+  World& world;
+  Store& store;
+  catalog::Catalog& catalog;
+  const Roles& roles;
+  HybridClock& clock;
+  const ReplicaOptions options;
+  /// Lock order: a key before its retained versions, and "a/b" before "a".
+  KeyLocks locks{world};
+  std::vector<Peer*> peers = {};  ///< all other replicas of the group
+
+  [[nodiscard]] bool is_target() const {
+    return roles.has_primary && roles.primary != options.name;
+  }
+  /// Returns true if versions of `key` are retained when they are replaced.
+  [[nodiscard]] bool keeps_versions_of(const std::string& key) const {
+    return options.keep_versions > Duration::zero() && !is_version_key(key);
+  }
+  /// Returns the version that the conflict policy selects, or nullopt if `versions` is empty.
+  [[nodiscard]] std::optional<catalog::Version> winner(
+      std::span<const catalog::Version> versions) const {
+    const catalog::Version* const version = chosen(options.policy, versions);
+    return version == nullptr ? std::nullopt : std::optional(*version);
+  }
+  /// Returns the stamp of `object`, or nullopt if `object` has no valid stamp for `key`.
+  [[nodiscard]] std::optional<Stamp> stamp(const ObjectInfo& object, const std::string& key) const {
+    return stamp_of(object.metadata, options.owner_of(key));
+  }
+  /// Returns the peers' replica IDs, with 0 for each peer that has not reported yet.
+  [[nodiscard]] std::vector<catalog::ReplicaId> peer_ids() const {
+    std::vector<catalog::ReplicaId> ids;
+    for (const Peer* const peer : peers) ids.push_back(peer->self().id);
+    return ids;
+  }
+  [[nodiscard]] std::unexpected<Error> in_doubt_error(const std::string& key) const {
+    return fail(Error(Code::unavailable, "an earlier write of the key is still in doubt")
+                    .at(location_of(store, "put", key)));
+  }
+};
+
+template <class T>
+[[nodiscard]] bool is_not_found(const Result<T>& result) {
+  return !result && result.error().code() == Code::not_found;
+}
+
+}  // namespace godwit::replica

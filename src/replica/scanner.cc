@@ -1,0 +1,146 @@
+#include "replica/scanner.h"
+
+#include <utility>
+
+namespace godwit::replica {
+namespace {
+
+using Absence = ReconcileOptions::Absence;
+
+/// Number of keys that are reconciled concurrently.
+constexpr std::size_t kScanWorkers = 16;
+
+bool affects_only_one_key(Code code) {
+  return code == Code::permission_denied || code == Code::corrupted ||
+         code == Code::invalid_argument || code == Code::unsupported;
+}
+
+}  // namespace
+
+/// The state of one running scan.
+struct Scanner::Scan {
+  ComparedBy by = ComparedBy::sync;
+  const ScanWatch* watch = nullptr;
+  ReconcileOptions options = {};
+  Comparison result = {};
+  /// Keys that were deleted externally. The deletes are propagated at the end of the scan, all or
+  /// none, so that emptying the store by mistake loses no data.
+  std::vector<std::string> removed = {};
+};
+
+Task<ScanReport> Scanner::scan(const Context& context, ComparedBy by, const ScanWatch* watch) {
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  Scan scan{.by = by, .watch = watch, .options = {.wait_until_stable = by == ComparedBy::scan}};
+  GODWIT_CO_CHECK(co_await scan_store(context, scan));
+  co_return std::move(scan.result.report);
+}
+
+Task<Comparison> Scanner::compare(const Context& context) {
+  Scan scan;
+  GODWIT_CO_CHECK(co_await scan_store(context, scan));
+  co_return std::move(scan.result);
+}
+
+Task<std::string> Scanner::reconcile_some(const Context& context, const std::string& prefix,
+                                          const std::string& after) {
+  Differences differences(core_.store, core_.catalog, {.prefix = prefix, .start_after = after});
+  Scan scan;
+  GODWIT_CO_CHECK(co_await scan_batch(context, differences, scan));
+  co_return differences.has_ended() ? "" : differences.last_key();
+}
+
+Task<void> Scanner::scan_store(const Context& context, Scan& scan) {
+  core_.world.mark("a store is compared with its catalog");
+  const Importer::ScanStart start = importer_.begin_scan();
+  const std::uint64_t restored = installer_.restored();
+  if (core_.options.detection.propagate_removals && !core_.is_target() && !trust_.copy()) {
+    scan.options.absence = Absence::ignore;
+  }
+  const std::string user_keys;
+  GODWIT_CO_CHECK(co_await scan_prefix(context, user_keys, scan));
+  if (scan.options.absence == Absence::ignore) scan.options.absence = Absence::import;
+  co_await scan_keys(context, scan.removed, scan);
+  if (core_.keeps_versions_of(user_keys)) {
+    const std::string version_keys(kVersionKeys);
+    GODWIT_CO_CHECK(co_await scan_prefix(context, version_keys, scan));
+  }
+  const ScanReport& report = scan.result.report;
+  if (report.error) co_return std::unexpected(*report.error);
+  if (core_.options.joiner) GODWIT_CO_CHECK(co_await merger_.drop_replaced(context));
+  scan.result.restored = installer_.restored() - restored;
+  const LastComparison comparison{
+      .by = scan.by, .compared = report.total, .extra = importer_.end_scan(start, report)};
+  const ComparisonCoverage coverage{.is_whole = scan.result.lacks.empty()};
+  co_return co_await trust_.note_comparison(comparison, coverage);
+}
+
+Task<void> Scanner::scan_prefix(const Context& context, const std::string& prefix, Scan& scan) {
+  ScanReport& report = scan.result.report;
+  const bool wants_removed = core_.is_target() || trust_.copy().has_value();
+  Differences differences(core_.store, core_.catalog,
+                          {.prefix = prefix, .wants_removed = wants_removed});
+  while (!differences.has_ended()) {
+    GODWIT_CO_CHECK(co_await scan_batch(context, differences, scan));
+    if (prefix.empty()) report.total = differences.total();
+    if (scan.watch != nullptr) GODWIT_CO_CHECK((*scan.watch)(report.total));
+  }
+  co_return Result<void>();
+}
+
+Task<void> Scanner::scan_batch(const Context& context, Differences& differences, Scan& scan) {
+  GODWIT_CO_CHECK(context.check());
+  GODWIT_CO_TRY(std::vector<std::string> keys, co_await differences.next(context));
+  TaskGroup workers(core_.world.executor());
+  for (std::size_t i = 0; i < kScanWorkers; ++i) workers.spawn(scan_keys(context, keys, scan));
+  co_await workers.join();
+  if (scan.result.report.error) co_return std::unexpected(*scan.result.report.error);
+  co_return Result<void>();
+}
+
+/// Pops keys from `keys` and reconciles them. Several workers may share `keys`.
+asio::awaitable<void> Scanner::scan_keys(const Context& context, std::vector<std::string>& keys,
+                                         Scan& scan) {
+  ScanReport& report = scan.result.report;
+  while (!report.error && !keys.empty()) {
+    const std::string key = std::move(keys.back());
+    keys.pop_back();
+    const auto change = co_await scan_key(context, key, scan);
+    if (change) {
+      report.written += *change == ExternalChange::written ? 1 : 0;
+      report.removed += *change == ExternalChange::removed ? 1 : 0;
+      report.kept += *change == ExternalChange::kept ? 1 : 0;
+      report.held += *change == ExternalChange::held ? 1 : 0;
+      continue;
+    }
+    // One unreadable file does not abort the scan. Only reads of that key fail.
+    ++report.failed;
+    if (affects_only_one_key(change.error().code())) continue;
+    // Neither does an object that only an unreachable peer holds. An unreachable local store does.
+    const auto probe = co_await look(context, core_.store, key);
+    if (probe) scan.result.lacks = change.error().to_string();
+    if (!probe) report.error = change.error();
+  }
+}
+
+Task<ExternalChange> Scanner::scan_key(const Context& context, const std::string& key, Scan& scan) {
+  // Retry a rejected object, because the object that blocked its key may be gone.
+  const bool has_refusals = core_.catalog.self().refused > 0;
+  if (has_refusals) (void)co_await reconciler_.fill_gap(context, key, catalog::Gap::refused);
+  if (core_.catalog.pending().contains(key)) {
+    // A write may hold the key's lock for a long time. Avoid the lock if the store matches the
+    // catalog, as it usually does.
+    const auto head = co_await reader_.head_stored(context, key);
+    if (head || is_not_found(head)) co_return ExternalChange::none;
+    co_return std::unexpected(head.error());
+  }
+  GODWIT_CO_TRY(const Held held, co_await core_.locks.acquire(context, key));
+  const ReconcileOptions options = scan.options;
+  GODWIT_CO_TRY(const auto change, co_await reconciler_.reconcile(context, held, options));
+  if (change != ExternalChange::kept || options.absence != Absence::ignore) co_return change;
+  scan.removed.push_back(key);
+  const std::uint64_t allowed = importer_.throttle().removals_left(core_.world.mono_now());
+  if (scan.removed.size() > allowed) scan.options.absence = Absence::hold;
+  co_return ExternalChange::none;
+}
+
+}  // namespace godwit::replica

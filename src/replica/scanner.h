@@ -1,0 +1,53 @@
+#pragma once
+
+#include "replica/differences.h"
+#include "replica/reader.h"
+
+namespace godwit::replica {
+
+/// Compares the store's listing with the catalog, and reconciles the keys that differ.
+/// Cost: one LIST per page, and a HEAD of each object that differs.
+class Scanner {
+ public:
+  Scanner(ReplicaCore& core, StoreTrust& trust, VersionMerger& merger, Importer& importer,
+          Installer& installer, Reconciler& reconciler, Reader& reader)
+      : core_(core),
+        trust_(trust),
+        merger_(merger),
+        importer_(importer),
+        installer_(installer),
+        reconciler_(reconciler),
+        reader_(reader) {}
+
+  /// Scans the entire store, and imports or repairs external writes and deletes.
+  [[nodiscard]] Task<ScanReport> scan(const Context& context, ComparedBy by = ComparedBy::scan,
+                                      const ScanWatch* watch = nullptr);
+  /// Like `scan`, for StoreTrust: does not wait until the store is trusted.
+  [[nodiscard]] Task<Comparison> compare(const Context& context);
+  /// Reconciles about a thousand keys under `prefix` after `after`, as reading each key would.
+  /// Returns the last key examined, or an empty string at the end.
+  [[nodiscard]] Task<std::string> reconcile_some(const Context& context, const std::string& prefix,
+                                                 const std::string& after);
+
+ private:
+  struct Scan;
+
+  [[nodiscard]] Task<void> scan_store(const Context& context, Scan& scan);
+  [[nodiscard]] Task<void> scan_prefix(const Context& context, const std::string& prefix,
+                                       Scan& scan);
+  [[nodiscard]] Task<void> scan_batch(const Context& context, Differences& differences, Scan& scan);
+  [[nodiscard]] asio::awaitable<void> scan_keys(const Context& context,
+                                                std::vector<std::string>& keys, Scan& scan);
+  [[nodiscard]] Task<ExternalChange> scan_key(const Context& context, const std::string& key,
+                                              Scan& scan);
+
+  ReplicaCore& core_;
+  StoreTrust& trust_;
+  VersionMerger& merger_;
+  Importer& importer_;
+  const Installer& installer_;
+  Reconciler& reconciler_;
+  Reader& reader_;
+};
+
+}  // namespace godwit::replica

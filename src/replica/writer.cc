@@ -1,0 +1,164 @@
+#include "replica/writer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "replica/archive.h"
+#include "store/etag.h"
+
+namespace godwit::replica {
+namespace {
+
+using catalog::StoredObject;
+
+/// Converts `time`, keeping the fraction of the millisecond in the counter bits, so that two writes
+/// within one millisecond stay ordered.
+HybridTime exact_time(WallTime time) {
+  const HybridTime rounded = HybridTime::at(time);
+  const auto rest = static_cast<std::uint64_t>(std::max((time - rounded.wall()).count(), 0L));
+  constexpr std::uint64_t kNanoseconds = 1'000'000;  // per millisecond
+  return {rounded.value + (rest << HybridTime::kCounterBits) / kNanoseconds};
+}
+
+StoredObject expected_object_of(const transfer::BegunBody& body) {
+  const transfer::Uploaded* const uploaded = body.rest.uploaded;
+  return {.etag = uploaded == nullptr ? "" : compose_etag(uploaded->parts).value_or(""),
+          .cuts = transfer::part_sizes_of(body)};
+}
+
+}  // namespace
+
+Task<Written> Writer::put(const Context& context, const std::string& key,
+                          const PutRequest& request) {
+  GODWIT_CO_TRY(const Held held, co_await prepare(context, key, request.expected));
+  if (request.keeps_replaced) GODWIT_CO_CHECK(co_await archive_current(context, held));
+  transfer::BegunBody& body = request.body;
+  PutOptions options{.metadata = request.metadata};
+  LocalWrite write{.replaced = request.replaced};
+  if (request.is_joined) {
+    GODWIT_CO_TRY(write.merged, co_await merge_stored(context, held, body, options.metadata));
+  }
+  write.time = core_.clock.tick(core_.world.wall_now());
+  if (request.time) {
+    write.time = exact_time(*request.time);
+    GODWIT_CO_TRY(const bool is_late, co_await is_superseded(context, held, *write.time));
+    const Version version{.epoch = 1, .time = *write.time, .region = core_.options.region};
+    if (is_late) co_return Written{.stamp = {.version = version}, .is_superseded = true};
+  }
+  GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, *write.time));
+  write.expected_object = expected_object_of(body);
+  GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.begin_write(context, held, write));
+  Written written{.stamp = intents_.stamp(intent)};
+  put_stamp(options.metadata, core_.options.owner_of(key), written.stamp);
+  const auto size = body.is_whole ? std::optional<Bytes>(body.begun.size()) : body.rest.size;
+  auto put = co_await transfer::put_body(context, core_.store, key, body, std::move(options));
+  if (!put) {
+    intents_.end(held, std::unexpected(put.error()));
+    co_return std::unexpected(std::move(put).error());
+  }
+  written.etag = std::move(put->etag);
+  // If the size is unknown, record no attributes. A later copy then gets them from the store.
+  StoredObject stored;
+  if (size) stored = {.size = *size, .etag = written.etag, .cuts = write.expected_object.cuts};
+  intents_.end(held, std::move(stored));
+  if (body.rest.uploaded == nullptr) co_return written;
+  // S3 fixed the upload's metadata before the write had a stamp, so only the catalog can identify
+  // the object, by its ETag. Sync the catalog before acknowledging.
+  auto recorded = co_await core_.catalog.read_key(key);
+  if (!recorded) co_return fail(std::move(recorded).error().with(Outcome::applied));
+  co_return written;
+}
+
+Task<Written> Writer::remove(const Context& context, const std::string& key,
+                             const std::optional<Expected>& expected,
+                             const catalog::Clock& replaced) {
+  GODWIT_CO_TRY(const Held held, co_await prepare(context, key, expected));
+  const HybridTime time = core_.clock.tick(core_.world.wall_now());
+  GODWIT_CO_CHECK(co_await version_keeper_.retain_current(context, held, time));
+  const LocalWrite removal{.replaced = replaced};
+  GODWIT_CO_TRY(const catalog::Intent intent, co_await intents_.remove(context, held, removal));
+  co_return Written{.stamp = intents_.stamp(intent, time), .etag = {}};
+}
+
+/// Locks the key, reconciles it if the write depends on the version that it replaces, and checks
+/// the precondition `expected`.
+Task<Held> Writer::prepare(const Context& context, const std::string& key,
+                           const std::optional<Expected>& expected) {
+  GODWIT_CO_CHECK(check_user_key(key));
+  GODWIT_CO_CHECK(co_await trust_.until_open(context));
+  GODWIT_CO_TRY(Held held, co_await core_.locks.acquire(context, key));
+  if (!expected && !core_.keeps_versions_of(key) && trust_.is_known()) co_return held;
+  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+  auto reconciled = co_await reconciler_.reconcile(context, held);
+  if (!reconciled) co_return fail(std::move(reconciled).error().with(Outcome::not_applied));
+  if (!expected) co_return held;
+  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  std::optional<Version> version;
+  if (object) {
+    GODWIT_CO_TRY(version, co_await reconciler_.match(key, &*object));
+  }
+  const bool exists_as_expected = object.has_value() == expected->version.has_value();
+  if (exists_as_expected && version == expected->version) co_return held;
+  co_return fail(
+      Error(Code::precondition_failed, "the object does not match the write's precondition")
+          .at(location_of(core_.store, "put", key)));
+}
+
+/// Copies the key's current object to the conflict archive before it is replaced.
+Task<void> Writer::archive_current(const Context& context, const Held& held) {
+  const std::string& key = held.key();
+  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+  GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
+  GODWIT_CO_TRY(const auto object, co_await look(context, core_.store, key));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(key));
+  const auto current = core_.winner(entry.record.versions);
+  if (!object || !current) co_return Result<void>();
+  co_return co_await fetcher_.archive_object(context, *object, resolved_key(current->dot, key));
+}
+
+/// Merges all stored versions of the key into `body`. Returns the context that covers the merged
+/// versions, which the write must replace exactly.
+Task<catalog::Clock> Writer::merge_stored(const Context& context, const Held& held,
+                                          transfer::BegunBody& body, Metadata& metadata) {
+  const std::string& key = held.key();
+  if (!core_.options.joiner) {
+    co_return fail(Error(Code::unsupported, "merging is not enabled for this group")
+                       .with_hint("set conflict_resolution = \"merge\""));
+  }
+  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+  GODWIT_CO_CHECK(co_await reconciler_.reconcile(context, held));
+  // Read through the write queue, to see the result of the previous write. Capture the context now:
+  // versions that arrive later may enter the record without being merged into the body.
+  auto step = [&](catalog::CatalogTables& tables,
+                  catalog::Changes& changes) -> Result<catalog::Clock> {
+    GODWIT_TRY(const catalog::Entry old, catalog::CatalogTables::find(changes, key));
+    return seen(old.record, tables.self().clock);
+  };
+  GODWIT_CO_TRY(catalog::Clock covered, co_await core_.catalog.write(step, kv::Durability::later));
+  const GetOptions options;
+  auto response = co_await core_.store.get(context, key, options);
+  if (is_not_found(response)) {
+    // Reject a first body that could never be merged.
+    const MergeSide first{.body = body.begun, .version = {}};
+    GODWIT_CO_CHECK(core_.options.joiner({first, first, metadata.content_type}));
+    co_return covered;
+  }
+  if (!response) co_return std::unexpected(response.error());
+  GODWIT_CO_TRY(auto version, co_await reconciler_.match(key, &response->info));
+  if (!version) co_return core_.in_doubt_error(key);
+  Got current{*std::move(response), *std::move(version)};
+  GODWIT_CO_TRY(Got merged, co_await merger_.read_merged(context, key, options, std::move(current),
+                                                         IfMissing::skip));
+  GODWIT_CO_CHECK(co_await merger_.merge_into(std::move(merged), body, metadata));
+  co_return covered;
+}
+
+/// Returns true if the key has a version at `time` or later.
+Task<bool> Writer::is_superseded(const Context& context, const Held& held, HybridTime time) {
+  GODWIT_CO_CHECK(co_await intents_.until_resolved(context, held));
+  GODWIT_CO_TRY(const catalog::Entry entry, co_await core_.catalog.find_latest(held.key()));
+  co_return std::ranges::any_of(entry.record.versions,
+                                [time](const auto& version) { return version.time >= time; });
+}
+
+}  // namespace godwit::replica

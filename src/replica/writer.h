@@ -1,0 +1,50 @@
+#pragma once
+
+#include "replica/reconciler.h"
+#include "replica/version_keeper.h"
+#include "replica/version_merger.h"
+
+namespace godwit::replica {
+
+/// Executes the puts and deletes of clients: lock the key, check the precondition, retain the old
+/// version, log the intent, write to the store, and end the intent.
+class Writer {
+ public:
+  Writer(ReplicaCore& core, StoreTrust& trust, IntentLog& intents, Fetcher& fetcher,
+         VersionMerger& merger, Reconciler& reconciler, VersionKeeper& version_keeper)
+      : core_(core),
+        trust_(trust),
+        intents_(intents),
+        fetcher_(fetcher),
+        merger_(merger),
+        reconciler_(reconciler),
+        version_keeper_(version_keeper) {}
+
+  /// Writes an object durably. Errors: also those of `transfer::put_body`; precondition_failed.
+  /// After an error, a fully buffered body can be reused for a put to another replica.
+  [[nodiscard]] Task<Written> put(const Context& context, const std::string& key,
+                                  const PutRequest& request);
+  /// Deletes an object, and succeeds if the key is absent. The delete replaces all locally known
+  /// versions and the versions that `replaced` covers. Errors: also precondition_failed.
+  [[nodiscard]] Task<Written> remove(const Context& context, const std::string& key,
+                                     const std::optional<Expected>& expected,
+                                     const catalog::Clock& replaced);
+
+ private:
+  [[nodiscard]] Task<Held> prepare(const Context& context, const std::string& key,
+                                   const std::optional<Expected>& expected);
+  [[nodiscard]] Task<void> archive_current(const Context& context, const Held& held);
+  [[nodiscard]] Task<catalog::Clock> merge_stored(const Context& context, const Held& held,
+                                                  transfer::BegunBody& body, Metadata& metadata);
+  [[nodiscard]] Task<bool> is_superseded(const Context& context, const Held& held, HybridTime time);
+
+  ReplicaCore& core_;
+  StoreTrust& trust_;
+  IntentLog& intents_;
+  Fetcher& fetcher_;
+  VersionMerger& merger_;
+  Reconciler& reconciler_;
+  VersionKeeper& version_keeper_;
+};
+
+}  // namespace godwit::replica
