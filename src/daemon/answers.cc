@@ -13,7 +13,7 @@
 namespace godwit::daemon {
 namespace {
 
-Schema of(const Shape& shape) {
+Schema derive(const Shape& shape) {
   Schema schema{.name = shape.name};
   for (const auto& [name, value, help] : shape.fields) {
     const char* mark = value.is_required ? "" : "?";
@@ -22,18 +22,18 @@ Schema of(const Shape& shape) {
   return schema;
 }
 
-/// Derives a schema from the shape of placeholder values.
-Schema of(const auto&... empty) { return of(shape_of(empty...)); }
+/// Derives a schema from the shape of placeholder values, which supply only their types.
+Schema derive(const auto&... empty) { return derive(shape_of(empty...)); }
 
-// Hand-written schemas are only for responses without a `Shape`: small ones built by their
-// handlers, the series of history.cc, and the servers of postgres/json.cc (a lower layer).
+// A schema is written by hand only if its response has no `Shape`: the small responses that
+// handlers build directly, the series of history.cc, and the servers of postgres/json.cc.
 std::vector<Schema> system_schemas() {
   return {
       {"Error",
        {{"error", "ErrorDetail"},
         {"request_id", "string", "also in the log and in the X-Request-Id header"},
         {"receipt?", "Receipt", "present if the write took effect with too few acknowledgements"}}},
-      of(shape_of_error(Error(Code::not_found, ""))),
+      derive(shape_of_error(Error(Code::not_found, ""))),
       {"Alive", {{"status", "string"}, {"version", "string"}}},
       {"Readiness", {{"ready", "boolean"}, {"groups", "{open|no_store|opening|not_served}"}}},
       {"Role", {{"role", "read|operate"}}},
@@ -46,7 +46,7 @@ std::vector<Schema> system_schemas() {
        {{"severity", "ok|advice|warning|problem", "the highest severity of all checks"},
         {"checks", "[Check]", "most severe first"},
         {"probed", "boolean", "true if the stores were also probed"}}},
-      of(CheckResult()),
+      derive(CheckResult()),
       {"Heard",
        {{"queued", "integer", "number of changes queued for checking"},
         {"ignored?", "[Ignored]"},
@@ -60,7 +60,7 @@ std::vector<Schema> system_schemas() {
 
 std::vector<Schema> postgres_schemas() {
   return {{"PostgresClusters", {{"clusters", "[PostgresCluster|GroupThatOpens]"}}},
-          of("", patroni::Status()),
+          derive("", patroni::Status()),
           {"PostgresServer",
            {{"name", "string"},
             {"role", "unknown|primary|standby"},
@@ -70,21 +70,21 @@ std::vector<Schema> postgres_schemas() {
             {"position", "integer"},
             {"lag_ms", "number?", "null for a primary, or if unknown"},
             {"lag_bytes", "integer?"}}},
-          of(patroni::Promotion()),
-          of(patroni::ProxyCounts()),
+          derive(patroni::Promotion()),
+          derive(patroni::ProxyCounts()),
           {"PostgresPort",
            {{"server", "string", "the server that receives the next session; \"\" if none"}}}};
 }
 
 std::vector<Schema> group_schemas() {
   return {{"Groups", {{"groups", "[Group|GroupThatOpens]"}}},
-          of(shape_of_closed("", std::nullopt)),
-          of(GroupStatus(), ReplicationConfig(), "", Json()),
-          of(Refusal()),
-          of(FailoverHold()),
-          of(Attention()),
-          of(LastComparison()),
-          of(TargetStatus(), GroupStatus()),
+          derive(shape_of_closed("", std::nullopt)),
+          derive(GroupStatus(), ReplicationConfig(), "", Json()),
+          derive(Refusal()),
+          derive(FailoverHold()),
+          derive(Attention()),
+          derive(LastComparison()),
+          derive(TargetStatus(), GroupStatus()),
           {"History",
            {{"interval_ms", "integer"},
             {"last", "integer", "number of the newest sample; pass as `after` in the next request"},
@@ -96,55 +96,55 @@ std::vector<Schema> group_schemas() {
             {"tasks", "[integer?]"},
             {"bytes_per_second", "[integer?]"},
             {"writes_per_second", "[number?]"}}},
-          of(MoveReport(), MoveOptions()),
-          of(WriteAtRisk()),
-          of(ReplicationMetrics()),
-          of(TargetMetrics()),
-          of(DurationHistogram()),
-          of(ReplicationStatus()),
-          of(KpiReport()),
-          of(Kpi()),
+          derive(MoveReport(), MoveOptions()),
+          derive(WriteAtRisk()),
+          derive(ReplicationMetrics()),
+          derive(TargetMetrics()),
+          derive(DurationHistogram()),
+          derive(ReplicationStatus()),
+          derive(KpiReport()),
+          derive(Kpi()),
           {"Events", {{"events", "[Event]"}}},
-          of(Event()),
-          of(Receipt()),
-          of(TargetAck()),
+          derive(Event()),
+          derive(Receipt()),
+          derive(TargetAck()),
           {"Objects", {{"objects", "[Object]"}, {"more", "boolean"}}},
-          of(ListEntry()),
-          of(JobStatus()),
-          of(TargetJob()),
+          derive(ListEntry()),
+          derive(JobStatus()),
+          derive(TargetJob()),
           {"Added", {{"note", "string"}}},
-          of(ReviewPage()),
-          of(ReviewItem()),
+          derive(ReviewPage()),
+          derive(ReviewItem()),
           {"Versions", {{"versions", "[ObjectVersion]", "newest first"}}},
-          of(ObjectVersion()),
-          of(RestoreReport(), RestoreOptions()),
-          of(RestoreStep()),
+          derive(ObjectVersion()),
+          derive(RestoreReport(), RestoreOptions()),
+          derive(RestoreStep()),
           {"Jobs", {{"jobs", "[Job]"}}},
-          of(Jobs::shape()),
-          of(Finding()),
-          of(VerifyReport()),
-          of(RepairReport()),
-          of(SyncAllReport()),
-          of(TargetSync()),
-          of(DrillReport()),
-          of(StoreDrill())};
+          derive(Jobs::shape()),
+          derive(Finding()),
+          derive(VerifyReport()),
+          derive(RepairReport()),
+          derive(SyncAllReport()),
+          derive(TargetSync()),
+          derive(DrillReport()),
+          derive(StoreDrill())};
 }
 
 /// Adds a keyword to `schema`. Wraps a $ref in allOf, because siblings of a $ref are ignored.
-Json with(Json schema, const char* name, Json value) {
+Json with_keyword(Json schema, const char* name, Json value) {
   if (schema.contains("$ref")) schema = {{"allOf", Json::array({std::move(schema)})}};
   schema[name] = std::move(value);
   return schema;
 }
 
-Json any_of(std::string_view types) {
-  const bool words = std::islower(static_cast<unsigned char>(types.front())) != 0;
+Json choice_schema(std::string_view types) {
+  const bool is_enum = std::islower(static_cast<unsigned char>(types.front())) != 0;
   Json choices = Json::array();
   for (const auto part : std::views::split(types, '|')) {
-    const std::string_view one(part);
-    choices.push_back(words ? Json(one) : schema_of(one));
+    const std::string_view choice(part);
+    choices.push_back(is_enum ? Json(choice) : schema_of(choice));
   }
-  if (words) return {{"type", "string"}, {"enum", std::move(choices)}};
+  if (is_enum) return {{"type", "string"}, {"enum", std::move(choices)}};
   return {{"oneOf", std::move(choices)}};
 }
 
@@ -152,10 +152,10 @@ Json any_of(std::string_view types) {
 
 const std::vector<Schema>& schemas() {
   static const std::vector<Schema> all = [] {
-    std::vector<Schema> made = system_schemas();
-    std::ranges::move(postgres_schemas(), std::back_inserter(made));
-    std::ranges::move(group_schemas(), std::back_inserter(made));
-    return made;
+    std::vector<Schema> result = system_schemas();
+    std::ranges::move(postgres_schemas(), std::back_inserter(result));
+    std::ranges::move(group_schemas(), std::back_inserter(result));
+    return result;
   }();
   return all;
 }
@@ -167,9 +167,9 @@ Json schema_of(std::string_view type) {
     return {{"type", "object"}, {"additionalProperties", schema_of(inner)}};
   }
   if (type.ends_with('?')) {
-    return with(schema_of(type.substr(0, type.size() - 1)), "nullable", true);
+    return with_keyword(schema_of(type.substr(0, type.size() - 1)), "nullable", true);
   }
-  if (type.find('|') != std::string_view::npos) return any_of(type);
+  if (type.find('|') != std::string_view::npos) return choice_schema(type);
   if (std::isupper(static_cast<unsigned char>(type.front())) != 0) {
     return {{"$ref", "#/components/schemas/" + std::string(type)}};
   }
@@ -186,9 +186,10 @@ Json schema_of(const Schema& schema) {
     } else {
       required.push_back(name);
     }
-    Json made = schema_of(property.type);
-    if (!property.help.empty()) made = with(std::move(made), "description", property.help);
-    properties[name] = std::move(made);
+    Json result = schema_of(property.type);
+    if (!property.help.empty())
+      result = with_keyword(std::move(result), "description", property.help);
+    properties[name] = std::move(result);
   }
   return {
       {"type", "object"}, {"required", std::move(required)}, {"properties", std::move(properties)}};

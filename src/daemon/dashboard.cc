@@ -1,5 +1,7 @@
 #include "daemon/dashboard.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "daemon/api.h"
@@ -7,10 +9,10 @@
 namespace godwit::daemon {
 namespace {
 
-constexpr const char* kPolicy =
+constexpr const char* kContentSecurityPolicy =
     "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-const char* type_of(std::string_view name) {
+const char* media_type_of(std::string_view name) {
   if (name.ends_with(".html")) return "text/html; charset=utf-8";
   if (name.ends_with(".css")) return "text/css; charset=utf-8";
   if (name.ends_with(".js")) return "text/javascript; charset=utf-8";
@@ -19,7 +21,7 @@ const char* type_of(std::string_view name) {
 }
 
 /// Returns true if an Accept-Encoding such as "br, gzip;q=0.5" allows gzip. "q=0" forbids it.
-bool takes_gzip(std::string_view accepted) {
+bool accepts_gzip(std::string_view accepted) {
   const std::size_t at = accepted.find("gzip");
   if (at == std::string_view::npos) return false;
   const std::string_view rest = accepted.substr(at, accepted.find(',', at) - at);
@@ -29,7 +31,7 @@ bool takes_gzip(std::string_view accepted) {
 Task<Reply> send_asset(Call& call, std::string_view name) {
   const Asset* asset = find_asset(name);
   if (asset == nullptr) {
-    co_return fail(Error(Code::not_found, "the dashboard has no file '" + std::string(name) + "'")
+    co_return fail(Error(Code::not_found, fmt::format("the dashboard has no file '{}'", name))
                        .with_hint("open the dashboard at /"));
   }
   http::Answer answer = asset_response(*asset, call.exchange.head().headers);
@@ -39,9 +41,9 @@ Task<Reply> send_asset(Call& call, std::string_view name) {
   co_return reply;
 }
 
-Task<Reply> page(Call& call) { co_return co_await send_asset(call, "index.html"); }
+Task<Reply> serve_index(Call& call) { co_return co_await send_asset(call, "index.html"); }
 
-Task<Reply> file(Call& call) { co_return co_await send_asset(call, call.path["file"]); }
+Task<Reply> serve_asset(Call& call) { co_return co_await send_asset(call, call.path["file"]); }
 
 }  // namespace
 
@@ -51,9 +53,9 @@ const Asset* find_asset(std::string_view name) {
   return found == all.end() ? nullptr : &*found;
 }
 
-http::Answer asset_response(const Asset& asset, const http::Headers& asked) {
+http::Answer asset_response(const Asset& asset, const http::Headers& request_headers) {
   http::Answer answer;
-  answer.headers.set("Content-Security-Policy", kPolicy);
+  answer.headers.set("Content-Security-Policy", kContentSecurityPolicy);
   answer.headers.set("X-Content-Type-Options", "nosniff");
   answer.headers.set("Referrer-Policy", "no-referrer");
   // Always revalidate, so that a browser never runs cached scripts against another daemon version.
@@ -61,12 +63,12 @@ http::Answer asset_response(const Asset& asset, const http::Headers& asked) {
   answer.headers.set("Vary", "Accept-Encoding");
   // The ETag is weak because both encodings share it.
   answer.headers.set("ETag", "W/" + std::string(asset.etag));
-  if (asked.find("If-None-Match").value_or("").find(asset.etag) != std::string_view::npos) {
+  if (request_headers.find("If-None-Match").value_or("").contains(asset.etag)) {
     answer.status = 304;
     return answer;
   }
-  answer.headers.set("Content-Type", type_of(asset.name));
-  const bool gzip = takes_gzip(asked.find("Accept-Encoding").value_or(""));
+  answer.headers.set("Content-Type", media_type_of(asset.name));
+  const bool gzip = accepts_gzip(request_headers.find("Accept-Encoding").value_or(""));
   if (gzip) answer.headers.set("Content-Encoding", "gzip");
   answer.body = gzip ? asset.gzip : asset.bytes;
   return answer;
@@ -76,13 +78,13 @@ std::vector<Route> dashboard_routes() {
   return {{.method = "GET",
            .path = "/",
            .access = Access::open,
-           .work = page,
+           .work = serve_index,
            .summary = "The dashboard",
            .answer = "text/html"},
           {.method = "GET",
            .path = "/dashboard/{file}",
            .access = Access::open,
-           .work = file,
+           .work = serve_asset,
            .summary = "A file of the dashboard",
            .answer = "*/*"}};
 }

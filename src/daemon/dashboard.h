@@ -8,6 +8,7 @@
 // The dashboard's files (web/), which are embedded in the binary.
 namespace godwit::daemon {
 
+/// One embedded file.
 struct Asset {
   std::string_view name;  ///< "app.js"
   std::string_view bytes;
@@ -19,8 +20,8 @@ struct Asset {
 [[nodiscard]] std::span<const Asset> assets();
 /// Returns the asset with exactly this name, or null.
 [[nodiscard]] const Asset* find_asset(std::string_view name);
-/// Builds the response for the request headers `asked`: gzip if accepted, 304 if the ETag matches.
+/// Builds the response: compressed if the client accepts gzip, or 304 if the ETag matches.
 /// The Content-Security-Policy restricts the page to this daemon's scripts and API.
-[[nodiscard]] http::Answer asset_response(const Asset& asset, const http::Headers& asked);
+[[nodiscard]] http::Answer asset_response(const Asset& asset, const http::Headers& request_headers);
 
 }  // namespace godwit::daemon

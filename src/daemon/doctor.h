@@ -13,7 +13,7 @@
 #include "postgres/doctor.h"
 #include "world/disk.h"
 
-// Checks the daemon's configuration and state against best practices. Does no I/O; api_doctor.cc
+// Checks the daemon's configuration and state against best practices. Does no I/O: the caller
 // gathers the facts.
 namespace godwit::daemon {
 
@@ -27,7 +27,7 @@ struct CheckResult {
   std::string about;  ///< store name; empty for the whole group
   std::string what;   ///< the finding
   std::string why;    ///< why the finding matters; empty if the check passed
-  std::string todo;
+  std::string todo;   ///< suggested remedy; empty if the check passed
 };
 
 /// The inputs for checking a group.
@@ -54,11 +54,12 @@ struct NodeFacts {
   bool reachable = false;  ///< the API listens on a non-loopback address
   bool has_tokens = false;
   bool has_tls = false;
-  std::optional<DiskSpace> space;  ///< disk space of the data directory
-  Duration up{};
+  std::optional<DiskSpace> space;        ///< disk space of the data directory
+  Duration up{};                         ///< time since the daemon started
   std::optional<Duration> since_scrape;  ///< time since the last /metrics request
 };
 
+/// The inputs for all checks.
 struct Facts {
   NodeFacts node;
   std::vector<GroupFacts> groups;
@@ -69,7 +70,7 @@ struct Facts {
 [[nodiscard]] std::vector<CheckResult> examine(const Facts& facts);
 
 [[nodiscard]] Shape shape_of(const CheckResult& check);
-/// Returns {"severity", "checks": [...]}.
+/// Returns {"severity", "checks": [...]}. `checks` must be sorted, most severe first.
 [[nodiscard]] Json shape(const std::vector<CheckResult>& checks);
 
 }  // namespace godwit::daemon

@@ -22,7 +22,7 @@ Json drill_of(const char* result, Duration age) {
 }
 
 /// Returns the state of a PostgreSQL cluster with godwit's recommended settings.
-patroni::State well_led() {
+patroni::State healthy_cluster() {
   patroni::State state{.leader = "a", .synchronous_standbys = {"b"}};
   state.synchronous = patroni::Synchronous::quorum;
   Json settings = patroni::dynamic_settings({});
@@ -32,7 +32,7 @@ patroni::State well_led() {
 }
 
 /// Returns the facts of a daemon that passes every check.
-Facts well() {
+Facts healthy_facts() {
   Facts facts;
   facts.node = {.now = kNow,
                 .has_tokens = true,
@@ -62,12 +62,12 @@ Facts well() {
     group.probes.push_back({.store = name, .clock_offset = Duration::zero()});
   }
   facts.groups.push_back(group);
-  facts.clusters.push_back({.name = "orders", .state = well_led(), .trouble = ""});
+  facts.clusters.push_back({.name = "orders", .state = healthy_cluster(), .trouble = ""});
   return facts;
 }
 
 /// Returns the most severe result of a check, if the check was run.
-std::optional<CheckResult> found(const Facts& facts, const std::string& id) {
+std::optional<CheckResult> result_of(const Facts& facts, const std::string& id) {
   for (const CheckResult& each : examine(facts)) {
     if (each.id == id) return each;
   }
@@ -79,7 +79,7 @@ struct Case {
   const char* id;
   Severity severity;
   const char* about;
-  std::function<void(Facts&)> spoil;
+  std::function<void(Facts&)> inject;
 };
 
 const std::vector<Case>& cases() {
@@ -148,18 +148,18 @@ const std::vector<Case>& cases() {
 }
 
 TEST(Doctor, passes_every_check_of_a_healthy_daemon) {
-  for (const CheckResult& each : examine(well())) {
+  for (const CheckResult& each : examine(healthy_facts())) {
     EXPECT_EQ(each.severity, Severity::ok) << each.id << ": " << each.what;
     EXPECT_TRUE(each.why.empty() && each.todo.empty()) << each.id;
   }
 }
 
 void check(const Case& each) {
-  const auto green = found(well(), each.id);
+  const auto green = result_of(healthy_facts(), each.id);
   EXPECT_TRUE(!green || green->severity == Severity::ok) << each.id;
-  Facts facts = well();
-  each.spoil(facts);
-  const auto red = found(facts, each.id);
+  Facts facts = healthy_facts();
+  each.inject(facts);
+  const auto red = result_of(facts, each.id);
   ASSERT_TRUE(red) << each.id;
   EXPECT_EQ(red->severity, each.severity) << each.id << ": " << red->what;
   EXPECT_EQ(red->about, each.about) << each.id;
@@ -197,24 +197,24 @@ TEST(Doctor, a_postgresql_cluster_is_checked_using_patroni_state) {
 }
 
 TEST(Doctor, a_new_daemon_is_not_reported_as_unmonitored) {
-  Facts facts = well();
+  Facts facts = healthy_facts();
   facts.node.since_scrape.reset();
   facts.node.up = 1min;
-  EXPECT_EQ(found(facts, "alerts")->severity, Severity::ok);
+  EXPECT_EQ(result_of(facts, "alerts")->severity, Severity::ok);
 }
 
 TEST(Doctor, an_unprobed_store_has_no_probe_checks) {
-  Facts facts = well();
+  Facts facts = healthy_facts();
   facts.groups[0].probes = {{.store = "nyc3", .asked = false}};
-  EXPECT_FALSE(found(facts, "access"));
-  EXPECT_FALSE(found(facts, "clock"));
+  EXPECT_FALSE(result_of(facts, "access"));
+  EXPECT_FALSE(result_of(facts, "clock"));
 }
 
 TEST(Doctor, the_remedy_for_a_failed_probe_depends_on_the_error) {
   const auto todo_of = [](Code code) {
-    Facts facts = well();
+    Facts facts = healthy_facts();
     facts.groups[0].probes = {{.store = "nyc3", .error = Error(code, "no")}};
-    return found(facts, "access")->todo;
+    return result_of(facts, "access")->todo;
   };
   EXPECT_EQ(todo_of(Code::no_space), "free space on the store");
   EXPECT_NE(todo_of(Code::permission_denied).find("read-only"), std::string::npos);
@@ -222,7 +222,7 @@ TEST(Doctor, the_remedy_for_a_failed_probe_depends_on_the_error) {
 }
 
 TEST(Doctor, the_response_has_the_highest_severity) {
-  Facts facts = well();
+  Facts facts = healthy_facts();
   EXPECT_EQ(shape(examine(facts))["severity"], "ok");
   facts.groups[0].detects = false;
   EXPECT_EQ(shape(examine(facts))["severity"], "advice");

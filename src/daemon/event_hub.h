@@ -7,7 +7,7 @@
 
 #include "daemon/json.h"
 #include "godwit/events.h"
-#include "world/world.h"
+#include "world/condition.h"
 
 namespace godwit::daemon {
 
@@ -27,16 +27,17 @@ class Subscription {
   static constexpr std::size_t kMaxQueuedEvents = 1000;
 
   explicit Subscription(EventFilter filter) : filter_(std::move(filter)) {}
+  /// Queues the event if it passes the filter.
   void push(const std::string& group, const Event& event);
   /// Removes and returns the queued events, oldest first, each with a `group` field. Never blocks.
   [[nodiscard]] std::deque<Json> take();
-  /// Waits until an event is queued, `most` has elapsed, or `stop` is cancelled.
-  [[nodiscard]] asio::awaitable<void> wait(World& world, Duration most, CancelToken stop);
+  /// Waits until an event is queued, `timeout` has elapsed, or `stop` is cancelled.
+  [[nodiscard]] asio::awaitable<void> wait(World& world, Duration timeout, CancelToken stop);
 
  private:
   EventFilter filter_;
-  std::deque<Json> waiting_;
-  CancelSource* wake_ = nullptr;
+  std::deque<Json> queue_;
+  ConditionVariable event_queued_;
 };
 
 /// Formats events as server-sent events.
@@ -49,12 +50,12 @@ class EventHub : public std::enable_shared_from_this<EventHub> {
   explicit EventHub(World& world) : world_(world) {}
   /// Publishes an event without blocking. Thread-safe.
   void tell(const std::string& group, const Event& event);
-  /// The subscription is active until it is destroyed.
+  /// Returns a new subscription, which receives events until it is destroyed.
   [[nodiscard]] std::shared_ptr<Subscription> subscribe(EventFilter filter);
 
  private:
   World& world_;
-  std::set<std::weak_ptr<Subscription>, std::owner_less<>> listeners_;
+  std::set<std::weak_ptr<Subscription>, std::owner_less<>> subscriptions_;
 };
 
 }  // namespace godwit::daemon

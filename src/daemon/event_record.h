@@ -19,7 +19,7 @@ class EventRecord {
  public:
   // Separate limits per category, so that a flood of conflicts or a flapping region cannot push out
   // the record of a failover.
-  static constexpr std::size_t kMaxKeyEvents = 200;
+  static constexpr std::size_t kMaxKeyEvents = 200;      ///< events about one object
   static constexpr std::size_t kMaxPrimaryEvents = 200;  ///< primary changes and failed failovers
   static constexpr std::size_t kMaxOtherEvents = 600;
 
@@ -36,15 +36,16 @@ class EventRecord {
   [[nodiscard]] std::vector<Json> all() const;
 
  private:
+  /// Drops the events beyond the limits and replaces the file. Requires `mutex_`.
   [[nodiscard]] Result<void> rewrite();
 
   World& world_;
   const std::string path_;
   mutable std::mutex mutex_;
-  std::deque<Json> kept_;  ///< sorted by event number
-  std::unique_ptr<File> file_;
-  Bytes size_ = 0;         ///< file size
-  std::size_t lines_ = 0;  ///< number of lines in the file
+  std::deque<Json> events_;     ///< sorted by event number
+  std::unique_ptr<File> file_;  ///< one event per line; null until the first `rewrite`
+  Bytes file_size_ = 0;
+  std::size_t line_count_ = 0;
 };
 
 }  // namespace godwit::daemon

@@ -1,18 +1,19 @@
 #include "daemon/event_webhook.h"
 
-#include <array>
+#include <fmt/format.h>
+
 #include <utility>
 
 namespace godwit::daemon {
 namespace {
 
 constexpr Duration kRequestTimeout = std::chrono::seconds(10);  // per attempt
-constexpr Duration kFirstPause = std::chrono::seconds(1);
+constexpr Duration kInitialBackoff = std::chrono::seconds(1);
 constexpr int kMaxAttempts = 6;  // 31 s of backoff in total
-constexpr Duration kListening = std::chrono::seconds(15);
+constexpr Duration kIdleWait = std::chrono::seconds(15);
 
 /// Formats an event for people: "backups: primary moved: nyc3: from sgp1".
-std::string words_of(const Json& event) {
+std::string describe_event(const Json& event) {
   std::string text = event["group"].get<std::string>() + ": ";
   for (const char c : event["event"].get<std::string>()) text += c == '_' ? ' ' : c;
   for (const char* const name : {"target", "key", "message"}) {
@@ -30,20 +31,20 @@ Task<void> post(const Context& context, http::Transport& transport, const http::
                         .body = &body,
                         .body_size = text.size()};
   request.headers.set("Content-Type", "application/json");
-  const Context patient = context.with_timeout(kRequestTimeout);
-  GODWIT_CO_TRY(const http::Response response, co_await transport.send(patient, request));
+  const Context attempt = context.with_timeout(kRequestTimeout);
+  GODWIT_CO_TRY(const http::Response response, co_await transport.send(attempt, request));
   if (response.status / 100 == 2) co_return Result<void>();
-  co_return fail(Code::unavailable, "status " + std::to_string(response.status));
+  co_return fail(Code::unavailable, fmt::format("status {}", response.status));
 }
 
 Task<void> post_with_retries(const Context& context, http::Transport& transport,
                              const http::Url& url, const std::string& text) {
-  Duration pause = kFirstPause;
-  for (int tried = 1;; ++tried) {
+  Duration backoff = kInitialBackoff;
+  for (int attempt = 1;; ++attempt) {
     auto posted = co_await post(context, transport, url, text);
-    if (posted || tried == kMaxAttempts) co_return posted;
-    GODWIT_CO_CHECK(co_await context.sleep(pause));
-    pause *= 2;
+    if (posted || attempt == kMaxAttempts) co_return posted;
+    GODWIT_CO_CHECK(co_await context.sleep(backoff));
+    backoff *= 2;
   }
 }
 
@@ -54,16 +55,17 @@ asio::awaitable<void> post_events(Context context, http::Transport& transport, L
   const auto url = http::parse_url(webhook.url);
   if (!url) co_return;  // already validated with the config
   while (context.check()) {
-    co_await events->wait(context.world(), kListening, context.cancel());
-    std::deque<Json> news = events->take();
-    for (Json& event : news) {
-      event["text"] = words_of(event);
+    co_await events->wait(context.world(), kIdleWait, context.cancel());
+    std::deque<Json> batch = events->take();
+    for (Json& event : batch) {
+      event["text"] = describe_event(event);
       const std::string text = dump(event);
       const auto posted = co_await post_with_retries(context, transport, *url, text);
       if (posted || !context.check()) continue;
-      const std::array fields{LogField{"event", event["event"].get<std::string>()},
-                              LogField{"error", posted.error().message()}};
-      log.line(LogLevel::warning, "cannot deliver an event to the webhook", webhook.group, fields);
+      GroupLog(log, webhook.group)
+          .write(
+              LogLevel::warning, "cannot deliver an event to the webhook",
+              {{"event", event["event"].get<std::string>()}, {"error", posted.error().message()}});
     }
   }
 }

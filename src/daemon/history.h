@@ -32,6 +32,7 @@ class History {
   [[nodiscard]] Json tell(std::uint64_t after, WallTime wall_now, MonoTime mono_now) const;
 
  private:
+  /// One measurement of one target. NaN means unknown.
   struct Sample {
     float lag_ms;
     float tasks;
@@ -39,20 +40,23 @@ class History {
     float writes_per_second;
   };
   struct Series {
-    std::vector<Sample> samples;  ///< same indexes as `times_`
-    std::uint64_t seen = 0;       ///< number of the latest sample with this target
-    TargetCounts counts;          ///< counters at that sample
+    std::vector<Sample> samples;    ///< same indexes as `times_`
+    std::uint64_t last_sample = 0;  ///< number of the latest sample with this target
+    TargetCounts counts;            ///< counters at that sample
   };
 
   /// Returns a sample's index in the ring buffer.
-  static std::size_t place(std::uint64_t number) { return (number - 1) % kMaxSamples; }
+  static std::size_t index_of(std::uint64_t number) { return (number - 1) % kMaxSamples; }
+  /// Computes a target's next sample, `elapsed` after the previous one.
   [[nodiscard]] Sample sample(const Series& series, const TargetStatus& target,
-                              Duration since) const;
-  [[nodiscard]] Json tell(const std::string& name, const Series& series, std::uint64_t first) const;
-  void forget();
+                              Duration elapsed) const;
+  /// Returns the samples of one target from number `first` on.
+  [[nodiscard]] Json series_json(const std::string& name, const Series& series,
+                                 std::uint64_t first) const;
+  void drop_old_series();
 
-  std::uint64_t last_ = 0;  ///< number of the latest sample, counting from 1
-  std::vector<MonoTime> times_;
+  std::uint64_t last_ = 0;       ///< number of the latest sample, counting from 1
+  std::vector<MonoTime> times_;  ///< ring buffer of the sample times
   std::map<std::string, Series> series_;
 };
 

@@ -1,5 +1,7 @@
 #include "daemon/line_log.h"
 
+#include <fmt/format.h>
+
 #include "base/timestamp.h"
 #include "config/value.h"
 #include "daemon/json.h"
@@ -37,10 +39,10 @@ void LineLog::line(LogLevel level, std::string_view message, std::string_view gr
     }
     text = dump(json);
   } else {
-    text = at + " " + show_value(level) + " " + std::string(message);
+    text = fmt::format("{} {} {}", at, show_value(level), message);
     if (!group.empty()) text += " group=" + quoted(std::string(group));
     for (const LogField& field : fields) {
-      if (!field.value.empty()) text += " " + std::string(field.name) + "=" + quoted(field.value);
+      if (!field.value.empty()) text += fmt::format(" {}={}", field.name, quoted(field.value));
     }
   }
   const std::lock_guard lock(mutex_);

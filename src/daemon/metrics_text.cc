@@ -1,8 +1,9 @@
 #include "daemon/metrics_text.h"
 
+#include <fmt/format.h>
+
 #include <charconv>
 #include <cmath>
-#include <functional>
 #include <limits>
 
 #include "base/public_enums.h"
@@ -12,19 +13,17 @@
 namespace godwit::daemon {
 namespace {
 
-std::string escaped(const std::string& text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '\\' || c == '"') out += '\\';
-    if (c == '\n') {
-      out += "\\n";
-    } else {
-      out += c;
-    }
+/// Formats `name="value"`, escaping the value.
+std::string label(std::string_view name, std::string_view value) {
+  std::string escaped;
+  for (const char c : value) {
+    if (c == '\\' || c == '"' || c == '\n') escaped += '\\';
+    escaped += c == '\n' ? 'n' : c;
   }
-  return out;
+  return fmt::format("{}=\"{}\"", name, escaped);
 }
 
+/// Formats `value` with the fewest characters that preserve it, such as "0.25" or "1e+06".
 std::string number(double value) {
   char text[32];
   const auto end = std::to_chars(text, text + sizeof text, value);
@@ -36,65 +35,97 @@ double seconds(Duration duration) { return std::chrono::duration<double>(duratio
 enum class Kind : std::uint8_t { gauge, counter, histogram };
 BOOST_DESCRIBE_ENUM(Kind, gauge, counter, histogram)
 
+/// The value of a series that is omitted from the response.
+constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
+
+/// A metric that has one series per `Subject`: a group, a target or a PostgreSQL cluster.
+template <class Subject>
+struct Metric {
+  std::string name;
+  Kind kind;
+  const char* help;
+  double (*value)(const Subject&);
+};
+using GroupMetric = Metric<GroupMetricsInput>;
+using TargetMetric = Metric<TargetStatus>;
+using ClusterMetric = Metric<patroni::Status>;
+
+/// Subjects, each with the labels of its series.
+template <class Subject>
+using Labeled = std::vector<std::pair<std::string, const Subject*>>;
+
 /// Builds the response text, one metric at a time.
-class Page {
+class MetricsWriter {
  public:
+  /// Starts a metric. The series that are written next belong to it.
   void begin(const std::string& name, Kind kind, const char* help) {
     name_ = name;
-    text_ += "# HELP " + name + " " + help + "\n# TYPE " + name + " " +
-             std::string(enum_name(kind)) + "\n";
+    text_ += fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", name, help, enum_name(kind));
   }
-  void value(const std::string& labels, double value) { line("", labels, value); }
+  void value(const std::string& labels, double value) {
+    if (!std::isnan(value)) line("", labels, value);
+  }
   /// Writes all series of a histogram. `labels` must not be empty.
   void value(const std::string& labels, const DurationHistogram& histogram) {
-    std::uint64_t up_to = 0;
+    std::uint64_t cumulative = 0;
     for (std::size_t i = 0; i < histogram.kBounds.size(); ++i) {
-      up_to += histogram.counts()[i];
+      cumulative += histogram.counts()[i];
       const std::string bound = number(seconds(histogram.kBounds[i]));
-      line("_bucket", labels + ",le=\"" + bound + "\"", double(up_to));
+      line("_bucket", fmt::format("{},le=\"{}\"", labels, bound), double(cumulative));
     }
     line("_bucket", labels + ",le=\"+Inf\"", double(histogram.count()));
     line("_sum", labels, seconds(histogram.sum()));
     line("_count", labels, double(histogram.count()));
   }
+  /// Writes one series per enumerator: 1 for `current`, 0 for the rest.
+  template <class E>
+  void states(const std::string& labels, E current) {
+    for_each_name<E>([&](std::string_view name, E state) {
+      value(fmt::format("{},state=\"{}\"", labels, name), state == current ? 1 : 0);
+    });
+  }
+  /// Writes a metric with all its series.
+  template <class Subject>
+  void add(const Metric<Subject>& metric, const Labeled<Subject>& subjects) {
+    begin(metric.name, metric.kind, metric.help);
+    for (const auto& [labels, subject] : subjects) value(labels, metric.value(*subject));
+  }
   [[nodiscard]] std::string take() { return std::move(text_); }
 
  private:
   void line(const char* suffix, const std::string& labels, double value) {
-    text_ += name_ + suffix;
-    if (!labels.empty()) text_ += "{" + labels + "}";
-    text_ += " " + number(value) + "\n";
+    text_ += labels.empty() ? fmt::format("{}{} {}\n", name_, suffix, number(value))
+                            : fmt::format("{}{}{{{}}} {}\n", name_, suffix, labels, number(value));
   }
 
   std::string name_;
   std::string text_;
 };
 
-using Groups = std::vector<GroupMetricsInput>;
+/// The groups and their targets.
+struct Subjects {
+  explicit Subjects(const std::vector<GroupMetricsInput>& inputs) {
+    for (const GroupMetricsInput& group : inputs) {
+      const std::string group_label = label("group", group.status.name);
+      groups.emplace_back(group_label, &group);
+      for (const TargetStatus& target : group.status.targets) {
+        targets.emplace_back(fmt::format("{},{},{}", group_label, label("target", target.name),
+                                         label("region", target.region)),
+                             &target);
+        if (!target.is_remote) local_targets.push_back(targets.back());
+      }
+    }
+  }
 
-std::string labels_of(const GroupMetricsInput& group) {
-  return "group=\"" + escaped(group.status.name) + "\"";
-}
+  /// Returns the targets that export `metric`. Only a target's own node exports its counters, so
+  /// that a sum over all nodes counts each write once.
+  [[nodiscard]] const Labeled<TargetStatus>& targets_for(const TargetMetric& metric) const {
+    return metric.kind == Kind::counter ? local_targets : targets;
+  }
 
-std::string labels_of(const GroupMetricsInput& group, const TargetStatus& target) {
-  return labels_of(group) + ",target=\"" + escaped(target.name) + "\",region=\"" +
-         escaped(target.region) + "\"";
-}
-
-constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();
-
-struct GroupMetric {
-  std::string name;
-  Kind kind;
-  const char* help;
-  double (*value)(const GroupMetricsInput&);
-};
-
-struct TargetMetric {
-  std::string name;
-  Kind kind;
-  const char* help;
-  double (*value)(const TargetStatus&);
+  Labeled<GroupMetricsInput> groups;
+  Labeled<TargetStatus> targets;
+  Labeled<TargetStatus> local_targets;  ///< the targets that this node serves
 };
 
 const std::vector<GroupMetric>& group_metrics() {
@@ -182,84 +213,63 @@ const std::vector<TargetMetric>& target_metrics() {
       {"godwit_attempts_total", Kind::counter, "Delivery attempts.",
        [](T t) { return double(t.counts.attempts); }},
       {"godwit_replicated_bytes_total", Kind::counter, "Bytes replicated.",
-       [](T t) { return double(t.counts.bytes); }}};
+       [](T t) { return double(t.counts.bytes); }},
+      {"godwit_last_comparison_timestamp_seconds", Kind::gauge,
+       "Unix time of the target's last comparison with the primary.", [](T t) {
+         return t.last_comparison ? seconds(t.last_comparison->when.time_since_epoch()) : kUnknown;
+       }}};
   return metrics;
 }
 
-void add_target(Page& page, const Groups& groups, const TargetMetric& metric) {
-  page.begin(metric.name, metric.kind, metric.help);
-  for (const GroupMetricsInput& group : groups) {
-    for (const TargetStatus& target : group.status.targets) {
-      // The target's own node exports its counters, so a sum over all nodes counts each once.
-      if (target.is_remote && metric.kind == Kind::counter) continue;
-      const double value = metric.value(target);
-      if (!std::isnan(value)) page.value(labels_of(group, target), value);
-    }
+const std::vector<GroupMetric>& drill_metrics() {
+  using G = const GroupMetricsInput&;
+  static const std::vector<GroupMetric> metrics = {
+      {"godwit_last_drill_timestamp_seconds", Kind::gauge,
+       "Unix time at which the group's last drill started.",
+       [](G g) {
+         return g.last_drill.is_null() ? kUnknown : g.last_drill.value("at_ms", 0.0) / 1000;
+       }},
+      {"godwit_last_drill_success", Kind::gauge, "1 if the last drill verified every store.",
+       [](G g) {
+         return g.last_drill.is_null() ? kUnknown
+                                       : double(g.last_drill.value("result", "") == "proven");
+       }}};
+  return metrics;
+}
+
+void add_primaries(MetricsWriter& out, const Labeled<GroupMetricsInput>& groups) {
+  const auto with_store = [](const std::string& labels, const GroupMetricsInput* group) {
+    return fmt::format("{},{}", labels, label("store", group->status.primary));
+  };
+  out.begin("godwit_primary", Kind::gauge, "Always 1; a label names the primary.");
+  for (const auto& [labels, group] : groups) out.value(with_store(labels, group), 1);
+  out.begin("godwit_primary_health", Kind::gauge, "1 for the primary's current health.");
+  for (const auto& [labels, group] : groups) {
+    out.states(with_store(labels, group), group->status.primary_health);
   }
 }
 
-/// Writes one series per enumerator: 1 for the current state `is`, 0 for the rest.
-template <class E>
-void add_states(Page& page, const std::string& labels, E is) {
-  for_each_name<E>([&](std::string_view name, E value) {
-    page.value(labels + ",state=\"" + std::string(name) + "\"", value == is ? 1 : 0);
-  });
+void add_targets(MetricsWriter& out, const Subjects& subjects) {
+  for (const TargetMetric& metric : target_metrics()) out.add(metric, subjects.targets_for(metric));
+  out.begin("godwit_target_health", Kind::gauge, "1 for the target's current health.");
+  for (const auto& [labels, target] : subjects.targets) out.states(labels, target->health);
+  out.begin("godwit_target_state", Kind::gauge, "1 for the target's current replication state.");
+  for (const auto& [labels, target] : subjects.targets) out.states(labels, target->state);
 }
 
-template <class E>
-void add_states_of_targets(Page& page, const Groups& groups, E TargetStatus::* state) {
-  for (const GroupMetricsInput& group : groups) {
-    for (const TargetStatus& target : group.status.targets) {
-      add_states(page, labels_of(group, target), target.*state);
-    }
+void add_histograms(MetricsWriter& out, const Subjects& subjects) {
+  out.begin("godwit_write_seconds", Kind::histogram, "Latency of successful writes.");
+  for (const auto& [labels, group] : subjects.groups) out.value(labels, group->metrics.write_time);
+  out.begin("godwit_read_seconds", Kind::histogram, "Time to first byte of successful reads.");
+  for (const auto& [labels, group] : subjects.groups) out.value(labels, group->metrics.read_time);
+  out.begin("godwit_replication_seconds", Kind::histogram,
+            "Time from the acknowledgement of a write to its arrival at the target.");
+  for (const auto& [labels, target] : subjects.local_targets) {
+    out.value(labels, target->counts.replication_time);
   }
 }
 
-void add_histograms(Page& page, const Groups& groups) {
-  page.begin("godwit_write_seconds", Kind::histogram, "Latency of successful writes.");
-  for (const GroupMetricsInput& group : groups)
-    page.value(labels_of(group), group.metrics.write_time);
-  page.begin("godwit_read_seconds", Kind::histogram, "Time to first byte of successful reads.");
-  for (const GroupMetricsInput& group : groups)
-    page.value(labels_of(group), group.metrics.read_time);
-  page.begin("godwit_replication_seconds", Kind::histogram,
-             "Time from the acknowledgement of a write to its arrival at the target.");
-  for (const GroupMetricsInput& group : groups) {
-    for (const TargetStatus& target : group.status.targets) {
-      if (!target.is_remote) page.value(labels_of(group, target), target.counts.replication_time);
-    }
-  }
-}
-
-/// Omits groups that have never run a drill.
-void add_drills(Page& page, const Groups& groups) {
-  page.begin("godwit_last_drill_timestamp_seconds", Kind::gauge,
-             "Unix time at which the group's last drill started.");
-  for (const GroupMetricsInput& group : groups) {
-    if (group.last_drill.is_null()) continue;
-    page.value(labels_of(group), group.last_drill.value("at_ms", 0.0) / 1000);
-  }
-  page.begin("godwit_last_drill_success", Kind::gauge, "1 if the last drill verified every store.");
-  for (const GroupMetricsInput& group : groups) {
-    if (group.last_drill.is_null()) continue;
-    page.value(labels_of(group), group.last_drill.value("result", "") == "proven" ? 1 : 0);
-  }
-}
-
-/// Omits targets that have never been compared.
-void add_comparisons(Page& page, const Groups& groups) {
-  page.begin("godwit_last_comparison_timestamp_seconds", Kind::gauge,
-             "Unix time of the target's last comparison with the primary.");
-  for (const GroupMetricsInput& group : groups) {
-    for (const TargetStatus& target : group.status.targets) {
-      if (!target.last_comparison) continue;
-      const Duration since_1970 = target.last_comparison->when.time_since_epoch();
-      page.value(labels_of(group, target), seconds(since_1970));
-    }
-  }
-}
-
-void add_alias(Page& page, const Groups& groups, const std::string& alias) {
+void add_aliases(MetricsWriter& out, const Subjects& subjects, const std::string& alias) {
   const std::vector<TargetMetric> metrics = {
       {alias + "lag_seconds", Kind::gauge, "Alias of godwit_lag_seconds.",
        [](const TargetStatus& t) { return t.is_known ? seconds(t.lag) : kUnknown; }},
@@ -269,15 +279,8 @@ void add_alias(Page& page, const Groups& groups, const std::string& alias) {
        [](const TargetStatus& t) { return double(t.counts.replicated); }},
       {alias + "total", Kind::counter, "Writes that were replicated or failed.",
        [](const TargetStatus& t) { return double(t.counts.replicated + t.counts.failed); }}};
-  for (const TargetMetric& metric : metrics) add_target(page, groups, metric);
+  for (const TargetMetric& metric : metrics) out.add(metric, subjects.targets_for(metric));
 }
-
-struct ClusterMetric {
-  const char* name;
-  Kind kind;
-  const char* help;
-  double (*value)(const patroni::Status&);
-};
 
 const std::vector<ClusterMetric>& cluster_metrics() {
   using S = const patroni::Status&;
@@ -303,66 +306,43 @@ const std::vector<ClusterMetric>& cluster_metrics() {
   return metrics;
 }
 
-void add_clusters(Page& page, const std::vector<PostgresMetricsInput>& clusters) {
-  const auto label = [](const std::string& name, const std::string& text) {
-    return name + "=\"" + escaped(text) + "\"";
-  };
-  for (const ClusterMetric& metric : cluster_metrics()) {
-    page.begin(metric.name, metric.kind, metric.help);
-    for (const PostgresMetricsInput& cluster : clusters) {
-      const double value = metric.value(cluster.status);
-      if (!std::isnan(value)) page.value(label("cluster", cluster.name), value);
-    }
-  }
-  page.begin("godwit_postgres_lag_seconds", Kind::gauge,
-             "Time since the primary was at the standby's WAL position; absent if unknown.");
-  for (const PostgresMetricsInput& cluster : clusters) {
-    for (const postgres::ServerStatus& server : cluster.status.servers.servers) {
+void add_clusters(MetricsWriter& out, const std::vector<PostgresMetricsInput>& inputs) {
+  Labeled<patroni::Status> clusters;
+  for (const auto& [name, status] : inputs) clusters.emplace_back(label("cluster", name), &status);
+  for (const ClusterMetric& metric : cluster_metrics()) out.add(metric, clusters);
+  out.begin("godwit_postgres_lag_seconds", Kind::gauge,
+            "Time since the primary was at the standby's WAL position; absent if unknown.");
+  for (const auto& [labels, cluster] : clusters) {
+    for (const postgres::ServerStatus& server : cluster->servers.servers) {
       if (!server.lag) continue;
-      page.value(label("cluster", cluster.name) + "," + label("server", server.name),
-                 seconds(*server.lag));
+      out.value(fmt::format("{},{}", labels, label("server", server.name)), seconds(*server.lag));
     }
   }
 }
 
 }  // namespace
 
-std::string metrics_text(const Groups& groups, const std::vector<PostgresMetricsInput>& clusters,
+std::string metrics_text(const std::vector<GroupMetricsInput>& groups,
+                         const std::vector<PostgresMetricsInput>& clusters,
                          const ProcessMetricsInput& process, const std::string& alias) {
-  Page page;
-  page.begin("godwit_build_info", Kind::gauge, "Always 1; the version is a label.");
-  page.value("version=\"" + escaped(kVersion) + "\"", 1);
-  page.begin("godwit_ready", Kind::gauge, "1 if all groups are open.");
-  page.value("", process.ready ? 1 : 0);
-  page.begin("godwit_api_connections", Kind::gauge, "Connections to the API.");
-  page.value("", double(process.connections));
-  page.begin("godwit_jobs_running", Kind::gauge, "Running syncs, verifies, repairs and drills.");
-  page.value("", double(process.jobs_running));
-  for (const GroupMetric& metric : group_metrics()) {
-    page.begin(metric.name, metric.kind, metric.help);
-    for (const GroupMetricsInput& group : groups) page.value(labels_of(group), metric.value(group));
-  }
-  page.begin("godwit_primary", Kind::gauge, "Always 1; a label names the primary.");
-  for (const GroupMetricsInput& group : groups) {
-    page.value(labels_of(group) + ",store=\"" + escaped(group.status.primary) + "\"", 1);
-  }
-  page.begin("godwit_primary_health", Kind::gauge, "1 for the primary's current health.");
-  for (const GroupMetricsInput& group : groups) {
-    const std::string labels =
-        labels_of(group) + ",store=\"" + escaped(group.status.primary) + "\"";
-    add_states(page, labels, group.status.primary_health);
-  }
-  for (const TargetMetric& metric : target_metrics()) add_target(page, groups, metric);
-  add_comparisons(page, groups);
-  page.begin("godwit_target_health", Kind::gauge, "1 for the target's current health.");
-  add_states_of_targets(page, groups, &TargetStatus::health);
-  page.begin("godwit_target_state", Kind::gauge, "1 for the target's current replication state.");
-  add_states_of_targets(page, groups, &TargetStatus::state);
-  add_histograms(page, groups);
-  add_drills(page, groups);
-  add_clusters(page, clusters);
-  if (!alias.empty()) add_alias(page, groups, alias);
-  return page.take();
+  const Subjects subjects(groups);
+  MetricsWriter out;
+  out.begin("godwit_build_info", Kind::gauge, "Always 1; the version is a label.");
+  out.value(label("version", kVersion), 1);
+  out.begin("godwit_ready", Kind::gauge, "1 if all groups are open.");
+  out.value("", process.ready ? 1 : 0);
+  out.begin("godwit_api_connections", Kind::gauge, "Connections to the API.");
+  out.value("", double(process.connections));
+  out.begin("godwit_jobs_running", Kind::gauge, "Running syncs, verifies, repairs and drills.");
+  out.value("", double(process.jobs_running));
+  for (const GroupMetric& metric : group_metrics()) out.add(metric, subjects.groups);
+  add_primaries(out, subjects.groups);
+  add_targets(out, subjects);
+  add_histograms(out, subjects);
+  for (const GroupMetric& metric : drill_metrics()) out.add(metric, subjects.groups);
+  add_clusters(out, clusters);
+  if (!alias.empty()) add_aliases(out, subjects, alias);
+  return out.take();
 }
 
 }  // namespace godwit::daemon

@@ -6,7 +6,7 @@
 namespace godwit::daemon {
 namespace {
 
-const char* name_of(Type type) {
+const char* json_type_of(Type type) {
   switch (type) {
     case Type::text: return "string";
     case Type::boolean: return "boolean";
@@ -24,16 +24,16 @@ std::string plain_path(std::string path) {
 
 Json parameters_of(const Route& route) {
   Json parameters = Json::array();
-  for (std::size_t at = route.path.find('{'); at != std::string::npos;
-       at = route.path.find('{', at + 1)) {
-    std::string name = route.path.substr(at + 1, route.path.find('}', at) - at - 1);
-    const bool rest = name.ends_with("...");
-    if (rest) name.resize(name.size() - 3);
+  for (const std::string_view segment : split(route.path, '/')) {
+    if (!segment.starts_with('{')) continue;
+    std::string name(segment.substr(1, segment.size() - 2));
+    const bool is_wildcard = name.ends_with("...");
+    if (is_wildcard) name.resize(name.size() - 3);
     parameters.push_back(
         {{"name", name},
          {"in", "path"},
          {"required", true},
-         {"description", rest ? "the rest of the path; '/' need not be escaped" : name},
+         {"description", is_wildcard ? "the rest of the path; '/' need not be escaped" : name},
          {"schema", {{"type", "string"}}}});
   }
   for (const Argument& argument : route.query) {
@@ -41,12 +41,12 @@ Json parameters_of(const Route& route) {
                           {"in", "query"},
                           {"required", argument.required},
                           {"description", argument.help},
-                          {"schema", {{"type", name_of(argument.type)}}}});
+                          {"schema", {{"type", json_type_of(argument.type)}}}});
   }
   return parameters;
 }
 
-/// `type` is a media type or a `Property::type`.
+/// Returns an OpenAPI `content` object. `type` is a media type or a `Property::type`.
 Json content_of(const std::string& type) {
   if (type.find('/') == std::string::npos) {
     return {{"application/json", {{"schema", schema_of(type)}}}};
@@ -61,7 +61,8 @@ Json body_of(const Route& route) {
   Json properties = Json::object();
   Json required = Json::array();
   for (const Argument& argument : route.fields) {
-    properties[argument.name] = {{"type", name_of(argument.type)}, {"description", argument.help}};
+    properties[argument.name] = {{"type", json_type_of(argument.type)},
+                                 {"description", argument.help}};
     if (argument.required) required.push_back(argument.name);
   }
   Json schema{{"type", "object"}, {"additionalProperties", false}, {"properties", properties}};
@@ -70,10 +71,10 @@ Json body_of(const Route& route) {
           {"content", {{"application/json", {{"schema", std::move(schema)}}}}}};
 }
 
-Json answer_of(const Route& route, const char* description) {
-  Json answer{{"description", description}};
-  if (!route.answer.empty()) answer["content"] = content_of(route.answer);
-  return answer;
+Json response_of(const Route& route, const char* description) {
+  Json response{{"description", description}};
+  if (!route.answer.empty()) response["content"] = content_of(route.answer);
+  return response;
 }
 
 Json operation_of(const Route& route) {
@@ -89,21 +90,21 @@ Json operation_of(const Route& route) {
     operation["security"] = Json::array({{{"token", Json::array()}}});
   }
   Json& responses = operation["responses"];
-  responses["2XX"] = answer_of(route, "Done.");
+  responses["2XX"] = response_of(route, "Done.");
   if (route.error_status_with_body != 0) {
     responses[std::to_string(route.error_status_with_body)] =
-        answer_of(route, "Currently unavailable.");
+        response_of(route, "Currently unavailable.");
   }
   responses["default"] = {{"$ref", "#/components/responses/Error"}};
   return operation;
 }
 
 Json components() {
-  Json known = Json::object();
-  for (const Schema& schema : schemas()) known[std::string(schema.name)] = schema_of(schema);
+  Json by_name = Json::object();
+  for (const Schema& schema : schemas()) by_name[std::string(schema.name)] = schema_of(schema);
   return {
       {"securitySchemes", {{"token", {{"type", "http"}, {"scheme", "bearer"}}}}},
-      {"schemas", std::move(known)},
+      {"schemas", std::move(by_name)},
       {"responses",
        {{"Error", {{"description", "The request failed."}, {"content", content_of("Error")}}}}}};
 }

@@ -8,46 +8,45 @@ std::optional<Bytes> may_lose(const patroni::Status& status) {
   if (!status.state) return std::nullopt;
   // Check the standby list, not the mode: without a synchronous standby, Patroni allows commits.
   if (!status.state->synchronous_standbys.empty()) return 0;
-  std::optional<Bytes> least;
+  std::optional<Bytes> min_lag;
   for (const postgres::ServerStatus& server : status.servers.servers) {
     if (server.role != postgres::ServerRole::standby || !server.lag_bytes) continue;
-    least = least ? std::min(*least, *server.lag_bytes) : server.lag_bytes;
+    min_lag = min_lag ? std::min(*min_lag, *server.lag_bytes) : server.lag_bytes;
   }
-  return least;
+  return min_lag;
 }
 
 std::vector<Attention> attention_of(const std::string& name, const patroni::Status& status) {
-  std::vector<Attention> all;
-  const bool is_led = !status.leader.empty();
-  if (!is_led) {
-    all.push_back(
+  std::vector<Attention> problems;
+  const bool has_leader = !status.leader.empty();
+  if (!has_leader) {
+    problems.push_back(
         {.kind = "no_leader",
          .message = "no server accepts writes",
          .todo = "Patroni promotes a standby within its ttl; otherwise run patronictl list"});
   }
   if (!status.trouble.empty()) {
-    all.push_back({.kind = "etcd",
-                   .message = status.trouble,
-                   .todo = is_led
-                               ? "clients are unaffected; a failover takes as long as Patroni's ttl"
-                               : ""});
+    problems.push_back(
+        {.kind = "etcd",
+         .message = status.trouble,
+         .todo = has_leader ? "clients are unaffected; a failover takes as long as Patroni's ttl"
+                            : ""});
   }
   for (const std::string& alarm : status.servers.alarms) {
-    all.push_back({.kind = "alarm", .message = alarm});
+    problems.push_back({.kind = "alarm", .message = alarm});
   }
   if (status.state && status.state->is_paused) {
-    all.push_back({.kind = "failover_paused",
-                   .message = "Patroni is paused: no server takes over if the leader is lost",
-                   .todo = "godwit pg resume " + name});
+    problems.push_back({.kind = "failover_paused",
+                        .message = "Patroni is paused: no server takes over if the leader is lost",
+                        .todo = "godwit pg resume " + name});
   }
   for (const postgres::ServerStatus& server : status.servers.servers) {
-    const bool is_well = server.health == Health::healthy || server.health == Health::unknown;
-    if (is_well) continue;
+    if (server.health == Health::healthy || server.health == Health::unknown) continue;
     // Keep only the first line; libpq appends troubleshooting hints.
     const std::string why = server.why.substr(0, server.why.find('\n'));
-    all.push_back({.kind = "away", .target = server.name, .message = why});
+    problems.push_back({.kind = "away", .target = server.name, .message = why});
   }
-  return all;
+  return problems;
 }
 
 }  // namespace godwit::daemon

@@ -1,5 +1,7 @@
 #include "daemon/postgres_clusters.h"
 
+#include <fmt/format.h>
+
 #include <array>
 #include <utility>
 
@@ -11,58 +13,60 @@ namespace godwit::daemon {
 asio::awaitable<void> PostgresClusters::open(const Config& config) {
   if (config.postgres.empty()) co_return;
   client_ = http::make_client(world_);
-  for (const patroni::ClusterConfig& each : config.postgres) {
-    ServedCluster& served = clusters_[each.name];
-    const std::string directory = config.node.data_dir + "/" + each.name;
+  for (const patroni::ClusterConfig& cluster_config : config.postgres) {
+    ServedCluster& served = clusters_[cluster_config.name];
+    const std::string directory = fmt::format("{}/{}", config.node.data_dir, cluster_config.name);
     served.record = std::make_unique<EventRecord>(world_, directory);
     auto load = [&disk = world_.disk(), record = served.record.get(), directory,
-                 all = config.node.data_dir]() -> Result<void> {
-      GODWIT_CHECK(make_private_directory(disk, all, std::array{directory}));
+                 data_dir = config.node.data_dir]() -> Result<void> {
+      GODWIT_CHECK(make_private_directory(disk, data_dir, std::array{directory}));
       GODWIT_CHECK(make_private_directory(disk, directory, std::array{directory + "/events"}));
       return record->load();
     };
     const auto loaded = co_await run_blocking(world_, std::move(load));
     if (!loaded) {
-      const std::array fields{LogField{"error", loaded.error().to_string()}};
-      log_.line(LogLevel::warning, "cannot load earlier events", each.name, fields);
+      GroupLog(log_, cluster_config.name)
+          .write(LogLevel::warning, "cannot load earlier events",
+                 {{"error", loaded.error().to_string()}});
     }
-    const std::vector<Json> kept = served.record->all();
-    if (!kept.empty()) served.last_event = kept.back()["number"].get<std::uint64_t>();
-    co_await open_one(each, served);
+    const std::vector<Json> events = served.record->all();
+    if (!events.empty()) served.last_event = events.back()["number"].get<std::uint64_t>();
+    co_await open_cluster(cluster_config, served);
   }
 }
 
-asio::awaitable<void> PostgresClusters::open_one(const patroni::ClusterConfig& config,
-                                                 ServedCluster& served) {
+asio::awaitable<void> PostgresClusters::open_cluster(const patroni::ClusterConfig& config,
+                                                     ServedCluster& served) {
   auto on_event = [this, name = config.name, &served](Event event) {
-    take_event(name, served, std::move(event));
+    publish_event(name, served, std::move(event));
   };
   auto opened =
       co_await patroni::ManagedCluster::open(world_, *client_, config, std::move(on_event));
+  GroupLog log(log_, config.name);
   if (!opened) {
     served.failure = std::move(opened).error();
-    const std::array fields{LogField{"error", served.failure->to_string()}};
-    log_.line(LogLevel::error, "PostgreSQL cluster is not served", config.name, fields);
+    log.write(LogLevel::error, "PostgreSQL cluster is not served",
+              {{"error", served.failure->to_string()}});
     co_return;
   }
   served.cluster = *std::move(opened);
-  const std::array fields{LogField{"read_write", config.proxy.read_write},
-                          LogField{"read_only", config.proxy.read_only}};
-  log_.line(LogLevel::info, "PostgreSQL cluster is served", config.name, fields);
+  log.write(LogLevel::info, "PostgreSQL cluster is served",
+            {{"read_write", config.proxy.read_write}, {"read_only", config.proxy.read_only}});
 }
 
-void PostgresClusters::take_event(const std::string& name, ServedCluster& served, Event event) {
+void PostgresClusters::publish_event(const std::string& name, ServedCluster& served, Event event) {
   event.number = ++served.last_event;
   event.at = world_.wall_now();
   events_->tell(name, event);
-  if (const auto noted = served.record->note(event); !noted) {
-    const std::array fields{LogField{"error", noted.error().to_string()}};
-    log_.line(LogLevel::warning, "cannot persist an event", name, fields);
+  GroupLog log(log_, name);
+  if (const auto recorded = served.record->note(event); !recorded) {
+    log.write(LogLevel::warning, "cannot persist an event",
+              {{"error", recorded.error().to_string()}});
   }
-  const std::array fields{LogField{"server", event.target}, LogField{"what", event.message}};
-  const bool is_good =
+  const bool is_recovery =
       event.type == EventType::primary_healthy || event.type == EventType::target_healthy;
-  log_.line(is_good ? LogLevel::info : LogLevel::warning, to_string(event.type), name, fields);
+  log.write(is_recovery ? LogLevel::info : LogLevel::warning, to_string(event.type),
+            {{"server", event.target}, {"what", event.message}});
 }
 
 asio::awaitable<void> PostgresClusters::close() {
@@ -77,15 +81,15 @@ Result<ServedCluster*> PostgresClusters::find(const std::string& name) {
   const auto found = clusters_.find(name);
   if (found == clusters_.end()) {
     std::vector<std::string> names;
-    for (const auto& [known, served] : clusters_) names.push_back(known);
-    return fail(
-        Error(Code::not_found, "there is no PostgreSQL cluster '" + name + "'")
-            .with_hint(names.empty() ? "add [postgres." + name + "]" : suggest(name, names)));
+    for (const auto& [cluster_name, served] : clusters_) names.push_back(cluster_name);
+    return fail(Error(Code::not_found, fmt::format("there is no PostgreSQL cluster '{}'", name))
+                    .with_hint(names.empty() ? fmt::format("add [postgres.{}]", name)
+                                             : suggest(name, names)));
   }
   if (found->second.cluster) return &found->second;
   const std::optional<Error>& failure = found->second.failure;
   const std::string why = failure ? "is not served: " + failure->to_string() : "is not open yet";
-  return fail(Error(Code::unavailable, "PostgreSQL cluster '" + name + "' " + why));
+  return fail(Code::unavailable, fmt::format("PostgreSQL cluster '{}' {}", name, why));
 }
 
 }  // namespace godwit::daemon

@@ -38,13 +38,14 @@ class PostgresClusters {
   [[nodiscard]] const std::map<std::string, ServedCluster>& all() const { return clusters_; }
 
  private:
-  asio::awaitable<void> open_one(const patroni::ClusterConfig& config, ServedCluster& served);
-  void take_event(const std::string& name, ServedCluster& served, Event event);
+  asio::awaitable<void> open_cluster(const patroni::ClusterConfig& config, ServedCluster& served);
+  /// Numbers and timestamps an event, then publishes, persists and logs it.
+  void publish_event(const std::string& name, ServedCluster& served, Event event);
 
   World& world_;
   LineLog& log_;
   std::shared_ptr<EventHub> events_;
-  std::unique_ptr<http::Client> client_;  ///< null where there is no cluster
+  std::unique_ptr<http::Client> client_;  ///< null if no cluster is configured
   std::map<std::string, ServedCluster> clusters_;
 };
 

@@ -5,9 +5,9 @@
 
 namespace godwit::daemon {
 
-double RateLimit::filled(const Bucket& bucket, MonoTime now) const {
+double RateLimit::tokens_at(const Bucket& bucket, MonoTime now) const {
   const double gained = std::chrono::duration<double>(now - bucket.at).count() * rate_.per_second;
-  return std::min(bucket.calls + gained, rate_.burst);
+  return std::min(bucket.tokens + gained, rate_.burst);
 }
 
 /// Finds or creates a bucket. At the limit, first evicts full buckets, which carry no state.
@@ -16,23 +16,23 @@ RateLimit::Bucket& RateLimit::bucket_of(const std::string& caller, MonoTime now)
   if (found != buckets_.end()) return found->second;
   if (buckets_.size() >= kMaxCallers) {
     std::erase_if(buckets_,
-                  [&](const auto& each) { return filled(each.second, now) >= rate_.burst; });
+                  [&](const auto& entry) { return tokens_at(entry.second, now) >= rate_.burst; });
   }
   const std::string& name = buckets_.size() < kMaxCallers ? caller : std::string();
-  return buckets_.try_emplace(name, Bucket{.calls = rate_.burst, .at = now}).first->second;
+  return buckets_.try_emplace(name, Bucket{.tokens = rate_.burst, .at = now}).first->second;
 }
 
 std::optional<Duration> RateLimit::take(const std::string& caller, MonoTime now) {
   if (rate_.per_second <= 0) return std::nullopt;
   Bucket& bucket = bucket_of(caller, now);
-  bucket.calls = filled(bucket, now);
+  bucket.tokens = tokens_at(bucket, now);
   bucket.at = now;
-  if (bucket.calls >= 1) {
-    bucket.calls -= 1;
+  if (bucket.tokens >= 1) {
+    bucket.tokens -= 1;
     return std::nullopt;
   }
-  const std::chrono::duration<double> missing((1 - bucket.calls) / rate_.per_second);
-  return std::chrono::ceil<std::chrono::milliseconds>(missing);
+  const std::chrono::duration<double> wait((1 - bucket.tokens) / rate_.per_second);
+  return std::chrono::ceil<std::chrono::milliseconds>(wait);
 }
 
 }  // namespace godwit::daemon

@@ -28,15 +28,16 @@ class RateLimit {
   void configure(Rate rate) { rate_ = rate; }
   /// Takes a token. Returns nullopt on success, otherwise the time until the next token.
   [[nodiscard]] std::optional<Duration> take(const std::string& caller, MonoTime now);
+  /// Returns the number of callers that have a bucket.
   [[nodiscard]] std::size_t callers() const { return buckets_.size(); }
 
  private:
   struct Bucket {
-    double calls = 0;  ///< tokens available at time `at`
+    double tokens = 0;  ///< tokens available at time `at`
     MonoTime at{};
   };
 
-  [[nodiscard]] double filled(const Bucket& bucket, MonoTime now) const;
+  [[nodiscard]] double tokens_at(const Bucket& bucket, MonoTime now) const;
   [[nodiscard]] Bucket& bucket_of(const std::string& caller, MonoTime now);
 
   Rate rate_;

@@ -1,9 +1,9 @@
 #include "daemon/request.h"
 
-#include <boost/asio/ip/address.hpp>
+#include <fmt/format.h>
+
 #include <charconv>
 
-#include "base/checksum.h"
 #include "base/duration.h"
 #include "base/suggest.h"
 #include "base/text.h"
@@ -14,14 +14,30 @@
 namespace godwit::daemon {
 namespace {
 
-std::vector<std::string> names_of(const std::vector<Argument>& known) {
-  std::vector<std::string> names;
-  for (const Argument& each : known) names.push_back(each.name);
-  return names;
+std::unexpected<Error> invalid_argument(std::string_view name, std::string_view problem,
+                                        std::string hint = {}) {
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' {}", name, problem))
+                  .with_hint(std::move(hint)));
 }
 
-std::unexpected<Error> wrong(const std::string& what, const std::string& hint = {}) {
-  return fail(Error(Code::invalid_argument, what).with_hint(hint));
+/// Looks up an argument of a route. `kind` names the kind of argument in the error message.
+Result<const Argument*> find_argument(const std::vector<Argument>& declared,
+                                      const std::string& name, std::string_view kind) {
+  const auto found = std::ranges::find(declared, name, &Argument::name);
+  if (found != declared.end()) return &*found;
+  std::vector<std::string> names;
+  for (const Argument& argument : declared) names.push_back(argument.name);
+  return invalid_argument(name, fmt::format("is not a {} of this route", kind),
+                          suggest(name, names));
+}
+
+/// Fails if `given`, a query or a JSON object, lacks a required argument.
+Result<void> check_required(const std::vector<Argument>& declared, const auto& given) {
+  for (const Argument& argument : declared) {
+    if (argument.required && !given.contains(argument.name))
+      return invalid_argument(argument.name, "is missing");
+  }
+  return {};
 }
 
 Result<std::string> decode_query(std::string_view text) {
@@ -32,47 +48,48 @@ Result<std::string> decode_query(std::string_view text) {
 
 bool is_count(std::string_view text) {
   std::uint64_t number = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
-  return read.ec == std::errc() && read.ptr == text.data() + text.size();
+  const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
+  return parsed.ec == std::errc() && parsed.ptr == text.data() + text.size();
 }
 
-Result<void> check_type(const Argument& argument, const Json& value) {
-  if (argument.type == Type::text && !value.is_string()) {
-    return wrong("'" + argument.name + "' must be a string");
-  }
-  if (argument.type == Type::boolean && !value.is_boolean()) {
-    return wrong("'" + argument.name + "' must be true or false");
-  }
-  if (argument.type == Type::count && !value.is_number_unsigned()) {
-    return wrong("'" + argument.name + "' must be a non-negative integer");
-  }
-  return {};
+std::unexpected<Error> wrong_type(const Argument& argument) {
+  return invalid_argument(argument.name, argument.type == Type::text ? "must be a string"
+                                         : argument.type == Type::boolean
+                                             ? "must be true or false"
+                                             : "must be a non-negative integer");
+}
+
+bool has_type(const Json& field, Type type) {
+  if (type == Type::count) return field.is_number_unsigned();
+  return type == Type::boolean ? field.is_boolean() : field.is_string();
+}
+
+bool can_parse_as(std::string_view parameter, Type type) {
+  if (type == Type::count) return is_count(parameter);
+  return type == Type::text || parameter == "true" || parameter == "false";
 }
 
 }  // namespace
 
 Result<Asked> parse_target(std::string_view target) {
-  Asked asked;
-  const std::size_t mark = std::min(target.find('?'), target.size());
-  asked.path = std::string(target.substr(0, mark));
-  std::string_view query = target.substr(std::min(mark + 1, target.size()));
-  while (!query.empty()) {
-    const std::string_view item = take_until(query, '&');
+  Asked parsed{.path = std::string(take_until(target, '?'))};
+  while (!target.empty()) {
+    std::string_view item = take_until(target, '&');
     if (item.empty()) continue;
-    const std::size_t equals = std::min(item.find('='), item.size());
-    GODWIT_TRY(std::string name, decode_query(item.substr(0, equals)));
-    GODWIT_TRY(std::string value, decode_query(item.substr(std::min(equals + 1, item.size()))));
-    if (asked.query.contains(name)) return wrong("'" + name + "' is given twice");
-    asked.query[std::move(name)] = std::move(value);
+    GODWIT_TRY(std::string name, decode_query(take_until(item, '=')));
+    GODWIT_TRY(std::string value, decode_query(item));
+    if (parsed.query.contains(name)) return invalid_argument(name, "is given twice");
+    parsed.query[std::move(name)] = std::move(value);
   }
-  return asked;
+  return parsed;
 }
 
 namespace {
 
-/// Returns true if `path` matches `pattern`. Calls `take` with each placeholder and its raw value.
+/// Returns true if `path` matches `pattern`. Passes each placeholder's name and raw value to
+/// `on_placeholder`.
 template <class F>
-bool walk(std::string_view pattern, std::string_view path, F take) {
+bool match_pattern(std::string_view pattern, std::string_view path, F on_placeholder) {
   while (!pattern.empty()) {
     const std::size_t brace = std::min(pattern.find('{'), pattern.size());
     if (!path.starts_with(pattern.substr(0, brace))) return false;
@@ -81,12 +98,12 @@ bool walk(std::string_view pattern, std::string_view path, F take) {
     if (pattern.empty()) break;
     std::string_view name = pattern.substr(1, pattern.find('}') - 1);
     pattern.remove_prefix(name.size() + 2);
-    const bool rest = name.ends_with("...");
-    const std::string_view value = rest ? path : path.substr(0, path.find('/'));
+    const bool is_wildcard = name.ends_with("...");
+    const std::string_view value = is_wildcard ? path : path.substr(0, path.find('/'));
     if (value.empty()) return false;
     path.remove_prefix(value.size());
-    if (rest) name.remove_suffix(3);
-    take(name, value);
+    if (is_wildcard) name.remove_suffix(3);
+    on_placeholder(name, value);
   }
   return path.empty();
 }
@@ -96,81 +113,55 @@ bool walk(std::string_view pattern, std::string_view path, F take) {
 Result<std::optional<std::map<std::string, std::string>>> match(std::string_view pattern,
                                                                 std::string_view path) {
   // Most patterns do not match, so check first without allocating.
-  if (!walk(pattern, path, [](std::string_view, std::string_view) {})) return std::nullopt;
-  std::map<std::string, std::string> found;
-  Result<void> read;
-  walk(pattern, path, [&](std::string_view name, std::string_view value) {
-    auto text = http::uri_decode(value);
-    if (text) {
-      found[std::string(name)] = *std::move(text);
-    } else {
-      read = std::unexpected(std::move(text).error());
-    }
+  if (!match_pattern(pattern, path, [](std::string_view, std::string_view) {})) return std::nullopt;
+  std::map<std::string, std::string> values;
+  match_pattern(pattern, path, [&](std::string_view name, std::string_view raw) {
+    values[std::string(name)] = raw;
   });
-  GODWIT_CHECK(std::move(read));
-  return found;
+  for (auto& [name, value] : values) {
+    GODWIT_TRY(value, http::uri_decode(value));
+  }
+  return values;
 }
 
 Result<void> check_query(const std::map<std::string, std::string>& query,
-                         const std::vector<Argument>& known) {
+                         const std::vector<Argument>& declared) {
   for (const auto& [name, value] : query) {
-    const auto argument = std::ranges::find(known, name, &Argument::name);
-    if (argument == known.end()) {
-      return wrong("'" + name + "' is not a query parameter of this route",
-                   suggest(name, names_of(known)));
-    }
-    if (argument->type == Type::count && !is_count(value)) {
-      return wrong("'" + name + "' must be a non-negative integer");
-    }
-    if (argument->type == Type::boolean && value != "true" && value != "false") {
-      return wrong("'" + name + "' must be true or false");
-    }
+    GODWIT_TRY(const Argument* argument, find_argument(declared, name, "query parameter"));
+    if (!can_parse_as(value, argument->type)) return wrong_type(*argument);
   }
-  for (const Argument& argument : known) {
-    if (argument.required && !query.contains(argument.name)) {
-      return wrong("'" + argument.name + "' is missing");
-    }
-  }
-  return {};
+  return check_required(declared, query);
 }
 
-Result<Json> parse_fields(std::string_view body, const std::vector<Argument>& known) {
+Result<Json> parse_fields(std::string_view body, const std::vector<Argument>& declared) {
   Json json = body.empty() ? Json::object() : Json::parse(body, nullptr, false);
-  if (json.is_discarded()) return wrong("the body is not JSON");
-  if (!json.is_object()) return wrong("the body must be a JSON object");
+  if (json.is_discarded()) return fail(Code::invalid_argument, "the body is not JSON");
+  if (!json.is_object()) return fail(Code::invalid_argument, "the body must be a JSON object");
   for (const auto& [name, value] : json.items()) {
-    const auto argument = std::ranges::find(known, name, &Argument::name);
-    if (argument == known.end()) {
-      return wrong("'" + name + "' is not a body field of this route",
-                   suggest(name, names_of(known)));
-    }
-    GODWIT_CHECK(check_type(*argument, value));
+    GODWIT_TRY(const Argument* argument, find_argument(declared, name, "body field"));
+    if (!has_type(value, argument->type)) return wrong_type(*argument);
   }
-  for (const Argument& argument : known) {
-    if (argument.required && !json.contains(argument.name)) {
-      return wrong("'" + argument.name + "' is missing");
-    }
-  }
+  GODWIT_CHECK(check_required(declared, json));
   return json;
 }
 
 namespace {
 
 /// Decodes base64, stopping at the first character outside the alphabet.
-std::string from_base64(std::string_view text) {
+std::string decode_base64_prefix(std::string_view text) {
   constexpr std::string_view kDigits =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
   std::string bytes;
-  std::uint32_t held = 0;
+  std::uint32_t pending = 0;
   int bits = 0;
   for (const char c : text) {
     const std::size_t digit = kDigits.find(c);
     if (digit == std::string_view::npos) break;
-    held = (held << 6U | static_cast<std::uint32_t>(digit)) & 0xFFFFU;
+    pending = (pending << 6U | static_cast<std::uint32_t>(digit)) & 0xFFFFU;
     bits += 6;
     if (bits < 8) continue;
     bits -= 8;
-    bytes += static_cast<char>(held >> static_cast<unsigned>(bits) & 0xFFU);
+    bytes += static_cast<char>(pending >> static_cast<unsigned>(bits) & 0xFFU);
   }
   return bytes;
 }
@@ -247,30 +238,29 @@ std::optional<Access> access_of(std::string_view authorization, const std::strin
 
 std::vector<std::string> candidate_secrets(std::string_view authorization,
                                            const std::map<std::string, std::string>& query) {
-  std::vector<std::string> shown;
-  if (const auto found = query.find("secret"); found != query.end()) shown.push_back(found->second);
-  const std::size_t space = authorization.find(' ');
-  const std::string scheme(authorization.substr(0, std::min(space, authorization.size())));
-  if (space == std::string_view::npos) {
-    shown.emplace_back(authorization);
-  } else if (scheme == "Bearer") {
-    shown.emplace_back(authorization.substr(space + 1));
+  std::vector<std::string> secrets;
+  if (const auto found = query.find("secret"); found != query.end())
+    secrets.push_back(found->second);
+  if (!authorization.contains(' ')) {
+    secrets.emplace_back(authorization);
+  } else if (const std::string_view scheme = take_until(authorization, ' '); scheme == "Bearer") {
+    secrets.emplace_back(authorization);
   } else if (scheme == "Basic") {
-    const std::string credentials = from_base64(authorization.substr(space + 1));
+    const std::string credentials = decode_base64_prefix(authorization);
     const std::size_t colon = credentials.find(':');
-    if (colon != std::string::npos) shown.push_back(credentials.substr(colon + 1));
+    if (colon != std::string::npos) secrets.push_back(credentials.substr(colon + 1));
   }
-  return shown;
+  return secrets;
 }
 
 std::string without_secret(std::string_view target) {
-  std::string shown(target);
-  for (std::size_t at = shown.find("secret="); at != std::string::npos;
-       at = shown.find("secret=", at + 1)) {
+  std::string masked(target);
+  for (std::size_t at = masked.find("secret="); at != std::string::npos;
+       at = masked.find("secret=", at + 1)) {
     const std::size_t begin = at + std::string_view("secret=").size();
-    shown.replace(begin, std::min(shown.find('&', begin), shown.size()) - begin, "***");
+    masked.replace(begin, std::min(masked.find('&', begin), masked.size()) - begin, "***");
   }
-  return shown;
+  return masked;
 }
 
 bool names_loopback(std::string_view authority) {
@@ -284,19 +274,19 @@ bool names_loopback(std::string_view authority) {
 
 Result<WallTime> parse_past_time(std::string_view text, WallTime now) {
   using std::chrono::milliseconds;
-  const std::string quoted = "'" + std::string(text) + "'";
+  const std::string_view original = text;
   std::optional<WallTime> time = parse_iso_time(text);
   if (text.ends_with(" ago")) text.remove_suffix(4);
   if (const auto age = parse_duration(text)) time = std::max(now - *age, WallTime());
   if (!time) {
-    return fail(Error(Code::invalid_argument, quoted + " is not a valid time")
-                    .with_hint("such as 2026-11-21T05:31:10Z, or an age such as 2h"));
+    return invalid_argument(original, "is not a valid time",
+                            "such as 2026-11-21T05:31:10Z, or an age such as 2h");
   }
   // Allow for a client clock that is slightly ahead.
   if (*time > now + std::chrono::minutes(1)) {
-    return fail(
-        Error(Code::invalid_argument, quoted + " is in the future")
-            .with_hint("a time without a zone is UTC; the time is " + timestamp(now) + " now"));
+    return invalid_argument(
+        original, "is in the future",
+        fmt::format("a time without a zone is UTC; the time is {} now", timestamp(now)));
   }
   const WallTime end = std::chrono::floor<milliseconds>(*time) + milliseconds(1) - Duration(1);
   return std::min(end, now);

@@ -27,9 +27,10 @@ struct Asked {
 /// Validates query parameters. Errors: invalid_argument naming the parameter that is unknown (with
 /// a suggestion), missing or of the wrong type.
 [[nodiscard]] Result<void> check_query(const std::map<std::string, std::string>& query,
-                                       const std::vector<Argument>& known);
+                                       const std::vector<Argument>& declared);
 /// Parses a JSON body and validates it like `check_query`. An empty body counts as `{}`.
-[[nodiscard]] Result<Json> parse_fields(std::string_view body, const std::vector<Argument>& known);
+[[nodiscard]] Result<Json> parse_fields(std::string_view body,
+                                        const std::vector<Argument>& declared);
 
 /// Returns the access that an Authorization header grants, or nullopt. If no tokens are configured,
 /// everyone has full access; the API then listens only on loopback.

@@ -1,5 +1,7 @@
 #include "daemon/s3_events.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <nlohmann/json.hpp>
@@ -23,7 +25,7 @@ std::unexpected<Error> invalid_notification(const std::string& what) {
 }
 
 /// Returns a string member, or nullopt if it is missing or not a string.
-std::optional<std::string> text_of(const Json& json, const char* name) {
+std::optional<std::string> string_member(const Json& json, const char* name) {
   const auto found = json.find(name);
   if (found == json.end() || !found->is_string()) return std::nullopt;
   return found->get<std::string>();
@@ -31,55 +33,56 @@ std::optional<std::string> text_of(const Json& json, const char* name) {
 
 /// Returns the possible forms of a key. AWS and MinIO URL-encode keys, but for Ceph it depends on
 /// the release. Checking an extra key is harmless.
-Result<std::vector<std::string>> spellings(const std::string& key, bool may_be_plain) {
+Result<std::vector<std::string>> key_candidates(const std::string& key,
+                                                std::string_view event_source) {
+  const bool may_be_plain = event_source.starts_with("ceph:");
   std::vector<std::string> keys;
   std::string decoded = key;
   const bool is_encoded = percent_decode(decoded, Plus::space);
   if (is_encoded) keys.push_back(decoded);
   if (may_be_plain && (!is_encoded || decoded != key)) keys.push_back(key);
-  std::erase_if(keys, [](const std::string& each) { return each.empty() || !is_utf8(each); });
-  if (keys.empty()) return invalid_notification("the key '" + key + "' cannot be decoded");
+  std::erase_if(keys, [](const std::string& form) { return form.empty() || !is_utf8(form); });
+  if (keys.empty()) return invalid_notification(fmt::format("the key '{}' cannot be decoded", key));
   return keys;
 }
 
-bool begins_with_any(std::string_view name, std::span<const std::string_view> beginnings) {
+bool has_any_prefix(std::string_view name, std::span<const std::string_view> prefixes) {
   if (name.starts_with("s3:")) name.remove_prefix(3);
-  return std::ranges::any_of(beginnings, [&](auto each) { return name.starts_with(each); });
+  return std::ranges::any_of(prefixes, [&](auto prefix) { return name.starts_with(prefix); });
 }
 
-S3Event event_of(std::string name) {
+S3Event classify_event(std::string name) {
   constexpr std::array kRemovals = {"ObjectRemoved:"sv, "ObjectLifecycle:Expiration"sv,
                                     "LifecycleExpiration:"sv};
-  constexpr std::array kOthers = {"ObjectCreated:"sv, "ObjectLifecycle:"sv,
-                                  "ObjectRestore:Completed"sv, "ObjectSynced:"sv};
+  constexpr std::array kOtherChanges = {"ObjectCreated:"sv, "ObjectLifecycle:"sv,
+                                        "ObjectRestore:Completed"sv, "ObjectSynced:"sv};
   S3Event event;
-  event.removes = begins_with_any(name, kRemovals);
-  event.changes = event.removes || begins_with_any(name, kOthers);
+  event.removes = has_any_prefix(name, kRemovals);
+  event.changes = event.removes || has_any_prefix(name, kOtherChanges);
   event.name = std::move(name);
   return event;
 }
 
 Result<S3Event> read_record(const Json& record) {
   if (!record.is_object()) return invalid_notification("a record is not an object");
-  auto name = text_of(record, "eventName");
+  auto name = string_member(record, "eventName");
   if (!name) return invalid_notification("a record has no 'eventName'");
-  S3Event event = event_of(*std::move(name));
+  S3Event event = classify_event(*std::move(name));
   const auto s3 = record.find("s3");
   if (s3 == record.end() || !s3->is_object()) return invalid_notification("a record has no 's3'");
   const auto bucket = s3->find("bucket");
   const auto object = s3->find("object");
   if (bucket != s3->end() && bucket->is_object()) {
-    event.bucket = text_of(*bucket, "name").value_or("");
+    event.bucket = string_member(*bucket, "name").value_or("");
   }
   if (event.bucket.empty()) return invalid_notification("a record has no 's3.bucket.name'");
   std::string key;
   if (object != s3->end() && object->is_object()) {
-    key = text_of(*object, "key").value_or("");
-    event.etag = text_of(*object, "eTag").value_or("");
+    key = string_member(*object, "key").value_or("");
+    event.etag = string_member(*object, "eTag").value_or("");
   }
   if (key.empty()) return invalid_notification("a record has no 's3.object.key'");
-  const bool ceph = text_of(record, "eventSource").value_or("").starts_with("ceph:");
-  GODWIT_TRY(event.keys, spellings(key, ceph));
+  GODWIT_TRY(event.keys, key_candidates(key, string_member(record, "eventSource").value_or("")));
   return event;
 }
 
@@ -95,34 +98,35 @@ Result<S3Notification> read_records(const Json& records) {
 
 Result<Json> read_json(std::string_view text) {
   // Deeper than any real notification. Protects against stack overflow.
-  constexpr int kDeepest = 32;
-  bool deep = false;
-  const auto shallow = [&deep](int depth, Json::parse_event_t, Json&) {
-    deep = deep || depth > kDeepest;
-    return !deep;
+  constexpr int kMaxDepth = 32;
+  bool is_too_deep = false;
+  const auto limit_depth = [&is_too_deep](int depth, Json::parse_event_t, Json&) {
+    is_too_deep = is_too_deep || depth > kMaxDepth;
+    return !is_too_deep;
   };
-  Json json = Json::parse(text, shallow, false);
-  if (deep || !json.is_object()) return invalid_notification("the message is not a JSON object");
+  Json json = Json::parse(text, limit_depth, false);
+  if (is_too_deep || !json.is_object())
+    return invalid_notification("the message is not a JSON object");
   return json;
 }
 
-/// Prefers `Records`. MinIO repeats the event in top-level fields, with an unencoded key.
+/// Reads the events from `Records`, or else from MinIO's top-level fields, whose key is unencoded.
 Result<S3Notification> read_message(const Json& json) {
   if (const auto records = json.find("Records"); records != json.end()) {
     return read_records(*records);
   }
-  if (text_of(json, "Event") == "s3:TestEvent") {
-    return S3Notification{.kind = S3Message::test, .events = {}, .link = {}, .topic = {}};
+  if (string_member(json, "Event") == "s3:TestEvent") {
+    return S3Notification{.kind = S3Message::test};
   }
-  auto name = text_of(json, "EventName");
-  const auto path = text_of(json, "Key");
+  auto name = string_member(json, "EventName");
+  const auto path = string_member(json, "Key");
   if (!name || !path) return invalid_notification("the message has no 'Records'");
   const std::size_t slash = path->find('/');
   if (slash == 0 || slash == std::string::npos || slash + 1 == path->size()) {
     return invalid_notification("'Key' is not BUCKET/KEY");
   }
   S3Notification notification;
-  S3Event& event = notification.events.emplace_back(event_of(*std::move(name)));
+  S3Event& event = notification.events.emplace_back(classify_event(*std::move(name)));
   event.bucket = path->substr(0, slash);
   event.keys = {path->substr(slash + 1)};
   return notification;
@@ -132,18 +136,17 @@ Result<S3Notification> read_message(const Json& json) {
 
 Result<S3Notification> parse_s3_notification(std::string_view text) {
   GODWIT_TRY(const Json json, read_json(text));
-  const auto type = text_of(json, "Type");
+  const auto type = string_member(json, "Type");
   if (!type) return read_message(json);
-  const std::string topic = text_of(json, "TopicArn").value_or("");
+  const std::string topic = string_member(json, "TopicArn").value_or("");
   if (*type == "SubscriptionConfirmation" || *type == "UnsubscribeConfirmation") {
     return S3Notification{.kind = S3Message::subscription,
-                          .events = {},
-                          .link = text_of(json, "SubscribeURL").value_or(""),
+                          .link = string_member(json, "SubscribeURL").value_or(""),
                           .topic = topic};
   }
   if (*type != "Notification")
-    return invalid_notification("'" + *type + "' is not an SNS message type");
-  const auto message = text_of(json, "Message");
+    return invalid_notification(fmt::format("'{}' is not an SNS message type", *type));
+  const auto message = string_member(json, "Message");
   if (!message) return invalid_notification("the SNS message has no 'Message'");
   GODWIT_TRY(const Json inner, read_json(*message));
   GODWIT_TRY(S3Notification notification, read_message(inner));

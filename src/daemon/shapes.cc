@@ -23,10 +23,10 @@ Shape shape_of(const TargetStatus& target, const GroupStatus& status) {
 
 Shape shape_of(const GroupStatus& status, const ReplicationConfig& config,
                const std::string& last_scan_error, const Json& last_drill) {
-  const auto in_words = [&](const TargetStatus& each) { return shape_of(each, status); };
+  const auto with_summary = [&](const TargetStatus& target) { return shape_of(target, status); };
   const std::vector<StoreConfig> remote = config.remote_stores();
   const bool is_remote = std::ranges::count(remote, status.primary, &StoreConfig::name) > 0;
-  return shape_of(status).with({{"targets", JsonValue::list_of(status.targets, in_words)},
+  return shape_of(status).with({{"targets", JsonValue::list_of(status.targets, with_summary)},
                                 {"configured_primary", config.primary.name},
                                 {"primary_remote", is_remote, "another node serves the primary"},
                                 {"attention", attention_of(status, config, last_scan_error),
@@ -55,18 +55,18 @@ Shape shape_of(const patroni::ProxyCounts& counts) {
 }
 
 Shape shape_of(const std::string& name, const patroni::Status& status) {
-  const Json seen = Json::parse(postgres::to_json(status.servers));
+  const Json observed = Json::parse(postgres::to_json(status.servers));
   const patroni::State state = status.state.value_or(patroni::State());
-  const auto promotion = [](const patroni::Promotion& each) { return shape_of(each); };
+  const auto promotion = [](const patroni::Promotion& entry) { return shape_of(entry); };
   return {"PostgresCluster",
           {{"name", name},
            {"open", true},
            {"leader", state.leader, "according to Patroni; \"\" if none"},
            {"failover_paused", state.is_paused, "true if Patroni's automatic failover is paused"},
-           {"cluster", {seen["cluster"], "string"}, "PostgreSQL's system identifier"},
+           {"cluster", {observed["cluster"], "string"}, "PostgreSQL's system identifier"},
            {"primary", status.servers.primary, "the server that reports itself as writable"},
            {"alarms", status.servers.alarms},
-           {"servers", {seen["servers"], "[PostgresServer]"}},
+           {"servers", {observed["servers"], "[PostgresServer]"}},
            {"synchronous",
             {status.state ? to_string(state.synchronous) : "unknown", "unknown|off|on|quorum"}},
            {"may_lose_bytes", or_null(may_lose(status)),
@@ -105,14 +105,14 @@ Result<std::optional<Duration>> duration_argument(const std::string& name,
                                                   const std::string& text) {
   if (text.empty()) return std::nullopt;
   auto duration = parse_duration(text);
-  if (!duration) return fail(std::move(duration).error().with_context("'" + name + "'"));
+  if (!duration) return fail(std::move(duration).error().with_context(fmt::format("'{}'", name)));
   return *duration;
 }
 
 Result<std::optional<Version>> version_argument(const std::string& name, const std::string& text) {
   if (text.empty()) return std::nullopt;
   auto version = Version::parse(text);
-  if (!version) return fail(std::move(version).error().with_context("'" + name + "'"));
+  if (!version) return fail(std::move(version).error().with_context(fmt::format("'{}'", name)));
   return *std::move(version);
 }
 

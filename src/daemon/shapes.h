@@ -1,5 +1,7 @@
 #pragma once
 
+#include <fmt/format.h>
+
 #include "api/json_shapes.h"
 #include "base/public_enums.h"
 #include "daemon/api.h"
@@ -42,9 +44,8 @@ template <class E>
   const std::string text = field(call, name);
   if (text.empty()) return fallback;
   if (const auto found = parse_enum<E>(name, text)) return *found;
-  std::string known;
-  for (const std::string& word : enum_names<E>()) known += (known.empty() ? "" : ", ") + word;
-  return fail(Code::invalid_argument, "'" + name + "' must be one of " + known);
+  return fail(Code::invalid_argument,
+              fmt::format("'{}' must be one of {}", name, fmt::join(enum_names<E>(), ", ")));
 }
 
 }  // namespace godwit::daemon
