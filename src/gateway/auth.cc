@@ -1,5 +1,7 @@
 #include "gateway/auth.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -25,9 +27,9 @@ constexpr std::array<std::string_view, 7> kSubresources = {
 /// Parses "20130524T000000Z".
 std::optional<WallTime> parse_amz_date(std::string_view text) {
   if (text.size() != 16) return std::nullopt;
-  std::string written(text);
-  written.insert(13, ":").insert(11, ":").insert(6, "-").insert(4, "-");
-  return s3::parse_timestamp(written);
+  std::string iso_8601(text);
+  iso_8601.insert(13, ":").insert(11, ":").insert(6, "-").insert(4, "-");
+  return s3::parse_timestamp(iso_8601);
 }
 
 /// Returns one value from "NAME=VALUE, NAME=VALUE". `name` includes the '='.
@@ -50,9 +52,9 @@ std::string canonical_query(const Query& query) {
 }
 
 /// Returns true if `header` also appears in the query string, which is always signed.
-bool is_of_query(const Request& request, const http::Headers::Field& header) {
-  return std::ranges::any_of(request.query, [&](const auto& each) {
-    return each.second == header.second && lower(each.first) == header.first;
+bool is_in_query(const Request& request, const http::Headers::Field& header) {
+  return std::ranges::any_of(request.query, [&](const auto& parameter) {
+    return parameter.second == header.second && lower(parameter.first) == header.first;
   });
 }
 
@@ -70,9 +72,9 @@ S3Result<SignedHeaders> signed_headers(const Request& request, std::string_view 
     const std::string& name = header.first;
     const bool is_signed = std::ranges::count(names, name) > 0;
     if (is_signed && name != "host") headers.emplace_back(name, header.second);
-    const bool must_be = name.starts_with("x-amz-") && name != "x-amz-content-sha256";
-    if (must_be && !is_signed && !is_of_query(request, header)) {
-      return refuse(kAccessDenied, "the header '" + name + "' is not signed");
+    const bool must_be_signed = name.starts_with("x-amz-") && name != "x-amz-content-sha256";
+    if (must_be_signed && !is_signed && !is_in_query(request, header)) {
+      return refuse(kAccessDenied, fmt::format("the header '{}' is not signed", name));
     }
   }
   // A proxy may handle Expect itself and strip the header.
@@ -82,7 +84,7 @@ S3Result<SignedHeaders> signed_headers(const Request& request, std::string_view 
   return headers;
 }
 
-std::unexpected<S3Error> other_signature() {
+std::unexpected<S3Error> signature_mismatch() {
   return refuse(kSignatureMismatch,
                 "the signature does not match the request: is the secret key right, and does a "
                 "proxy forward Host and the path unchanged?");
@@ -91,23 +93,22 @@ std::unexpected<S3Error> other_signature() {
 std::unexpected<S3Error> expired() { return refuse(kAccessDenied, "Request has expired"); }
 
 std::string text_to_sign_v2(const Request& request, std::string_view expires) {
-  std::string text = request.method + "\n";
-  text.append(request.headers.find("content-md5").value_or("")).append("\n");
-  text.append(request.headers.find("content-type").value_or("")).append("\n");
-  text.append(expires).append("\n");
+  std::string text = fmt::format("{}\n{}\n{}\n{}\n", request.method,
+                                 request.headers.find("content-md5").value_or(""),
+                                 request.headers.find("content-type").value_or(""), expires);
   std::map<std::string_view, std::string> amz;
   for (const auto& [name, value] : request.headers.fields()) {
     if (!name.starts_with("x-amz-")) continue;
     const auto [field, is_new] = amz.try_emplace(name);
     field->second.append(is_new ? "" : ",").append(value);
   }
-  for (const auto& [name, value] : amz) text.append(name).append(":").append(value).append("\n");
+  for (const auto& [name, value] : amz) text += fmt::format("{}:{}\n", name, value);
   if (request.is_bucket_in_host) text.append("/").append(request.bucket);
   text += request.raw_path;
-  char before = '?';
+  char separator = '?';
   for (const auto& [name, value] : request.query) {
     if (!name.starts_with("response-") && !std::ranges::count(kSubresources, name)) continue;
-    text.append(1, std::exchange(before, '&')).append(name);
+    text.append(1, std::exchange(separator, '&')).append(name);
     if (!value.empty()) text.append("=").append(value);
   }
   return text;
@@ -128,7 +129,7 @@ Authenticator::Authenticator(const std::vector<AccessKey>& keys) {
   for (const AccessKey& key : keys) keys_[key.id].key = std::make_shared<const AccessKey>(key);
 }
 
-S3Result<Authenticator::Known*> Authenticator::find(std::string_view id) {
+S3Result<Authenticator::KeyEntry*> Authenticator::find(std::string_view id) {
   const auto found = keys_.find(id);
   if (found != keys_.end()) return &found->second;
   return refuse(kInvalidAccessKey, "there is no such access key");
@@ -173,10 +174,12 @@ S3Result<Authenticator::SignatureFields> Authenticator::parse_authorization_head
 
 S3Result<Authenticator::SignatureFields> Authenticator::parse_presigned_url(const Request& request,
                                                                             WallTime now) {
-  const auto said = [&](std::string_view name) { return request.parameter(name).value_or(""); };
-  const auto time = parse_amz_date(said("X-Amz-Date"));
-  const auto seconds = s3::to_size(said("X-Amz-Expires"));
-  if (said("X-Amz-Algorithm") != kAlgorithm || !time || !seconds ||
+  const auto parameter = [&](std::string_view name) {
+    return request.parameter(name).value_or("");
+  };
+  const auto time = parse_amz_date(parameter("X-Amz-Date"));
+  const auto seconds = s3::to_size(parameter("X-Amz-Expires"));
+  if (parameter("X-Amz-Algorithm") != kAlgorithm || !time || !seconds ||
       std::cmp_greater(*seconds, kMaxPresignedLifetime.count())) {
     return refuse(kPresignedUrlMalformed,
                   "a presigned URL needs X-Amz-Algorithm, X-Amz-Date, and X-Amz-Expires of at "
@@ -185,9 +188,9 @@ S3Result<Authenticator::SignatureFields> Authenticator::parse_presigned_url(cons
   if (*time > now + kMaxClockSkew) return refuse(kAccessDenied, "Request is not valid yet");
   if (now > *time + std::chrono::seconds(*seconds)) return expired();
   return SignatureFields{
-      .credential = said("X-Amz-Credential"),
-      .headers = said("X-Amz-SignedHeaders"),
-      .signature = said(kPresignedSignature),
+      .credential = parameter("X-Amz-Credential"),
+      .headers = parameter("X-Amz-SignedHeaders"),
+      .signature = parameter(kPresignedSignature),
       .payload = request.headers.find("x-amz-content-sha256").value_or(http::kUnsignedPayload),
       .time = *time};
 }
@@ -198,15 +201,15 @@ S3Result<Authenticated> Authenticator::check_v4(const Request& request,
   if (scope.size() != 5 || scope[3] != "s3") {
     return refuse(kAuthorizationMalformed, "the credential is not KEY/DATE/REGION/s3/aws4_request");
   }
-  GODWIT_TRY(Known* const known, find(scope[0]));
+  GODWIT_TRY(KeyEntry* const entry, find(scope[0]));
   GODWIT_TRY(const SignedHeaders headers, signed_headers(request, claim.headers));
-  if (!known->signer || known->signer->region() != scope[2]) {
-    known->signer.emplace(std::string(scope[2]), "s3");
+  if (!entry->signer || entry->signer->region() != scope[2]) {
+    entry->signer.emplace(std::string(scope[2]), "s3");
   }
-  const http::Credentials credentials{known->key->id, known->key->secret, {}};
+  const http::Credentials credentials{entry->key->id, entry->key->secret, {}};
   const std::string query = canonical_query(request.query);
   const auto sign = [&](std::string_view path) {
-    return known->signer->signature(
+    return entry->signer->signature(
         credentials, {request.method, path, query, headers, claim.payload, claim.time});
   };
   std::string expected = sign(request.raw_path);
@@ -214,29 +217,29 @@ S3Result<Authenticated> Authenticator::check_v4(const Request& request,
   if (!is_same_secret(claim.signature, expected)) {
     expected =
         sign(http::uri_encode(http::uri_decode(request.raw_path).value_or(""), http::Slash::keep));
-    if (!is_same_secret(claim.signature, expected)) return other_signature();
+    if (!is_same_secret(claim.signature, expected)) return signature_mismatch();
   }
-  Authenticated by{known->key, std::string(claim.payload)};
+  Authenticated authenticated{entry->key, std::string(claim.payload)};
   if (claim.payload.starts_with(http::kSignedChunks)) {
-    by.chunks = known->signer->chunks(credentials, claim.time, expected);
+    authenticated.chunks = entry->signer->chunks(credentials, claim.time, expected);
   }
-  return by;
+  return authenticated;
 }
 
 S3Result<Authenticated> Authenticator::check_v2(const Request& request, WallTime now) {
   const std::string_view expires = request.parameter("Expires").value_or("");
-  const auto until = s3::to_size(expires);
-  if (!until)
+  const auto expiry = s3::to_size(expires);
+  if (!expiry)
     return refuse(kAccessDenied, "a presigned URL needs AWSAccessKeyId, Expires and Signature");
-  GODWIT_TRY(const Known* const known, find(request.parameter("AWSAccessKeyId").value_or("")));
+  GODWIT_TRY(const KeyEntry* const entry, find(request.parameter("AWSAccessKeyId").value_or("")));
   const auto expected =
-      hmac_sha1(as_bytes(known->key->secret), as_bytes(text_to_sign_v2(request, expires)));
+      hmac_sha1(as_bytes(entry->key->secret), as_bytes(text_to_sign_v2(request, expires)));
   if (!is_same_secret(request.parameter("Signature").value_or(""), to_base64(expected))) {
-    return other_signature();
+    return signature_mismatch();
   }
   const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch());
-  if (std::cmp_greater(seconds.count(), *until)) return expired();
-  return Authenticated{known->key, std::string(http::kUnsignedPayload)};
+  if (std::cmp_greater(seconds.count(), *expiry)) return expired();
+  return Authenticated{entry->key, std::string(http::kUnsignedPayload)};
 }
 
 }  // namespace godwit::gateway

@@ -32,13 +32,13 @@ class Authenticator {
   [[nodiscard]] S3Result<Authenticated> check(const Request& request, WallTime now);
 
  private:
-  struct Known {
+  struct KeyEntry {
     std::shared_ptr<const AccessKey> key;
     std::optional<http::Signer> signer;  ///< cached for the most recently used region
   };
   struct SignatureFields;
 
-  [[nodiscard]] S3Result<Known*> find(std::string_view id);
+  [[nodiscard]] S3Result<KeyEntry*> find(std::string_view id);
   [[nodiscard]] static S3Result<SignatureFields> parse_authorization_header(const Request& request,
                                                                             WallTime now);
   [[nodiscard]] static S3Result<SignatureFields> parse_presigned_url(const Request& request,
@@ -47,7 +47,7 @@ class Authenticator {
                                                  const SignatureFields& claim);
   [[nodiscard]] S3Result<Authenticated> check_v2(const Request& request, WallTime now);
 
-  std::map<std::string, Known, std::less<>> keys_;
+  std::map<std::string, KeyEntry, std::less<>> keys_;
 };
 
 }  // namespace godwit::gateway

@@ -9,18 +9,18 @@
 namespace godwit::gateway {
 namespace {
 
-bool is_second_version(const Request& request) { return request.parameter("list-type") == "2"; }
+bool is_list_v2(const Request& request) { return request.parameter("list-type") == "2"; }
 
 S3Result<PageQuery> page_query_of(const Request& request) {
-  const auto said = [&](std::string_view name) {
+  const auto parameter = [&](std::string_view name) {
     return std::string(request.parameter(name).value_or(""));
   };
-  GODWIT_TRY(const Bytes most, count_of(request, "max-keys", kFullPage));
-  PageQuery query{.prefix = said("prefix"),
-                  .delimiter = said("delimiter"),
-                  .after = said(is_second_version(request) ? "start-after" : "marker"),
-                  .most = std::min<std::size_t>(most, kFullPage)};
-  if (const std::string token = said("continuation-token"); !token.empty()) {
+  GODWIT_TRY(const Bytes max_entries, integer_parameter(request, "max-keys", kMaxPageSize));
+  PageQuery query{.prefix = parameter("prefix"),
+                  .delimiter = parameter("delimiter"),
+                  .after = parameter(is_list_v2(request) ? "start-after" : "marker"),
+                  .max_entries = std::min<std::size_t>(max_entries, kMaxPageSize)};
+  if (const std::string token = parameter("continuation-token"); !token.empty()) {
     const auto after = from_hex(token);
     if (!after) return refuse(kInvalidArgument, "the continuation token is invalid");
     query.after = *after;
@@ -37,16 +37,16 @@ S3Result<PageQuery> page_query_of(const Request& request) {
 }
 
 /// Adds the pagination fields for the current page and the next page.
-void add_markers(XmlWriter& xml, const Request& request, const Page& page) {
+void add_markers(XmlWriter& xml, const Request& request, const ListPage& page) {
   const std::string last = page.entries.empty() ? "" : page.entries.back().key;
-  if (!is_second_version(request)) {
-    xml.add("Marker", listed_name(request, request.parameter("marker").value_or("")));
-    if (page.is_truncated) xml.add("NextMarker", listed_name(request, last));
+  if (!is_list_v2(request)) {
+    xml.add("Marker", encode_listed_name(request, request.parameter("marker").value_or("")));
+    if (page.is_truncated) xml.add("NextMarker", encode_listed_name(request, last));
     return;
   }
   xml.add("KeyCount", page.entries.size());
   if (const auto after = request.parameter("start-after")) {
-    xml.add("StartAfter", listed_name(request, *after));
+    xml.add("StartAfter", encode_listed_name(request, *after));
   }
   if (const auto token = request.parameter("continuation-token")) {
     xml.add("ContinuationToken", *token);
@@ -58,11 +58,11 @@ void add_owner(XmlWriter& xml) {
   xml.open("Owner").add("ID", "godwit").add("DisplayName", "godwit").close();
 }
 
-void add_entries(XmlWriter& xml, const Request& request, const Page& page) {
-  const bool has_owner = !is_second_version(request) || request.parameter("fetch-owner") == "true";
+void add_entries(XmlWriter& xml, const Request& request, const ListPage& page) {
+  const bool has_owner = !is_list_v2(request) || request.parameter("fetch-owner") == "true";
   for (const ListEntry& entry : page.entries) {
     if (entry.is_prefix) continue;
-    xml.open("Contents").add("Key", listed_name(request, entry.key));
+    xml.open("Contents").add("Key", encode_listed_name(request, entry.key));
     xml.add("LastModified", timestamp(entry.modified)).add("ETag", quoted(entry.etag));
     xml.add("Size", entry.size).add("StorageClass", "STANDARD");
     if (has_owner) add_owner(xml);
@@ -70,13 +70,13 @@ void add_entries(XmlWriter& xml, const Request& request, const Page& page) {
   }
   for (const ListEntry& entry : page.entries) {
     if (!entry.is_prefix) continue;
-    xml.open("CommonPrefixes").add("Prefix", listed_name(request, entry.key)).close();
+    xml.open("CommonPrefixes").add("Prefix", encode_listed_name(request, entry.key)).close();
   }
 }
 
 }  // namespace
 
-std::string listed_name(const Request& request, std::string_view name) {
+std::string encode_listed_name(const Request& request, std::string_view name) {
   if (!request.query.contains("encoding-type")) return std::string(name);
   return http::uri_encode(name, http::Slash::keep);
 }
@@ -91,58 +91,57 @@ Reply list_buckets(const Call& call) {
     xml.open("Bucket").add("Name", bucket.key).add("CreationDate", timestamp(bucket.modified));
     xml.close();
   }
-  co_return with_document(answer_of(call.world, call.id), xml.finish());
+  co_return call.xml_response(xml.finish());
 }
 
 Reply create_bucket(const Call& call) {
   // Ignore the requested region: a bucket exists in every region of its group.
   GODWIT_CO_CHECK(co_await call.payload.read_text());
   GODWIT_CO_CHECK(co_await call.buckets.create(call.request.bucket, call.id));
-  http::Answer answer = answer_of(call.world, call.id);
-  answer.headers.add("Location", "/" + call.request.bucket);
-  co_return answer;
+  http::Answer response = call.response();
+  response.headers.add("Location", "/" + call.request.bucket);
+  co_return response;
 }
 
 Reply head_bucket(const Call& call) {
-  GODWIT_CO_CHECK(co_await call.buckets.find(call.request.bucket, call.id));
-  http::Answer answer = answer_of(call.world, call.id);
-  answer.headers.add("x-amz-bucket-region", call.config.region);
-  co_return answer;
+  GODWIT_CO_CHECK(co_await call.bucket());
+  http::Answer response = call.response();
+  response.headers.add("x-amz-bucket-region", call.config.region);
+  co_return response;
 }
 
 Reply delete_bucket(const Call& call) {
   GODWIT_CO_CHECK(co_await call.buckets.remove(call.request.bucket, call.id));
-  co_return answer_of(call.world, call.id, 204);
+  co_return call.response(204);
 }
 
 Reply get_location(const Call& call) {
-  GODWIT_CO_CHECK(co_await call.buckets.find(call.request.bucket, call.id));
+  GODWIT_CO_CHECK(co_await call.bucket());
   XmlWriter xml("LocationConstraint");
   // S3 reports us-east-1 as an empty location.
   if (call.config.region != "us-east-1") xml.text(call.config.region);
-  co_return with_document(answer_of(call.world, call.id), xml.finish());
+  co_return call.xml_response(xml.finish());
 }
 
 /// Always reports an unversioned bucket. Versions retained by `keep_versions` are not exposed.
 Reply get_versioning(const Call& call) {
-  GODWIT_CO_CHECK(co_await call.buckets.find(call.request.bucket, call.id));
-  co_return with_document(answer_of(call.world, call.id),
-                          XmlWriter("VersioningConfiguration").finish());
+  GODWIT_CO_CHECK(co_await call.bucket());
+  co_return call.xml_response(XmlWriter("VersioningConfiguration").finish());
 }
 
 Reply list_objects(const Call& call) {
   const Request& request = call.request;
-  GODWIT_CO_TRY(const Bucket bucket, co_await call.buckets.find(request.bucket, call.id));
+  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
   GODWIT_CO_TRY(const PageQuery query, page_query_of(request));
-  GODWIT_CO_TRY(const Page page, co_await bucket.list(query));
+  GODWIT_CO_TRY(const ListPage page, co_await bucket.list(query));
   XmlWriter xml("ListBucketResult");
-  xml.add("Name", request.bucket).add("Prefix", listed_name(request, query.prefix));
-  if (!query.delimiter.empty()) xml.add("Delimiter", listed_name(request, query.delimiter));
+  xml.add("Name", request.bucket).add("Prefix", encode_listed_name(request, query.prefix));
+  if (!query.delimiter.empty()) xml.add("Delimiter", encode_listed_name(request, query.delimiter));
   if (request.query.contains("encoding-type")) xml.add("EncodingType", "url");
-  xml.add("MaxKeys", query.most).flag("IsTruncated", page.is_truncated);
+  xml.add("MaxKeys", query.max_entries).flag("IsTruncated", page.is_truncated);
   add_markers(xml, request, page);
   add_entries(xml, request, page);
-  co_return with_document(answer_of(call.world, call.id), xml.finish());
+  co_return call.xml_response(xml.finish());
 }
 
 }  // namespace godwit::gateway

@@ -1,5 +1,7 @@
 #include "gateway/buckets.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <ranges>
 #include <utility>
@@ -10,43 +12,42 @@ namespace godwit::gateway {
 namespace {
 
 /// Prefix of the marker objects. No bucket can have this name, because '_' is illegal.
-constexpr const char* kMarkers = "_buckets/";
+constexpr const char* kMarkerPrefix = "_buckets/";
 constexpr Duration kBucketCacheTtl = std::chrono::seconds(10);
 /// Minimum transfer rate in bytes per second, used to compute deadlines.
 constexpr Bytes kMinBytesPerSecond = 16 * kKiB;
 
 std::unexpected<S3Error> no_bucket(const std::string& name) {
-  return refuse(kNoSuchBucket, "there is no bucket '" + name + "'");
+  return refuse(kNoSuchBucket, fmt::format("there is no bucket '{}'", name));
 }
 
 }  // namespace
 
 S3Result<std::string> Bucket::key_of(const std::string& key) const {
-  std::string whole = prefix + key;
-  if (whole.size() > kLongestKey) {
-    return refuse(kKeyTooLong, "keys are limited to " +
-                                   std::to_string(kLongestKey - prefix.size()) +
-                                   " bytes in this bucket");
+  std::string full_key = prefix + key;
+  if (full_key.size() > kLongestKey) {
+    return refuse(kKeyTooLong, fmt::format("keys are limited to {} bytes in this bucket",
+                                           kLongestKey - prefix.size()));
   }
-  GODWIT_CHECK(check_key(whole));
-  GODWIT_CHECK(check_user_key(whole));
-  return whole;
+  GODWIT_CHECK(check_key(full_key));
+  GODWIT_CHECK(check_user_key(full_key));
+  return full_key;
 }
 
-Context Bucket::patient(Bytes size) const {
+Context Bucket::operation_context(Bytes size) const {
   if (timeout == Duration::zero()) return context;
   return context.with_timeout(timeout + std::chrono::seconds(size / kMinBytesPerSecond));
 }
 
-Task<Page> Bucket::list(PageQuery query) const {
+Task<ListPage> Bucket::list(PageQuery query) const {
   query.prefix.insert(0, prefix);
   if (!query.after.empty()) query.after.insert(0, prefix);
   const OpenListing open = [this](const ListOptions& range) { return group->list(range, reads); };
-  const Context limited = patient();
-  GODWIT_CO_TRY(Page page, co_await list_page(limited, open, query));
+  const Context list_context = operation_context();
+  GODWIT_CO_TRY(ListPage page, co_await list_page(list_context, open, query));
   for (ListEntry& entry : page.entries) entry.key.erase(0, prefix.size());
   // Another tool may have created an object whose key equals the bucket's prefix.
-  std::erase_if(page.entries, [](const ListEntry& each) { return each.key.empty(); });
+  std::erase_if(page.entries, [](const ListEntry& entry) { return entry.key.empty(); });
   co_return page;
 }
 
@@ -55,33 +56,34 @@ Buckets::Buckets(const Config& config, Groups groups, const CancelToken& stop)
   for (Group& group : std::views::values(groups_)) group.context = group.context.with_cancel(stop);
 }
 
-S3Result<Bucket> Buckets::at(const BucketPlace& place, const std::string& request_id) const {
-  const auto found = groups_.find(place.group);
+S3Result<Bucket> Buckets::resolve(const BucketPlace& location,
+                                  const std::string& request_id) const {
+  const auto found = groups_.find(location.group);
   if (found == groups_.end()) {
-    return refuse(kUnavailable,
-                  "the group '" + place.group + "' is unavailable: see the server's log");
+    return refuse(kUnavailable, fmt::format("the group '{}' is unavailable: see the server's log",
+                                            location.group));
   }
   const Group& group = found->second;
   return Bucket{.group = group.replicas,
-                .prefix = place.prefix,
+                .prefix = location.prefix,
                 .context = group.context.with_request_id(request_id),
                 .timeout = group.timeout,
                 .reads = {.region = group.region}};
 }
 
 S3Result<Bucket> Buckets::markers(const std::string& request_id) const {
-  return at({config_.new_buckets_in, kMarkers}, request_id);
+  return resolve({config_.new_buckets_in, kMarkerPrefix}, request_id);
 }
 
 S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request_id) {
   const auto configured = config_.buckets.find(name);
-  if (configured != config_.buckets.end()) co_return at(configured->second, request_id);
+  if (configured != config_.buckets.end()) co_return resolve(configured->second, request_id);
   if (config_.new_buckets_in.empty() || !check_bucket_name(name)) co_return no_bucket(name);
   GODWIT_CO_TRY(Bucket bucket, markers(request_id));
   const MonoTime now = bucket.context.world().mono_now();
   const auto seen = seen_.find(name);
   if (seen == seen_.end() || now - seen->second > kBucketCacheTtl) {
-    const Context context = bucket.patient();
+    const Context context = bucket.operation_context();
     const auto marker = co_await bucket.group->head(context, bucket.prefix + name, bucket.reads);
     if (!marker && marker.error().code() == Code::not_found) {
       seen_.erase(name);
@@ -96,16 +98,16 @@ S3Task<Bucket> Buckets::find(const std::string& name, const std::string& request
 
 S3Task<std::vector<ListEntry>> Buckets::all(const std::string& request_id) const {
   std::vector<ListEntry> buckets;
-  for (const auto& [name, place] : config_.buckets) buckets.push_back({.key = name});
+  for (const auto& [name, location] : config_.buckets) buckets.push_back({.key = name});
   if (config_.new_buckets_in.empty()) co_return buckets;
-  GODWIT_CO_TRY(const Bucket made, markers(request_id));
+  GODWIT_CO_TRY(const Bucket marker_bucket, markers(request_id));
   PageQuery query;
   for (bool has_more = true; has_more;) {
-    GODWIT_CO_TRY(const Page page, co_await made.list(query));
-    for (const ListEntry& each : page.entries) {
-      if (check_bucket_name(each.key) && !config_.buckets.contains(each.key))
-        buckets.push_back(each);
-      query.after = each.key;
+    GODWIT_CO_TRY(const ListPage page, co_await marker_bucket.list(query));
+    for (const ListEntry& entry : page.entries) {
+      if (check_bucket_name(entry.key) && !config_.buckets.contains(entry.key))
+        buckets.push_back(entry);
+      query.after = entry.key;
     }
     has_more = page.is_truncated;
   }
@@ -114,20 +116,22 @@ S3Task<std::vector<ListEntry>> Buckets::all(const std::string& request_id) const
 }
 
 S3Task<void> Buckets::create(const std::string& name, const std::string& request_id) {
-  const auto there = co_await find(name, request_id);
-  if (there) co_return S3Result<void>();
-  if (there.error().code != kNoSuchBucket) co_return std::unexpected(there.error());
-  GODWIT_CO_CHECK(where(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
+  const auto existing = co_await find(name, request_id);
+  if (existing) co_return S3Result<void>();
+  if (existing.error().code != kNoSuchBucket) co_return std::unexpected(existing.error());
+  GODWIT_CO_CHECK(map_error(check_bucket_name(name), Code::invalid_argument, kInvalidBucketName));
   if (config_.new_buckets_in.empty()) {
-    co_return refuse(kAccessDenied,
-                     "bucket creation is disabled: add [s3.buckets." + name + "] to the config");
+    co_return refuse(
+        kAccessDenied,
+        fmt::format("bucket creation is disabled: add [s3.buckets.{}] to the config", name));
   }
-  GODWIT_CO_TRY(const Bucket made, markers(request_id));
-  const Context context = made.patient();
-  ViewBody nothing({});
-  const transfer::Incoming marker{.body = &nothing, .size = 0};
+  GODWIT_CO_TRY(const Bucket marker_bucket, markers(request_id));
+  const Context context = marker_bucket.operation_context();
+  ViewBody empty_body({});
+  const transfer::Incoming marker{.body = &empty_body, .size = 0};
   const WriteOptions options;
-  GODWIT_CO_CHECK(co_await made.group->put(context, made.prefix + name, marker, options));
+  GODWIT_CO_CHECK(
+      co_await marker_bucket.group->put(context, marker_bucket.prefix + name, marker, options));
   co_return S3Result<void>();
 }
 
@@ -136,12 +140,12 @@ S3Task<void> Buckets::remove(const std::string& name, const std::string& request
     co_return refuse(kAccessDenied, "the bucket is defined in the config: remove it there");
   }
   GODWIT_CO_TRY(const Bucket bucket, co_await find(name, request_id));
-  const PageQuery first{.most = 1};
-  GODWIT_CO_TRY(const Page page, co_await bucket.list(first));
+  const PageQuery first{.max_entries = 1};
+  GODWIT_CO_TRY(const ListPage page, co_await bucket.list(first));
   if (!page.entries.empty()) co_return refuse(kBucketNotEmpty, "the bucket is not empty");
-  const Context context = bucket.patient();
+  const Context context = bucket.operation_context();
   const WriteOptions options;
-  const auto removed = co_await bucket.group->remove(context, kMarkers + name, options);
+  const auto removed = co_await bucket.group->remove(context, kMarkerPrefix + name, options);
   seen_.erase(name);
   GODWIT_CO_CHECK(removed);
   co_return S3Result<void>();

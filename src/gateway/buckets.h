@@ -27,14 +27,14 @@ struct Bucket {
   std::string prefix;
   Context context;  ///< has no deadline
   Duration timeout{};
-  ReadOptions reads;
+  ReadOptions reads;  ///< the options for every read
 
   /// Maps an S3 key to its key in the group. Rejects invalid, reserved and overlong keys.
   [[nodiscard]] S3Result<std::string> key_of(const std::string& key) const;
-  /// Returns a context whose deadline allows for transferring `size` bytes.
-  [[nodiscard]] Context patient(Bytes size = 0) const;
+  /// Returns the context for one operation, whose deadline allows for transferring `size` bytes.
+  [[nodiscard]] Context operation_context(Bytes size = 0) const;
   /// Like `list_page`, with keys relative to the bucket.
-  [[nodiscard]] Task<Page> list(PageQuery query) const;
+  [[nodiscard]] Task<ListPage> list(PageQuery query) const;
 };
 
 /// The set of buckets: those in the config and those created by clients.
@@ -58,7 +58,9 @@ class Buckets {
   [[nodiscard]] S3Task<void> remove(const std::string& name, const std::string& request_id);
 
  private:
-  [[nodiscard]] S3Result<Bucket> at(const BucketPlace& place, const std::string& request_id) const;
+  [[nodiscard]] S3Result<Bucket> resolve(const BucketPlace& location,
+                                         const std::string& request_id) const;
+  /// Returns the marker objects as a bucket whose keys are the bucket names.
   [[nodiscard]] S3Result<Bucket> markers(const std::string& request_id) const;
 
   const Config& config_;

@@ -1,5 +1,7 @@
 #include "gateway/call.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "gateway/object_headers.h"
@@ -11,59 +13,74 @@ namespace {
 /// Keep-alive interval. Clients time out after a minute without data.
 constexpr Duration kHeartbeatInterval = std::chrono::seconds(10);
 
+/// Sends the response head and the XML declaration the first time, and a space after that.
+Task<void> send_heartbeat(const Call& call) {
+  if (call.exchange.answered()) co_return co_await call.exchange.send(as_bytes(" "));
+  const http::ResponseLength unknown;
+  GODWIT_CO_CHECK(co_await call.exchange.begin(call.xml_response(""), unknown));
+  co_return co_await call.exchange.send(as_bytes(kXmlDeclaration));
+}
+
+/// Sends heartbeats until `context` is cancelled or the client disconnects.
 asio::awaitable<void> send_heartbeats(const Call& call, Context context) {
-  for (Result<void> goes_on = co_await context.sleep(kHeartbeatInterval); goes_on;) {
-    if (call.exchange.answered()) {
-      goes_on = co_await call.exchange.send(as_bytes(" "));
-    } else {
-      http::Answer head = with_document(answer_of(call.world, call.id), "");
-      const http::ResponseLength unknown;
-      goes_on = co_await call.exchange.begin(std::move(head), unknown);
-      if (goes_on) goes_on = co_await call.exchange.send(as_bytes(kXmlDeclaration));
-    }
-    if (goes_on) goes_on = co_await context.sleep(kHeartbeatInterval);
+  while (co_await context.sleep(kHeartbeatInterval)) {
+    if (!co_await send_heartbeat(call)) break;
   }
 }
 
 }  // namespace
 
-http::Answer answer_of(World& world, const std::string& id, unsigned status) {
-  http::Answer answer{.status = status};
-  answer.headers.add("Date", http::http_date(world.wall_now()));
-  answer.headers.add("Server", "godwit");
-  answer.headers.add("x-amz-request-id", id);
-  return answer;
+http::Answer new_response(World& world, const std::string& id, unsigned status) {
+  http::Answer response{.status = status};
+  response.headers.add("Date", http::http_date(world.wall_now()));
+  response.headers.add("Server", "godwit");
+  response.headers.add("x-amz-request-id", id);
+  return response;
 }
 
-http::Answer with_document(http::Answer answer, const std::string& document) {
-  answer.headers.add("Content-Type", "application/xml");
-  answer.body.append(kXmlDeclaration).append(document);
-  return answer;
+http::Answer with_document(http::Answer response, const std::string& document) {
+  response.headers.add("Content-Type", "application/xml");
+  response.body.append(kXmlDeclaration).append(document);
+  return response;
+}
+
+http::Answer Call::response(unsigned status) const { return new_response(world, id, status); }
+
+http::Answer Call::xml_response(const std::string& document) const {
+  return with_document(response(), document);
+}
+
+http::Answer Call::upload_response(const std::string& etag) const {
+  http::Answer result = response();
+  result.headers.add("ETag", quoted(etag));
+  payload.add_checksum_header(result.headers);
+  return result;
 }
 
 Reply reply_when_done(const Call& call, S3Task<std::string> work) {
   CancelSource done;
-  TaskGroup signs(call.world.executor());
-  signs.spawn(send_heartbeats(call, Context(call.world).with_cancel(done.token())));
+  TaskGroup heartbeats(call.world.executor());
+  heartbeats.spawn(send_heartbeats(call, Context(call.world).with_cancel(done.token())));
   const S3Result<std::string> document = co_await std::move(work);
   done.cancel();
-  co_await signs.join();
+  co_await heartbeats.join();
   if (call.exchange.answered()) {
-    const std::string rest = document ? *document : error_document(document.error(), call.id);
-    const Result<void> sent = co_await call.exchange.send(as_bytes(rest));
-    if (sent) (void)co_await call.exchange.end();
+    const std::string remainder = document ? *document : error_document(document.error(), call.id);
+    const Result<void> sent = co_await call.exchange.send(as_bytes(remainder));
+    // A failure means that the client has disconnected, so nobody is left to notify.
+    if (sent) std::ignore = co_await call.exchange.end();
   }
   if (!document) co_return std::unexpected(document.error());
-  co_return with_document(answer_of(call.world, call.id), *document);
+  co_return call.xml_response(*document);
 }
 
-S3Task<Object> object_of(const Call& call) {
-  GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(call.request.bucket, call.id));
+S3Task<Object> resolve_object(const Call& call) {
+  GODWIT_CO_TRY(Bucket bucket, co_await call.bucket());
   GODWIT_CO_TRY(std::string key, bucket.key_of(call.request.key));
   co_return Object{std::move(bucket), std::move(key)};
 }
 
-S3Task<std::optional<Expected>> expected_of(const Call& call, const Object& object) {
+S3Task<std::optional<Expected>> write_precondition(const Call& call, const Object& object) {
   const auto none_match = call.request.headers.find("if-none-match");
   const auto match = call.request.headers.find("if-match");
   if (!none_match && !match) co_return std::nullopt;
@@ -73,23 +90,24 @@ S3Task<std::optional<Expected>> expected_of(const Call& call, const Object& obje
   }
   if (none_match) co_return Expected();
   const Bucket& bucket = object.bucket;
-  const Context context = bucket.patient();
+  const Context context = bucket.operation_context();
   auto head = co_await bucket.group->head(context, object.key, bucket.reads);
-  GODWIT_CO_TRY(const Head there, where(std::move(head), Code::not_found, kNoSuchKey));
-  if (!names_etag(*match, there.info.etag)) {
+  GODWIT_CO_TRY(const Head current, map_error(std::move(head), Code::not_found, kNoSuchKey));
+  if (!matches_etag(*match, current.info.etag)) {
     co_return refuse(kPreconditionFailed, "the object's ETag does not match If-Match");
   }
-  co_return Expected{there.version};
+  co_return Expected{current.version};
 }
 
-S3Task<Receipt> put_into(const Object& object, const transfer::Incoming& body,
-                         const WriteOptions& options) {
-  const Context context = object.bucket.patient(body.size.value_or(0));
+S3Task<Receipt> write_object(const Object& object, const transfer::Incoming& body,
+                             const WriteOptions& options) {
+  const Context context = object.bucket.operation_context(body.size.value_or(0));
   Result<Receipt> put = co_await object.bucket.group->put(context, object.key, body, options);
-  const bool is_gone = !put && put.error().code() == Code::not_found;
-  if (is_gone && body.uploaded != nullptr) co_return refuse(kNoSuchUpload, put.error().to_string());
-  co_return where(std::move(put), Code::precondition_failed,
-                  options.expected ? kPreconditionFailed : kUnavailable);
+  const bool is_missing = !put && put.error().code() == Code::not_found;
+  if (is_missing && body.uploaded != nullptr)
+    co_return refuse(kNoSuchUpload, put.error().to_string());
+  co_return map_error(std::move(put), Code::precondition_failed,
+                      options.expected ? kPreconditionFailed : kUnavailable);
 }
 
 S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range) {
@@ -97,18 +115,19 @@ S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> r
   GODWIT_CO_TRY(const ObjectName name,
                 parse_copy_source(headers.find("x-amz-copy-source").value_or("")));
   if (!call.signer.may(Right::read, name.bucket)) {
-    co_return refuse(kAccessDenied, "the access key may not read '" + name.bucket + "'");
+    co_return refuse(kAccessDenied, fmt::format("the access key may not read '{}'", name.bucket));
   }
   GODWIT_CO_TRY(Bucket bucket, co_await call.buckets.find(name.bucket, call.id));
   GODWIT_CO_TRY(const std::string key, bucket.key_of(name.key));
   bucket.reads.range = range;
-  GODWIT_CO_TRY(AdmissionControl::Share stream, call.room.for_download());
+  GODWIT_CO_TRY(AdmissionControl::Share stream, call.admission.for_download());
   auto read = co_await bucket.group->get(bucket.context, key, bucket.reads);
-  GODWIT_CO_TRY(group::Answer got, where(std::move(read), Code::not_found, kNoSuchKey));
-  if (judge_conditions(headers, "x-amz-copy-source-", got.object.info) != Verdict::holds) {
+  GODWIT_CO_TRY(group::Answer source, map_error(std::move(read), Code::not_found, kNoSuchKey));
+  if (evaluate_conditions(headers, "x-amz-copy-source-", source.object.info) !=
+      ConditionResult::met) {
     co_return refuse(kPreconditionFailed, "a precondition on the copy source failed");
   }
-  co_return OpenSource{std::move(got.object), std::move(stream)};
+  co_return OpenSource{std::move(source.object), std::move(stream)};
 }
 
 }  // namespace godwit::gateway

@@ -3,9 +3,9 @@
 #include <optional>
 #include <string>
 
+#include "gateway/admission_control.h"
 #include "gateway/buckets.h"
 #include "gateway/payload.h"
-#include "gateway/room.h"
 #include "gateway/xml.h"
 
 /// The S3 operations. Source: docs.aws.amazon.com, Amazon S3 API Reference, "Actions".
@@ -16,20 +16,44 @@ struct Call {
   World& world;
   const Config& config;
   Buckets& buckets;
-  AdmissionControl& room;
+  AdmissionControl& admission;
   http::Exchange& exchange;
-  const std::string& id;
+  const std::string& id;  ///< request ID
   const Request& request;
-  const AccessKey& signer;
+  const AccessKey& signer;  ///< the access key that signed the request
   Payload& payload;
+
+  /// Returns a response with the common headers and no body.
+  [[nodiscard]] http::Answer response(unsigned status = 200) const;
+  /// Returns a 200 response whose body is `document`.
+  [[nodiscard]] http::Answer xml_response(const std::string& document) const;
+  /// Returns the response to a stored object or part. REQUIRES: `payload` has been read to its end.
+  [[nodiscard]] http::Answer upload_response(const std::string& etag) const;
+  /// Resolves the bucket that the request addresses. Errors: see `Buckets::find`.
+  [[nodiscard]] S3Task<Bucket> bucket() const { return buckets.find(request.bucket, id); }
 };
 
 /// Returns a response with the common headers: Date, Server and the request ID.
-[[nodiscard]] http::Answer answer_of(World& world, const std::string& id, unsigned status = 200);
-[[nodiscard]] http::Answer with_document(http::Answer answer, const std::string& document);
+[[nodiscard]] http::Answer new_response(World& world, const std::string& id, unsigned status = 200);
+/// Sets the body of `response` to an XML document, adding the XML declaration.
+[[nodiscard]] http::Answer with_document(http::Answer response, const std::string& document);
 
 /// The result of an operation. The response is not sent if the operation already streamed its own.
 using Reply = S3Task<http::Answer>;
+
+/// Maps the requests of one form to the function that serves them.
+struct Route {
+  enum class Level : std::uint8_t { service, bucket, object };
+
+  std::string_view method;
+  Level level;
+  std::string_view selector;  ///< query parameter that selects this route, if any
+  Right right;                ///< required permission on the bucket
+  Reply (*handler)(const Call&);
+  std::string_view parameters = {};  ///< other allowed parameters, separated by spaces
+};
+/// Routes a request. Fails with NotImplemented for an unsupported operation, parameter or header.
+[[nodiscard]] S3Result<const Route*> find_route(const Request& request);
 
 /// Responds with the XML document that `work` produces. If `work` is slow, sends status 200 early
 /// and then periodic spaces to keep the client from timing out. An error is then reported in the
@@ -41,17 +65,18 @@ struct Object {
   Bucket bucket;
   std::string key;  ///< includes the bucket's prefix
 };
-[[nodiscard]] S3Task<Object> object_of(const Call& call);
+[[nodiscard]] S3Task<Object> resolve_object(const Call& call);
 
 /// Converts a write's `If-Match` or `If-None-Match` to a precondition. `If-Match` costs a HEAD.
-[[nodiscard]] S3Task<std::optional<Expected>> expected_of(const Call& call, const Object& object);
+[[nodiscard]] S3Task<std::optional<Expected>> write_precondition(const Call& call,
+                                                                 const Object& object);
 /// Writes an object. Fails with PreconditionFailed if `options.expected` is not met.
-[[nodiscard]] S3Task<Receipt> put_into(const Object& object, const transfer::Incoming& body,
-                                       const WriteOptions& options);
+[[nodiscard]] S3Task<Receipt> write_object(const Object& object, const transfer::Incoming& body,
+                                           const WriteOptions& options);
 /// The opened source object of a copy.
 struct OpenSource {
   GetResult object;
-  AdmissionControl::Share stream;
+  AdmissionControl::Share stream;  ///< counts the read against the limit on downloads
 };
 /// Opens the object in `x-amz-copy-source`, checking read permission and the copy conditions.
 [[nodiscard]] S3Task<OpenSource> open_copy_source(const Call& call, std::optional<ByteRange> range);
@@ -65,18 +90,18 @@ struct OpenSource {
 [[nodiscard]] Reply get_versioning(const Call& call);
 [[nodiscard]] Reply list_objects(const Call& call);
 /// Encodes a key or prefix for a listing, according to `encoding-type`.
-[[nodiscard]] std::string listed_name(const Request& request, std::string_view name);
+[[nodiscard]] std::string encode_listed_name(const Request& request, std::string_view name);
 
 // object_calls.cc
-[[nodiscard]] Reply get_object(const Call& call);
+[[nodiscard]] Reply get_object(const Call& call);  ///< also HeadObject
 [[nodiscard]] Reply get_tags(const Call& call);
-[[nodiscard]] Reply put_object(const Call& call);
+[[nodiscard]] Reply put_object(const Call& call);  ///< also CopyObject
 [[nodiscard]] Reply delete_object(const Call& call);
 [[nodiscard]] Reply delete_objects(const Call& call);
 
 // upload_calls.cc
 [[nodiscard]] Reply create_upload(const Call& call);
-[[nodiscard]] Reply put_part(const Call& call);
+[[nodiscard]] Reply put_part(const Call& call);  ///< also UploadPartCopy
 [[nodiscard]] Reply list_parts(const Call& call);
 [[nodiscard]] Reply complete_upload(const Call& call);
 [[nodiscard]] Reply abort_upload(const Call& call);

@@ -1,5 +1,7 @@
 #include "gateway/chunk_decoder.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cstring>
@@ -12,7 +14,7 @@ namespace godwit::gateway {
 namespace {
 
 constexpr std::size_t kMaxLineLength = 256;
-/// Includes empty lines, whose number varies between clients.
+/// Maximum lines after the last chunk, including empty lines, whose number varies between clients.
 constexpr std::size_t kMaxTrailerLines = 8;
 
 std::unexpected<S3Error> invalid_chunking(const char* why) {
@@ -25,13 +27,13 @@ S3Result<std::size_t> ChunkDecoder::decode(MutableByteSpan bytes) {
   std::size_t count = 0;
   for (std::size_t at = 0; at < bytes.size();) {
     if (state_ == State::bytes) {
-      const auto size = static_cast<std::size_t>(std::min<Bytes>(left_, bytes.size() - at));
+      const auto size = static_cast<std::size_t>(std::min<Bytes>(remaining_, bytes.size() - at));
       if (signer_) hash_.update(bytes.subspan(at, size));
       if (at != count) std::memmove(&bytes[count], &bytes[at], size);
       count += size;
       at += size;
-      left_ -= size;
-      if (left_ == 0) state_ = State::end_of_chunk;
+      remaining_ -= size;
+      if (remaining_ == 0) state_ = State::end_of_chunk;
       continue;
     }
     const char next = static_cast<char>(bytes[at++]);
@@ -41,31 +43,31 @@ S3Result<std::size_t> ChunkDecoder::decode(MutableByteSpan bytes) {
       continue;
     }
     if (line_.ends_with('\r')) line_.pop_back();
-    GODWIT_CHECK(take_line(line_));
+    GODWIT_CHECK(parse_line(line_));
     line_.clear();
   }
   return count;
 }
 
-S3Result<void> ChunkDecoder::take_line(std::string_view line) {
-  if (state_ == State::size) return take_size(line);
-  if (state_ == State::trailer) return take_trailer(line);
+S3Result<void> ChunkDecoder::parse_line(std::string_view line) {
+  if (state_ == State::size) return parse_chunk_header(line);
+  if (state_ == State::trailer) return parse_trailer(line);
   if (!line.empty()) return invalid_chunking("a chunk is longer than its declared size");
   state_ = State::size;
   return check_chunk();
 }
 
-S3Result<void> ChunkDecoder::take_size(std::string_view line) {
+S3Result<void> ChunkDecoder::parse_chunk_header(std::string_view line) {
   constexpr std::string_view kSignature = ";chunk-signature=";
-  const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), left_, 16);
+  const auto [end, error] = std::from_chars(line.data(), line.data() + line.size(), remaining_, 16);
   const std::string_view rest = line.substr(static_cast<std::size_t>(end - line.data()));
   if (error != std::errc() || (signer_ ? !rest.starts_with(kSignature) : !rest.empty())) {
     return invalid_chunking(
         "a chunk header has an invalid size, or a missing or unexpected signature");
   }
   if (signer_) signature_ = rest.substr(kSignature.size());
-  state_ = left_ > 0 ? State::bytes : State::trailer;
-  if (left_ > 0) return {};
+  state_ = remaining_ > 0 ? State::bytes : State::trailer;
+  if (remaining_ > 0) return {};
   return check_chunk();
 }
 
@@ -76,7 +78,7 @@ S3Result<void> ChunkDecoder::check_chunk() {
   return refuse(kChunkSignatureMismatch, "a chunk's signature does not match");
 }
 
-S3Result<void> ChunkDecoder::take_trailer(std::string_view line) {
+S3Result<void> ChunkDecoder::parse_trailer(std::string_view line) {
   if (++trailer_lines_ > kMaxTrailerLines)
     return invalid_chunking("too many lines follow the last chunk");
   if (line.empty()) return {};
@@ -91,8 +93,8 @@ S3Result<void> ChunkDecoder::take_trailer(std::string_view line) {
   }
   if (!signer_ || name != "x-amz-trailer-signature")
     return invalid_chunking("there are several trailers");
-  is_trailer_signed_ =
-      is_same_secret(value, signer_->sign_trailer(trailer_.first + ":" + trailer_.second + "\n"));
+  is_trailer_signed_ = is_same_secret(
+      value, signer_->sign_trailer(fmt::format("{}:{}\n", trailer_.first, trailer_.second)));
   if (is_trailer_signed_) return {};
   return refuse(kChunkSignatureMismatch, "the trailer's signature does not match");
 }

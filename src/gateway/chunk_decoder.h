@@ -32,15 +32,15 @@ class ChunkDecoder {
  private:
   enum class State : std::uint8_t { size, bytes, end_of_chunk, trailer };
 
-  [[nodiscard]] S3Result<void> take_line(std::string_view line);
-  [[nodiscard]] S3Result<void> take_size(std::string_view line);
-  [[nodiscard]] S3Result<void> take_trailer(std::string_view line);
+  [[nodiscard]] S3Result<void> parse_line(std::string_view line);
+  [[nodiscard]] S3Result<void> parse_chunk_header(std::string_view line);
+  [[nodiscard]] S3Result<void> parse_trailer(std::string_view line);
   [[nodiscard]] S3Result<void> check_chunk();
 
   std::optional<http::ChunkSigner> signer_;
   State state_ = State::size;
   std::string line_;
-  Bytes left_ = 0;         ///< bytes remaining in the current chunk
+  Bytes remaining_ = 0;    ///< bytes remaining in the current chunk
   std::string signature_;  ///< claimed signature of the current chunk
   Sha hash_{Sha::Kind::sha256};
   http::Headers::Field trailer_;

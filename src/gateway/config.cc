@@ -1,5 +1,7 @@
 #include "gateway/config.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -11,36 +13,38 @@ bool names_bucket(std::string_view pattern, std::string_view bucket) {
 }
 
 bool AccessKey::may(Right right, std::string_view bucket) const {
-  const auto has = [bucket](const std::vector<std::string>& patterns) {
+  const auto matches = [bucket](const std::vector<std::string>& patterns) {
     return std::ranges::any_of(patterns,
-                               [bucket](const auto& each) { return names_bucket(each, bucket); });
+                               [&](const auto& pattern) { return names_bucket(pattern, bucket); });
   };
   switch (right) {
-    case Right::read: return has(read);
-    case Right::write: return has(write);
-    case Right::remove: return has(remove);
-    case Right::list: return has(list);
-    case Right::any: return has(read) || has(write) || has(remove) || has(list);
+    case Right::read: return matches(read);
+    case Right::write: return matches(write);
+    case Right::remove: return matches(remove);
+    case Right::list: return matches(list);
+    case Right::any: return matches(read) || matches(write) || matches(remove) || matches(list);
   }
   std::unreachable();
 }
 
 bool Config::uses(const std::string& group) const {
-  return group == new_buckets_in ||
-         std::ranges::any_of(buckets, [&](const auto& each) { return each.second.group == group; });
+  return group == new_buckets_in || std::ranges::any_of(buckets, [&](const auto& entry) {
+           return entry.second.group == group;
+         });
 }
 
 Result<void> check_bucket_name(std::string_view name) {
-  const auto is_plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
-  const auto is_legal = [&](char c) { return is_plain(c) || c == '.' || c == '-'; };
-  const bool has_size = name.size() >= 3 && name.size() <= 63;
-  if (has_size && is_plain(name.front()) && is_plain(name.back()) &&
+  const auto is_alphanumeric = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+  };
+  const auto is_legal = [&](char c) { return is_alphanumeric(c) || c == '.' || c == '-'; };
+  const bool has_valid_size = name.size() >= 3 && name.size() <= 63;
+  if (has_valid_size && is_alphanumeric(name.front()) && is_alphanumeric(name.back()) &&
       std::ranges::all_of(name, is_legal)) {
     return {};
   }
-  return fail(
-      Error(Code::invalid_argument, "'" + std::string(name) + "' is not a valid bucket name")
-          .with_hint("use 3 to 63 lower-case letters, digits, dots and hyphens"));
+  return fail(Error(Code::invalid_argument, fmt::format("'{}' is not a valid bucket name", name))
+                  .with_hint("use 3 to 63 lower-case letters, digits, dots and hyphens"));
 }
 
 }  // namespace godwit::gateway

@@ -10,7 +10,7 @@
 
 namespace godwit::gateway {
 
-/// The permission that an operation requires.
+/// The permission that an operation requires. `any` is met by each of the other permissions.
 enum class Right : std::uint8_t { read, write, remove, list, any };
 
 /// An S3 access key and its permissions.
@@ -32,14 +32,16 @@ struct BucketPlace {
   std::string prefix = {};  ///< prepended to every key
 };
 
+/// The gateway's part of the [s3] table.
 struct Config {
   std::string region = "us-east-1";  ///< reported to clients, which may sign for any region
   std::string domain = {};  ///< for `BUCKET.DOMAIN` hosts; empty allows only path-style URLs
   std::vector<AccessKey> keys = {};
   std::map<std::string, BucketPlace, std::less<>> buckets = {};
-  std::string new_buckets_in =
-      {};  ///< group for client-created buckets; empty disables CreateBucket
+  /// The group for client-created buckets. Empty disables CreateBucket.
+  std::string new_buckets_in = {};
 
+  /// Returns true if `group` holds a configured bucket or the client-created buckets.
   [[nodiscard]] bool uses(const std::string& group) const;
 };
 

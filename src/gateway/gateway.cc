@@ -1,5 +1,7 @@
 #include "gateway/gateway.h"
 
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "http/stream.h"
@@ -7,32 +9,8 @@
 namespace godwit::gateway {
 namespace {
 
-Reply carry_out(Operation operation, const Call& call) {
-  switch (operation) {
-    case Operation::list_buckets: return list_buckets(call);
-    case Operation::create_bucket: return create_bucket(call);
-    case Operation::head_bucket: return head_bucket(call);
-    case Operation::delete_bucket: return delete_bucket(call);
-    case Operation::get_location: return get_location(call);
-    case Operation::get_versioning: return get_versioning(call);
-    case Operation::list_objects: return list_objects(call);
-    case Operation::delete_objects: return delete_objects(call);
-    case Operation::list_uploads: return list_uploads(call);
-    case Operation::get_object: return get_object(call);
-    case Operation::get_tags: return get_tags(call);
-    case Operation::put_object: return put_object(call);
-    case Operation::delete_object: return delete_object(call);
-    case Operation::create_upload: return create_upload(call);
-    case Operation::put_part: return put_part(call);
-    case Operation::list_parts: return list_parts(call);
-    case Operation::complete_upload: return complete_upload(call);
-    case Operation::abort_upload: return abort_upload(call);
-  }
-  std::unreachable();
-}
-
 /// Returns the permission's name as used in the config.
-const char* word_for(Right right) {
+const char* permission_name(Right right) {
   switch (right) {
     case Right::read: return "read";
     case Right::write: return "write";
@@ -53,9 +31,9 @@ S3Code code_of_status(unsigned status) {
 
 }  // namespace
 
-struct Gateway::Admitted {
+struct Gateway::SignedRequest {
   Request request;
-  Authenticated by;
+  Authenticated authenticated;
 };
 
 Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
@@ -64,70 +42,71 @@ Gateway::Gateway(World& world, Config config, Groups groups, LogSink& log)
       config_(std::move(config)),
       authenticator_(config_.keys),
       buckets_(config_, std::move(groups), stopped_.token()),
-      room_(world) {}
+      admission_(world) {}
 
 Result<void> Gateway::listen(http::ServerOptions options, const ServerFactory& make_server) {
   options.refuse = [this](unsigned status, const std::string& why) {
-    return refusal_of({code_of_status(status), why}, new_request_id());
+    return error_response({code_of_status(status), why}, new_request_id());
   };
   GODWIT_TRY(server_, make_server(world_, std::move(options),
-                                  [this](http::Exchange& exchange) { return answer(exchange); }));
+                                  [this](http::Exchange& exchange) { return handle(exchange); }));
   return {};
 }
 
 asio::awaitable<void> Gateway::stop(Duration grace) {
   if (!server_) co_return;
-  http::Alarm impatience(world_, world_.mono_now() + grace, [this] { stopped_.cancel(); });
+  http::Alarm grace_timer(world_, world_.mono_now() + grace, [this] { stopped_.cancel(); });
   co_await server_->stop(grace);
-  (void)co_await impatience.stop();
+  (void)co_await grace_timer.stop();
 }
 
-asio::awaitable<void> Gateway::answer(http::Exchange& exchange) {
+asio::awaitable<void> Gateway::handle(http::Exchange& exchange) {
   const std::string id = new_request_id();
   S3Result<http::Answer> reply = co_await serve(exchange, id);
-  note(exchange.head(), id, reply);
+  log_request(exchange.head(), id, reply);
   // The response has already started. If it failed, the server aborts the connection.
   if (exchange.answered()) co_return;
-  http::Answer whole = reply ? *std::move(reply) : refusal_of(reply.error(), id);
-  (void)co_await exchange.respond(std::move(whole));
+  http::Answer response = reply ? *std::move(reply) : error_response(reply.error(), id);
+  // A failure means that the client has disconnected, so nobody is left to notify.
+  std::ignore = co_await exchange.respond(std::move(response));
 }
 
 /// Parses and authenticates a request. The client signed the host name that it used, which a proxy
 /// either preserves in Host or reports in X-Forwarded-Host.
-S3Result<Gateway::Admitted> Gateway::admit(const http::RequestHead& head) {
-  const auto admit_at = [&](std::string_view host) -> S3Result<Admitted> {
+S3Result<Gateway::SignedRequest> Gateway::authenticate(const http::RequestHead& head) {
+  const auto authenticate_for = [&](std::string_view host) -> S3Result<SignedRequest> {
     GODWIT_TRY(Request request, parse_request(head, host, config_.domain));
-    GODWIT_TRY(Authenticated by, authenticator_.check(request, world_.wall_now()));
-    return Admitted{std::move(request), std::move(by)};
+    GODWIT_TRY(Authenticated authenticated, authenticator_.check(request, world_.wall_now()));
+    return SignedRequest{std::move(request), std::move(authenticated)};
   };
-  auto admitted = admit_at(head.headers.find("Host").value_or(""));
-  if (admitted || admitted.error().code != kSignatureMismatch) return admitted;
+  auto signed_request = authenticate_for(head.headers.find("Host").value_or(""));
+  if (signed_request || signed_request.error().code != kSignatureMismatch) return signed_request;
   const auto forwarded = head.headers.find("X-Forwarded-Host");
-  return forwarded ? admit_at(forwarded->substr(0, forwarded->find(','))) : admitted;
+  return forwarded ? authenticate_for(forwarded->substr(0, forwarded->find(','))) : signed_request;
 }
 
 Reply Gateway::serve(http::Exchange& exchange, const std::string& id) {
-  GODWIT_CO_TRY(const Admitted admitted, admit(exchange.head()));
+  GODWIT_CO_TRY(const SignedRequest signed_request, authenticate(exchange.head()));
   exchange.mark_authenticated();
-  const Request& request = admitted.request;
-  const AccessKey& key = *admitted.by.key;
-  GODWIT_CO_TRY(const RoutedOperation asked, operation_of(request));
-  if (!request.bucket.empty() && !key.may(asked.right, request.bucket)) {
-    co_return refuse(kAccessDenied, "the access key '" + key.id + "' may not " +
-                                        word_for(asked.right) + " in '" + request.bucket + "'");
+  const Request& request = signed_request.request;
+  const AccessKey& key = *signed_request.authenticated.key;
+  GODWIT_CO_TRY(const Route* route, find_route(request));
+  if (!request.bucket.empty() && !key.may(route->right, request.bucket)) {
+    co_return refuse(kAccessDenied, fmt::format("the access key '{}' may not {} in '{}'", key.id,
+                                                permission_name(route->right), request.bucket));
   }
-  GODWIT_CO_TRY(const auto payload, Payload::open(exchange, request, admitted.by));
-  const Call call{world_, config_, buckets_, room_, exchange, id, request, key, *payload};
-  S3Result<http::Answer> reply = co_await carry_out(asked.operation, call);
+  GODWIT_CO_TRY(const auto payload, Payload::open(exchange, request, signed_request.authenticated));
+  const Call call{world_, config_, buckets_, admission_, exchange, id, request, key, *payload};
+  S3Result<http::Answer> reply = co_await route->handler(call);
   // Prefer the payload's specific error: the store only knows that reading the body failed.
   if (const auto& why = payload->refusal()) co_return std::unexpected(*why);
   co_return reply;
 }
 
-http::Answer Gateway::refusal_of(const S3Error& error, const std::string& id) {
-  http::Answer answer = answer_of(world_, id, error.code.status);
-  if (error.code.status == kUnavailable.status) answer.headers.add("Retry-After", "1");
-  return with_document(std::move(answer), error_document(error, id));
+http::Answer Gateway::error_response(const S3Error& error, const std::string& id) {
+  http::Answer response = new_response(world_, id, error.code.status);
+  if (error.code.status == kUnavailable.status) response.headers.add("Retry-After", "1");
+  return with_document(std::move(response), error_document(error, id));
 }
 
 std::string Gateway::new_request_id() {
@@ -136,11 +115,11 @@ std::string Gateway::new_request_id() {
 }
 
 /// Logs a request. Omits the query string, because a presigned URL's query is a credential.
-void Gateway::note(const http::RequestHead& head, const std::string& id,
-                   const S3Result<http::Answer>& reply) {
+void Gateway::log_request(const http::RequestHead& head, const std::string& id,
+                          const S3Result<http::Answer>& reply) {
   const unsigned status = reply ? reply->status : reply.error().code.status;
-  const bool is_ours = status >= 500 && status != kNotImplemented.status;
-  const LogLevel level = is_ours ? LogLevel::warning : LogLevel::debug;
+  const bool is_server_fault = status >= 500 && status != kNotImplemented.status;
+  const LogLevel level = is_server_fault ? LogLevel::warning : LogLevel::debug;
   if (!log_.wants(level)) return;
   log_.write(level, "s3 request",
              {{"method", head.method},

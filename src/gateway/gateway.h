@@ -35,15 +35,15 @@ class Gateway {
   [[nodiscard]] asio::awaitable<void> stop(Duration grace);
 
  private:
-  struct Admitted;
+  struct SignedRequest;
 
-  [[nodiscard]] asio::awaitable<void> answer(http::Exchange& exchange);
-  [[nodiscard]] S3Result<Admitted> admit(const http::RequestHead& head);
+  [[nodiscard]] asio::awaitable<void> handle(http::Exchange& exchange);
+  [[nodiscard]] S3Result<SignedRequest> authenticate(const http::RequestHead& head);
   [[nodiscard]] Reply serve(http::Exchange& exchange, const std::string& id);
-  [[nodiscard]] http::Answer refusal_of(const S3Error& error, const std::string& id);
+  [[nodiscard]] http::Answer error_response(const S3Error& error, const std::string& id);
   [[nodiscard]] std::string new_request_id();
-  void note(const http::RequestHead& head, const std::string& id,
-            const S3Result<http::Answer>& reply);
+  void log_request(const http::RequestHead& head, const std::string& id,
+                   const S3Result<http::Answer>& reply);
 
   World& world_;
   LogSink& log_;
@@ -51,7 +51,7 @@ class Gateway {
   CancelSource stopped_;
   Authenticator authenticator_;
   Buckets buckets_;
-  AdmissionControl room_;
+  AdmissionControl admission_;
   std::unique_ptr<http::Server> server_;
 };
 

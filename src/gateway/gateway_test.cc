@@ -17,8 +17,8 @@ TEST_F(GatewayTest, put_stores_the_object_below_the_bucket_prefix_and_replicates
 }
 
 TEST_F(GatewayTest, objects_round_trip_at_every_buffering_threshold) {
-  for (const Bytes size : {Bytes{0}, AdmissionControl::kSmall + 1, 256 * kKiB - 1, 256 * kKiB,
-                           600 * kKiB, transfer::kMaxBufferedBody}) {
+  for (const Bytes size : {Bytes{0}, AdmissionControl::kMaxExemptSize + 1, 256 * kKiB - 1,
+                           256 * kKiB, 600 * kKiB, transfer::kMaxBufferedBody}) {
     const std::string body = pattern(size);
     EXPECT_EQ(send({"PUT", "/data/k", body}).header("ETag"), test::single_part_etag(body)) << size;
     EXPECT_TRUE(get("/data/k") == body) << size;

@@ -16,11 +16,11 @@ std::string resume_after(const PageQuery& query, const std::string& key) {
 }
 
 /// Adds `entry` or its common prefix to the page. Returns false if it does not fit.
-bool add_entry(const PageQuery& query, ListEntry entry, Page& page) {
+bool add_entry(const PageQuery& query, ListEntry entry, ListPage& page) {
   const std::string_view common = query.common_prefix(entry.key);
   if (!common.empty()) entry = {.key = std::string(common), .is_prefix = true};
   if (entry.key <= (page.entries.empty() ? query.after : page.entries.back().key)) return true;
-  if (page.entries.size() == query.most) return false;
+  if (page.entries.size() == query.max_entries) return false;
   page.entries.push_back(std::move(entry));
   return true;
 }
@@ -33,15 +33,15 @@ std::string_view PageQuery::common_prefix(std::string_view key) const {
   return found == std::string_view::npos ? "" : key.substr(0, found + delimiter.size());
 }
 
-Task<Page> list_page(const Context& context, const OpenListing& open, const PageQuery& query) {
-  Page page;
-  if (query.most == 0) co_return page;
+Task<ListPage> list_page(const Context& context, const OpenListing& open, const PageQuery& query) {
+  ListPage page;
+  if (query.max_entries == 0) co_return page;
   // Stores support the delimiter '/' natively.
   const bool is_by_level = query.delimiter == "/";
   ListOptions range{.prefix = query.prefix,
                     .start_after = is_by_level ? query.after : resume_after(query, query.after),
                     .depth = is_by_level ? Depth::level : Depth::all,
-                    .page_size = std::min(query.most + 1, kFullPage)};
+                    .page_size = std::min(query.max_entries + 1, kMaxPageSize)};
   std::unique_ptr<Listing> listing = open(range);
   while (!page.is_truncated) {
     GODWIT_CO_TRY(std::vector<ListEntry> entries, co_await listing->next(context));
@@ -49,7 +49,7 @@ Task<Page> list_page(const Context& context, const OpenListing& open, const Page
     range.start_after = resume_after(query, entries.back().key);
     if (!is_by_level && range.start_after != entries.back().key) listing = open(range);
     const auto add = [&](ListEntry& entry) { return add_entry(query, std::move(entry), page); };
-    page.is_truncated = !std::ranges::all_of(entries, add) || page.entries.size() == kFullPage;
+    page.is_truncated = !std::ranges::all_of(entries, add) || page.entries.size() == kMaxPageSize;
   }
   co_return page;
 }

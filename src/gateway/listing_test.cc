@@ -31,7 +31,7 @@ class Pages : public testing::Test {
     const PutOptions options;
     ASSERT_TRUE(test::run_task(world_, store_->put(context_, key, {&nothing, 0}, options)));
   }
-  Page page_of(const PageQuery& query) {
+  ListPage page_of(const PageQuery& query) {
     const OpenListing open = [this](const ListOptions& range) {
       return std::make_unique<Counted>(store_->list(range), read_);
     };
@@ -51,10 +51,11 @@ TEST_F(Pages, a_common_prefix_costs_one_seek_regardless_of_its_size) {
   put("c");
   for (const char* delimiter : {"/", "--"}) {
     read_ = 0;
-    const Page first = page_of({.delimiter = delimiter, .most = 2});
+    const ListPage first = page_of({.delimiter = delimiter, .max_entries = 2});
     ASSERT_EQ(first.entries.size(), 2U);
     EXPECT_TRUE(first.is_truncated && first.entries[1].is_prefix);
-    const Page rest = page_of({.delimiter = delimiter, .after = first.entries[1].key, .most = 2});
+    const ListPage rest =
+        page_of({.delimiter = delimiter, .after = first.entries[1].key, .max_entries = 2});
     ASSERT_EQ(rest.entries.size(), 1U);
     EXPECT_EQ(rest.entries[0].key, "c");
     EXPECT_FALSE(rest.is_truncated);
@@ -63,16 +64,16 @@ TEST_F(Pages, a_common_prefix_costs_one_seek_regardless_of_its_size) {
 }
 
 TEST_F(Pages, a_full_page_is_one_page_of_the_store) {
-  for (std::size_t i = 0; i < 2 * kFullPage; ++i) put(std::to_string(i));
-  const Page page = page_of({});
+  for (std::size_t i = 0; i < 2 * kMaxPageSize; ++i) put(std::to_string(i));
+  const ListPage page = page_of({});
   EXPECT_TRUE(page.is_truncated);
-  EXPECT_EQ(page.entries.size(), kFullPage);
-  EXPECT_EQ(read_, kFullPage);
+  EXPECT_EQ(page.entries.size(), kMaxPageSize);
+  EXPECT_EQ(read_, kMaxPageSize);
 }
 
 TEST_F(Pages, a_key_after_the_highest_character_does_not_repeat_its_prefix) {
   for (const char* key : {"a-1", "a-2", "a-3", "a-\U0010ffffz", "b"}) put(key);
-  const Page page = page_of({.delimiter = "-", .most = 2});
+  const ListPage page = page_of({.delimiter = "-", .max_entries = 2});
   ASSERT_EQ(page.entries.size(), 2U);
   EXPECT_EQ(page.entries[1].key, "b");
 }

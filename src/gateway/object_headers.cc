@@ -1,5 +1,7 @@
 #include "gateway/object_headers.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -15,18 +17,18 @@ namespace {
 
 constexpr Bytes kMaxMetadataSize = 2 * kKiB;
 constexpr std::size_t kMaxTags = 10;
-/// Larger than any object.
-constexpr Bytes kToTheEnd = Bytes{1} << 62;
+/// The end of an open range: beyond any object, but small enough not to overflow.
+constexpr Bytes kMaxOffset = Bytes{1} << 62;
 
 /// Removes "aws-chunked" from a Content-Encoding, because the body is stored decoded.
-std::string without_frames(std::string_view codings) {
+std::string without_aws_chunked(std::string_view codings) {
   if (!codings.contains("aws-chunked")) return std::string(codings);
-  std::string left;
+  std::string remaining;
   while (!codings.empty()) {
     const std::string_view coding = trim(take_until(codings, ','));
-    if (coding != "aws-chunked") left.append(left.empty() ? "" : ",").append(coding);
+    if (coding != "aws-chunked") remaining.append(remaining.empty() ? "" : ",").append(coding);
   }
-  return left;
+  return remaining;
 }
 
 S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
@@ -39,7 +41,7 @@ S3Result<void> add_user_metadata(const Request& request, Metadata& metadata) {
     }
     // Metadata from a presigned URL's query may contain characters that are illegal in headers.
     if (!http::is_field_name(name) || !http::is_field_value(value)) {
-      return refuse(kInvalidArgument, "'" + header + "' cannot be sent as a header");
+      return refuse(kInvalidArgument, fmt::format("'{}' cannot be sent as a header", header));
     }
     const auto [field, is_new] = metadata.user.try_emplace(name);
     field->second.append(is_new ? "" : ",").append(value);
@@ -57,7 +59,7 @@ S3Result<Metadata> metadata_of(const Request& request) {
     metadata.*field = request.headers.find(name).value_or("");
   }
   metadata.storage_class.clear();  // each store uses its own storage class
-  metadata.content_encoding = without_frames(metadata.content_encoding);
+  metadata.content_encoding = without_aws_chunked(metadata.content_encoding);
   GODWIT_CHECK(add_user_metadata(request, metadata));
   GODWIT_TRY(const Query tags, parse_query(request.headers.find("x-amz-tagging").value_or("")));
   const auto is_legal = [](const auto& tag) {
@@ -71,11 +73,11 @@ S3Result<Metadata> metadata_of(const Request& request) {
   return metadata;
 }
 
-void describe(const ObjectInfo& object, const Request& request, http::Headers& answer) {
+void add_object_headers(const ObjectInfo& object, const Request& request, http::Headers& response) {
   const Metadata& metadata = object.metadata;
-  answer.add("ETag", quoted(object.etag));
-  answer.add("Last-Modified", http::http_date(object.modified));
-  answer.add("Accept-Ranges", "bytes");
+  response.add("ETag", quoted(object.etag));
+  response.add("Last-Modified", http::http_date(object.modified));
+  response.add("Accept-Ranges", "bytes");
   for (const auto& [name, field] : s3::kFields) {
     if (field == &Metadata::storage_class) continue;
     std::string_view value = metadata.*field;
@@ -83,35 +85,35 @@ void describe(const ObjectInfo& object, const Request& request, http::Headers& a
     if (!request.query.empty()) {
       value = request.parameter("response-" + std::string(name)).value_or(value);
     }
-    if (!value.empty()) answer.add(name, std::string(value));
+    if (!value.empty()) response.add(name, std::string(value));
   }
   for (const auto& [name, value] : metadata.user) {
-    answer.add(std::string(s3::kUserPrefix) + name, value);
+    response.add(std::string(s3::kUserPrefix) + name, value);
   }
   if (!metadata.tags.empty()) {
-    answer.add("x-amz-tagging-count", std::to_string(metadata.tags.size()));
+    response.add("x-amz-tagging-count", std::to_string(metadata.tags.size()));
   }
 }
 
-std::optional<ByteRange> WantedRange::within(Bytes object) const {
+std::optional<ByteRange> RequestedRange::within(Bytes object) const {
   const Bytes offset = first.value_or(object - std::min(size, object));
   if (offset >= object) return std::nullopt;
   return ByteRange{offset, std::min(size, object - offset)};
 }
 
-std::optional<WantedRange> parse_range(std::string_view text) {
+std::optional<RequestedRange> parse_range(std::string_view text) {
   constexpr std::string_view kUnit = "bytes=";
   const std::size_t dash = text.find('-');
   if (!text.starts_with(kUnit) || dash == std::string_view::npos) return std::nullopt;
   const auto first = s3::to_size(text.substr(kUnit.size(), dash - kUnit.size()));
   const auto last = s3::to_size(text.substr(dash + 1));
-  if (dash == kUnit.size() && last) return WantedRange{std::nullopt, *last};
+  if (dash == kUnit.size() && last) return RequestedRange{std::nullopt, *last};
   if (!first || (last ? *last < *first : !text.ends_with('-'))) return std::nullopt;
-  const Bytes begin = std::min(*first, kToTheEnd);
-  return WantedRange{begin, std::min(last.value_or(kToTheEnd), kToTheEnd) - begin + 1};
+  const Bytes begin = std::min(*first, kMaxOffset);
+  return RequestedRange{begin, std::min(last.value_or(kMaxOffset), kMaxOffset) - begin + 1};
 }
 
-bool names_etag(std::string_view list, std::string_view etag) {
+bool matches_etag(std::string_view list, std::string_view etag) {
   while (!list.empty()) {
     const std::string_view item = trim(take_until(list, ','));
     if (item == "*" || s3::unquote(item.substr(item.starts_with("W/") ? 2 : 0)) == etag)
@@ -120,25 +122,26 @@ bool names_etag(std::string_view list, std::string_view etag) {
   return false;
 }
 
-Verdict judge_conditions(const http::Headers& request, std::string_view before,
-                         const ObjectInfo& object) {
-  const auto said = [&](std::string_view name) {
-    return before.empty() ? request.find(name) : request.find(std::string(before).append(name));
+ConditionResult evaluate_conditions(const http::Headers& request, std::string_view header_prefix,
+                                    const ObjectInfo& object) {
+  const auto header = [&](std::string_view name) {
+    return header_prefix.empty() ? request.find(name)
+                                 : request.find(std::string(header_prefix).append(name));
   };
   const auto time = [&](std::string_view name) {
-    return s3::parse_http_date(said(name).value_or(""));
+    return s3::parse_http_date(header(name).value_or(""));
   };
   const WallTime modified = std::chrono::floor<std::chrono::seconds>(object.modified);
-  if (const auto etags = said("if-match")) {
-    if (!names_etag(*etags, object.etag)) return Verdict::failed;
+  if (const auto etags = header("if-match")) {
+    if (!matches_etag(*etags, object.etag)) return ConditionResult::failed;
   } else if (modified > time("if-unmodified-since").value_or(modified)) {
-    return Verdict::failed;
+    return ConditionResult::failed;
   }
-  if (const auto etags = said("if-none-match")) {
-    return names_etag(*etags, object.etag) ? Verdict::not_modified : Verdict::holds;
+  if (const auto etags = header("if-none-match")) {
+    return matches_etag(*etags, object.etag) ? ConditionResult::not_modified : ConditionResult::met;
   }
   const auto since = time("if-modified-since");
-  return since && modified <= *since ? Verdict::not_modified : Verdict::holds;
+  return since && modified <= *since ? ConditionResult::not_modified : ConditionResult::met;
 }
 
 }  // namespace godwit::gateway

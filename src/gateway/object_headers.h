@@ -14,10 +14,10 @@ namespace godwit::gateway {
 [[nodiscard]] S3Result<Metadata> metadata_of(const Request& request);
 
 /// Adds the object's headers to a GET or HEAD response, applying `response-*` query overrides.
-void describe(const ObjectInfo& object, const Request& request, http::Headers& answer);
+void add_object_headers(const ObjectInfo& object, const Request& request, http::Headers& response);
 
 /// A single byte range from a `Range` header (RFC 9110 §14.1.2).
-struct WantedRange {
+struct RequestedRange {
   std::optional<Bytes> first;  ///< absent for a suffix range (the last `size` bytes)
   Bytes size = 0;
 
@@ -26,15 +26,16 @@ struct WantedRange {
 };
 /// Parses a `Range` header. Returns nullopt for invalid or multiple ranges; the whole object is
 /// then sent, as in S3.
-[[nodiscard]] std::optional<WantedRange> parse_range(std::string_view text);
+[[nodiscard]] std::optional<RequestedRange> parse_range(std::string_view text);
 
 /// Returns true if an `If-Match` or `If-None-Match` value matches `etag`.
-[[nodiscard]] bool names_etag(std::string_view list, std::string_view etag);
+[[nodiscard]] bool matches_etag(std::string_view list, std::string_view etag);
 
-enum class Verdict : std::uint8_t { holds, not_modified, failed };
-/// Evaluates the ETag and date preconditions (RFC 9110 §13.2.2). `before` is a prefix for the
-/// header names, such as "x-amz-copy-source-".
-[[nodiscard]] Verdict judge_conditions(const http::Headers& request, std::string_view before,
-                                       const ObjectInfo& object);
+enum class ConditionResult : std::uint8_t { met, not_modified, failed };
+/// Evaluates the ETag and date preconditions (RFC 9110 §13.2.2). `header_prefix` precedes each
+/// header name, such as "x-amz-copy-source-".
+[[nodiscard]] ConditionResult evaluate_conditions(const http::Headers& request,
+                                                  std::string_view header_prefix,
+                                                  const ObjectInfo& object);
 
 }  // namespace godwit::gateway

@@ -12,7 +12,7 @@
 namespace godwit::gateway {
 namespace {
 
-constexpr std::string_view kChecksum = "x-amz-checksum-";
+constexpr std::string_view kChecksumPrefix = "x-amz-checksum-";
 constexpr Bytes kMaxPutSize = 5 * kGiB;
 /// Fits 1,000 partly escaped keys of 1,024 bytes, or 10,000 parts with checksums.
 constexpr Bytes kMaxXmlBodySize = 4 * kMiB;
@@ -41,8 +41,8 @@ std::string digest_of(const auto& crc) {
 
 /// Returns true if `header` carries a checksum value, not a checksum setting.
 bool is_checksum(std::string_view header) {
-  if (!header.starts_with(kChecksum)) return false;
-  const std::string_view kind = header.substr(kChecksum.size());
+  if (!header.starts_with(kChecksumPrefix)) return false;
+  const std::string_view kind = header.substr(kChecksumPrefix.size());
   return kind != "mode" && kind != "type" && kind != "algorithm";
 }
 
@@ -55,7 +55,7 @@ class Payload::Checksum {
 
   /// Returns null if `header` does not name a supported checksum.
   static std::unique_ptr<Checksum> of(std::string_view header) {
-    const std::string_view kind = is_checksum(header) ? header.substr(kChecksum.size()) : "";
+    const std::string_view kind = is_checksum(header) ? header.substr(kChecksumPrefix.size()) : "";
     if (kind == "crc32") return std::make_unique<Checksum>(Crc32());
     if (kind == "crc32c") return std::make_unique<Checksum>(Crc32c());
     if (kind == "crc64nvme") return std::make_unique<Checksum>(Crc64Nvme());
@@ -78,19 +78,20 @@ Payload::Payload(http::Exchange& exchange) : exchange_(exchange), size_(exchange
 Payload::~Payload() = default;
 
 S3Result<std::unique_ptr<Payload>> Payload::open(http::Exchange& exchange, const Request& request,
-                                                 const Authenticated& by) {
+                                                 const Authenticated& authenticated) {
   std::unique_ptr<Payload> payload(new Payload(exchange));
-  GODWIT_CHECK(payload->take_framing(request, by));
-  GODWIT_CHECK(payload->take_checksums(request));
+  GODWIT_CHECK(payload->parse_framing_headers(request, authenticated));
+  GODWIT_CHECK(payload->parse_checksum_headers(request));
   return payload;
 }
 
-S3Result<void> Payload::take_framing(const Request& request, const Authenticated& by) {
-  const bool has_frames = by.payload == http::kSignedChunks ||
-                          by.payload == http::kSignedChunksTrailer ||
-                          by.payload == http::kUnsignedChunksTrailer;
-  if (has_frames) {
-    chunk_decoder_.emplace(by.chunks);
+S3Result<void> Payload::parse_framing_headers(const Request& request,
+                                              const Authenticated& authenticated) {
+  const bool is_chunked = authenticated.payload == http::kSignedChunks ||
+                          authenticated.payload == http::kSignedChunksTrailer ||
+                          authenticated.payload == http::kUnsignedChunksTrailer;
+  if (is_chunked) {
+    chunk_decoder_.emplace(authenticated.chunks);
     size_ = s3::to_size(request.headers.find("x-amz-decoded-content-length").value_or(""));
     return {};
   }
@@ -98,8 +99,8 @@ S3Result<void> Payload::take_framing(const Request& request, const Authenticated
     return refuse(kInvalidRequest,
                   "aws-chunked requires a STREAMING value in x-amz-content-sha256");
   }
-  if (by.payload == http::kUnsignedPayload) return {};
-  expected_sha256_ = from_hex(by.payload).value_or("");
+  if (authenticated.payload == http::kUnsignedPayload) return {};
+  expected_sha256_ = from_hex(authenticated.payload).value_or("");
   if (expected_sha256_.size() != Sha256Digest().size()) {
     return refuse(kInvalidArgument,
                   "x-amz-content-sha256 is neither a SHA-256 nor a known keyword");
@@ -108,9 +109,9 @@ S3Result<void> Payload::take_framing(const Request& request, const Authenticated
   return {};
 }
 
-S3Result<void> Payload::take_checksums(const Request& request) {
-  if (const auto told = request.headers.find("content-md5")) {
-    expected_md5_ = from_base64(*told).value_or("");
+S3Result<void> Payload::parse_checksum_headers(const Request& request) {
+  if (const auto declared = request.headers.find("content-md5")) {
+    expected_md5_ = from_base64(*declared).value_or("");
     if (expected_md5_.size() != Md5Digest().size()) {
       return refuse(kInvalidDigest, "Content-MD5 is not a base64-encoded MD5");
     }
@@ -140,40 +141,42 @@ S3Result<Bytes> Payload::size() const {
 
 std::string Payload::md5() const { return to_hex(as_bytes(expected_md5_)); }
 
-void Payload::add_checksum_header(http::Headers& answer) const {
-  if (checksum_) answer.add(expected_checksum_.first, expected_checksum_.second);
+void Payload::add_checksum_header(http::Headers& response) const {
+  if (checksum_) response.add(expected_checksum_.first, expected_checksum_.second);
 }
 
 Task<std::size_t> Payload::read(MutableByteSpan into) {
-  if (refusal_) co_return failed(*refusal_);
+  if (refusal_) co_return reject(*refusal_);
   while (!has_ended_) {
     const Result<std::size_t> count = co_await exchange_.read(into);
     if (!count) {
-      const bool is_late = count.error().code() == Code::timed_out;
-      co_return failed({is_late ? kRequestTimeout : kIncompleteBody, count.error().message()});
+      const bool is_timeout = count.error().code() == Code::timed_out;
+      co_return reject({is_timeout ? kRequestTimeout : kIncompleteBody, count.error().message()});
     }
     if (*count == 0) {
-      if (auto whole = finish(); !whole) co_return failed(std::move(whole).error());
+      if (auto verified = finish(); !verified) co_return reject(std::move(verified).error());
       break;
     }
-    auto taken = take(into.first(*count));
-    if (!taken) co_return failed(std::move(taken).error());
-    if (*taken > 0) co_return *taken;
+    auto decoded = decode_and_hash(into.first(*count));
+    if (!decoded) co_return reject(std::move(decoded).error());
+    if (*decoded > 0) co_return *decoded;
   }
   co_return 0;
 }
 
 S3Task<std::string> Payload::read_text() {
-  co_return where(co_await read_all(*this, kMaxXmlBodySize), Code::limit_exceeded, kMalformedXml);
+  co_return map_error(co_await read_all(*this, kMaxXmlBodySize), Code::limit_exceeded,
+                      kMalformedXml);
 }
 
-S3Result<std::size_t> Payload::take(MutableByteSpan bytes) {
+S3Result<std::size_t> Payload::decode_and_hash(MutableByteSpan bytes) {
   if (chunk_decoder_) {
     GODWIT_TRY(const std::size_t count, chunk_decoder_->decode(bytes));
     bytes = bytes.first(count);
   }
-  so_far_ += bytes.size();
-  if (size_ && so_far_ > *size_) return refuse(kIncompleteBody, "the body is longer than declared");
+  bytes_read_ += bytes.size();
+  if (size_ && bytes_read_ > *size_)
+    return refuse(kIncompleteBody, "the body is longer than declared");
   if (md5_) md5_->update(bytes);
   if (sha256_) sha256_->update(bytes);
   if (checksum_) checksum_->update(bytes);
@@ -189,7 +192,7 @@ S3Result<void> Payload::finish() {
     }
     if (has_trailer_) expected_checksum_ = trailer;
   }
-  if (size_ && so_far_ != *size_)
+  if (size_ && bytes_read_ != *size_)
     return refuse(kIncompleteBody, "the body is shorter than declared");
   if (sha256_ && sha256_->finish() != expected_sha256_) {
     return refuse(kSha256Mismatch, "the body does not match x-amz-content-sha256");
@@ -203,9 +206,9 @@ S3Result<void> Payload::finish() {
   return {};
 }
 
-/// Uses invalid_argument so that the group blames the caller and does not mark a store as failing.
-std::unexpected<Error> Payload::failed(S3Error why) {
-  refusal_ = std::move(why);
+/// Records `error` and returns invalid_argument, so that the group does not blame a store.
+std::unexpected<Error> Payload::reject(S3Error error) {
+  refusal_ = std::move(error);
   return fail(Code::invalid_argument, refusal_->message);
 }
 

@@ -21,7 +21,7 @@ class Payload final : public Body {
   /// Validates the headers that describe the body. Does not read the body yet.
   [[nodiscard]] static S3Result<std::unique_ptr<Payload>> open(http::Exchange& exchange,
                                                                const Request& request,
-                                                               const Authenticated& by);
+                                                               const Authenticated& authenticated);
   ~Payload() override;
 
   [[nodiscard]] Task<std::size_t> read(MutableByteSpan into) override;
@@ -35,23 +35,26 @@ class Payload final : public Body {
   [[nodiscard]] bool has_checksum() const { return checksum_ != nullptr; }
   /// Adds the verified checksum to a response; clients repeat it when they complete a multipart
   /// upload. REQUIRES: the body has been read to its end.
-  void add_checksum_header(http::Headers& answer) const;
+  void add_checksum_header(http::Headers& response) const;
+  /// Returns the reason if `read` has failed.
   [[nodiscard]] const std::optional<S3Error>& refusal() const { return refusal_; }
 
  private:
   class Checksum;
 
   explicit Payload(http::Exchange& exchange);
-  [[nodiscard]] S3Result<void> take_framing(const Request& request, const Authenticated& by);
-  [[nodiscard]] S3Result<void> take_checksums(const Request& request);
-  [[nodiscard]] S3Result<std::size_t> take(MutableByteSpan bytes);
+  [[nodiscard]] S3Result<void> parse_framing_headers(const Request& request,
+                                                     const Authenticated& authenticated);
+  [[nodiscard]] S3Result<void> parse_checksum_headers(const Request& request);
+  [[nodiscard]] S3Result<std::size_t> decode_and_hash(MutableByteSpan bytes);
+  /// Verifies the length and all hashes at the end of the body.
   [[nodiscard]] S3Result<void> finish();
-  [[nodiscard]] std::unexpected<Error> failed(S3Error why);
+  [[nodiscard]] std::unexpected<Error> reject(S3Error error);
 
   http::Exchange& exchange_;
   std::optional<ChunkDecoder> chunk_decoder_;
   std::optional<Bytes> size_;
-  Bytes so_far_ = 0;
+  Bytes bytes_read_ = 0;
   // Running hashes, each with its expected digest.
   std::optional<Md5> md5_;
   std::string expected_md5_;

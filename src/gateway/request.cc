@@ -1,7 +1,7 @@
 #include "gateway/request.h"
 
-#include <algorithm>
-#include <array>
+#include <fmt/format.h>
+
 #include <utility>
 
 #include "base/checksum.h"
@@ -11,87 +11,6 @@
 
 namespace godwit::gateway {
 namespace {
-
-enum class Level : std::uint8_t { service, bucket, object };
-
-struct Route {
-  std::string_view method;
-  Level level;
-  std::string_view selector;  ///< query parameter that selects this route, if any
-  RoutedOperation asked;
-  std::string_view parameters = {};  ///< other allowed parameters, each followed by a space
-};
-
-constexpr std::string_view kListParameters =
-    "list-type prefix delimiter max-keys marker start-after continuation-token encoding-type "
-    "fetch-owner ";
-constexpr std::string_view kUploadListParameters =
-    "prefix delimiter max-uploads key-marker upload-id-marker encoding-type ";
-constexpr std::string_view kReadParameters =
-    "response-content-type response-cache-control response-content-disposition "
-    "response-content-encoding response-content-language response-expires ";
-/// Allowed on every route: the SigV2 parameters, and the operation name that SDKs add.
-constexpr std::string_view kCommonParameters = "AWSAccessKeyId Expires Signature x-id ";
-
-/// The first matching route wins.
-constexpr std::array kRoutes = std::to_array<Route>({
-    {"GET", Level::service, "", {Operation::list_buckets, Right::any}},
-    {"PUT", Level::bucket, "", {Operation::create_bucket, Right::write}},
-    {"HEAD", Level::bucket, "", {Operation::head_bucket, Right::any}},
-    {"DELETE", Level::bucket, "", {Operation::delete_bucket, Right::remove}},
-    {"GET", Level::bucket, "location", {Operation::get_location, Right::any}},
-    {"GET", Level::bucket, "versioning", {Operation::get_versioning, Right::any}},
-    {"GET",
-     Level::bucket,
-     "uploads",
-     {Operation::list_uploads, Right::list},
-     kUploadListParameters},
-    {"GET", Level::bucket, "", {Operation::list_objects, Right::list}, kListParameters},
-    {"POST", Level::bucket, "delete", {Operation::delete_objects, Right::remove}},
-    {"POST", Level::object, "uploads", {Operation::create_upload, Right::write}},
-    {"PUT", Level::object, "uploadId", {Operation::put_part, Right::write}, "partNumber "},
-    {"GET",
-     Level::object,
-     "uploadId",
-     {Operation::list_parts, Right::write},
-     "max-parts part-number-marker "},
-    {"POST", Level::object, "uploadId", {Operation::complete_upload, Right::write}},
-    {"DELETE", Level::object, "uploadId", {Operation::abort_upload, Right::write}},
-    {"GET", Level::object, "tagging", {Operation::get_tags, Right::read}},
-    {"GET", Level::object, "", {Operation::get_object, Right::read}, kReadParameters},
-    {"HEAD", Level::object, "", {Operation::get_object, Right::read}, kReadParameters},
-    {"PUT", Level::object, "", {Operation::put_object, Right::write}},
-    {"DELETE", Level::object, "", {Operation::delete_object, Right::remove}},
-});
-
-/// The prefix of a header that requests an unsupported feature.
-struct UnsupportedHeader {
-  std::string_view begins;
-  std::string_view harmless = {};  ///< values to accept anyway, each followed by a space
-};
-constexpr std::array kUnsupportedHeaders = std::to_array<UnsupportedHeader>({
-    {"x-amz-acl", "private bucket-owner-full-control "},
-    {"x-amz-storage-class", "STANDARD "},
-    {"x-amz-bucket-object-lock-enabled", "false False "},
-    {"x-amz-copy-source-server-side-"},
-    {"x-amz-grant-"},
-    {"x-amz-if-match-"},
-    {"x-amz-object-lock-"},
-    {"x-amz-rename-"},
-    {"x-amz-server-side-encryption"},
-    {"x-amz-website-redirect-location"},
-    {"x-amz-write-offset-bytes"},
-});
-
-bool is_among(std::string_view word, std::string_view words) {
-  for (std::size_t end = words.find(' '); end != std::string_view::npos; end = words.find(' ')) {
-    if (words.substr(0, end) == word) return true;
-    words.remove_prefix(end + 1);
-  }
-  return false;
-}
-
-bool is_amz(std::string_view name) { return equals_ignoring_case(name.substr(0, 6), "x-amz-"); }
 
 S3Result<std::string> decoded(std::string_view text, Plus plus) {
   std::string plain(text);
@@ -109,32 +28,8 @@ std::string bucket_of_host(std::string_view host, std::string_view domain) {
 
 /// Splits "BUCKET/KEY".
 ObjectName split_name(std::string_view path) {
-  const std::size_t slash = std::min(path.find('/'), path.size());
-  return {std::string(path.substr(0, slash)),
-          std::string(path.substr(std::min(slash + 1, path.size())))};
-}
-
-S3Result<void> check_supported(const Request& request, const Route& route) {
-  for (const auto& [name, value] : request.query) {
-    const bool is_known = name == route.selector || is_among(name, route.parameters) ||
-                          is_among(name, kCommonParameters) || is_amz(name);
-    if (is_known) continue;
-    const char* const instead =
-        name.starts_with("version")
-            ? "; use the group's keep_versions setting and `godwit restore` for older versions"
-            : "";
-    return refuse(kNotImplemented, "godwit does not support '?" + name + "' here" + instead);
-  }
-  for (const auto& [name, value] : request.headers.fields()) {
-    const auto refuses = [&](const UnsupportedHeader& each) {
-      return name.starts_with(each.begins) && !is_among(value, each.harmless);
-    };
-    if (std::ranges::any_of(kUnsupportedHeaders, refuses)) {
-      return refuse(kNotImplemented,
-                    "godwit does not support this use of the header '" + name + "'");
-    }
-  }
-  return {};
+  const std::string_view bucket = take_until(path, '/');
+  return {std::string(bucket), std::string(path)};
 }
 
 }  // namespace
@@ -148,14 +43,12 @@ std::optional<std::string_view> Request::parameter(std::string_view name) const 
 S3Result<Query> parse_query(std::string_view text) {
   Query query;
   while (!text.empty()) {
-    const std::string_view item = take_until(text, '&');
+    std::string_view item = take_until(text, '&');
     if (item.empty()) continue;
-    const std::size_t equals = std::min(item.find('='), item.size());
-    GODWIT_TRY(const std::string name, decoded(item.substr(0, equals), Plus::space));
-    GODWIT_TRY(std::string value,
-               decoded(item.substr(std::min(equals + 1, item.size())), Plus::space));
+    GODWIT_TRY(const std::string name, decoded(take_until(item, '='), Plus::space));
+    GODWIT_TRY(std::string value, decoded(item, Plus::space));
     if (!query.emplace(name, std::move(value)).second) {
-      return refuse(kInvalidArgument, "duplicate query parameter '" + name + "'");
+      return refuse(kInvalidArgument, fmt::format("duplicate query parameter '{}'", name));
     }
   }
   return query;
@@ -163,14 +56,13 @@ S3Result<Query> parse_query(std::string_view text) {
 
 S3Result<Request> parse_request(const http::RequestHead& head, std::string_view host,
                                 std::string_view domain) {
-  const std::string_view target = head.target;
+  std::string_view target = head.target;
   if (!target.starts_with('/')) return refuse(kInvalidUri, "the path must begin with '/'");
-  const std::size_t mark = std::min(target.find('?'), target.size());
-  Request request{.method = head.method,
-                  .host = std::string(host),
-                  .raw_path = std::string(target.substr(0, mark))};
-  GODWIT_TRY(request.query, parse_query(target.substr(std::min(mark + 1, target.size()))));
-  GODWIT_TRY(const std::string path, decoded(target.substr(1, mark - 1), Plus::itself));
+  const std::string_view raw_path = take_until(target, '?');
+  Request request{
+      .method = head.method, .host = std::string(host), .raw_path = std::string(raw_path)};
+  GODWIT_TRY(request.query, parse_query(target));
+  GODWIT_TRY(const std::string path, decoded(raw_path.substr(1), Plus::itself));
   ObjectName name{bucket_of_host(host, domain), path};
   request.is_bucket_in_host = !name.bucket.empty();
   if (!request.is_bucket_in_host) name = split_name(path);
@@ -182,23 +74,10 @@ S3Result<Request> parse_request(const http::RequestHead& head, std::string_view 
     request.headers.add(lower(field), value);
   }
   for (const auto& [field, value] : request.query) {
-    if (is_amz(field) && !request.headers.find(field)) request.headers.add(lower(field), value);
+    if (lower(field).starts_with("x-amz-") && !request.headers.find(field))
+      request.headers.add(lower(field), value);
   }
   return request;
-}
-
-S3Result<RoutedOperation> operation_of(const Request& request) {
-  Level level = request.key.empty() ? Level::bucket : Level::object;
-  if (request.bucket.empty()) level = Level::service;
-  const auto* const route = std::ranges::find_if(kRoutes, [&](const Route& each) {
-    return each.method == request.method && each.level == level &&
-           (each.selector.empty() || request.query.contains(each.selector));
-  });
-  if (route == kRoutes.end()) {
-    return refuse(kNotImplemented, "godwit does not support this " + request.method + " request");
-  }
-  GODWIT_CHECK(check_supported(request, *route));
-  return route->asked;
 }
 
 S3Result<ObjectName> parse_copy_source(std::string_view text) {
@@ -210,11 +89,12 @@ S3Result<ObjectName> parse_copy_source(std::string_view text) {
   return refuse(kInvalidArgument, "x-amz-copy-source is not BUCKET/KEY");
 }
 
-S3Result<Bytes> count_of(const Request& request, std::string_view name, Bytes otherwise) {
+S3Result<Bytes> integer_parameter(const Request& request, std::string_view name,
+                                  Bytes default_value) {
   const auto text = request.parameter(name);
-  if (!text) return otherwise;
+  if (!text) return default_value;
   if (const auto count = s3::to_size(*text)) return *count;
-  return refuse(kInvalidArgument, "'" + std::string(name) + "' must be a non-negative integer");
+  return refuse(kInvalidArgument, fmt::format("'{}' must be a non-negative integer", name));
 }
 
 std::optional<std::string> from_hex(std::string_view text) {

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
@@ -10,11 +9,12 @@
 #include "gateway/s3_error.h"
 #include "http/request_parser.h"
 
-/// Parses HTTP request heads and routes them to S3 operations. Does no I/O.
+/// Parses the heads of S3 requests. Does no I/O.
 namespace godwit::gateway {
 
 using Query = std::map<std::string, std::string, std::less<>>;
 
+/// The parsed head of an S3 request.
 struct Request {
   std::string method;
   std::string host;      ///< the host that the client addressed
@@ -36,35 +36,6 @@ struct Request {
 /// Parses "a=1&b". Rejects invalid escapes and duplicate parameters.
 [[nodiscard]] S3Result<Query> parse_query(std::string_view text);
 
-enum class Operation : std::uint8_t {
-  list_buckets,
-  create_bucket,
-  head_bucket,
-  delete_bucket,
-  get_location,
-  get_versioning,
-  list_objects,
-  delete_objects,
-  list_uploads,
-  get_object,  ///< also HeadObject
-  get_tags,
-  put_object,  ///< also CopyObject
-  delete_object,
-  create_upload,
-  put_part,  ///< also UploadPartCopy
-  list_parts,
-  complete_upload,
-  abort_upload
-};
-
-struct RoutedOperation {
-  Operation operation{};
-  Right right{};  ///< required permission on the bucket
-};
-
-/// Routes a request. Fails with NotImplemented for an unsupported operation, parameter or header.
-[[nodiscard]] S3Result<RoutedOperation> operation_of(const Request& request);
-
 /// A bucket and key, as given in `x-amz-copy-source`.
 struct ObjectName {
   std::string bucket;
@@ -72,9 +43,9 @@ struct ObjectName {
 };
 [[nodiscard]] S3Result<ObjectName> parse_copy_source(std::string_view text);
 
-/// Returns a non-negative integer query parameter, or `otherwise` if it is absent.
-[[nodiscard]] S3Result<Bytes> count_of(const Request& request, std::string_view name,
-                                       Bytes otherwise);
+/// Returns a non-negative integer query parameter, or `default_value` if it is absent.
+[[nodiscard]] S3Result<Bytes> integer_parameter(const Request& request, std::string_view name,
+                                                Bytes default_value);
 
 /// Decodes hexadecimal text, such as a continuation token. Returns nullopt if it is invalid.
 [[nodiscard]] std::optional<std::string> from_hex(std::string_view text);

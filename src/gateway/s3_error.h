@@ -55,7 +55,7 @@ inline constexpr S3Code kChunkSignatureMismatch{400, "SignatureDoesNotMatch"};
 
 /// An error to return to an S3 client.
 struct S3Error {
-  S3Error(S3Code what, std::string why) : code(what), message(std::move(why)) {}
+  S3Error(S3Code s3_code, std::string text) : code(s3_code), message(std::move(text)) {}
   /// Default mapping from a group error. Errors not caused by the request become retryable 5xx.
   S3Error(const Error& error);  // NOLINT(google-explicit-constructor): GODWIT_TRY converts
 
@@ -73,10 +73,10 @@ using S3Task = asio::awaitable<S3Result<T>>;
   return std::unexpected<S3Error>(std::in_place, code, std::move(why));
 }
 
-/// Converts `result`, mapping the error `code` to `meaning` and other errors by the default rules.
+/// Converts `result`, mapping the error `code` to `s3_code` and other errors by the default rules.
 template <class T>
-[[nodiscard]] S3Result<T> where(Result<T> result, Code code, S3Code meaning) {
-  if (!result && result.error().code() == code) return refuse(meaning, result.error().message());
+[[nodiscard]] S3Result<T> map_error(Result<T> result, Code code, S3Code s3_code) {
+  if (!result && result.error().code() == code) return refuse(s3_code, result.error().message());
   if (!result) return std::unexpected<S3Error>(result.error());
   if constexpr (std::is_void_v<T>) {
     return {};

@@ -1,7 +1,8 @@
 // Multipart uploads. The gateway keeps no state: each upload is a native upload on the store that
 // accepts writes, and the client's upload ID encodes that store's name and its own upload ID.
+#include <fmt/format.h>
+
 #include <algorithm>
-#include <set>
 #include <tuple>
 #include <utility>
 
@@ -19,64 +20,65 @@ namespace {
 constexpr Bytes kMinPartSize = 5 * kMiB;
 constexpr Bytes kMaxPartSize = 5 * kGiB;
 
+/// The multipart upload that a request addresses.
 struct OpenUpload {
   Object object;
-  group::Uploads at;
-  UploadId id;
+  group::Uploads destination;
+  UploadId id;  ///< the store's own ID
 };
 
-std::string clients_id(const std::string& store, const UploadId& upload) {
-  return to_hex(as_bytes(store + "/" + upload.id));
+std::string client_upload_id(const std::string& store, const UploadId& upload) {
+  return to_hex(as_bytes(fmt::format("{}/{}", store, upload.id)));
 }
 
 template <class T>
-S3Result<T> of_upload(Result<T> result) {
-  return where(std::move(result), Code::not_found, kNoSuchUpload);
+S3Result<T> map_missing_upload(Result<T> result) {
+  return map_error(std::move(result), Code::not_found, kNoSuchUpload);
 }
 
-S3Task<OpenUpload> upload_of(const Call& call) {
-  GODWIT_CO_TRY(Object object, co_await object_of(call));
+S3Task<OpenUpload> resolve_upload(const Call& call) {
+  GODWIT_CO_TRY(Object object, co_await resolve_object(call));
   const std::string id = from_hex(call.request.parameter("uploadId").value_or("")).value_or("");
   const std::size_t slash = id.find('/');
   if (slash == std::string::npos || slash == 0 || id.ends_with('/')) {
     co_return refuse(kNoSuchUpload, "there is no such upload");
   }
-  const Context context = object.bucket.patient();
+  const Context context = object.bucket.operation_context();
   const std::string store = id.substr(0, slash);
-  GODWIT_CO_TRY(group::Uploads at,
-                of_upload(co_await object.bucket.group->uploads(context, store)));
+  GODWIT_CO_TRY(group::Uploads destination,
+                map_missing_upload(co_await object.bucket.group->uploads(context, store)));
   UploadId upload{object.key, id.substr(slash + 1)};
-  co_return OpenUpload{std::move(object), std::move(at), std::move(upload)};
+  co_return OpenUpload{std::move(object), std::move(destination), std::move(upload)};
 }
 
 S3Task<std::vector<PartInfo>> parts_of(const OpenUpload& upload) {
-  const Context context = upload.object.bucket.patient();
-  co_return of_upload(co_await upload.at.multipart->parts(context, upload.id));
+  const Context context = upload.object.bucket.operation_context();
+  co_return map_missing_upload(co_await upload.destination.multipart->parts(context, upload.id));
 }
 
 S3Task<PartInfo> send_part(const Call& call, const OpenUpload& upload, std::uint32_t number,
                            Upload part) {
-  GODWIT_CO_TRY(const AdmissionControl::Share stream, co_await call.room.for_upload());
-  const Context context = upload.object.bucket.patient(part.size);
-  const PartPosition place{number, PartPosition::kAnyOffset};
-  co_return of_upload(co_await upload.at.multipart->put_part(context, upload.id, place, part));
+  GODWIT_CO_TRY(const AdmissionControl::Share stream, co_await call.admission.for_upload());
+  const Context context = upload.object.bucket.operation_context(part.size);
+  const PartPosition position{number, PartPosition::kAnyOffset};
+  co_return map_missing_upload(
+      co_await upload.destination.multipart->put_part(context, upload.id, position, part));
 }
 
 S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::uint32_t number) {
   std::optional<ByteRange> range;
   if (const auto text = call.request.headers.find("x-amz-copy-source-range")) {
-    const auto wanted = parse_range(*text);
-    if (!wanted || !wanted->first || text->ends_with('-')) {
+    const auto requested = parse_range(*text);
+    if (!requested || !requested->first || text->ends_with('-')) {
       co_return refuse(kInvalidArgument, "x-amz-copy-source-range is not bytes=FIRST-LAST");
     }
-    range = ByteRange{*wanted->first, wanted->size};
+    range = ByteRange{*requested->first, requested->size};
   }
   GODWIT_CO_TRY(const OpenSource open, co_await open_copy_source(call, range));
   const GetResult& source = open.object;
   const ByteRange copied = range.value_or(ByteRange{0, source.info.size});
   if (copied.offset + copied.size > source.info.size) {
-    co_return refuse(kInvalidRange,
-                     "the source has " + std::to_string(source.info.size) + " bytes");
+    co_return refuse(kInvalidRange, fmt::format("the source has {} bytes", source.info.size));
   }
   if (copied.size > kMaxPartSize) co_return refuse(kEntityTooLarge, "a part is over 5 GiB");
   const Upload body{source.body.get(), copied.size};
@@ -87,15 +89,16 @@ S3Task<std::string> copy_part(const Call& call, const OpenUpload& upload, std::u
 }
 
 /// Validates the client's part list against the uploaded parts and fills in the sizes.
-S3Result<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<PartInfo>& arrived) {
-  for (PartInfo& part : wanted) {
-    const std::string name = "part " + std::to_string(part.number);
-    const auto there = std::ranges::lower_bound(arrived, part.number, {}, &PartInfo::number);
-    if (there == arrived.end() || there->number != part.number || there->etag != part.etag) {
+S3Result<void> match_parts(std::vector<PartInfo>& requested,
+                           const std::vector<PartInfo>& uploaded_parts) {
+  for (PartInfo& part : requested) {
+    const std::string name = fmt::format("part {}", part.number);
+    const auto match = std::ranges::lower_bound(uploaded_parts, part.number, {}, &PartInfo::number);
+    if (match == uploaded_parts.end() || match->number != part.number || match->etag != part.etag) {
       return refuse(kInvalidPart, name + " was not uploaded, or its ETag does not match");
     }
-    part.size = there->size;
-    if (part.size < kMinPartSize && &part != &wanted.back()) {
+    part.size = match->size;
+    if (part.size < kMinPartSize && &part != &requested.back()) {
       return refuse(kEntityTooSmall, name + " is under 5 MiB and is not the last part");
     }
   }
@@ -104,18 +107,18 @@ S3Result<void> match_parts(std::vector<PartInfo>& wanted, const std::vector<Part
 
 S3Task<std::string> complete(const Call& call, const OpenUpload& upload,
                              std::vector<PartInfo> parts) {
-  GODWIT_CO_TRY(const std::vector<PartInfo> arrived, co_await parts_of(upload));
-  GODWIT_CO_CHECK(match_parts(parts, arrived));
-  const transfer::Uploaded uploaded{upload.at.store, upload.id, std::move(parts)};
+  GODWIT_CO_TRY(const std::vector<PartInfo> uploaded_parts, co_await parts_of(upload));
+  GODWIT_CO_CHECK(match_parts(parts, uploaded_parts));
+  const transfer::Uploaded uploaded{upload.destination.store, upload.id, std::move(parts)};
   const transfer::Incoming body{.size = uploaded.size(), .uploaded = &uploaded};
-  const auto told = call.request.headers.find("x-amz-mp-object-size");
-  if (told && s3::to_size(*told) != body.size) {
+  const auto declared = call.request.headers.find("x-amz-mp-object-size");
+  if (declared && s3::to_size(*declared) != body.size) {
     co_return refuse(kInvalidRequest,
                      "the total size of the parts does not match x-amz-mp-object-size");
   }
   WriteOptions options;
-  GODWIT_CO_TRY(options.expected, co_await expected_of(call, upload.object));
-  GODWIT_CO_TRY(const Receipt receipt, co_await put_into(upload.object, body, options));
+  GODWIT_CO_TRY(options.expected, co_await write_precondition(call, upload.object));
+  GODWIT_CO_TRY(const Receipt receipt, co_await write_object(upload.object, body, options));
   XmlWriter xml("CompleteMultipartUploadResult");
   xml.add("Location", call.request.raw_path).add("Bucket", call.request.bucket);
   xml.add("Key", call.request.key).add("ETag", quoted(receipt.etag));
@@ -128,16 +131,17 @@ std::vector<UploadId> uploads_after_markers(const Request& request, const Bucket
                                             std::vector<UploadId> uploads) {
   const std::string_view key_marker = request.parameter("key-marker").value_or("");
   const std::string_view id_marker = request.parameter("upload-id-marker").value_or("");
-  std::erase_if(uploads, [](const UploadId& each) { return each.key.starts_with(kOwnKeys); });
-  for (UploadId& each : uploads) {
-    each.id = clients_id(store, each);
-    each.key.erase(0, bucket.prefix.size());
+  std::erase_if(uploads, [](const UploadId& upload) { return upload.key.starts_with(kOwnKeys); });
+  for (UploadId& upload : uploads) {
+    upload.id = client_upload_id(store, upload);
+    upload.key.erase(0, bucket.prefix.size());
   }
-  std::erase_if(uploads, [&](const UploadId& each) {
-    return each.key < key_marker ||
-           (each.key == key_marker && (id_marker.empty() || each.id <= id_marker));
+  std::erase_if(uploads, [&](const UploadId& upload) {
+    return upload.key < key_marker ||
+           (upload.key == key_marker && (id_marker.empty() || upload.id <= id_marker));
   });
-  std::ranges::sort(uploads, {}, [](const UploadId& each) { return std::tie(each.key, each.id); });
+  std::ranges::sort(uploads, {},
+                    [](const UploadId& upload) { return std::tie(upload.key, upload.id); });
   return uploads;
 }
 
@@ -147,72 +151,74 @@ void add_uploads(XmlWriter& xml, const Request& request, const PageQuery& query,
   std::size_t count = 0;
   UploadId last;
   bool is_truncated = false;
-  for (const UploadId& each : uploads) {
-    const std::string_view common = query.common_prefix(each.key);
+  for (const UploadId& upload : uploads) {
+    const std::string_view common = query.common_prefix(upload.key);
     if (!common.empty() && common <= last_prefix) continue;
-    is_truncated = count++ == query.most;
+    is_truncated = count++ == query.max_entries;
     if (is_truncated) break;
     if (common.empty()) {
-      xml.open("Upload").add("Key", listed_name(request, each.key)).add("UploadId", each.id);
-      xml.add("StorageClass", "STANDARD").add("Initiated", timestamp(each.started)).close();
-      last = each;
+      xml.open("Upload")
+          .add("Key", encode_listed_name(request, upload.key))
+          .add("UploadId", upload.id);
+      xml.add("StorageClass", "STANDARD").add("Initiated", timestamp(upload.started)).close();
+      last = upload;
     } else {
-      xml.open("CommonPrefixes").add("Prefix", listed_name(request, common)).close();
+      xml.open("CommonPrefixes").add("Prefix", encode_listed_name(request, common)).close();
       last = {std::string(common)};
       last_prefix = common;
     }
   }
-  xml.add("NextKeyMarker", listed_name(request, last.key)).add("NextUploadIdMarker", last.id);
+  xml.add("NextKeyMarker", encode_listed_name(request, last.key))
+      .add("NextUploadIdMarker", last.id);
   xml.flag("IsTruncated", is_truncated);
 }
 
 }  // namespace
 
 Reply create_upload(const Call& call) {
-  GODWIT_CO_TRY(const Object object, co_await object_of(call));
+  GODWIT_CO_TRY(const Object object, co_await resolve_object(call));
   PutOptions options{.s3_etag = true};
   GODWIT_CO_TRY(options.metadata, metadata_of(call.request));
-  const Context context = object.bucket.patient();
-  const std::string any;
-  GODWIT_CO_TRY(const group::Uploads at, co_await object.bucket.group->uploads(context, any));
-  GODWIT_CO_TRY(const UploadId upload, co_await at.multipart->create(context, object.key, options));
+  const Context context = object.bucket.operation_context();
+  const std::string any_store;
+  GODWIT_CO_TRY(const group::Uploads destination,
+                co_await object.bucket.group->uploads(context, any_store));
+  GODWIT_CO_TRY(const UploadId upload,
+                co_await destination.multipart->create(context, object.key, options));
   XmlWriter xml("InitiateMultipartUploadResult");
   xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
-  xml.add("UploadId", clients_id(at.store, upload));
-  co_return with_document(answer_of(call.world, call.id), xml.finish());
+  xml.add("UploadId", client_upload_id(destination.store, upload));
+  co_return call.xml_response(xml.finish());
 }
 
 Reply put_part(const Call& call) {
-  GODWIT_CO_TRY(const Bytes told, count_of(call.request, "partNumber", 0));
-  if (told < 1 || told > kMaxPartNumber)
+  GODWIT_CO_TRY(const Bytes declared, integer_parameter(call.request, "partNumber", 0));
+  if (declared < 1 || declared > kMaxPartNumber)
     co_return refuse(kInvalidArgument, "partNumber must be from 1 to 10,000");
-  const auto number = static_cast<std::uint32_t>(told);
-  GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
+  const auto number = static_cast<std::uint32_t>(declared);
+  GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
   if (call.request.headers.find("x-amz-copy-source")) {
     co_return co_await reply_when_done(call, copy_part(call, upload, number));
   }
   GODWIT_CO_TRY(const Bytes size, call.payload.size());
   const Upload body{&call.payload, size};
   GODWIT_CO_TRY(const PartInfo part, co_await send_part(call, upload, number, body));
-  http::Answer answer = answer_of(call.world, call.id);
-  answer.headers.add("ETag", quoted(part.etag));
-  call.payload.add_checksum_header(answer.headers);
-  co_return answer;
+  co_return call.upload_response(part.etag);
 }
 
 Reply list_parts(const Call& call) {
-  GODWIT_CO_TRY(const Bytes after, count_of(call.request, "part-number-marker", 0));
-  GODWIT_CO_TRY(Bytes most, count_of(call.request, "max-parts", kFullPage));
-  most = std::min<Bytes>(most, kFullPage);
-  GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
+  GODWIT_CO_TRY(const Bytes after, integer_parameter(call.request, "part-number-marker", 0));
+  GODWIT_CO_TRY(Bytes max_entries, integer_parameter(call.request, "max-parts", kMaxPageSize));
+  max_entries = std::min<Bytes>(max_entries, kMaxPageSize);
+  GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
   GODWIT_CO_TRY(std::vector<PartInfo> parts, co_await parts_of(upload));
-  std::erase_if(parts, [after](const PartInfo& each) { return each.number <= after; });
+  std::erase_if(parts, [after](const PartInfo& part) { return part.number <= after; });
   XmlWriter xml("ListPartsResult");
   xml.add("Bucket", call.request.bucket).add("Key", call.request.key);
   xml.add("UploadId", call.request.parameter("uploadId").value_or(""));
-  xml.add("StorageClass", "STANDARD").add("PartNumberMarker", after).add("MaxParts", most);
-  xml.flag("IsTruncated", parts.size() > most);
-  if (parts.size() > most) parts.resize(most);
+  xml.add("StorageClass", "STANDARD").add("PartNumberMarker", after).add("MaxParts", max_entries);
+  xml.flag("IsTruncated", parts.size() > max_entries);
+  if (parts.size() > max_entries) parts.resize(max_entries);
   xml.add("NextPartNumberMarker", parts.empty() ? after : parts.back().number);
   // Stores do not report a part's upload time, but clients require one.
   const std::string now = timestamp(call.world.wall_now());
@@ -220,7 +226,7 @@ Reply list_parts(const Call& call) {
     xml.open("Part").add("PartNumber", part.number).add("LastModified", now);
     xml.add("ETag", quoted(part.etag)).add("Size", part.size).close();
   }
-  co_return with_document(answer_of(call.world, call.id), xml.finish());
+  co_return call.xml_response(xml.finish());
 }
 
 Reply complete_upload(const Call& call) {
@@ -228,7 +234,7 @@ Reply complete_upload(const Call& call) {
     co_return refuse(kNotImplemented,
                      "godwit supports part checksums but not full-object checksums");
   }
-  GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
+  GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
   GODWIT_CO_TRY(const std::string text, co_await call.payload.read_text());
   GODWIT_CO_TRY(std::vector<PartInfo> parts, parse_completion(text));
   auto work = complete(call, upload, std::move(parts));
@@ -236,33 +242,36 @@ Reply complete_upload(const Call& call) {
 }
 
 Reply abort_upload(const Call& call) {
-  GODWIT_CO_TRY(const OpenUpload upload, co_await upload_of(call));
+  GODWIT_CO_TRY(const OpenUpload upload, co_await resolve_upload(call));
   // Check that the upload exists: a store's abort succeeds for a missing upload or a wrong key.
   GODWIT_CO_CHECK(co_await parts_of(upload));
-  const Context context = upload.object.bucket.patient();
-  GODWIT_CO_CHECK(co_await upload.at.multipart->abort(context, upload.id));
-  co_return answer_of(call.world, call.id, 204);
+  const Context context = upload.object.bucket.operation_context();
+  GODWIT_CO_CHECK(co_await upload.destination.multipart->abort(context, upload.id));
+  co_return call.response(204);
 }
 
 Reply list_uploads(const Call& call) {
   const Request& request = call.request;
-  GODWIT_CO_TRY(const Bucket bucket, co_await call.buckets.find(request.bucket, call.id));
-  GODWIT_CO_TRY(const Bytes most, count_of(request, "max-uploads", kFullPage));
+  GODWIT_CO_TRY(const Bucket bucket, co_await call.bucket());
+  GODWIT_CO_TRY(const Bytes max_entries, integer_parameter(request, "max-uploads", kMaxPageSize));
   const PageQuery query{.prefix = std::string(request.parameter("prefix").value_or("")),
                         .delimiter = std::string(request.parameter("delimiter").value_or("")),
                         .after = std::string(request.parameter("key-marker").value_or("")),
-                        .most = std::min<std::size_t>(most, kFullPage)};
-  const Context context = bucket.patient();
-  const std::string any;
-  GODWIT_CO_TRY(const group::Uploads at, co_await bucket.group->uploads(context, any));
-  GODWIT_CO_TRY(auto all, co_await at.multipart->list(context, bucket.prefix + query.prefix));
+                        .max_entries = std::min<std::size_t>(max_entries, kMaxPageSize)};
+  const Context context = bucket.operation_context();
+  const std::string any_store;
+  GODWIT_CO_TRY(const group::Uploads destination,
+                co_await bucket.group->uploads(context, any_store));
+  GODWIT_CO_TRY(auto all,
+                co_await destination.multipart->list(context, bucket.prefix + query.prefix));
   XmlWriter xml("ListMultipartUploadsResult");
-  xml.add("Bucket", request.bucket).add("Prefix", listed_name(request, query.prefix));
-  xml.add("KeyMarker", listed_name(request, query.after)).add("MaxUploads", query.most);
+  xml.add("Bucket", request.bucket).add("Prefix", encode_listed_name(request, query.prefix));
+  xml.add("KeyMarker", encode_listed_name(request, query.after))
+      .add("MaxUploads", query.max_entries);
   if (request.query.contains("encoding-type")) xml.add("EncodingType", "url");
   add_uploads(xml, request, query,
-              uploads_after_markers(request, bucket, at.store, std::move(all)));
-  co_return with_document(answer_of(call.world, call.id), xml.finish());
+              uploads_after_markers(request, bucket, destination.store, std::move(all)));
+  co_return call.xml_response(xml.finish());
 }
 
 }  // namespace godwit::gateway

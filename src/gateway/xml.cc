@@ -1,5 +1,7 @@
 #include "gateway/xml.h"
 
+#include <fmt/format.h>
+
 #include <functional>
 #include <utility>
 
@@ -22,20 +24,21 @@ struct Element {
 
 std::unexpected<S3Error> malformed(const std::string& why) { return refuse(kMalformedXml, why); }
 
+/// Calls `on_element` at the end of each child and grandchild of the element `root`.
 S3Result<void> read_elements(std::string_view xml, const std::string& root,
-                             const std::function<S3Result<void>(Element)>& take) {
+                             const std::function<S3Result<void>(Element)>& on_element) {
   using Event = s3::XmlReader::Event;
   s3::XmlReader reader(xml);
   if (reader.next() != Event::start || reader.name() != root) {
-    return malformed("the root element must be <" + root + ">");
+    return malformed(fmt::format("the root element must be <{}>", root));
   }
   for (Event event = reader.next(); event != Event::finished; event = reader.next()) {
     auto text = s3::resolve_references(reader.raw_text());
     if (event == Event::broken || !text || reader.depth() > 3) {
-      return malformed("the <" + root + "> is not well-formed");
+      return malformed(fmt::format("the <{}> is not well-formed", root));
     }
     if (event != Event::end || reader.depth() == 1) continue;
-    GODWIT_CHECK(take({reader.name(), reader.depth() == 3, *std::move(text)}));
+    GODWIT_CHECK(on_element({reader.name(), reader.depth() == 3, *std::move(text)}));
   }
   return {};
 }
@@ -69,7 +72,7 @@ XmlWriter& XmlWriter::text(std::string_view text) {
     } else if (c == '>') {
       text_ += "&gt;";
     } else if (static_cast<unsigned char>(c) < ' ') {
-      text_.append("&#").append(std::to_string(static_cast<int>(c))).append(";");
+      text_ += fmt::format("&#{};", static_cast<int>(c));
     } else {
       text_ += c;
     }
@@ -99,35 +102,35 @@ std::string error_document(const S3Error& error, std::string_view request_id) {
   return xml.finish();
 }
 
-S3Result<Deletions> parse_deletions(std::string_view xml) {
-  Deletions all;
+S3Result<DeleteRequest> parse_deletions(std::string_view xml) {
+  DeleteRequest request;
   std::string key;
-  const auto take = [&](Element element) -> S3Result<void> {
+  const auto on_element = [&](Element element) -> S3Result<void> {
     if (element.is_inner && element.name == "Key") {
       key = std::move(element.text);
     } else if (element.is_inner) {
       return refuse(kNotImplemented, "an <Object> may contain only <Key>");
     } else if (element.name == "Quiet") {
-      all.is_quiet = element.text == "true";
+      request.is_quiet = element.text == "true";
     } else if (element.name == "Object" && !key.empty()) {
-      all.keys.push_back(std::exchange(key, {}));
+      request.keys.push_back(std::exchange(key, {}));
     } else {
       return malformed("an <Object> has no <Key>, or an element is unknown");
     }
     return {};
   };
-  GODWIT_CHECK(read_elements(xml, "Delete", take));
-  if (all.keys.empty() || all.keys.size() > kMaxDeleteKeys) {
+  GODWIT_CHECK(read_elements(xml, "Delete", on_element));
+  if (request.keys.empty() || request.keys.size() > kMaxDeleteKeys) {
     return malformed("a <Delete> must have 1 to 1,000 objects");
   }
-  return all;
+  return request;
 }
 
 S3Result<std::vector<PartInfo>> parse_completion(std::string_view xml) {
   std::vector<PartInfo> parts;
   PartInfo part;
   // Ignore checksums: each part was verified on upload, and its ETag identifies the data.
-  const auto take = [&](const Element& element) -> S3Result<void> {
+  const auto on_element = [&](const Element& element) -> S3Result<void> {
     if (element.name == "ETag") part.etag = s3::unquote(element.text);
     if (element.name == "PartNumber") {
       const Bytes number = s3::to_size(element.text).value_or(0);
@@ -143,7 +146,7 @@ S3Result<std::vector<PartInfo>> parse_completion(std::string_view xml) {
     parts.push_back(std::exchange(part, {}));
     return {};
   };
-  GODWIT_CHECK(read_elements(xml, "CompleteMultipartUpload", take));
+  GODWIT_CHECK(read_elements(xml, "CompleteMultipartUpload", on_element));
   if (parts.empty()) return malformed("an upload must have at least one part");
   return parts;
 }

@@ -20,11 +20,12 @@ class XmlWriter {
   XmlWriter& open(std::string_view name);
   /// Closes the innermost open element.
   XmlWriter& close();
+  /// Appends `text`, escaped.
   XmlWriter& text(std::string_view text);
   /// Adds an element that contains `text`.
   XmlWriter& add(std::string_view name, std::string_view text);
   XmlWriter& add(std::string_view name, Bytes number) { return add(name, std::to_string(number)); }
-  XmlWriter& flag(std::string_view name, bool holds) { return add(name, holds ? "true" : "false"); }
+  XmlWriter& flag(std::string_view name, bool value) { return add(name, value ? "true" : "false"); }
   /// Closes all open elements and returns the document.
   [[nodiscard]] std::string finish();
 
@@ -38,12 +39,12 @@ class XmlWriter {
 [[nodiscard]] inline std::string quoted(const std::string& etag) { return '"' + etag + '"'; }
 
 /// The body of a DeleteObjects request.
-struct Deletions {
+struct DeleteRequest {
   std::vector<std::string> keys;  ///< 1 to 1,000
   bool is_quiet = false;
 };
 /// Parses a DeleteObjects body. Errors: MalformedXML; NotImplemented for versions and conditions.
-[[nodiscard]] S3Result<Deletions> parse_deletions(std::string_view xml);
+[[nodiscard]] S3Result<DeleteRequest> parse_deletions(std::string_view xml);
 
 inline constexpr std::uint32_t kMaxPartNumber = 10'000;
 /// Parses a CompleteMultipartUpload body into part numbers and ETags.

@@ -1,6 +1,7 @@
 #include <cstdint>
 
 #include "gateway/auth.h"
+#include "gateway/call.h"
 #include "gateway/object_headers.h"
 #include "support/must.h"
 
@@ -16,16 +17,16 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (!request) return 0;
   const WallTime now = std::chrono::sys_days(std::chrono::year(2026) / 1 / 1);
   must(!Authenticator({AccessKey{"key", "secret"}}).check(*request, now));
-  if (const auto asked = operation_of(*request)) {
-    must(request->bucket.empty() == (asked->operation == Operation::list_buckets));
+  if (const Route* route = find_route(*request).value_or(nullptr)) {
+    must(request->bucket.empty() == (route->handler == &list_buckets));
     const bool only_reads = head.method == "GET" || head.method == "HEAD";
-    must(only_reads || asked->right == Right::write || asked->right == Right::remove);
+    must(only_reads || route->right == Right::write || route->right == Right::remove);
   }
   const ObjectInfo object{
       .size = 10, .etag = "e", .metadata = metadata_of(*request).value_or(Metadata())};
   http::Headers answer;
-  describe(object, *request, answer);
-  (void)judge_conditions(request->headers, "", object);
+  add_object_headers(object, *request, answer);
+  (void)evaluate_conditions(request->headers, "", object);
   (void)parse_copy_source(request->headers.find("x-amz-copy-source").value_or(""));
   const auto wanted = parse_range(request->headers.find("range").value_or(""));
   const auto range = wanted ? wanted->within(object.size) : std::nullopt;

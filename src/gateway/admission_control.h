@@ -19,7 +19,7 @@ class AdmissionControl {
   static constexpr Bytes kMaxStreams = 160;
   static constexpr Bytes kMaxBufferedBytes = 256 * kMiB;
   /// Bodies up to this size skip admission. `max_connections` bounds their total memory.
-  static constexpr Bytes kSmall = 64 * kKiB;
+  static constexpr Bytes kMaxExemptSize = 64 * kKiB;
 
   explicit AdmissionControl(World& world) : world_(world) {}
 
@@ -27,9 +27,9 @@ class AdmissionControl {
   /// retried on another store. Otherwise reserves a stream. Errors: SlowDown.
   [[nodiscard]] S3Task<Share> for_put(transfer::Incoming& body) {
     const Bytes size = body.size.value_or(transfer::kMaxBufferedBody);
-    if (size <= kSmall) co_return Share();
+    if (size <= kMaxExemptSize) co_return Share();
     Share memory =
-        size < transfer::kMaxBufferedBody ? held_.take_now(size, kMaxBufferedBytes) : nullptr;
+        size < transfer::kMaxBufferedBody ? buffered_.take_now(size, kMaxBufferedBytes) : nullptr;
     if (memory) co_return memory;
     body.may_be_held = false;
     co_return co_await for_upload();
@@ -47,7 +47,7 @@ class AdmissionControl {
 
  private:
   World& world_;
-  Budget held_;
+  Budget buffered_;
   Budget uploads_;
   Budget downloads_;
 };
